@@ -332,6 +332,8 @@ struct Setattr {
   atimeNs @13 :Int64;
   mtimeNs @14 :Int64;
   clearSuid @15 :Bool;      # drop setuid, and setgid if group-executable: data changed hands (write, truncate, chown)
+  heldNs @16 :Int64;        # not 0: the holder of the write lease made the change at this time and has shown it since.
+                            # Like commitWrite, the command needs that lease and claims nothing.
 }
 
 struct Setxattr {
@@ -538,6 +540,7 @@ struct MdsReply {
   barrier @14 :UInt64;        # data requests must carry at least this map epoch (OsdRequest.mapEpoch)
   kept @24 :UInt64;           # remove, rename: the inode that has no name now and is kept for the receiver; 0: none
   times @17 :Times;           # readlink, readdir: of what was read, so that the receiver knows whether its access counts
+  changed @27 :List(Types.Attr);  # make, link, remove, rename: the directories and the renamed inode afterwards
   union {
     none @0 :Void;            # lookup: there is no such name (sessions without leases are told kNotFound)
     entry @1 :Entry;          # lookup, make, link, open, resolve, lease
@@ -656,6 +659,7 @@ struct MapReply {
   wantHeld @6 :Bool;          # heartbeat: the metadata was restored; send the newest map that you have acted on (Heartbeat.held)
   nearlyFull @4 :List(UInt32);  # pools that lie on an OSD which has little room left: buffer nothing for them
   freeing @5 :Bool;           # to clients: there are deleted chunks whose space is still to be given back, or may soon be
+  clockNs @7 :Int64;          # to clients: the time of day at the MDS. 0: this MDS does not know Setattr.heldNs
 }
 
 struct MdsPush {
