@@ -282,7 +282,10 @@ Task<Result<void>> File::commit(bool sizeOnly) {
                           .written = written,
                           .sparse = holes_};
     for (const auto& [index, r] : replaced) request.replaced.emplace_back(index, r.spare);
+    const auto named = std::min(std::ssize(writers_), kMaxWritersPerCommit);
+    request.writers.assign(writers_.begin(), writers_.begin() + named);
     auto attr = co_await core_.mds.commitWrite(std::move(request), session);
+    if (attr) writers_.erase(writers_.begin(), writers_.begin() + named);
     const auto still = stillIn(session);
     if (attr || !still || attr.error().code != Errc::kCanceled) {
       chunks_.told(written);
@@ -307,7 +310,8 @@ Task<Result<void>> File::commit(bool sizeOnly) {
     }
     state_.learnOwn(*attr);
     state_.committed(what);
-    if (chunks_.untold()) state_.commitFailed();  // there are more than one commit tells
+    // There are more than one commit tells.
+    if (chunks_.untold() || named == kMaxWritersPerCommit) state_.commitFailed();
     if (!state_.grown()) break;  // what was stored meanwhile is somebody else's to commit
   }
   wasPending_ = pending();

@@ -80,6 +80,8 @@ class Handle {
   const int flags;
   ErrorSeq::Seen seen;
   ReadPattern pattern;
+  Caller opener;
+  bool wrote = false;  // see File::noteWriter
   bool released = false;
   bool broken = false;  // locks that were taken through it are lost, see FileLocks
   // Asked under a lease: then the session lives, and nobody else has the locks yet.
@@ -218,6 +220,8 @@ class File : public std::enable_shared_from_this<File> {
   void abandon() { dirty_.drop(); }
 
   ErrorSeq& errors() { return errors_; }
+  // Data is about to change through the handle. The first time, the next commit names its opener.
+  void noteWriter(Handle& handle);
 
   // Handles, and opens on their way; of them, those through which pages may be mapped to be
   // written; handles that were given out. The owner's, see FileTable.
@@ -312,7 +316,7 @@ class File : public std::enable_shared_from_this<File> {
                                      SessionId session);
   Task<Result<Filesystem::DataRanges>> rangesHeld(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> reserve(uint64_t from, uint64_t to, SessionId session);
-  Task<Result<void>> extendTo(uint64_t size, SessionId session);
+  Task<Result<void>> extendTo(uint64_t size, SessionId session, Caller caller);
   Task<Result<Attr>> mutateAttr(AttrChange change, SessionId session = {});
   [[nodiscard]] bool uncounted() const;
   static Task<void> countLater(std::shared_ptr<File> self);
@@ -324,6 +328,7 @@ class File : public std::enable_shared_from_this<File> {
   ChunkMap chunks_;
   DirtyMap dirty_;
   ErrorSeq errors_;
+  std::vector<Caller> writers_;  // that no commit has named yet
   RangeLock gate_;
   // By blocks. Shared: a read lays what is dirty over what is stored, and waits for the latter.
   // Exclusive: a write. So no read sees a part of one in a block.

@@ -73,10 +73,11 @@ Task<Result<Attr>> File::resize(AttrChange change, SessionId session) {
   co_return state_.merged(dirty_.end());
 }
 
-Task<Result<void>> File::extendTo(uint64_t size, SessionId session) {
+Task<Result<void>> File::extendTo(uint64_t size, SessionId session, Caller caller) {
   if (size <= state_.server().size) co_return Result<void>{};
   AttrChange change;
   change.size = size;
+  change.caller = std::move(caller);
   CO_TRY(co_await resize(std::move(change), session));
   co_return Result<void>{};
 }
@@ -111,7 +112,7 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
     // Before: it takes the chunks behind the end off the file.
     if (tailInTheWay(end)) CO_TRY(co_await cleanTail(session));
     CO_TRY(co_await reserve(offset, end, session));
-    if (!keepSize) CO_TRY(co_await extendTo(end, session));
+    if (!keepSize) CO_TRY(co_await extendTo(end, session, handle.opener));
   }
   co_return Result<void>{};
 }

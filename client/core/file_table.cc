@@ -107,7 +107,8 @@ void FileTable::closed(const std::shared_ptr<File>& file, int flags) {
   evict();
 }
 
-Task<Result<Filesystem::Opened>> FileTable::open(InodeId ino, int flags, bool clearSuid) {
+Task<Result<Filesystem::Opened>> FileTable::open(InodeId ino, int flags, bool clearSuid,
+                                                 Caller caller) {
   auto file = get(ino);
   opening(file, flags);
   auto known = co_await openThere(file, flags);
@@ -122,12 +123,14 @@ Task<Result<Filesystem::Opened>> FileTable::open(InodeId ino, int flags, bool cl
   }
   if (mappable(flags)) co_await file->readyToMap();
   Filesystem::Opened opened = handOut(file, flags);
+  opened.handle->opener = caller;
   opened.dataUnchanged = *known;
   if (file->takeStale()) opened.dataUnchanged = false;
   if ((flags & O_TRUNC) != 0) {  // an empty file too: its times change
     AttrChange change;
     change.size = 0;
     change.clearSuid = clearSuid;
+    change.caller = std::move(caller);
     if (auto r = co_await file->setattr(std::move(change)); !r) {
       release(*opened.handle);
       co_return fail(r.error());

@@ -90,6 +90,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     co_await drain(0, UINT64_MAX);
     if (auto e = errors_.atWrite(handle.seen)) co_return fail(std::move(*e));
   }
+  noteWriter(handle);
   if (through || scarce) {
     CO_TRY(co_await writeThrough(offset, std::move(data), accepted));
     // Without O_SYNC the size may follow later.
@@ -101,6 +102,10 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   notePending();
   kick();
   co_return Result<void>{};
+}
+
+void File::noteWriter(Handle& handle) {
+  if (!std::exchange(handle.wrote, true)) writers_.push_back(handle.opener);
 }
 
 Result<void> File::stillIn(SessionId accepted) const {

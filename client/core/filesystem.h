@@ -13,6 +13,7 @@
 // Coherence: exact, but for times of last access. What one mount has written, made, renamed or
 // changed is what every other mount sees from then on; caches live under leases
 // (common/schema/LEASES.md).
+// Audit: each change names its Caller. Changes of data count for the caller that opened the file.
 #pragma once
 
 #include <sys/stat.h>
@@ -23,6 +24,7 @@
 #include <string>
 #include <vector>
 
+#include "client/core/caller.h"
 #include "common/base/buffer.h"
 #include "common/base/env.h"
 #include "common/base/ids.h"
@@ -44,6 +46,7 @@ struct Attr {
   InodeId parent;  // directories
   uint64_t dataVersion = 0;
   bool view = false;  // a directory whose data client/views shows
+  bool watched = false;  // the audit trail records opens for reading
 };
 
 struct DirEntry {
@@ -94,11 +97,13 @@ struct AttrChange {
   };
   std::optional<Time> atime, mtime;
   bool clearSuid = false;
+  Caller caller = {};
 };
 
 // Who makes something new. The umask counts unless the directory has a default ACL.
 struct Maker {
   uint32_t uid = 0, gid = 0, umask = 0;
+  Caller caller = {};
 };
 
 struct Capacity {
@@ -175,11 +180,12 @@ class Filesystem {
                                    Maker maker) = 0;
   virtual Task<Result<Attr>> symlink(InodeId parent, std::string name, std::string target,
                                      Maker maker) = 0;
-  virtual Task<Result<Attr>> link(InodeId ino, InodeId newParent, std::string newName) = 0;
-  virtual Task<Result<void>> unlink(InodeId parent, std::string name) = 0;
-  virtual Task<Result<void>> rmdir(InodeId parent, std::string name) = 0;
+  virtual Task<Result<Attr>> link(InodeId ino, InodeId newParent, std::string newName,
+                                  Caller caller = {}) = 0;
+  virtual Task<Result<void>> unlink(InodeId parent, std::string name, Caller caller = {}) = 0;
+  virtual Task<Result<void>> rmdir(InodeId parent, std::string name, Caller caller = {}) = 0;
   virtual Task<Result<void>> rename(InodeId parent, std::string name, InodeId newParent,
-                                    std::string newName, uint32_t flags) = 0;
+                                    std::string newName, uint32_t flags, Caller caller = {}) = 0;
   // `quiet`: with O_NOATIME.
   virtual Task<Result<DirPage>> readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
                                         bool quiet = false) = 0;
@@ -187,12 +193,20 @@ class Filesystem {
   virtual Task<Result<std::vector<std::string>>> listxattr(InodeId ino) = 0;
   // `dropSgid`: it is an access ACL, and the caller is not in the file's group.
   virtual Task<Result<void>> setxattr(InodeId ino, std::string name, std::string value,
-                                      uint32_t flags, bool dropSgid) = 0;
-  virtual Task<Result<void>> removexattr(InodeId ino, std::string name) = 0;
+                                      uint32_t flags, bool dropSgid, Caller caller = {}) = 0;
+  virtual Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) = 0;
   virtual Task<Result<Capacity>> statfs() = 0;
   // Everything that was written before is durable when it completes, of mapped memory too. Fails
   // with the first error of a file that none of its handles was told.
   virtual Task<Result<void>> sync() = 0;
+
+  // Tells the audit trail of an operation that the MDS does not see: on `path` in the view `ino`,
+  // or with an empty path on `ino` itself. The record is durable when it completes.
+  enum class Audited : uint8_t { kRead, kUnlinked };
+  virtual Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) = 0;
+  // Completes a caller that has a thread but no process name, so that an open for reading pays for
+  // that only if the file is watched. May be empty.
+  std::function<Caller(Caller)> describeCaller;
 
   struct Opened {
     Attr attr;
@@ -204,7 +218,8 @@ class Filesystem {
   };
   // `flags` as open(2): O_TRUNC, O_APPEND, O_DIRECT, O_SYNC, O_DSYNC count here. `clearSuid`: if it
   // truncates, see Writing.
-  virtual Task<Result<Opened>> open(InodeId ino, int flags, bool clearSuid = false) = 0;
+  virtual Task<Result<Opened>> open(InodeId ino, int flags, bool clearSuid = false,
+                                    Caller caller = {}) = 0;
   // What is there already is opened for root if it is a regular file; kStale otherwise: the caller
   // has to look at what it is, and at the rights to it.
   virtual Task<Result<Opened>> create(InodeId parent, std::string name, uint32_t mode, Maker maker,

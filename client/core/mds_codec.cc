@@ -53,6 +53,7 @@ ServerAttr readAttr(schema::Attr::Reader a) {
   out.parent = InodeId{a.getParent()};
   out.dataVersion = a.getDataVersion();
   out.view = a.getView();
+  out.watched = a.getWatched();
   out.chunkCount = a.getChunkCount();
   out.tailUnclean = a.getTailUnclean();
   out.changeVersion = a.getChangeVersion();
@@ -101,6 +102,14 @@ Result<ChunkList> readChunksReply(const InMessage& m) {
   auto body = m.body<schema::MdsReply>();
   if (!body.isChunks()) return otherKind();
   return readChunks(body.getChunks().getChunks());
+}
+
+void writeCaller(const Caller& caller, schema::Caller::Builder out) {
+  out.setUid(caller.uid);
+  out.setGid(caller.gid);
+  out.setLoginUid(caller.loginUid);
+  out.setPid(caller.pid);
+  out.setProcess(bytes(caller.process));
 }
 
 void writeLock(const HeldLock& lock, schema::FileLock::Builder out) {

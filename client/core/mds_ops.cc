@@ -50,6 +50,7 @@ Task<Result<ServerAttr>> MdsOps::getattr(InodeId ino) {
 Task<Result<ServerAttr>> MdsOps::setattr(InodeId ino, AttrChange change, SessionId holder) {
   auto reply = co_await session_.mutate(
       [&](Request r) {
+        writeCaller(change.caller, r.initCaller());
         auto s = r.initMutate().initSetattr();
         s.setIno(ino.value);
         if (change.mode) {
@@ -88,6 +89,7 @@ Task<Result<ServerAttr>> MdsOps::setattr(InodeId ino, AttrChange change, Session
 Task<Result<ServerEntry>> MdsOps::make(MakeRequest what) {
   auto reply = co_await session_.mutate(
       [&](Request r) {
+        writeCaller(what.caller, r.initCaller());
         auto m = r.initMutate().initMake();
         m.setParent(what.parent.value);
         m.setName(bytes(what.name));
@@ -105,9 +107,11 @@ Task<Result<ServerEntry>> MdsOps::make(MakeRequest what) {
   co_return enter(decode(*reply, readEntryReply));
 }
 
-Task<Result<ServerAttr>> MdsOps::link(InodeId ino, InodeId parent, std::string name) {
+Task<Result<ServerAttr>> MdsOps::link(InodeId ino, InodeId parent, std::string name,
+                                      Caller caller) {
   auto reply = co_await session_.mutate(
       [&](Request r) {
+        writeCaller(caller, r.initCaller());
         auto l = r.initMutate().initLink();
         l.setIno(ino.value);
         l.setParent(parent.value);
@@ -126,9 +130,11 @@ Result<InodeId> readKept(const InMessage& m) {
 }
 }  // namespace
 
-Task<Result<InodeId>> MdsOps::remove(InodeId parent, std::string name, bool directory, bool keep) {
+Task<Result<InodeId>> MdsOps::remove(InodeId parent, std::string name, bool directory, bool keep,
+                                     Caller caller) {
   auto reply = co_await session_.mutate(
       [&](Request r) {
+        writeCaller(caller, r.initCaller());
         auto m = r.initMutate().initRemove();
         m.setParent(parent.value);
         m.setName(bytes(name));
@@ -141,9 +147,11 @@ Task<Result<InodeId>> MdsOps::remove(InodeId parent, std::string name, bool dire
 }
 
 Task<Result<InodeId>> MdsOps::rename(InodeId parent, std::string name, InodeId newParent,
-                                     std::string newName, uint32_t flags, bool keep) {
+                                     std::string newName, uint32_t flags, bool keep,
+                                     Caller caller) {
   auto reply = co_await session_.mutate(
       [&](Request r) {
+        writeCaller(caller, r.initCaller());
         auto m = r.initMutate().initRename();
         m.setParent(parent.value);
         m.setName(bytes(name));
@@ -229,9 +237,10 @@ Task<Result<std::vector<std::string>>> MdsOps::listxattr(InodeId ino) {
 }
 
 Task<Result<void>> MdsOps::setxattr(InodeId ino, std::string name, std::string value,
-                                    uint32_t flags, bool dropSgid) {
+                                    uint32_t flags, bool dropSgid, Caller caller) {
   CO_TRY(co_await session_.mutate(
       [&](Request r) {
+        writeCaller(caller, r.initCaller());
         auto m = r.initMutate().initSetxattr();
         m.setIno(ino.value);
         m.setName(bytes(name));
@@ -243,14 +252,32 @@ Task<Result<void>> MdsOps::setxattr(InodeId ino, std::string name, std::string v
   co_return Result<void>{};
 }
 
-Task<Result<void>> MdsOps::removexattr(InodeId ino, std::string name) {
+Task<Result<void>> MdsOps::removexattr(InodeId ino, std::string name, Caller caller) {
   CO_TRY(co_await session_.mutate(
       [&](Request r) {
+        writeCaller(caller, r.initCaller());
         auto m = r.initMutate().initRemovexattr();
         m.setIno(ino.value);
         m.setName(bytes(name));
       },
       Repeat::kNever));
+  co_return Result<void>{};
+}
+
+Task<Result<void>> MdsOps::audit(Filesystem::Audited what, InodeId ino, std::string path,
+                                 Caller caller) {
+  auto reply = co_await session_.mutate(
+      [&](Request r) {
+        writeCaller(caller, r.initCaller());
+        auto m = r.initMutate().initAudit();
+        m.setIno(ino.value);
+        if (what == Filesystem::Audited::kRead)
+          m.setRead(bytes(path));
+        else
+          m.setUnlinked(bytes(path));
+      },
+      Repeat::kHarmless);
+  if (!reply && reply.error().code != Errc::kNotSupported) co_return fail(reply.error());
   co_return Result<void>{};
 }
 
@@ -418,6 +445,8 @@ Task<Result<ServerAttr>> MdsOps::commitWrite(CommitRequest what, SessionId holde
         c.setDropCapability(what.dropCapability);
         c.setSparse(what.sparse);
         c.setBlocks(what.blocks ? *what.blocks + 1 : 0);
+        auto writers = c.initWriters(static_cast<uint32_t>(what.writers.size()));
+        for (uint32_t i = 0; i < writers.size(); ++i) writeCaller(what.writers[i], writers[i]);
         if (what.written.empty()) return;
         auto list = c.initWritten(static_cast<uint32_t>(what.written.size()));
         for (uint32_t i = 0; i < list.size(); ++i) {

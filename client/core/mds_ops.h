@@ -39,6 +39,7 @@ struct ServerEntry {
 };
 inline constexpr size_t kFirstChunks = 16;
 inline constexpr uint32_t kMaxChunksPerCall = 1024;
+inline constexpr ptrdiff_t kMaxWritersPerCommit = 64;
 
 struct MakeRequest {
   InodeId parent;
@@ -48,6 +49,7 @@ struct MakeRequest {
   std::string target;    // symlinks
   bool open = false;     // regular files: and the session has it open afterwards
   bool unnamed = false;  // O_TMPFILE: in no directory
+  Caller caller = {};
 };
 
 struct CommitRequest {
@@ -62,6 +64,7 @@ struct CommitRequest {
   bool sparse = false;     // see mds.capnp
   std::optional<uint64_t> blocks = {};
   bool dropCapability = false;  // security.capability goes
+  std::vector<Caller> writers = {};
 };
 
 struct LockAnswer {
@@ -96,19 +99,22 @@ class MdsOps {
   // `holder`, with a size: see below.
   Task<Result<ServerAttr>> setattr(InodeId ino, AttrChange change, SessionId holder = {});
   Task<Result<ServerEntry>> make(MakeRequest what);
-  Task<Result<ServerAttr>> link(InodeId ino, InodeId parent, std::string name);
+  Task<Result<ServerAttr>> link(InodeId ino, InodeId parent, std::string name, Caller caller);
   // With `keep` they give the inode that has no name now and lives until it is released, if any.
-  Task<Result<InodeId>> remove(InodeId parent, std::string name, bool directory, bool keep);
+  Task<Result<InodeId>> remove(InodeId parent, std::string name, bool directory, bool keep,
+                               Caller caller);
   Task<Result<InodeId>> rename(InodeId parent, std::string name, InodeId newParent,
-                               std::string newName, uint32_t flags, bool keep);
+                               std::string newName, uint32_t flags, bool keep, Caller caller);
   Task<Result<LinkTarget>> readlink(InodeId ino);
   Task<Result<ServerPage>> readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus);
   Task<Result<std::string>> getxattr(InodeId ino, std::string name);
   Task<Result<std::vector<std::string>>> listxattr(InodeId ino);
   Task<Result<void>> setxattr(InodeId ino, std::string name, std::string value, uint32_t flags,
-                              bool dropSgid);
-  Task<Result<void>> removexattr(InodeId ino, std::string name);
+                              bool dropSgid, Caller caller);
+  Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller);
   Task<Result<Capacity>> statfs();
+  // Succeeds also with an MDS that has no audit trail.
+  Task<Result<void>> audit(Filesystem::Audited what, InodeId ino, std::string path, Caller caller);
 
   // `write`: it will be written, so that a write lease is welcome.
   Task<Result<ServerEntry>> open(InodeId ino, bool write);

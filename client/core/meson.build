@@ -1,6 +1,7 @@
 client_sources += files(
   'access_times.cc',
   'block_cache.cc',
+  'caller.cc',
   'chunk_io.cc',
   'chunk_map.cc',
   'dirty_map.cc',

@@ -37,22 +37,25 @@ class Mount final : public Filesystem {
   Task<Result<Attr>> mkdir(InodeId parent, std::string name, uint32_t mode, Maker maker) override;
   Task<Result<Attr>> symlink(InodeId parent, std::string name, std::string target,
                              Maker maker) override;
-  Task<Result<Attr>> link(InodeId ino, InodeId newParent, std::string newName) override;
-  Task<Result<void>> unlink(InodeId parent, std::string name) override;
-  Task<Result<void>> rmdir(InodeId parent, std::string name) override;
+  Task<Result<Attr>> link(InodeId ino, InodeId newParent, std::string newName,
+                          Caller caller = {}) override;
+  Task<Result<void>> unlink(InodeId parent, std::string name, Caller caller = {}) override;
+  Task<Result<void>> rmdir(InodeId parent, std::string name, Caller caller = {}) override;
   Task<Result<void>> rename(InodeId parent, std::string name, InodeId newParent,
-                            std::string newName, uint32_t flags) override;
+                            std::string newName, uint32_t flags, Caller caller = {}) override;
   Task<Result<DirPage>> readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
                                 bool quiet) override;
   Task<Result<std::string>> getxattr(InodeId ino, std::string name) override;
   Task<Result<std::vector<std::string>>> listxattr(InodeId ino) override;
   Task<Result<void>> setxattr(InodeId ino, std::string name, std::string value, uint32_t flags,
-                              bool dropSgid) override;
-  Task<Result<void>> removexattr(InodeId ino, std::string name) override;
+                              bool dropSgid, Caller caller = {}) override;
+  Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) override;
   Task<Result<Capacity>> statfs() override;
   Task<Result<void>> sync() override;
+  Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) override;
 
-  Task<Result<Opened>> open(InodeId ino, int flags, bool clearSuid = false) override;
+  Task<Result<Opened>> open(InodeId ino, int flags, bool clearSuid = false,
+                            Caller caller = {}) override;
   Task<Result<Opened>> create(InodeId parent, std::string name, uint32_t mode, Maker maker,
                               int flags) override;
   Task<Result<Opened>> tmpfile(InodeId parent, uint32_t mode, Maker maker, int flags) override;

@@ -23,7 +23,8 @@ MakeRequest openFile(InodeId parent, std::string name, uint32_t mode, const Make
           .rdev = 0,
           .target = {},
           .open = true,
-          .unnamed = false};
+          .unnamed = false,
+          .caller = maker.caller};
 }
 
 bool writable(int flags) {
@@ -31,11 +32,20 @@ bool writable(int flags) {
 }
 }  // namespace
 
-Task<Result<Filesystem::Opened>> Mount::open(InodeId ino, int flags, bool clearSuid) {
+Task<Result<Filesystem::Opened>> Mount::open(InodeId ino, int flags, bool clearSuid,
+                                             Caller caller) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
-  auto opened = co_await files_.open(ino, flags, clearSuid);
-  if (opened) opened->attr = access_.shown(opened->attr);
+  auto opened = co_await files_.open(ino, flags, clearSuid, caller);
+  CO_TRY(opened);
+  if (opened->attr.watched && (flags & O_ACCMODE) != O_WRONLY) {
+    auto recorded = co_await audit(Audited::kRead, ino, {}, std::move(caller));
+    if (!recorded) {
+      files_.release(*opened->handle);
+      co_return fail(recorded.error());
+    }
+  }
+  opened->attr = access_.shown(opened->attr);
   co_return opened;
 }
 
@@ -53,7 +63,7 @@ Task<Result<Filesystem::Opened>> Mount::create(InodeId parent, std::string name,
       // Nobody has checked whether the caller may open what others have made there, and what is no
       // file is not opened here. The kernel takes ESTALE for a reason to look again.
       if (maker.uid != 0 || !S_ISREG(there->mode)) co_return fail(Errc::kStale);
-      co_return co_await files_.open(there->ino, flags, false);
+      co_return co_await open(there->ino, flags, false, maker.caller);
     }
     if (there.error().code != Errc::kNotFound || i == kCreateTries) co_return fail(there.error());
   }
@@ -72,10 +82,12 @@ Task<Result<Filesystem::Opened>> Mount::createNew(MakeRequest what, int flags) {
   uint64_t connections = session_.connections();
   leases_.changed(what.parent);
   const InodeId parent = what.parent;
+  Caller caller = what.caller;
   auto entry = co_await mds_.make(std::move(what));
   leases_.changed(parent);
   CO_TRY(entry);
   Opened opened = files_.adopt(*entry, flags);
+  opened.handle->opener = std::move(caller);
   if (connections != session_.connections()) {
     // A reclaim in between did not name the new inode: say that it is open.
     auto again = co_await mds_.open(entry->attr.ino, true);
@@ -208,6 +220,7 @@ Task<Result<void>> Mount::fallocate(std::shared_ptr<Handle> h, int mode, uint64_
                                     uint64_t length) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  h->file->noteWriter(*h);
   auto done = co_await h->file->fallocate(*h, mode, offset, length);
   leases_.changed(h->file->ino());
   co_return done;
@@ -223,6 +236,7 @@ Task<Result<void>> Mount::zeroRange(std::shared_ptr<Handle> h, uint64_t offset, 
                                     bool keepSpace) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  h->file->noteWriter(*h);
   auto done = co_await h->file->zeroRange(*h, offset, length, keepSpace);
   leases_.changed(h->file->ino());
   co_return done;
@@ -244,6 +258,7 @@ Task<Result<uint64_t>> Mount::copyRange(std::shared_ptr<Handle> in, uint64_t inO
     co_return fail(Errc::kInvalid, "the ranges overlap");
   access_.read(in->file->attr());
   const InodeId target = out->file->ino();
+  out->file->noteWriter(*out);
   auto copied =
       co_await client::copyRange(std::move(in), inOffset, std::move(out), outOffset, length);
   leases_.changed(target);

@@ -134,7 +134,8 @@ Task<Result<Attr>> Mount::mknod(InodeId parent, std::string name, uint32_t mode,
                .rdev = rdev,
                .target = {},
                .open = false,
-               .unnamed = false});
+               .unnamed = false,
+               .caller = maker.caller});
 }
 
 Task<Result<Attr>> Mount::mkdir(InodeId parent, std::string name, uint32_t mode, Maker maker) {
@@ -152,37 +153,40 @@ Task<Result<Attr>> Mount::symlink(InodeId parent, std::string name, std::string 
                .rdev = 0,
                .target = std::move(target),
                .open = false,
-               .unnamed = false});
+               .unnamed = false,
+               .caller = maker.caller});
 }
 
-Task<Result<Attr>> Mount::link(InodeId ino, InodeId newParent, std::string newName) {
+Task<Result<Attr>> Mount::link(InodeId ino, InodeId newParent, std::string newName, Caller caller) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   Changing inode(leases_, ino);
   Changing directory(leases_, newParent);
-  auto attr = co_await mds_.link(ino, newParent, std::move(newName));
+  auto attr = co_await mds_.link(ino, newParent, std::move(newName), std::move(caller));
   CO_TRY(attr);
   co_return see(*attr);
 }
 
-Task<Result<void>> Mount::unlink(InodeId parent, std::string name) {
-  OpGate::Pass pass(gate_);
-  CO_TRY(pass.admitted());
-  co_return co_await dropName(mds_.remove(parent, std::move(name), false, !!hasInode));
-}
-
-Task<Result<void>> Mount::rmdir(InodeId parent, std::string name) {
-  OpGate::Pass pass(gate_);
-  CO_TRY(pass.admitted());
-  co_return co_await dropName(mds_.remove(parent, std::move(name), true, !!hasInode));
-}
-
-Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newParent,
-                                 std::string newName, uint32_t flags) {
+Task<Result<void>> Mount::unlink(InodeId parent, std::string name, Caller caller) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   co_return co_await dropName(
-      mds_.rename(parent, std::move(name), newParent, std::move(newName), flags, !!hasInode));
+      mds_.remove(parent, std::move(name), false, !!hasInode, std::move(caller)));
+}
+
+Task<Result<void>> Mount::rmdir(InodeId parent, std::string name, Caller caller) {
+  OpGate::Pass pass(gate_);
+  CO_TRY(pass.admitted());
+  co_return co_await dropName(
+      mds_.remove(parent, std::move(name), true, !!hasInode, std::move(caller)));
+}
+
+Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newParent,
+                                 std::string newName, uint32_t flags, Caller caller) {
+  OpGate::Pass pass(gate_);
+  CO_TRY(pass.admitted());
+  co_return co_await dropName(mds_.rename(parent, std::move(name), newParent, std::move(newName),
+                                          flags, !!hasInode, std::move(caller)));
 }
 
 Task<Result<DirPage>> Mount::readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
@@ -223,21 +227,28 @@ Task<Result<std::vector<std::string>>> Mount::listxattr(InodeId ino) {
 }
 
 Task<Result<void>> Mount::setxattr(InodeId ino, std::string name, std::string value, uint32_t flags,
-                                   bool dropSgid) {
+                                   bool dropSgid, Caller caller) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   ChangingXattrs changing(leases_, ino);
-  auto set =
-      co_await changeNames(mds_.setxattr(ino, std::move(name), std::move(value), flags, dropSgid));
+  auto set = co_await changeNames(
+      mds_.setxattr(ino, std::move(name), std::move(value), flags, dropSgid, std::move(caller)));
   if (auto file = files_.find(ino)) file->doubtCapability();
   co_return set;
 }
 
-Task<Result<void>> Mount::removexattr(InodeId ino, std::string name) {
+Task<Result<void>> Mount::removexattr(InodeId ino, std::string name, Caller caller) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   ChangingXattrs changing(leases_, ino);
-  co_return co_await changeNames(mds_.removexattr(ino, std::move(name)));
+  co_return co_await changeNames(mds_.removexattr(ino, std::move(name), std::move(caller)));
+}
+
+Task<Result<void>> Mount::audit(Audited what, InodeId ino, std::string path, Caller caller) {
+  OpGate::Pass pass(gate_);
+  CO_TRY(pass.admitted());
+  if (caller.process.empty() && describeCaller) caller = describeCaller(std::move(caller));
+  co_return co_await mds_.audit(what, ino, std::move(path), std::move(caller));
 }
 
 Task<Result<Capacity>> Mount::statfs() {

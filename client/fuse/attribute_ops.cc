@@ -87,6 +87,7 @@ void setattr(fuse_req_t r, fuse_ino_t ino, struct stat* st, int valid, fuse_file
                                       static_cast<uint64_t>(st->st_size), e.reactor.now()))
     return e.run(r, "setattr", replyAttr(e, r, e.fs.getattr(InodeId(ino))));
   AttrChange c;
+  c.caller = e.callerOf(r);
   if (valid & FUSE_SET_ATTR_MODE) c.mode = st->st_mode & 07777;
   if (valid & FUSE_SET_ATTR_UID) c.uid = st->st_uid;
   if (valid & FUSE_SET_ATTR_GID) c.gid = st->st_gid;
@@ -132,7 +133,8 @@ Task<Result<void>> setAccessAcl(FuseEdge& edge, fuse_req_t request, InodeId ino,
   auto attr = co_await edge.fs.getattr(ino);
   CO_TRY(attr);
   const bool dropSgid = (attr->mode & S_ISGID) != 0 && !Asker(request).inGroup(attr->gid);
-  co_return co_await edge.fs.setxattr(ino, std::move(name), std::move(value), flags, dropSgid);
+  co_return co_await edge.fs.setxattr(ino, std::move(name), std::move(value), flags, dropSgid,
+                                      edge.callerOf(request));
 }
 
 void setxattr(fuse_req_t r, fuse_ino_t ino, const char* name, const char* value, size_t size,
@@ -144,13 +146,14 @@ void setxattr(fuse_req_t r, fuse_ino_t ino, const char* name, const char* value,
   e.run(r, "setxattr",
         replyDone(r, std::strcmp(name, "system.posix_acl_access") == 0
                          ? setAccessAcl(e, r, InodeId(ino), name, std::move(bytes), how)
-                         : e.fs.setxattr(InodeId(ino), name, std::move(bytes), how, false)));
+                         : e.fs.setxattr(InodeId(ino), name, std::move(bytes), how, false,
+                                         e.callerOf(r))));
 }
 
 void removexattr(fuse_req_t r, fuse_ino_t ino, const char* name) {
   if (refuse(r, name)) return;
   auto& e = FuseEdge::of(r);
-  e.run(r, "removexattr", replyDone(r, e.fs.removexattr(InodeId(ino), name)));
+  e.run(r, "removexattr", replyDone(r, e.fs.removexattr(InodeId(ino), name, e.callerOf(r))));
 }
 
 void statfs(fuse_req_t r, fuse_ino_t) {

@@ -171,6 +171,7 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f)
           [this](InodeId ino, std::shared_ptr<PageDrops::Walk> walk) {
             return dropPages(ino, std::move(walk));
           }) {
+  fs.describeCaller = [this](Caller said) { return processes.describe(std::move(said)); };
   fs.hasInode = [this](InodeId ino) { return known_.contains(ino); };
   fs.onForget = [this](InodeId ino, Filesystem::Cached what) { return forget(ino, what); };
   fs.onDataChanged = [this](InodeId ino) {
@@ -196,6 +197,7 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f)
 
 FuseEdge::~FuseEdge() {
   fs.hasInode = {};
+  fs.describeCaller = {};
   fs.onForget = {};
   fs.onDataChanged = {};
   fs.onPageWait = {};

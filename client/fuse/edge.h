@@ -55,6 +55,7 @@
 #include "client/fuse/callers.h"
 #include "client/fuse/failed_writes.h"
 #include "client/fuse/page_drops.h"
+#include "client/fuse/processes.h"
 #include "client/fuse/under_way.h"
 #include "common/base/env.h"
 #include "common/metrics/metrics.h"
@@ -118,6 +119,14 @@ class FuseEdge {
   Env& env;
   UringReactor& reactor;
   Filesystem& fs;
+  Processes processes;
+
+  // The caller as far as the kernel names it; and completed from proc(5).
+  static Caller threadOf(fuse_req_t request) {
+    const fuse_ctx* c = fuse_req_ctx(request);
+    return {.uid = c->uid, .gid = c->gid, .pid = static_cast<uint32_t>(c->pid)};
+  }
+  Caller callerOf(fuse_req_t request) { return processes.describe(threadOf(request)); }
 
   // Runs `task`; if it fails, replies its errno. A task that succeeds has replied.
   void run(fuse_req_t request, const char* op, Task<Result<void>> task);

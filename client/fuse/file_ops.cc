@@ -114,7 +114,10 @@ Task<Result<void>> replyCopied(fuse_req_t request, Task<Result<uint64_t>> task) 
 void open(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
   const bool clearSuid = (info->flags & O_TRUNC) != 0 && !Asker(r).isRoot();
-  e.run(r, "open", replyOpen(e, r, *info, e.fs.open(InodeId(ino), info->flags, clearSuid)));
+  const bool changes = (info->flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY;
+  Caller caller = changes ? e.callerOf(r) : FuseEdge::threadOf(r);
+  e.run(r, "open",
+        replyOpen(e, r, *info, e.fs.open(InodeId(ino), info->flags, clearSuid, std::move(caller))));
 }
 
 void read(fuse_req_t r, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {

@@ -39,7 +39,10 @@ Task<Result<void>> replyCreate(FuseEdge& edge, fuse_req_t request, fuse_file_inf
 
 Maker makerOf(fuse_req_t request) {
   const fuse_ctx* c = fuse_req_ctx(request);
-  return {.uid = c->uid, .gid = c->gid, .umask = c->umask};
+  return {.uid = c->uid,
+          .gid = c->gid,
+          .umask = c->umask,
+          .caller = FuseEdge::of(request).callerOf(request)};
 }
 
 void lookup(fuse_req_t r, fuse_ino_t parent, const char* name) {
@@ -69,24 +72,25 @@ void readlink(fuse_req_t r, fuse_ino_t ino) {
 
 void link(fuse_req_t r, fuse_ino_t ino, fuse_ino_t parent, const char* name) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "link", replyEntry(e, r, e.fs.link(InodeId(ino), InodeId(parent), name)));
+  e.run(r, "link", replyEntry(e, r, e.fs.link(InodeId(ino), InodeId(parent), name, e.callerOf(r))));
 }
 
 void unlink(fuse_req_t r, fuse_ino_t parent, const char* name) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "unlink", replyDone(r, e.fs.unlink(InodeId(parent), name)));
+  e.run(r, "unlink", replyDone(r, e.fs.unlink(InodeId(parent), name, e.callerOf(r))));
 }
 
 void rmdir(fuse_req_t r, fuse_ino_t parent, const char* name) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "rmdir", replyDone(r, e.fs.rmdir(InodeId(parent), name)));
+  e.run(r, "rmdir", replyDone(r, e.fs.rmdir(InodeId(parent), name, e.callerOf(r))));
 }
 
 void rename(fuse_req_t r, fuse_ino_t parent, const char* name, fuse_ino_t newParent,
             const char* newName, unsigned flags) {
   auto& e = FuseEdge::of(r);
   e.run(r, "rename",
-        replyDone(r, e.fs.rename(InodeId(parent), name, InodeId(newParent), newName, flags)));
+        replyDone(r, e.fs.rename(InodeId(parent), name, InodeId(newParent), newName, flags,
+                                 e.callerOf(r))));
 }
 
 void create(fuse_req_t r, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* info) {

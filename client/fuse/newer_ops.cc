@@ -154,7 +154,11 @@ bool takeNewer(FuseEdge& edge, std::span<const uint8_t> request) {
       fuse_create_in in{};
       if (request.size() < sizeof header + sizeof in) return false;
       std::memcpy(&in, request.data() + sizeof header, sizeof in);
-      const Maker maker{.uid = header.uid, .gid = header.gid, .umask = in.umask};
+      const Maker maker{.uid = header.uid,
+                        .gid = header.gid,
+                        .umask = in.umask,
+                        .caller = edge.processes.describe(
+                            {.uid = header.uid, .gid = header.gid, .pid = header.pid})};
       edge.run(header.unique, "tmpfile", tmpfile(edge, header.unique, ino, in, maker));
       return true;
     }

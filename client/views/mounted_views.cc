@@ -53,6 +53,9 @@ MountedViews::MountedViews(Env& env, std::unique_ptr<Filesystem> below)
   below_->onHearCloses = [this](InodeId ino) {
     return onHearCloses ? onHearCloses(ino) : nothing();
   };
+  below_->describeCaller = [this](Caller c) {
+    return describeCaller ? describeCaller(std::move(c)) : c;
+  };
   below_->hasInode = [this](InodeId ino) { return hasInode && hasInode(ino); };
   below_->onDataChanged = [this](InodeId ino) {
     if (onDataChanged) onDataChanged(ino);
@@ -109,7 +112,7 @@ Task<Result<std::vector<DirEntry>>> MountedViews::namesIn(InodeId directory) {
   }
 }
 
-Task<Result<void>> MountedViews::makeView(InodeId directory, std::string kind) {
+Task<Result<void>> MountedViews::makeView(InodeId directory, std::string kind, Caller caller) {
   if (kind == "timeseries") kind = kTimeSeriesKind;
   if (kind != kTimeSeriesKind)
     co_return fail(Errc::kNotSupported, "views are of the kind timeseries, not '" + kind + "'");
@@ -122,15 +125,15 @@ Task<Result<void>> MountedViews::makeView(InodeId directory, std::string kind) {
   CO_TRY(names);
   if (!names->empty()) co_return fail(Errc::kNotEmpty);
   // The record first: `cairn view ls` passes over one without a view.
-  CO_TRY(co_await below_->setxattr(kRootInode, recordOf(directory), kind, 0, false));
-  CO_TRY(co_await below_->setxattr(directory, std::string(kViewMark), kind, 0, false));
+  CO_TRY(co_await below_->setxattr(kRootInode, recordOf(directory), kind, 0, false, caller));
+  CO_TRY(co_await below_->setxattr(directory, std::string(kViewMark), kind, 0, false, caller));
   CO_TRY(co_await noted(below_->getattr(directory)));
   if (viewAt(directory)) co_return Result<void>{};
-  CO_TRY(co_await removeView(directory));
+  CO_TRY(co_await removeView(directory, caller));
   co_return fail(Errc::kNotSupported, "the metadata server knows no views: update it first");
 }
 
-Task<Result<void>> MountedViews::removeView(InodeId directory) {
+Task<Result<void>> MountedViews::removeView(InodeId directory, Caller caller) {
   std::vector<std::string> own;
   if (auto view = views_.extract(directory); view && view.mapped()->engine) {
     own = view.mapped()->engine->ownFiles();
@@ -140,20 +143,20 @@ Task<Result<void>> MountedViews::removeView(InodeId directory) {
   if (state) {
     auto files = co_await namesIn(state->ino);
     CO_TRY(files);
-    for (const DirEntry& f : *files) CO_TRY(co_await below_->unlink(state->ino, f.name));
-    CO_TRY(co_await below_->rmdir(directory, kStateName));
+    for (const DirEntry& f : *files) CO_TRY(co_await below_->unlink(state->ino, f.name, caller));
+    CO_TRY(co_await below_->rmdir(directory, kStateName, caller));
   }
   for (const std::string& name : own) {
-    auto removed = co_await below_->unlink(directory, name);
+    auto removed = co_await below_->unlink(directory, name, caller);
     if (!removed && removed.error().code != Errc::kNotFound) co_return removed;
   }
-  CO_TRY(co_await below_->removexattr(directory, std::string(kViewMark)));
-  auto record = co_await below_->removexattr(kRootInode, recordOf(directory));
+  CO_TRY(co_await below_->removexattr(directory, std::string(kViewMark), caller));
+  auto record = co_await below_->removexattr(kRootInode, recordOf(directory), caller);
   if (!record && record.error().code != Errc::kNoAttribute) co_return record;
   co_return Result<void>{};
 }
 
-Task<Result<void>> MountedViews::removeIfEmpty(InodeId parent, std::string name) {
+Task<Result<void>> MountedViews::removeIfEmpty(InodeId parent, std::string name, Caller caller) {
   auto attr = co_await noted(below_->lookup(parent, name));
   CO_TRY(attr);
   const ViewPtr view = viewAt(attr->ino);
@@ -167,8 +170,8 @@ Task<Result<void>> MountedViews::removeIfEmpty(InodeId parent, std::string name)
     return e.name != kStateName && std::ranges::find(own, e.name) == own.end();
   });
   if (*holds || others) co_return fail(Errc::kNotEmpty);
-  CO_TRY(co_await removeView(attr->ino));
-  co_return co_await below_->rmdir(parent, std::move(name));
+  CO_TRY(co_await removeView(attr->ino, caller));
+  co_return co_await below_->rmdir(parent, std::move(name), caller);
 }
 
 // ---- What is derived ----

@@ -24,22 +24,26 @@ class MountedViews final : public Filesystem {
   Task<Result<Attr>> mkdir(InodeId parent, std::string name, uint32_t mode, Maker maker) override;
   Task<Result<Attr>> symlink(InodeId parent, std::string name, std::string target,
                              Maker maker) override;
-  Task<Result<Attr>> link(InodeId ino, InodeId newParent, std::string newName) override;
-  Task<Result<void>> unlink(InodeId parent, std::string name) override;
-  Task<Result<void>> rmdir(InodeId parent, std::string name) override;
+  Task<Result<Attr>> link(InodeId ino, InodeId newParent, std::string newName,
+                          Caller caller) override;
+  Task<Result<void>> unlink(InodeId parent, std::string name, Caller caller) override;
+  Task<Result<void>> rmdir(InodeId parent, std::string name, Caller caller) override;
   Task<Result<void>> rename(InodeId parent, std::string name, InodeId newParent,
-                            std::string newName, uint32_t flags) override;
+                            std::string newName, uint32_t flags, Caller caller) override;
   Task<Result<DirPage>> readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
                                 bool quiet) override;
   Task<Result<std::string>> getxattr(InodeId ino, std::string name) override;
   Task<Result<std::vector<std::string>>> listxattr(InodeId ino) override;
   Task<Result<void>> setxattr(InodeId ino, std::string name, std::string value, uint32_t flags,
-                              bool dropSgid) override;
-  Task<Result<void>> removexattr(InodeId ino, std::string name) override;
+                              bool dropSgid, Caller caller) override;
+  Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller) override;
   Task<Result<Capacity>> statfs() override { return below_->statfs(); }
   Task<Result<void>> sync() override { return below_->sync(); }
+  Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) override {
+    return below_->audit(what, ino, std::move(path), std::move(caller));
+  }
 
-  Task<Result<Opened>> open(InodeId ino, int flags, bool clearSuid) override;
+  Task<Result<Opened>> open(InodeId ino, int flags, bool clearSuid, Caller caller) override;
   Task<Result<Opened>> create(InodeId parent, std::string name, uint32_t mode, Maker maker,
                               int flags) override;
   Task<Result<Opened>> tmpfile(InodeId parent, uint32_t mode, Maker maker, int flags) override;
@@ -126,10 +130,11 @@ class MountedViews final : public Filesystem {
   // Whether something ordinary may be made there.
   Task<Result<void>> mayMake(InodeId parent, std::string name, bool directory);
   Task<Result<std::vector<DirEntry>>> listing(Place place, InodeId dir);
-  Task<Result<void>> makeView(InodeId directory, std::string kind);
-  Task<Result<void>> removeView(InodeId directory);
+  Task<Result<void>> removeDerived(Place place, bool directory, Caller caller);
+  Task<Result<void>> makeView(InodeId directory, std::string kind, Caller caller);
+  Task<Result<void>> removeView(InodeId directory, Caller caller);
   // An empty view goes like an empty directory.
-  Task<Result<void>> removeIfEmpty(InodeId parent, std::string name);
+  Task<Result<void>> removeIfEmpty(InodeId parent, std::string name, Caller caller);
   // The names in a directory below, without "." and "..".
   Task<Result<std::vector<DirEntry>>> namesIn(InodeId directory);
 

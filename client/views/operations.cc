@@ -62,37 +62,43 @@ Task<Result<Attr>> MountedViews::symlink(InodeId parent, std::string name, std::
   co_return co_await below_->symlink(parent, std::move(name), std::move(target), maker);
 }
 
-Task<Result<Attr>> MountedViews::link(InodeId ino, InodeId newParent, std::string newName) {
+Task<Result<Attr>> MountedViews::link(InodeId ino, InodeId newParent, std::string newName,
+                                      Caller caller) {
   if (isDerived(ino)) co_return fail(Errc::kCrossDevice);
   if (isDerived(newParent) || viewAt(newParent))
     CO_TRY(co_await mayMake(newParent, newName, false));
-  co_return co_await below_->link(ino, newParent, std::move(newName));
+  co_return co_await below_->link(ino, newParent, std::move(newName), caller);
 }
 
-Task<Result<void>> MountedViews::unlink(InodeId parent, std::string name) {
+Task<Result<void>> MountedViews::removeDerived(Place place, bool directory, Caller caller) {
+  CO_TRY(co_await place.view->engine->remove(place.path, directory));
+  co_return co_await audit(Audited::kUnlinked, place.view->directory, place.path, caller);
+}
+
+Task<Result<void>> MountedViews::unlink(InodeId parent, std::string name, Caller caller) {
   if (isDerived(parent) || viewAt(parent)) {
     bool below = false;
     auto place = co_await derivedAt(parent, name, below);
-    if (place) co_return co_await place->view->engine->remove(place->path, false);
+    if (place) co_return co_await removeDerived(std::move(*place), false, caller);
     if (!below) co_return fail(place.error());
   }
-  co_return co_await below_->unlink(parent, std::move(name));
+  co_return co_await below_->unlink(parent, std::move(name), caller);
 }
 
-Task<Result<void>> MountedViews::rmdir(InodeId parent, std::string name) {
+Task<Result<void>> MountedViews::rmdir(InodeId parent, std::string name, Caller caller) {
   if (isDerived(parent) || viewAt(parent)) {
     bool below = false;
     auto place = co_await derivedAt(parent, name, below);
-    if (place) co_return co_await place->view->engine->remove(place->path, true);
+    if (place) co_return co_await removeDerived(std::move(*place), true, caller);
     if (!below) co_return fail(place.error());
   }
-  auto removed = co_await below_->rmdir(parent, name);
+  auto removed = co_await below_->rmdir(parent, name, caller);
   if (removed || removed.error().code != Errc::kNotEmpty) co_return removed;
-  co_return co_await removeIfEmpty(parent, std::move(name));
+  co_return co_await removeIfEmpty(parent, std::move(name), caller);
 }
 
 Task<Result<void>> MountedViews::rename(InodeId parent, std::string name, InodeId newParent,
-                                        std::string newName, uint32_t flags) {
+                                        std::string newName, uint32_t flags, Caller caller) {
   for (const auto& [directory, entry] :
        {std::pair(parent, &name), std::pair(newParent, &newName)}) {
     if (!isDerived(directory) && !viewAt(directory)) continue;
@@ -102,7 +108,8 @@ Task<Result<void>> MountedViews::rename(InodeId parent, std::string name, InodeI
     if (place) co_return fail(Errc::kCrossDevice);
     if (!below) co_return fail(place.error());
   }
-  co_return co_await below_->rename(parent, std::move(name), newParent, std::move(newName), flags);
+  co_return co_await below_->rename(parent, std::move(name), newParent, std::move(newName), flags,
+                                    caller);
 }
 
 // ---- Extended attributes ----
@@ -124,26 +131,28 @@ Task<Result<std::vector<std::string>>> MountedViews::listxattr(InodeId ino) {
 }
 
 Task<Result<void>> MountedViews::setxattr(InodeId ino, std::string name, std::string value,
-                                          uint32_t flags, bool dropSgid) {
+                                          uint32_t flags, bool dropSgid, Caller caller) {
   if (isDerived(ino)) co_return fail(Errc::kNotSupported, kFixed);
   if (name != kViewMark)
-    co_return co_await below_->setxattr(ino, std::move(name), std::move(value), flags, dropSgid);
-  if (!value.empty()) co_return co_await makeView(ino, std::move(value));
+    co_return co_await below_->setxattr(ino, std::move(name), std::move(value), flags, dropSgid,
+                                        caller);
+  if (!value.empty()) co_return co_await makeView(ino, std::move(value), caller);
   if (!viewAt(ino)) co_return fail(Errc::kInvalid, "it is no view");
-  co_return co_await removeView(ino);
+  co_return co_await removeView(ino, caller);
 }
 
-Task<Result<void>> MountedViews::removexattr(InodeId ino, std::string name) {
+Task<Result<void>> MountedViews::removexattr(InodeId ino, std::string name, Caller caller) {
   if (isDerived(ino)) co_return fail(Errc::kNoAttribute);
   if (name == kViewMark && viewAt(ino))
     co_return fail(Errc::kPermission, "a view goes with its directory: cairn view rm");
-  co_return co_await below_->removexattr(ino, std::move(name));
+  co_return co_await below_->removexattr(ino, std::move(name), caller);
 }
 
 // ---- Files ----
 
-Task<Result<Filesystem::Opened>> MountedViews::open(InodeId ino, int flags, bool clearSuid) {
-  if (!isDerived(ino)) co_return co_await below_->open(ino, flags, clearSuid);
+Task<Result<Filesystem::Opened>> MountedViews::open(InodeId ino, int flags, bool clearSuid,
+                                                    Caller caller) {
+  if (!isDerived(ino)) co_return co_await below_->open(ino, flags, clearSuid, caller);
   auto place = placeOf(ino);
   CO_TRY(place);
   auto directory = co_await directoryOf(*place->view);
@@ -153,6 +162,8 @@ Task<Result<Filesystem::Opened>> MountedViews::open(InodeId ino, int flags, bool
   if (item->directory) co_return fail(Errc::kIsDirectory);
   if (!item->takesInput && ((flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC) != 0))
     co_return fail(Errc::kPermission, kFixed);
+  if (directory->watched && (flags & O_ACCMODE) != O_WRONLY)
+    CO_TRY(co_await audit(Audited::kRead, directory->ino, place->path, caller));
   auto opened = co_await place->view->engine->open(place->path);
   CO_TRY(opened);
   auto derived = std::make_shared<OpenDerived>(*place, std::move(*opened));

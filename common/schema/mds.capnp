@@ -46,7 +46,9 @@ struct MdsRequest {
     snapshotsOf @35 :UInt64;        # from administrators: that hold this inode as it is or was -> snapshots
     reach @36 :Reach;               # from OSDs: does the MDS reach the sender under this address? -> unreached
     dump @37 :DumpPart;             # from administrators: all metadata as a file -> dump
+    audit @38 :AuditRequest;        # from administrators -> audit
   }
+  caller @39 :Caller;       # of a change, for the audit trail
 }
 
 struct Reach {
@@ -274,6 +276,7 @@ struct Mutation {
     started @36 :Void;              # from the leader, before it serves: ids and epochs jump with the clock
     mapLost @37 :Void;              # from the leader: the metadata is an older copy; OSDs hold newer maps
     mapFound @38 :Types.ClusterMap; # from the leader: the newest of them takes the place of the older one
+    audit @39 :AuditChange;
   }
 }
 
@@ -360,6 +363,7 @@ struct CommitWrite {
   sparse @9 :Bool;          # there may be holes inside chunks from now on, or space behind the end
   blocks @10 :UInt64;       # so many blocks of 4 KiB are stored, plus one: a writer that has said so says another commit
                             # before it stores more. 0: not counted
+  writers @11 :List(Caller);  # opened the file and have written for the first time since. At most 64.
 }
 
 struct TailCleaned {
@@ -564,6 +568,7 @@ struct MdsReply {
     accessed @18 :List(UInt64);  # accessed: the inodes whose time of last access is now another than was said
     snapshots @22 :List(SnapshotInfo);
     schedules @23 :List(SnapshotSchedule);
+    audit @28 :AuditReply;
   }
 }
 
@@ -660,6 +665,7 @@ struct MapReply {
   nearlyFull @4 :List(UInt32);  # pools that lie on an OSD which has little room left: buffer nothing for them
   freeing @5 :Bool;           # to clients: there are deleted chunks whose space is still to be given back, or may soon be
   clockNs @7 :Int64;          # to clients: the time of day at the MDS. 0: this MDS does not know Setattr.heldNs
+  seal @8 :Data;              # heartbeat: the newest seal of the audit trail, for the OSD to keep
 }
 
 struct MdsPush {
@@ -712,6 +718,79 @@ struct StatusReply {
   struct Recovery { chunksLeft @0 :UInt64; bytesLeft @1 :UInt64; bytesPerSec @2 :UInt64; }
 }
 
+# ---- the audit trail: mds/audit/README.md ----
+
+struct Caller {
+  # The process that asks, as its machine describes it. Ids that are not known have all bits set.
+  uid @0 :UInt32 = 0xffffffff;
+  gid @1 :UInt32 = 0xffffffff;
+  loginUid @2 :UInt32 = 0xffffffff;
+  pid @3 :UInt32;
+  process @4 :Data;
+  host @5 :Text;              # only without a session
+}
+
+struct AuditChange {
+  struct Start {
+    on @0 :Bool;
+    last @1 :UInt64;          # the newest record in the files, and its head: restored metadata continues there
+    head @2 :Data;
+    seal @3 :Data;            # the newest in the files
+    settings @4 :Text;
+  }
+  ino @0 :UInt64;
+  union {
+    read @1 :Data;            # from clients: `ino` is opened for reading, or this path of the view `ino`
+    unlinked @2 :Data;        # from clients: this path of the view `ino` was removed
+    watch @3 :Bool;           # from administrators: reads below the directory `ino` are recorded, or no longer
+    start @4 :Start;          # from the leader, as are the following
+    seal @5 :Data;
+    archived @6 :UInt64;      # records up to this one are durable in files
+    fillNames @7 :UInt32;     # indexes the next so many names that were made while the trail was off
+  }
+}
+
+struct AuditRequest {
+  struct Search {
+    # Conditions that are empty hold for all records.
+    path @0 :Data;            # a pattern
+    uid @1 :UInt32 = 0xffffffff;
+    host @2 :Text;
+    ops @3 :List(Text);
+    ino @4 :UInt64;
+    sinceNs @5 :Int64;
+    untilNs @6 :Int64;
+    oldestFirst @7 :Bool;
+    from @8 :UInt64;          # the first record to look at; 0: the newest, or the oldest
+    limit @9 :UInt32;
+  }
+  union {
+    status @0 :Void;
+    seal @1 :Void;            # seals all records and writes them to files; answered like status
+    search @2 :Search;        # -> data, next, end, problems
+    read @3 :DumpPart;        # of a file -> data
+  }
+}
+
+struct AuditReply {
+  struct File { first @0 :UInt64; bytes @1 :UInt64; }
+  data @0 :Data;              # search: records, as in a block (common/audit/FORMAT.md)
+  next @1 :UInt64;            # Search.from of the next request
+  end @2 :Bool;
+  problems @3 :List(Text);
+  on @4 :Bool;
+  last @5 :UInt64;            # the newest record
+  seal @6 :Data;              # the newest
+  files @7 :List(File);
+  oldestNs @8 :Int64;
+  spaceBytes @9 :UInt64;
+  keepSec @10 :UInt64;
+  refusesWhenFull @11 :Bool;
+  forward @12 :Text;
+  forwarded @13 :UInt64;      # the newest record that the receiver has
+  watched @14 :List(Data);    # paths
+}
+
 # ---- the command log ----
 
 struct Command {
@@ -725,4 +804,6 @@ struct Command {
   openBy @6 :List(UInt64);    # remove and rename: sessions that have the victim open, as the leader knows
   answered @7 :List(SeqRange);
   onlyIfDone @8 :Bool;        # see MdsRequest
+  caller @9 :Caller;          # as in MdsRequest
+  address @10 :Text;          # of the connection that the request came over; empty: from the leader
 }

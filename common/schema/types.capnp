@@ -36,6 +36,7 @@ struct Attr {
   blocks @21 :UInt64;         # of 4 KiB that are stored of a sparse file, plus one. 0: not counted since it changed last;
                               # its writer counts them when it is closed (CommitWrite.blocks)
   view @22 :Bool;             # directories: they have the extended attribute user.cairn.kind, and are shown by an engine of the client
+  watched @23 :Bool;          # each open for reading is reported to the audit trail first (AuditChange.read)
 }
 
 enum Lease {

@@ -86,6 +86,8 @@ Result<void> dispatch(OpContext& ctx) {
       return fillParents(ctx, m.getFillParents());
     case Kind::SNAPSHOT_PURGE:
       return snapshotPurge(ctx, m.getSnapshotPurge());
+    case Kind::AUDIT:
+      break;
   }
   // Written by a newer program. Every member of this version answers the same, and the log goes on.
   return fail(Errc::kNotSupported, "this MDS does not know that kind of mutation");

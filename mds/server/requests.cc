@@ -130,6 +130,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return none();
     case MdsRequest::RECLAIM:
       co_return reclaim(session, request.getReclaim(), peer);
+    case MdsRequest::AUDIT:
+      break;
   }
   co_return fail(Errc::kNotSupported, "this metadata server does not know that request");
 }

@@ -404,6 +404,8 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
       out.body<schema::OsdReply>().setNone();
       co_return out;
     }
+    case schema::OsdRequest::SEALS:
+      break;
     case schema::OsdRequest::AWAITED:
       co_return awaited(ctx);
     case schema::OsdRequest::INCARNATION: {

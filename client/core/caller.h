@@ -1,0 +1,22 @@
+// The process that asks for a change, as the audit trail names it (man/cairn-audit.7).
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+namespace cairn::client {
+
+// The default names no process: the record then shows only the session.
+struct Caller {
+  static constexpr uint32_t kUnknown = UINT32_MAX;
+  uint32_t uid = kUnknown, gid = kUnknown;
+  uint32_t loginUid = kUnknown;  // sudo(8) and su(1) keep it
+  uint32_t pid = 0;
+  std::string process = {};  // as in /proc/PID/comm
+  bool operator==(const Caller&) const = default;
+};
+
+// This process, for programs that change files without a kernel mount.
+const Caller& ownCaller();
+
+}  // namespace cairn::client

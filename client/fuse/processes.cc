@@ -1,0 +1,81 @@
+#include "client/fuse/processes.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <charconv>
+
+namespace cairn::client {
+
+namespace {
+
+constexpr size_t kMostThreads = 32;
+
+uint32_t procNumber(std::string_view text) {
+  uint32_t number = Caller::kUnknown;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
+}
+
+// The last number in a line of /proc/PID/status. Of "Uid" and "Gid" that is the filesystem id.
+uint32_t lastInStatus(std::string_view status, std::string_view key) {
+  const size_t at = status.find(key);
+  if (at == status.npos) return Caller::kUnknown;
+  return procNumber(status.substr(status.rfind('\t', status.find('\n', at + 1)) + 1));
+}
+
+}  // namespace
+
+Processes::ProcFile::ProcFile(uint32_t thread, const char* name)
+    : fd_(::open(("/proc/" + std::to_string(thread) + "/" + name).c_str(), O_RDONLY | O_CLOEXEC)) {}
+
+Processes::ProcFile::~ProcFile() {
+  if (fd_ >= 0) ::close(fd_);
+}
+
+std::string_view Processes::ProcFile::read() {
+  const ssize_t bytes = fd_ < 0 ? 0 : ::pread(fd_, text_, sizeof text_, 0);
+  return {text_, static_cast<size_t>(std::max<ssize_t>(bytes, 0))};
+}
+
+Processes::Thread::Thread(uint32_t thread)
+    : id(thread),
+      status(thread, "status"),
+      login(thread, "loginuid"),
+      process(lastInStatus(status.read(), "\nTgid:")),
+      name(process, "comm") {}
+
+Caller Processes::describe(Caller said) {
+  if (said.pid == 0) return said;  // outside of our pid namespace
+  auto thread = std::ranges::find(threads_, said.pid, &Thread::id);
+  std::string_view login;
+  if (thread != threads_.end()) {
+    login = thread->login.read();
+    // Descriptors of a thread that has ended fail, also when a new thread has its number.
+    if (login.empty() && thread->status.read().empty()) {
+      threads_.erase(thread);
+      thread = threads_.end();
+    }
+  }
+  if (thread == threads_.end()) {
+    if (threads_.size() == kMostThreads) threads_.pop_back();
+    thread = threads_.emplace(threads_.begin(), said.pid);
+    login = thread->login.read();
+  }
+  threads_.splice(threads_.begin(), threads_, thread);
+
+  const std::string_view name = thread->name.read();
+  if (name.empty()) return said;
+  said.process = name.substr(0, name.size() - 1);
+  said.pid = thread->process;
+  said.loginUid = procNumber(login);
+  if (said.uid == Caller::kUnknown) {  // asker.h says when
+    const std::string_view status = thread->status.read();
+    said.uid = lastInStatus(status, "\nUid:");
+    said.gid = lastInStatus(status, "\nGid:");
+  }
+  return said;
+}
+
+}  // namespace cairn::client

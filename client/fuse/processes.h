@@ -1,0 +1,45 @@
+// Completes the caller of a request from proc(5), while the calling thread waits for the answer.
+//
+// Only descriptors are kept, no contents: a thread may call execve(2) or setfsuid(2) between two
+// requests, as shells and file servers do. One reactor thread.
+#pragma once
+
+#include <list>
+#include <string_view>
+
+#include "client/core/caller.h"
+
+namespace cairn::client {
+
+class Processes {
+ public:
+  // `said`: the ids that the kernel gave, and the thread as `pid`. It is returned unchanged if the
+  // thread cannot be seen.
+  Caller describe(Caller said);
+
+ private:
+  class ProcFile {
+   public:
+    ProcFile(uint32_t thread, const char* name);
+    ~ProcFile();
+    ProcFile(const ProcFile&) = delete;
+    ProcFile& operator=(const ProcFile&) = delete;
+    // The beginning of the file, valid until the next call. Empty if the thread has ended.
+    std::string_view read();
+
+   private:
+    const int fd_;
+    char text_[512];
+  };
+  struct Thread {
+    explicit Thread(uint32_t thread);
+    const uint32_t id;
+    ProcFile status, login;
+    const uint32_t process;
+    ProcFile name;  // of the process: threads may have names of their own
+  };
+
+  std::list<Thread> threads_;  // the most recent first
+};
+
+}  // namespace cairn::client
