@@ -411,6 +411,8 @@ struct SnapshotCreate {
   dir @0 :UInt64;
   name @1 :Data;            # empty, with snapshotCreate: made from the time
   scheduled @2 :Bool;       # from the leader, by the directory's schedule
+  file @3 :Data;            # not empty: the snapshot is of this one file of `dir`
+  fileIno @4 :UInt64;       # from the leader: the inode of `file` whose write leases it has recalled
 }
 
 struct SnapshotSchedule {
@@ -585,6 +587,10 @@ struct SnapshotInfo {
   name @3 :Data;
   timeNs @4 :Int64;
   removed @5 :Bool;           # only the space that it keeps is left
+  file @6 :Data;              # not empty: it is of the one file that had this name in `dir`
+  versionsLeft @7 :UInt64;    # of a removed one: old records that are not freed yet
+  moreLeft @8 :Bool;          # versionsLeft is a lower bound
+  expired @9 :List(Text);     # answer to snapshotCreate: mounts that expired while the snapshot waited for them
 }
 
 struct Blocker {

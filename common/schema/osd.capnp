@@ -36,6 +36,7 @@ struct OsdRequest {
     damaged @21 :Inventory; # from tools: what is lost of the groups that it leads. From the primary, to the others: chunks of
                             # the group of which they could not read everything, without ranges
     scrub @19 :ScrubRequest;   # from tools: all groups that it leads are due now; answered at once
+    places @26 :Places;    # from the primary, to the others: which blocks their chunks share
     incarnation @24 :Void; # which run of the daemon answers here
     awaited @22 :Void;     # from tools: which members of the group it has asked for something and not heard; answered at once
     seals @25 :Void;       # from tools: the seals of the audit trail that this OSD keeps
@@ -115,6 +116,7 @@ struct Changes {
   afterChunk @1 :UInt64;   # of that number: only chunks with greater ids; 2^64-1 for none
   limit @2 :UInt32;
   sizes @3 :Bool;          # and how many blocks they have
+  shares @4 :Bool;         # and whether they share blocks
 }
 
 struct ScrubRequest {
@@ -125,6 +127,12 @@ struct Digest {
   chunk @0 :UInt64;
   offset @1 :UInt32;       # multiples of 4 KiB
   length @2 :UInt32;       # at most 4 MiB
+}
+
+struct Places {
+  chunk @0 :UInt64;
+  from @1 :UInt32;         # blocks
+  to @2 :UInt32;
 }
 
 struct Inventory {
@@ -147,6 +155,7 @@ struct OsdReply {
     staged @9 :StagedReply;
     damaged @10 :DamagedReply;
     awaited @12 :List(Awaited);
+    places @15 :PlacesReply;
     incarnation @13 :UInt64;   # as in Heartbeat
     seals @14 :Data;       # one after the other (common/audit/FORMAT.md)
   }
@@ -208,12 +217,20 @@ struct ListReply {
 }
 
 struct ChangesReply {
-  struct Change { chunk @0 :UInt64; version @1 :UInt64; removed @2 :Bool; blocks @3 :UInt32; }
+  struct Change { chunk @0 :UInt64; version @1 :UInt64; removed @2 :Bool; blocks @3 :UInt32; shares @4 :Bool; }
   committed @0 :UInt64;    # the largest that it was told (Replicate.committed)
   last @1 :UInt64;         # the largest number of any mutation here
   trimmed @2 :UInt64;      # removals up to this number may be missing from `changes`
   changes @3 :List(Change);
   more @4 :Bool;
+}
+
+struct PlacesReply {
+  # Where the written blocks lie on the member's disk, in blocks. Two blocks with the same place are shared.
+  struct Run { first @0 :UInt32; count @1 :UInt32; place @2 :UInt64; }
+  runs @0 :List(Run);      # ascending
+  version @1 :UInt64;      # of the chunk
+  shares @2 :Bool;         # some of the places have another name, not counting the staged chunk
 }
 
 struct DigestReply {

@@ -406,6 +406,8 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
     }
     case schema::OsdRequest::SEALS:
       break;
+    case schema::OsdRequest::PLACES:
+      break;
     case schema::OsdRequest::AWAITED:
       co_return awaited(ctx);
     case schema::OsdRequest::INCARNATION: {
