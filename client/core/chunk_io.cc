@@ -104,6 +104,9 @@ Task<Result<void>> ChunkIo::ask(SessionId session, ChunkAddr at, Fill fill,
       co_return fail(Errc::kSessionExpired, "session " + std::to_string(session.value) +
                                                 " is over: what was not sent is lost");
     std::shared_ptr<const ClusterMap> map = maps_.map();
+    // A reader of a snapshot is not told when a chunk moves to another pool.
+    if (at.pool < map->poolsEnd && map->pool(at.pool) == nullptr)
+      co_return fail(Errc::kStale, "the chunk's pool was removed");
     if (emptied(*map, at) > began)
       co_return fail(Errc::kStale, "what its placement group held was given up for lost");
     auto reply = co_await attempt(*map, at, fill, payload, retry.limit(kAttemptTimeout));
@@ -161,7 +164,7 @@ Task<Result<void>> ChunkIo::ask(SessionId session, ChunkAddr at, Fill fill,
 }
 
 Task<Result<Buffer>> ChunkIo::read(ChunkAddr at, uint32_t offset, uint32_t length,
-                                   SessionId session, Recalled recalled) {
+                                   SessionId session, Recalled recalled, InodeId file) {
   CAIRN_ASSERT(offset % kBlockSize == 0 && length % kBlockSize == 0 && length <= kPieceSize,
                "reads are whole blocks of at most one piece");
   Buffer got;
@@ -170,6 +173,7 @@ Task<Result<Buffer>> ChunkIo::read(ChunkAddr at, uint32_t offset, uint32_t lengt
     read.setChunk(at.chunk.value);
     read.setOffset(offset);
     read.setLength(length);
+    read.setIno(file.value);
   };
   Check take = [&](const InMessage& reply) -> Result<void> {
     auto body = reply.body<schema::OsdReply>();

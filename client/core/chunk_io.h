@@ -77,8 +77,9 @@ class ChunkIo {
   // kLeaseLost, so that nobody waits for an OSD which only this client cannot reach.
   using Recalled = std::function<bool()>;
   // At most kPieceSize, whole blocks; exactly `length` bytes. A hole costs no memory.
+  // With `file`, the read counts for the heat of that file.
   Task<Result<Buffer>> read(ChunkAddr at, uint32_t offset, uint32_t length, SessionId session,
-                            Recalled recalled);
+                            Recalled recalled, InodeId file = {});
   // At most kMaxIoBytes, any bytes, of which all parts but the last end with a block. They do not
   // change until it completes.
   Task<Result<void>> write(ChunkAddr at, uint32_t offset, std::vector<Buffer> parts,

@@ -25,6 +25,11 @@ class ChunkMap {
   void learn(const ServerEntry& entry);
   // The chunk at `index`, or none for a hole.
   Task<Result<std::optional<ChunkAddr>>> find(uint32_t index);
+  // The pool of the chunk at `index`, if that chunk is known; otherwise `usual`.
+  [[nodiscard]] PoolId poolAt(uint32_t index, PoolId usual) const {
+    const auto it = chunks_.find(index);
+    return it == chunks_.end() ? usual : it->second.pool;
+  }
   // The first index in [index, end) that has a chunk, or none.
   Task<Result<std::optional<uint32_t>>> firstFrom(uint32_t index, uint32_t end);
   // The chunk at `index`, made if it does not exist; for sequential writers some more in advance.

@@ -126,7 +126,7 @@ Task<Result<Buffer>> File::readStored(uint64_t offset, uint64_t length, SessionI
     CO_TRY(chunk);
     if (!*chunk) co_return core_.io.zeros(length);
     auto got = co_await core_.io.read(**chunk, static_cast<uint32_t>(offset % kChunkSize),
-                                      static_cast<uint32_t>(length), session, recalled());
+                                      static_cast<uint32_t>(length), session, recalled(), ino_);
     if (got || !lookAgain(index, **chunk, got.error(), tries)) co_return got;
   }
 }

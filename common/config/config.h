@@ -84,5 +84,6 @@ std::span<const Setting> osdSettings();
 std::span<const Setting> clientSettings();
 std::span<const Setting> nbdSettings();
 std::span<const Setting> gatewaySettings();
+std::span<const Setting> tierdSettings();
 
 }  // namespace cairn

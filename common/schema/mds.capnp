@@ -47,6 +47,7 @@ struct MdsRequest {
     reach @36 :Reach;               # from OSDs: does the MDS reach the sender under this address? -> unreached
     dump @37 :DumpPart;             # from administrators: all metadata as a file -> dump
     audit @38 :AuditRequest;        # from administrators -> audit
+    tier @40 :AnyPointer;           # from administrators: TierRequest (tiering.capnp) -> tier
   }
   caller @39 :Caller;       # of a change, for the audit trail
 }
@@ -277,6 +278,7 @@ struct Mutation {
     mapLost @37 :Void;              # from the leader: the metadata is an older copy; OSDs hold newer maps
     mapFound @38 :Types.ClusterMap; # from the leader: the newest of them takes the place of the older one
     audit @39 :AuditChange;
+    tier @40 :AnyPointer;           # from the leader: TierCommand (tiering.capnp)
   }
 }
 
@@ -571,6 +573,7 @@ struct MdsReply {
     snapshots @22 :List(SnapshotInfo);
     schedules @23 :List(SnapshotSchedule);
     audit @28 :AuditReply;
+    tier @29 :AnyPointer;         # TierReply (tiering.capnp)
   }
 }
 
@@ -812,4 +815,5 @@ struct Command {
   onlyIfDone @8 :Bool;        # see MdsRequest
   caller @9 :Caller;          # as in MdsRequest
   address @10 :Text;          # of the connection that the request came over; empty: from the leader
+  overflowPool @11 :UInt32;   # make, allocChunks: new chunks go to this pool, because the file's is full
 }

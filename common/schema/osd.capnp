@@ -40,17 +40,20 @@ struct OsdRequest {
     incarnation @24 :Void; # which run of the daemon answers here
     awaited @22 :Void;     # from tools: which members of the group it has asked for something and not heard; answered at once
     seals @25 :Void;       # from tools: the seals of the audit trail that this OSD keeps
+    recentReads @26 :UInt64; # from tools: chunks that clients read within so many milliseconds
   }
   session @13 :UInt64;     # of the client that asks; 0 for daemons. A fenced one -> kSessionExpired (ClusterMap.fence)
   mapEpoch @14 :UInt64;    # an OSD with an older map gets a newer one before it serves this
   written @23 :Bool;       # read, write, zero, allocate, extents, clone: data was stored in the chunk (the target). kStale, and
                            # neither zeros nor a new chunk, if nothing of it is there
+  background @27 :Bool;    # read, write, extents: for a move between pools; it does not count as load of clients
 }
 
 struct Read {
   chunk @0 :UInt64;
   offset @1 :UInt32;       # multiples of 4 KiB
   length @2 :UInt32;       # at most 4 MiB
+  ino @3 :UInt64;          # of the file, for recentReads; 0: the read does not count
 }
 
 struct Write {
@@ -158,9 +161,16 @@ struct OsdReply {
     places @15 :PlacesReply;
     incarnation @13 :UInt64;   # as in Heartbeat
     seals @14 :Data;       # one after the other (common/audit/FORMAT.md)
+    recentReads @15 :List(RecentRead);
   }
   pgEpoch @6 :UInt64;      # ours, also with kStaleEpoch
   nearlyFull @11 :Bool;    # this store is, or (a primary says) that of another member: buffer nothing for this pool
+}
+
+struct RecentRead {
+  chunk @0 :UInt64;
+  ino @1 :UInt64;
+  agoMs @2 :UInt32;        # since its last read
 }
 
 struct Awaited {

@@ -87,6 +87,7 @@ Result<void> dispatch(OpContext& ctx) {
     case Kind::SNAPSHOT_PURGE:
       return snapshotPurge(ctx, m.getSnapshotPurge());
     case Kind::AUDIT:
+    case Kind::TIER:
       break;
   }
   // Written by a newer program. Every member of this version answers the same, and the log goes on.

@@ -131,6 +131,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
     case MdsRequest::RECLAIM:
       co_return reclaim(session, request.getReclaim(), peer);
     case MdsRequest::AUDIT:
+    case MdsRequest::TIER:
       break;
   }
   co_return fail(Errc::kNotSupported, "this metadata server does not know that request");

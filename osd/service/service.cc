@@ -405,6 +405,7 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
       co_return out;
     }
     case schema::OsdRequest::SEALS:
+    case schema::OsdRequest::RECENT_READS:
       break;
     case schema::OsdRequest::PLACES:
       break;
