@@ -40,7 +40,7 @@ struct OsdRequest {
     incarnation @24 :Void; # which run of the daemon answers here
     awaited @22 :Void;     # from tools: which members of the group it has asked for something and not heard; answered at once
     seals @25 :Void;       # from tools: the seals of the audit trail that this OSD keeps
-    recentReads @26 :UInt64; # from tools: chunks that clients read within so many milliseconds
+    recentReads @28 :UInt64; # from tools: chunks that clients read within so many milliseconds
   }
   session @13 :UInt64;     # of the client that asks; 0 for daemons. A fenced one -> kSessionExpired (ClusterMap.fence)
   mapEpoch @14 :UInt64;    # an OSD with an older map gets a newer one before it serves this
@@ -161,7 +161,7 @@ struct OsdReply {
     places @15 :PlacesReply;
     incarnation @13 :UInt64;   # as in Heartbeat
     seals @14 :Data;       # one after the other (common/audit/FORMAT.md)
-    recentReads @15 :List(RecentRead);
+    recentReads @16 :List(RecentRead);
   }
   pgEpoch @6 :UInt64;      # ours, also with kStaleEpoch
   nearlyFull @11 :Bool;    # this store is, or (a primary says) that of another member: buffer nothing for this pool
