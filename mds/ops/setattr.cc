@@ -4,6 +4,8 @@
 // large truncations are still being freed).
 #include <sys/stat.h>
 
+#include <algorithm>
+
 #include "mds/ops/attributes.h"
 #include "mds/ops/chunk_map.h"
 #include "mds/ops/ops.h"
@@ -52,7 +54,14 @@ Result<void> setattr(OpContext& ctx, schema::Setattr::Reader args) {
   if (args.getSetGid()) inode.gid = args.getGid();
   const bool any = args.getSetSize() || args.getClearSuid() || args.getSetMode() ||
                    args.getSetUid() || args.getSetGid() || args.getSetAtime() || args.getSetMtime();
-  if (any) ctx.changed(inode);
+  if (args.getHeldNs() != 0) {
+    // The holder has shown this ctime, so it is stored, unless it is ahead of this clock.
+    ctx.touch(inode);
+    inode.ctimeNs =
+        std::clamp(args.getHeldNs(), inode.ctimeNs, std::max(inode.ctimeNs + 1, ctx.timeNs()));
+  } else if (any) {
+    ctx.changed(inode);
+  }
   if (args.getSetAtime()) inode.atimeNs = args.getAtimeNow() ? ctx.timeNs() : args.getAtimeNs();
   if (args.getSetMtime()) inode.mtimeNs = args.getMtimeNow() ? ctx.timeNs() : args.getMtimeNs();
   ctx.replyAttr(inode);

@@ -110,7 +110,7 @@ Changed changedBy(Mutation::Reader m) {
 bool isHolders(Mutation::Reader m) {
   switch (m.which()) {
     case Mutation::SETATTR:
-      return m.getSetattr().getSetSize();
+      return m.getSetattr().getSetSize() || m.getSetattr().getHeldNs() != 0;
     case Mutation::ALLOC_CHUNKS:
     case Mutation::REMOVE_CHUNKS:
     case Mutation::COMMIT_WRITE:
@@ -211,6 +211,18 @@ Result<void> checkNotInView(Mutation::Reader m) {
       (m.isRename() && nameOf(m.getRename().getNewName()) == kSnapshotsName))
     return fail(Errc::kExists, "every directory has a .snap, in which its snapshots are");
   return {};
+}
+
+// The kernel asks for a directory's attributes after each change of a name. These grant no lease.
+void addDirectories(OutMessage& answer, const Changed& changed, StateMachine& state) {
+  std::vector<Inode> directories;
+  for (InodeId dir : std::set{changed.directory, changed.otherDirectory}) {
+    if (!dir) continue;
+    if (auto inode = state.inode(dir)) directories.push_back(std::move(*inode));
+  }
+  auto body = answer.header().getBody().getAs<schema::MdsReply>();
+  auto list = body.initChanged(static_cast<uint32_t>(directories.size()));
+  for (uint32_t i = 0; i < list.size(); ++i) directories[i].write(list[i]);
 }
 
 uint64_t idOf(const std::string& reply) {
@@ -384,8 +396,10 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (victim) forgetIfGone(victim);
   if (!takesLeases) co_return answerOf(*reply);
   const bool forWriting = m.isMake() && m.getMake().getOpen();
-  co_return answerWithLeases(*reply, session, repeated,
-                             forWriting ? LeaseMode::kWrite : LeaseMode::kRead);
+  auto answer = answerWithLeases(*reply, session, repeated,
+                                 forWriting ? LeaseMode::kWrite : LeaseMode::kRead);
+  if (answer && changed.directory) addDirectories(*answer, changed, state_);
+  co_return answer;
 }
 
 // An OSD speaks for itself: as the one that the connection registered or greeted as.

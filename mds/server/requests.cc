@@ -319,6 +319,7 @@ void Server::writeSpace(schema::MapReply::Builder reply) {
   auto pools = reply.initNearlyFull(static_cast<uint32_t>(full.size()));
   for (uint32_t i = 0; i < pools.size(); ++i) pools.set(i, full[i].value);
   reply.setFreeing(state_.counts().garbage != 0 || orphans_.busy());
+  reply.setClockNs(env_.reactor.wallNow());
 }
 
 Task<Result<OutMessage>> Server::removeLeaked(capnp::List<schema::StoredChunk>::Reader suspects,
