@@ -15,7 +15,8 @@ namespace cairn {
 namespace {
 
 // How much is received at once, and encrypted before it is sent and other work runs.
-constexpr size_t kPieceBytes = 256 * kKiB;
+// The peer decrypts one piece while the next is encrypted, and a piece stays in the CPU's cache.
+constexpr size_t kPieceBytes = 128 * kKiB;
 // Smaller parts are joined: each record costs 22 bytes and a microsecond.
 constexpr size_t kSmallPart = 4 * kKiB;
 // Nothing looks for a BIO by its type, and of new indices there are only 127 in a process.
@@ -88,7 +89,8 @@ struct TlsStream::Session {
   static int writeBio(BIO* bio, const char* bytes, int size) {
     auto* self = static_cast<Session*>(BIO_get_data(bio));
     BIO_clear_retry_flags(bio);
-    self->out.insert(self->out.end(), bytes, bytes + size);
+    const auto* first = reinterpret_cast<const uint8_t*>(bytes);
+    self->out.insert(self->out.end(), first, first + size);
     return size;
   }
   static long control(BIO*, int command, long, void*) { return command == BIO_CTRL_FLUSH ? 1 : 0; }
@@ -112,6 +114,9 @@ struct TlsStream::Session {
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_psk_use_session_callback(context, &useSecret);
     SSL_CTX_set_psk_find_session_callback(context, &findSecret);
+    // A server may pass over the secret and show a certificate, which OpenSSL accepts by default.
+    // This context trusts no authority, so verifying refuses every certificate.
+    if (role == Role::kClient) SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
     ssl = SSL_new(context);
     BIO* bio = BIO_new(method);
     CAIRN_ASSERT(ssl != nullptr && bio != nullptr, "OpenSSL has memory");

@@ -3,7 +3,9 @@
 import os
 import shutil
 import socket
+import ssl
 import stat
+import struct
 import subprocess
 import sys
 import threading
@@ -46,19 +48,34 @@ def refused(command, *words, **more):
 
 
 class Relay:
-    """Listens on [::1] and passes all connections on to the same port of 127.0.0.1."""
+    """Takes connections at `listener` and passes them on to the socket that `connect()` gives.
 
-    def __init__(self, port):
-        self.port = port
-        self.listener = socket.create_server(("::1", port), family=socket.AF_INET6)
+    With `impostor`, an ssl.SSLContext, it answers TLS itself, and keeps in `stolen` the bytes that it can decrypt.
+    """
+
+    def __init__(self, listener, connect, impostor=None):
+        self.listener, self.connect, self.impostor = listener, connect, impostor
+        self.port = listener.getsockname()[1]
+        self.tried, self.stolen = 0, b""
         threading.Thread(target=self.accept, daemon=True).start()
 
     def accept(self):
         while True:
             near, _ = self.listener.accept()
-            far = socket.create_connection(("127.0.0.1", self.port))
+            if self.impostor and near.recv(1, socket.MSG_PEEK) == b"\x16":
+                self.pose(near)
+                continue
+            far = self.connect()
             for a, b in ((near, far), (far, near)):
                 threading.Thread(target=self.copy, args=(a, b), daemon=True).start()
+
+    def pose(self, near):
+        self.tried += 1
+        try:
+            with self.impostor.wrap_socket(near, server_side=True) as inside:
+                self.stolen += inside.recv(65536)
+        except OSError:
+            pass  # the client has refused the certificate
 
     @staticmethod
     def copy(a, b):
@@ -67,7 +84,25 @@ class Relay:
                 b.sendall(part)
             b.shutdown(socket.SHUT_WR)
         except OSError:
-            pass  # one of them has closed it
+            pass  # one end has closed the connection
+
+
+def inside(machines, name, make):
+    """The socket that `make()` opens on that machine."""
+    with open("/proc/thread-self/ns/net", "rb") as home, open(f"/run/netns/{machines.ns(name)}", "rb") as there:
+        setns(there)
+        try:
+            return make()
+        finally:
+            setns(home)
+
+
+def packets(tap):
+    try:
+        while True:
+            yield tap.recv(1 << 17)
+    except BlockingIOError:
+        pass
 
 
 def one_machine():
@@ -86,7 +121,8 @@ def one_machine():
             check(answer.startswith("7 ") and key in answer, f"{addr} says {answer}")
 
         say("a program between a client and the server")
-        relay = Relay(int(mds.rsplit(":", 1)[1]))
+        port = int(mds.rsplit(":", 1)[1])
+        relay = Relay(socket.create_server(("::1", port), family=socket.AF_INET6), lambda: socket.create_connection(("127.0.0.1", port)))
         refused([CAIRN, "status", "--cluster", f"[::1]:{relay.port}"], "another program passes the connection on")
         sh([CAIRN, "status", "--cluster", mds])  # finds the key
 
@@ -118,9 +154,12 @@ class Secure(Programs):
         self.key = f"{self.root}/key"
         sh([CAIRN, "key", "new", self.key])
 
-    def up(self):
+    def start_mds(self, key=True):
         self.start("mds", CAIRN_MDS, "--set", f"mds.data={self.root}/mds", "--set", f"mds.listen={self.mds}", "--set", "mds.replicas=1",
-                   "--set", "mds.metrics_listen=", "--set", f"mds.key={self.key}")
+                   "--set", "mds.metrics_listen=", *(["--set", f"mds.key={self.key}"] if key else []))
+
+    def up(self):
+        self.start_mds()
         self.start("osd", CAIRN_OSD, "--set", f"osd.data={self.root}/osd", "--set", f"osd.mds={self.mds}", "--set", "osd.size=512MiB",
                    "--set", f"osd.listen={self.machines.address('near')}:7410", "--set", "osd.metrics_listen=",
                    "--set", f"osd.key={self.key}")
@@ -132,35 +171,74 @@ class Secure(Programs):
         self.stop("osd")
         self.stop("mds")
 
-    def listen(self):
-        """A socket that gets all that goes over the cable."""
-        with open("/proc/self/ns/net", "rb") as home, open(f"/run/netns/{self.machines.ns('far')}", "rb") as there:
-            setns(there)
-            try:
-                s = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3))  # ETH_P_ALL
-                s.bind(("eth0", 0))
-                s.setsockopt(socket.SOL_SOCKET, 33, 64 << 20)  # SO_RCVBUFFORCE
-                s.setblocking(False)
-                return s
-            finally:
-                setns(home)
+    def listen(self, machine, device):
+        """A socket that gets every packet of the device."""
+        s = inside(self.machines, machine, lambda: socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3)))  # ETH_P_ALL
+        s.bind((device, 0))
+        s.setsockopt(socket.SOL_SOCKET, 33, 64 << 20)  # SO_RCVBUFFORCE
+        s.setblocking(False)
+        return s
+
+    def connect(self, machine, port=7400):
+        return inside(self.machines, machine, lambda: socket.create_connection((self.machines.address("near"), port), 10))
+
+
+def old_proofs(c):
+    say("a proof that was heard on the servers' machine is said again")
+    with c.listen("near", "lo") as tap:
+        c.cairn("fsck")
+        hellos = {}  # (port of the server, of the client): {sequence number: frame}
+        for packet in packets(tap):
+            tcp = packet[34:]
+            source, target, sequence = struct.unpack_from("!HHI", tcp)
+            frame = tcp[(tcp[12] >> 4) * 4:]
+            if frame.startswith(b"CRN1") and frame[32:34] == bytes(2):  # RpcHeader.kind: hello
+                hellos.setdefault((target, source), {})[sequence] = frame
+    for port in (7400, 7410):
+        frames = next(f for (target, _), f in hellos.items() if target == port and len(f) == 2)
+        with c.connect("near", port) as s:
+            statuses = []
+            for frame in frames.values():
+                s.sendall(frame)
+                answer = s.recv(65536)
+                statuses.append(struct.unpack_from("<H", answer, 34)[0])
+        check(statuses[0] == 0 and statuses[1] != 0 and c.key.encode() in answer, f"port {port} says {statuses} {answer}")
+
+
+def false_servers(c):
+    say("a false server passes the first hello on, and answers TLS with a certificate")
+    sh(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=false", "-keyout", f"{c.root}/false.key",
+        "-out", f"{c.root}/false.pem"])
+    impostor = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    impostor.load_cert_chain(f"{c.root}/false.pem", f"{c.root}/false.key")
+    near = c.machines.address("near")
+    relay = Relay(inside(c.machines, "near", lambda: socket.create_server((near, 0))), lambda: c.connect("far"), impostor)
+    r = subprocess.run([*c.machines.on("far"), CAIRN, "status", "--cluster", f"{near}:{relay.port}"], capture_output=True,
+                       text=True, timeout=60, check=False)
+    check(relay.tried and not relay.stolen, f"{relay.tried} handshakes gave away {relay.stolen[:40]}")
+    check(r.returncode == 1 and "key" in r.stderr, f"{r}")
+
+    say("a server without the key takes the address under a running mount")
+    c.stop("mds")
+    c.start_mds(key=False)
+    with subprocess.Popen(["mkdir", c.mounts["mount"] + "/waits"]) as waiting:
+        eventually(lambda: "does not have the cluster's key" in sh(["cat", f"{c.root}/mount.log"]), "the mount refuses it")
+        check(waiting.poll() is None, "programs wait")
+        c.stop("mds")
+        c.start_mds()
+        check(waiting.wait(60) == 0, "and go on with the true server")
 
 
 def two_machines():
     with Secure() as c:
         say("what goes between two machines")
-        cable = c.listen()
+        cable = c.listen("far", "eth0")
         name, text = b"a-name-that-is-told", b"text that is written and read again; "
         write(os.path.join(c.mounts["mount"], name.decode()), text * 10_000)
         with open(os.path.join(c.mounts["mount"], name.decode()), "rb") as f:
             os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
             check(f.read() == text * 10_000, "it is read again")
-        heard = b""
-        try:
-            while True:
-                heard += cable.recv(65536)
-        except BlockingIOError:
-            pass
+        heard = b"".join(packets(cable))
         check(len(heard) > len(text) * 10_000, f"{len(heard)} bytes were heard")
         check(name not in heard and text not in heard, "neither names nor contents can be read")
         connections = c.status()["connections"]
@@ -174,9 +252,11 @@ def two_machines():
         refused(far, c.key, "No such file", "--key FILE")
         shutil.move(c.key + ".away", c.key)
         sh(far)
+        old_proofs(c)
+        false_servers(c)
 
 
-need("ip", "nsenter")
+need("ip", "nsenter", "openssl")
 if os.geteuid() != 0:
     skip("other users and other machines are played here: run as root")
 one_machine()
