@@ -19,6 +19,7 @@ namespace {
 
 constexpr size_t kMaxParts = 1024;  // UIO_MAXIOV of the kernel
 constexpr int kBacklog = 1024;
+constexpr int kUnixSendBytes = 2 << 20;
 
 // A descriptor until someone takes it over.
 class FdGuard {
@@ -195,8 +196,13 @@ class UringListener final : public Listener {
           fd == -ENETDOWN || fd == -EHOSTUNREACH || fd == -ENETUNREACH || fd == -ETIMEDOUT)
         continue;
       if (fd < 0) co_return fail(Errc::kUnavailable, errnoError(-fd, "accept on " + name_).message);
-      if (from.family() == AF_UNIX)
+      if (from.family() == AF_UNIX) {
+        // Linux does not grow this buffer as it does for TCP: with its default of 208 KiB a reply
+        // of 1 MiB takes five turns. The second call needs CAP_NET_ADMIN, and passes wmem_max.
+        setOption(fd, SOL_SOCKET, SO_SNDBUF, kUnixSendBytes);
+        setOption(fd, SOL_SOCKET, SO_SNDBUFFORCE, kUnixSendBytes);
         co_return std::make_unique<UringStream>(reactor_, fd, "a client of " + name_);
+      }
       tuneStream(fd);
       co_return std::make_unique<UringStream>(reactor_, fd, from.endpoint().text());
     }
