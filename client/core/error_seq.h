@@ -53,6 +53,8 @@ class ErrorSeq {
   [[nodiscard]] std::optional<Error> untold() const {
     return unseen_ ? std::optional<Error>(error_) : std::nullopt;
   }
+  // A sync of the whole mount has told it.
+  void told() { unseen_ = false; }
 
  private:
   Error error_;

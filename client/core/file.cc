@@ -319,10 +319,13 @@ Task<Result<void>> File::commit(bool sizeOnly) {
 }
 
 Task<Result<void>> File::sync(bool sizeOnly) {
+  const uint64_t held = state_.held().seal();
   co_await drain(0, UINT64_MAX);
   // The mount has ended under us: flushes were given up, and nobody recorded an error.
   if (core_.stop.isSet()) co_return fail(Errc::kCanceled, "the mount has ended");
-  co_return co_await commit(sizeOnly);
+  CO_TRY(co_await commit(sizeOnly));
+  if (sizeOnly || !state_.holds()) co_return Result<void>{};
+  co_return co_await sendHeld(held);
 }
 
 Task<void> File::settle() {
@@ -388,6 +391,7 @@ void File::loseUnflushed() {
   if (!pending()) return;
   // Flushes that are under way end by themselves, before what is written there from now on goes.
   dirty_.drop();
+  state_.held().remove(UINT64_MAX);
   state_.abandonCommit();
   chunks_.forgetUntold();
   // What OSDs have of it and the MDS does not know is somebody else's to overwrite now.

@@ -135,6 +135,12 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<void>> sync(bool sizeOnly);
   // Any change of attributes; a size truncates or extends, under the write lease.
   Task<Result<Attr>> setattr(AttrChange change);
+  // file_held.cc. Makes the change here, to be sent after the buffered data. False: the change is
+  // not of that kind, or nothing is buffered. `nowNs`: MapCache::mdsTimeNs().
+  bool hold(const AttrChange& change, int64_t nowNs);
+  [[nodiscard]] bool holds() const { return state_.holds(); }
+  // Whether close(2) may return before the file is stored.
+  [[nodiscard]] bool closesEarly() const;
   Task<Result<void>> fallocate(const Handle& handle, int mode, uint64_t offset, uint64_t length);
   Task<Result<uint64_t>> seek(uint64_t offset, int whence);
   // file_ranges.cc, for block devices; see Filesystem.
@@ -161,7 +167,7 @@ class File : public std::enable_shared_from_this<File> {
   Task<void> countBlocks();
   // Whether anything is not flushed or not committed.
   [[nodiscard]] bool pending() const {
-    return !dirty_.empty() || state_.uncommitted() || chunks_.anyReplaced();
+    return !dirty_.empty() || state_.uncommitted() || chunks_.anyReplaced() || state_.holds();
   }
   [[nodiscard]] bool flushed() const { return dirty_.empty(); }
   // Since when, or since when the last background flush runs.
@@ -259,6 +265,7 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<void>> storeRun(const DirtyMap::Run& run, SessionId session);
   Task<void> drain(uint64_t from, uint64_t to);
   Task<Result<void>> commit(bool sizeOnly);
+  Task<Result<void>> sendHeld(uint64_t upTo);
   // Only in `session`, in which the bytes were accepted.
   Task<Result<void>> store(uint64_t offset, std::vector<Buffer> parts, SessionId session);
   // An OSD refused a request for the chunk at `index`. True: it was removed, by us or by another
@@ -344,8 +351,8 @@ class File : public std::enable_shared_from_this<File> {
   size_t flushesInFlight_ = 0;
   uint64_t flushBytesInFlight_ = 0;
   TimePoint pendingSince_{}, writtenAt_{};
-  uint64_t learnedUnder_ = 0;  // LeaseTable::since() when the state was learned
-  uint64_t learnedAt_ = 0;     // Core::nameChanges when it was asked for
+  uint64_t learnedUnder_ = 0;    // LeaseTable::since() when the state was learned
+  uint64_t learnedAt_ = 0;       // Core::nameChanges when it was asked for
   uint64_t incapableUnder_ = 0;  // LeaseTable::since() when security.capability was dropped
   bool wasPending_ = false;
   bool settling_ = false;

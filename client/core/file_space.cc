@@ -21,8 +21,7 @@ uint32_t chunkOf(uint64_t offset) {
 Task<Result<Attr>> File::setattr(AttrChange change) {
   if (!change.size) {
     // Not under the lease: the MDS may let us wait for others, who wait for our lease.
-    co_await drain(0, UINT64_MAX);
-    CO_TRY(co_await commit(false));
+    CO_TRY(co_await sync(false));
     co_return co_await mutateAttr(std::move(change));
   }
   while (true) {
@@ -30,8 +29,7 @@ Task<Result<Attr>> File::setattr(AttrChange change) {
     CO_TRY(use);
     const SessionId session = core_.io.session();
     auto gate = co_await gate_.lock(0, 1, true);
-    co_await drain(0, UINT64_MAX);
-    CO_TRY(co_await commit(false));
+    CO_TRY(co_await sync(false));
     if (co_await unwanted()) co_return fail(Errc::kCanceled, "who asked for it was killed");
     auto attr = co_await resize(change, session);
     if (attr && uncounted()) {
@@ -102,8 +100,7 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
   const SessionId session = core_.io.session();
   auto gate = co_await gate_.lock(0, 1, true);
   CO_TRY(handle.usable());
-  co_await drain(0, UINT64_MAX);
-  CO_TRY(co_await commit(false));
+  CO_TRY(co_await sync(false));
   if (co_await unwanted()) co_return fail(Errc::kCanceled, "who asked for it was killed");
   CO_TRY(co_await uncount(session));
   holes_ = true;

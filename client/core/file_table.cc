@@ -4,11 +4,18 @@
 
 #include <algorithm>
 
+#include "common/logging/log.h"
+
 namespace cairn::client {
 
 namespace {
-// Files that are not open but still known, so that opening one again finds its cached data.
-constexpr size_t kMaxClosed = 4096;
+// Closed files stay known, so that opening one again finds its cached data: one for each block of
+// Options::cacheBytes, and at least so many.
+constexpr size_t kFewestClosed = 4096;
+// A close waits if so many earlier ones are not stored, or one is this old. That bounds the loss in
+// a crash.
+constexpr size_t kMaxClosing = 64;
+constexpr Duration kLongestClosing = 100ms;
 // Closes that come together go to the MDS together.
 constexpr Duration kReleaseDelay = 5ms;
 constexpr size_t kMaxReleases = 1024;
@@ -76,10 +83,17 @@ void FileTable::forget(InodeId ino) {
   core_.cache.drop(ino);
 }
 
+// Not while it is open, dirty or in use, nor before its error was reported.
+bool FileTable::evictable(InodeId ino) const {
+  auto it = files_.find(ino);
+  return it != files_.end() && it->second.use_count() == 1 && !it->second->errors().untold();
+}
+
 void FileTable::evict() {
-  for (size_t tries = closed_.size(); closed_.size() > kMaxClosed && tries > 0; --tries) {
+  const size_t most = std::max<size_t>(kFewestClosed, core_.options.cacheBytes / kBlockSize);
+  for (size_t tries = closed_.size(); closed_.size() > most && tries > 0; --tries) {
     InodeId ino = closed_.front();
-    if (files_[ino].use_count() > 1) {  // dirty, or somebody works with it
+    if (!evictable(ino)) {
       closed_.splice(closed_.end(), closed_, closed_.begin());
       continue;
     }
@@ -176,16 +190,41 @@ void FileTable::release(Handle& handle) {
   --file->handles;
   closed(file, handle.flags);
   if (file->opens != 0) return;
-  if (file->pending())
-    core_.scope.spawn(finishClosed(file));
+  if (file->pending() || closing_.contains(file->ino()))
+    startClosing(file);
   else
     queueRelease(file->ino());
 }
 
-// An unlinked file goes when nobody has it open: what is still dirty has to be out before.
+bool FileTable::closeEarly(const std::shared_ptr<File>& file) {
+  if (!file->pending() || !file->closesEarly() || closing_.size() >= kMaxClosing) return false;
+  const TimePoint old = core_.env.reactor.now() - kLongestClosing;
+  if (std::ranges::any_of(closing_, [old](const auto& c) { return c.second.since < old; }))
+    return false;
+  startClosing(file);
+  return true;
+}
+
+void FileTable::startClosing(const std::shared_ptr<File>& file) {
+  auto [it, isNew] = closing_.try_emplace(file->ino(), Closing{core_.env.reactor.now()});
+  it->second.again = true;
+  if (isNew) core_.scope.spawn(finishClosed(file));
+}
+
+// An unlinked file goes with its last release, so its data has to be stored before that.
 Task<void> FileTable::finishClosed(std::shared_ptr<File> file) {
-  co_await file->settle();
-  if (file->opens == 0) queueRelease(file->ino());
+  Closing& closing = closing_.at(file->ino());
+  while (!core_.stop.isSet() &&
+         (std::exchange(closing.again, false) || (file->opens == 0 && file->holds()))) {
+    closing.since = core_.env.reactor.now();
+    co_await file->settle();
+  }
+  closing_.erase(file->ino());
+  if (file->opens != 0) co_return;
+  if (auto lost = file->errors().untold())
+    core_.env.log.error("a closed file was not stored",
+                        {{"inode", file->ino().value}, {"reason", lost->text()}});
+  queueRelease(file->ino());
 }
 
 void FileTable::queueRelease(InodeId ino) {
@@ -195,6 +234,7 @@ void FileTable::queueRelease(InodeId ino) {
 }
 
 void FileTable::forgotten(InodeId ino) {
+  if (closedAt_.contains(ino) && evictable(ino)) forget(ino);
   if (kept_.erase(ino) == 0) return;
   toRelease_.insert(ino);
   releaseWanted_.set();
@@ -203,7 +243,7 @@ void FileTable::forgotten(InodeId ino) {
 std::vector<InodeId> FileTable::openInodes() const {
   std::vector<InodeId> out(kept_.begin(), kept_.end());
   for (const auto& [ino, file] : files_)
-    if (file->opens != 0) out.push_back(ino);
+    if (file->opens != 0 || closing_.contains(ino)) out.push_back(ino);
   std::ranges::sort(out);
   return out;
 }
@@ -244,7 +284,7 @@ Task<void> FileTable::flushAging() {
     const TimePoint now = core_.env.reactor.now();
     for (auto it = pending_.begin(); it != pending_.end();) {
       const auto& file = it->second;
-      if (!file->pending() && !file->settling()) {
+      if (!file->pending() && !file->settling() && !closing_.contains(it->first)) {
         it = pending_.erase(it);
         continue;
       }
@@ -276,7 +316,7 @@ Task<void> FileTable::writeBack(InodeId ino) {
 
 bool FileTable::keepsLease(InodeId ino) const {
   auto file = find(ino);
-  return file && (file->opens != 0 || file->pending());
+  return file && (file->opens != 0 || file->pending() || closing_.contains(ino));
 }
 
 bool FileTable::mapped(InodeId ino) const {
@@ -307,9 +347,12 @@ Task<Result<void>> FileTable::flushAll() {
   std::vector<Task<void>> settling;
   for (auto& [ino, file] : pending_) settling.push_back(settle(file));
   co_await whenAll(core_.env.reactor, std::move(settling));
-  for (auto& [ino, file] : files_)
-    if (auto e = file->errors().untold()) co_return fail(std::move(*e));
-  co_return Result<void>{};
+  Result<void> outcome;
+  for (auto& [ino, file] : files_) {
+    if (auto e = file->errors().untold(); e && outcome) outcome = fail(std::move(*e));
+    if (file->opens == 0) file->errors().told();
+  }
+  co_return outcome;
 }
 
 void FileTable::stop() {

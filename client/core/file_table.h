@@ -30,6 +30,8 @@ class FileTable {
   Task<Result<Filesystem::Opened>> open(InodeId ino, int flags, bool clearSuid, Caller caller);
   // Of a file that the MDS has made and opened.
   Filesystem::Opened adopt(const ServerEntry& entry, int flags);
+  // close(2): starts storing the file. False: the caller has to wait for that itself.
+  bool closeEarly(const std::shared_ptr<File>& file);
   void release(Handle& handle);
   // Counted as open here.
   [[nodiscard]] std::vector<InodeId> openInodes() const;
@@ -74,6 +76,8 @@ class FileTable {
   void relieve();
   void pushOut(PoolId pool);
   void queueRelease(InodeId ino);
+  [[nodiscard]] bool evictable(InodeId ino) const;
+  void startClosing(const std::shared_ptr<File>& file);
   Task<void> finishClosed(std::shared_ptr<File> file);
   static Task<void> settle(std::shared_ptr<File> file);
 
@@ -82,6 +86,11 @@ class FileTable {
   // Closed ones, oldest first, and where each is.
   std::list<InodeId> closed_;
   std::unordered_map<InodeId, std::list<InodeId>::iterator> closedAt_;
+  struct Closing {
+    TimePoint since{};
+    bool again = false;  // closed once more meanwhile
+  };
+  std::map<InodeId, Closing> closing_;  // finishClosed() runs
   TimePoint pushOutFrom_{};
   std::map<InodeId, std::shared_ptr<File>> pending_;  // something to flush or to commit, perhaps
   std::set<InodeId> kept_;                            // see keep()

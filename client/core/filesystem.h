@@ -45,7 +45,7 @@ struct Attr {
   PoolId pool;
   InodeId parent;  // directories
   uint64_t dataVersion = 0;
-  bool view = false;  // a directory whose data client/views shows
+  bool view = false;     // a directory whose data client/views shows
   bool watched = false;  // the audit trail records opens for reading
 };
 
@@ -134,10 +134,15 @@ struct Options {
   uint64_t writeBufferBytes = 128 * kMiB;  // dirty data of all files; writers wait beyond
   // Dirty data older than this is flushed, and a file without new writes after a sixth of it.
   Duration flushAge = 3s;
-  uint64_t readaheadBytes = 16 * kMiB;     // per sequential reader
+  uint64_t readaheadBytes = 16 * kMiB;  // per sequential reader
   Duration requestTimeout =
       0s;  // give up on dead daemons after this (kIo at the application); 0 = never
   AccessPolicy access{};
+  // False: flush() of a small file only starts storing it, and changes of mode, owner and times
+  // follow a file's buffered data (cairn-posix(7)).
+  bool closeWaits = true;
+  Duration connectTimeout = 10s;
+  bool connectsLater = false;  // mount() succeeds after connectTimeout, and operations wait
 };
 
 // How bytes are read.
@@ -152,7 +157,7 @@ struct Writing {
   bool intoPages = false;    // the cache above has them too, in pages that it has locked
   bool clearSuid = false;    // S_ISUID and S_ISGID go, if the file has them,
   std::function<bool()> mayKeepSuid = {};  // unless this says that the writer may keep them
-  bool dropCapability = false;  // security.capability goes, if the file has one
+  bool dropCapability = false;             // security.capability goes, if the file has one
   // As open(2) takes them. fcntl(2) may have changed them since, and pwritev2(2) adds to them.
   std::optional<int> flags = {};
 };
@@ -160,7 +165,7 @@ struct Writing {
 class Filesystem {
  public:
   virtual ~Filesystem() = default;
-  // Connects, opens a session, fetches the map. Fails when no MDS answers within 10 s or it
+  // Connects, opens a session, fetches the map. Fails when no MDS answers in time or it
   // refuses.
   static Task<Result<std::unique_ptr<Filesystem>>> mount(Env& env, Options options, MountInfo info);
   // Flushes everything, ends the session. The first flush error, if any.
@@ -310,8 +315,10 @@ class Filesystem {
   }
   // For how long the attributes that were just said of the inode may be kept without asking again,
   // unless onForget() is called before. Zero: not at all. To be asked when the answer is given,
-  // with no wait in between. Names are to be asked for every time.
+  // with no wait in between.
   virtual Duration mayCache(InodeId ino) = 0;
+  // The same for a name of `ino` (0: of any inode), unless onForget() of `dir` has completed before.
+  virtual Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) { return {}; }
   // kUntold: nothing was read or written of an open file since its pages were forgotten, and
   // nothing said that may be kept. Only what is still being dropped is to be waited for.
   enum class Cached : uint8_t { kAttributes, kPages, kUntold };

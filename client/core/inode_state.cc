@@ -28,6 +28,11 @@ bool InodeState::takeOver(const ServerAttr& a) {
 void InodeState::wrote(int64_t nowNs) {
   mtimeNs_ = nowNs;
   ++writes_;
+  held_.written();
+}
+
+void InodeState::hold(const AttrChange& change, int64_t nowNs) {
+  held_.add(change, std::max(merged(0).ctimeNs + 1, nowNs));
 }
 
 void InodeState::stored(uint64_t end) {
@@ -76,6 +81,7 @@ Attr InodeState::merged(uint64_t dirtyEnd) const {
     a.mtimeNs = *mtimeNs_;
     a.ctimeNs = std::max(a.ctimeNs + 1, a.mtimeNs);  // what commitWrite makes of it
   }
+  held_.applyTo(a);
   return a;
 }
 

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "client/core/held_changes.h"
 #include "client/core/mds_ops.h"
 
 namespace cairn::client {
@@ -43,6 +44,11 @@ class InodeState {
   // The size changed at the MDS by our doing: what was pending is settled.
   void resized();
 
+  // Shows the change from now on; see HeldChanges.
+  void hold(const AttrChange& change, int64_t nowNs);
+  HeldChanges& held() { return held_; }
+  [[nodiscard]] bool holds() const { return !held_.empty(); }
+
   struct Commit {
     uint64_t size = 0;  // 0: the MDS knows it
     std::optional<int64_t> mtimeNs;
@@ -64,6 +70,7 @@ class InodeState {
 
  private:
   ServerAttr server_;
+  HeldChanges held_;
   bool loaded_ = false, doubted_ = false;
   uint64_t dataVersion_ = 0;
   uint64_t storedEnd_ = 0;          // of what was flushed beyond the size that the MDS knows

@@ -28,6 +28,7 @@ void LeaseTable::drop(InodeId ino) {
   auto it = entries_.find(ino);
   order_.erase(it->second.at);
   entries_.erase(it);
+  if (hooks_.dropped) hooks_.dropped(ino);
 }
 
 // ---- What the MDS says ----

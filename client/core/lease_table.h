@@ -64,6 +64,8 @@ class LeaseTable {
     // does, until they are dropped. What was written into them comes as Urgency::kFromMapping
     // meanwhile, and is kept with the rest that is buffered. Must not wait.
     std::function<void()> lapsed;
+    // The lease of the inode has left the table. May be empty.
+    std::function<void(InodeId)> dropped = {};
   };
   LeaseTable(Env& env, Event& stop, TaskScope& scope, Hooks hooks);
   LeaseTable(const LeaseTable&) = delete;

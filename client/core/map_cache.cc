@@ -13,7 +13,8 @@ constexpr Duration kShortestBeat = 100ms;
 
 MapCache::MapCache(Env& env, Session& session, Event& stop, TaskScope& scope,
                    std::function<void(const ClusterMap&)> onChanged)
-    : session_(session),
+    : reactor_(env.reactor),
+      session_(session),
       stop_(stop),
       scope_(scope),
       onChanged_(std::move(onChanged)),
@@ -31,6 +32,8 @@ Result<void> MapCache::take(const InMessage& reply, bool keepalive) {
     nearlyFull_.clear();
     for (uint32_t pool : answer.getNearlyFull()) nearlyFull_.insert(PoolId{pool});
     freeing_ = answer.getFreeing();
+    clockNs_ = answer.getClockNs();
+    clockAt_ = reactor_.now();
     if (!answer.hasMap()) return std::shared_ptr<const ClusterMap>();
     return std::make_shared<const ClusterMap>(ClusterMap::read(answer.getMap()));
   });

@@ -41,6 +41,10 @@ class MapCache {
   [[nodiscard]] bool nearlyFull(PoolId pool) const { return nearlyFull_.contains(pool); }
   // Likewise: whether the space of deleted files is still to be given back.
   [[nodiscard]] bool freeing() const { return freeing_; }
+  // The time of day at the MDS, a little behind it. 0 if the MDS does not tell it.
+  [[nodiscard]] int64_t mdsTimeNs() const {
+    return clockNs_ == 0 ? 0 : clockNs_ + (reactor_.now() - clockAt_) / 1ns;
+  }
   // Asked before each keepalive: which OSDs this client does not reach, and why.
   std::function<std::map<OsdId, std::string>()> unreached;
   // What each keepalive says of this mount. Set before keepAlive().
@@ -51,6 +55,7 @@ class MapCache {
  private:
   Task<void> fetchQuietly();
   Result<void> take(const InMessage& reply, bool keepalive);
+  Reactor& reactor_;
   Session& session_;
   Event& stop_;
   TaskScope& scope_;
@@ -62,6 +67,8 @@ class MapCache {
   Duration lease_{};
   std::set<PoolId> nearlyFull_;
   bool freeing_ = false;
+  int64_t clockNs_ = 0;
+  TimePoint clockAt_{};
   Pulse news_;
 };
 

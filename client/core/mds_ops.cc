@@ -1,5 +1,7 @@
 #include "client/core/mds_ops.h"
 
+#include <cstdio>
+
 #include "client/core/decode.h"
 #include "client/core/mds_codec.h"
 
@@ -8,6 +10,7 @@ namespace cairn::client {
 void MdsOps::enter(const ServerAttr& attr) {
   leases_.granted(attr.ino, attr.lease, attr.leaseSerial);
   leases_.learnBare(attr.ino, attr.bare);
+  names_.learn(attr);
 }
 
 Result<ServerAttr> MdsOps::enter(Result<ServerAttr> attr) {
@@ -20,10 +23,34 @@ Result<ServerEntry> MdsOps::enter(Result<ServerEntry> entry) {
   return entry;
 }
 
+Result<void> MdsOps::enterChanged(const InMessage& reply) {
+  return decode(reply, [this](const InMessage& m) -> Result<void> {
+    for (auto changed : m.body<schema::MdsReply>().getChanged()) {
+      ServerAttr attr = readAttr(changed);
+      attr.lease = leases_.held(attr.ino);
+      names_.learn(attr);
+    }
+    return {};
+  });
+}
+
+// The reply to a mutation that has given an inode a name.
+Result<ServerEntry> MdsOps::enterNamed(const InMessage& reply, NameCache::Change& change) {
+  auto entry = decode(reply, readEntryReply);
+  TRY(entry);
+  change.done({entry->attr.ino});
+  TRY(enterChanged(reply));
+  return enter(std::move(entry));
+}
+
 // Every Fill below refers to its coroutine's own parameters, which live as long as the call.
 using Request = schema::MdsRequest::Builder;
 
 Task<Result<ServerAttr>> MdsOps::lookup(InodeId parent, std::string name) {
+  if (const std::optional<InodeId> known = names_.name(parent, name)) {
+    if (!*known) co_return fail(Errc::kNotFound);
+    if (const ServerAttr* attr = names_.attr(*known)) co_return *attr;
+  }
   auto reply = co_await session_.query([&](Request r) {
     auto lookup = r.initLookup();
     lookup.setParent(parent.value);
@@ -32,7 +59,10 @@ Task<Result<ServerAttr>> MdsOps::lookup(InodeId parent, std::string name) {
   CO_TRY(reply);
   auto found = decode(*reply, [&](const InMessage& m) -> Result<ServerEntry> {
     auto body = m.body<schema::MdsReply>();
-    if (body.getDirLease()) leases_.granted(parent, LeaseMode::kRead, body.getLeaseSerial());
+    if (body.getDirLease()) {
+      leases_.granted(parent, LeaseMode::kRead, body.getLeaseSerial());
+      names_.learn(parent, name, InodeId{body.isEntry() ? body.getEntry().getAttr().getIno() : 0});
+    }
     if (body.isNone()) return fail(Errc::kNotFound);
     return readEntryReply(m);
   });
@@ -42,12 +72,15 @@ Task<Result<ServerAttr>> MdsOps::lookup(InodeId parent, std::string name) {
 }
 
 Task<Result<ServerAttr>> MdsOps::getattr(InodeId ino) {
+  if (const ServerAttr* attr = names_.attr(ino)) co_return *attr;
   auto reply = co_await session_.query([ino](Request r) { r.setGetattr(ino.value); });
   CO_TRY(reply);
   co_return enter(decode(*reply, readAttrReply));
 }
 
-Task<Result<ServerAttr>> MdsOps::setattr(InodeId ino, AttrChange change, SessionId holder) {
+Task<Result<ServerAttr>> MdsOps::setattr(InodeId ino, AttrChange change, SessionId holder,
+                                         int64_t heldNs) {
+  NameCache::Change changing(names_, ino);
   auto reply = co_await session_.mutate(
       [&](Request r) {
         writeCaller(change.caller, r.initCaller());
@@ -80,13 +113,16 @@ Task<Result<ServerAttr>> MdsOps::setattr(InodeId ino, AttrChange change, Session
           s.setMtimeNs(change.mtime->ns);
         }
         s.setClearSuid(change.clearSuid);
+        s.setHeldNs(heldNs);
       },
-      Repeat::kNever, change.size ? std::optional(holder) : std::nullopt);
+      Repeat::kNever, change.size || heldNs != 0 ? std::optional(holder) : std::nullopt);
   CO_TRY(reply);
+  changing.done();
   co_return enter(decode(*reply, readAttrReply));
 }
 
 Task<Result<ServerEntry>> MdsOps::make(MakeRequest what) {
+  NameCache::Change changing(names_, {}, {{what.parent, what.name}});
   auto reply = co_await session_.mutate(
       [&](Request r) {
         writeCaller(what.caller, r.initCaller());
@@ -104,11 +140,12 @@ Task<Result<ServerEntry>> MdsOps::make(MakeRequest what) {
       },
       Repeat::kNever);
   CO_TRY(reply);
-  co_return enter(decode(*reply, readEntryReply));
+  co_return enterNamed(*reply, changing);
 }
 
 Task<Result<ServerAttr>> MdsOps::link(InodeId ino, InodeId parent, std::string name,
                                       Caller caller) {
+  NameCache::Change changing(names_, ino, {{parent, name}});
   auto reply = co_await session_.mutate(
       [&](Request r) {
         writeCaller(caller, r.initCaller());
@@ -119,7 +156,7 @@ Task<Result<ServerAttr>> MdsOps::link(InodeId ino, InodeId parent, std::string n
       },
       Repeat::kNever);
   CO_TRY(reply);
-  auto entry = enter(decode(*reply, readEntryReply));
+  auto entry = enterNamed(*reply, changing);
   CO_TRY(entry);
   co_return entry->attr;
 }
@@ -132,6 +169,7 @@ Result<InodeId> readKept(const InMessage& m) {
 
 Task<Result<InodeId>> MdsOps::remove(InodeId parent, std::string name, bool directory, bool keep,
                                      Caller caller) {
+  NameCache::Change changing(names_, {}, {{parent, name, true}});
   auto reply = co_await session_.mutate(
       [&](Request r) {
         writeCaller(caller, r.initCaller());
@@ -143,12 +181,15 @@ Task<Result<InodeId>> MdsOps::remove(InodeId parent, std::string name, bool dire
       },
       Repeat::kNever);
   CO_TRY(reply);
+  changing.done({InodeId{}});
+  CO_TRY(enterChanged(*reply));
   co_return decode(*reply, readKept);
 }
 
 Task<Result<InodeId>> MdsOps::rename(InodeId parent, std::string name, InodeId newParent,
                                      std::string newName, uint32_t flags, bool keep,
                                      Caller caller) {
+  NameCache::Change changing(names_, {}, {{parent, name, true}, {newParent, newName, true}});
   auto reply = co_await session_.mutate(
       [&](Request r) {
         writeCaller(caller, r.initCaller());
@@ -162,6 +203,13 @@ Task<Result<InodeId>> MdsOps::rename(InodeId parent, std::string name, InodeId n
       },
       Repeat::kNever);
   CO_TRY(reply);
+  const std::optional<InodeId> moved = changing.before(0), replaced = changing.before(1);
+  // Two names of one inode both stay, and so do those of an exchange or a whiteout.
+  if (moved && replaced && moved != replaced && (flags & ~uint32_t{RENAME_NOREPLACE}) == 0)
+    changing.done({InodeId{}, moved});
+  else
+    changing.done();
+  CO_TRY(enterChanged(*reply));
   co_return decode(*reply, readKept);
 }
 
@@ -197,6 +245,7 @@ Task<Result<ServerPage>> MdsOps::readdir(InodeId dir, uint64_t cookie, uint32_t 
       entry.ino = InodeId{e.getIno()};
       entry.type = e.getType();
       entry.cookie = e.getCookie();
+      if (body.getDirLease()) names_.learn(dir, entry.name, entry.ino);
       out.page.entries.push_back(std::move(entry));
       if (plus) {
         ServerAttr attr = readAttr(e.getAttr());
@@ -238,6 +287,7 @@ Task<Result<std::vector<std::string>>> MdsOps::listxattr(InodeId ino) {
 
 Task<Result<void>> MdsOps::setxattr(InodeId ino, std::string name, std::string value,
                                     uint32_t flags, bool dropSgid, Caller caller) {
+  NameCache::Change changing(names_, ino);
   CO_TRY(co_await session_.mutate(
       [&](Request r) {
         writeCaller(caller, r.initCaller());
@@ -253,6 +303,7 @@ Task<Result<void>> MdsOps::setxattr(InodeId ino, std::string name, std::string v
 }
 
 Task<Result<void>> MdsOps::removexattr(InodeId ino, std::string name, Caller caller) {
+  NameCache::Change changing(names_, ino);
   CO_TRY(co_await session_.mutate(
       [&](Request r) {
         writeCaller(caller, r.initCaller());
@@ -402,6 +453,7 @@ Task<Result<ChunkList>> MdsOps::chunks(InodeId ino, uint32_t first, uint32_t cou
 
 Task<Result<ChunkList>> MdsOps::allocChunks(InodeId ino, uint32_t first, uint32_t count,
                                             SessionId holder, std::vector<ChunkId> near, bool own) {
+  NameCache::Change changing(names_, ino);
   auto reply = co_await session_.mutate(
       [&](Request r) {
         auto alloc = r.initMutate().initAllocChunks();
@@ -418,14 +470,17 @@ Task<Result<ChunkList>> MdsOps::allocChunks(InodeId ino, uint32_t first, uint32_
 
 Task<Result<ServerAttr>> MdsOps::removeChunks(InodeId ino, uint32_t first, uint32_t count,
                                               SessionId holder) {
+  NameCache::Change changing(names_, ino);
   auto reply = co_await session_.mutate(
       [=](Request r) { fillChunks(r.initMutate().initRemoveChunks(), ino, first, count); },
       Repeat::kNever, holder);
   CO_TRY(reply);
+  changing.done();
   co_return enter(decode(*reply, readAttrReply));
 }
 
 Task<Result<ServerAttr>> MdsOps::commitWrite(CommitRequest what, SessionId holder) {
+  NameCache::Change changing(names_, what.ino);
   auto reply = co_await session_.mutate(
       [&](Request r) {
         auto c = r.initMutate().initCommitWrite();
@@ -456,6 +511,7 @@ Task<Result<ServerAttr>> MdsOps::commitWrite(CommitRequest what, SessionId holde
       },
       Repeat::kNever, holder);
   CO_TRY(reply);
+  changing.done();
   co_return enter(decode(*reply, readAttrReply));
 }
 
@@ -484,6 +540,7 @@ Task<Result<std::vector<InodeId>>> MdsOps::accessed(const std::vector<AccessTime
 }
 
 Task<Result<ServerAttr>> MdsOps::tailCleaned(InodeId ino, uint64_t size, SessionId holder) {
+  NameCache::Change changing(names_, ino);
   auto reply = co_await session_.mutate(
       [=](Request r) {
         auto t = r.initMutate().initTailCleaned();
@@ -492,6 +549,7 @@ Task<Result<ServerAttr>> MdsOps::tailCleaned(InodeId ino, uint64_t size, Session
       },
       Repeat::kHarmless, holder);
   CO_TRY(reply);
+  changing.done();
   co_return enter(decode(*reply, readAttrReply));
 }
 

@@ -10,22 +10,10 @@
 #include "client/core/chunk_io.h"
 #include "client/core/filesystem.h"
 #include "client/core/lease_table.h"
+#include "client/core/name_cache.h"
 #include "client/core/session.h"
 
 namespace cairn::client {
-
-// What the MDS says of an inode: what stat(2) shows and what the data path needs.
-struct ServerAttr : Attr {
-  uint32_t chunkCount = 0;
-  bool tailUnclean = false;            // see types.capnp
-  uint64_t changeVersion = 0;          // grows with every change of the inode
-  LeaseMode lease = LeaseMode::kNone;  // what the session holds from this answer on
-  uint64_t leaseSerial = 0;
-  bool bare = false;  // no extended attributes, no access control list
-  // See types.capnp.
-  bool sparse = false;
-  std::optional<uint64_t> blocks;
-};
 
 // Chunks that exist in [first, first + count) of a file.
 struct ChunkList {
@@ -92,12 +80,16 @@ struct LinkTarget {
 class MdsOps {
  public:
   // Leases that come with answers are entered into `leases` before an operation returns.
-  MdsOps(Session& session, LeaseTable& leases) : session_(session), leases_(leases) {}
+  MdsOps(Session& session, LeaseTable& leases)
+      : session_(session), leases_(leases), names_(leases) {}
+  NameCache& names() { return names_; }
 
+  // These two answer from names() if they can.
   Task<Result<ServerAttr>> lookup(InodeId parent, std::string name);
   Task<Result<ServerAttr>> getattr(InodeId ino);
-  // `holder`, with a size: see below.
-  Task<Result<ServerAttr>> setattr(InodeId ino, AttrChange change, SessionId holder = {});
+  // `holder`, with a size: see below. Also with `heldNs`, see mds.capnp.
+  Task<Result<ServerAttr>> setattr(InodeId ino, AttrChange change, SessionId holder = {},
+                                   int64_t heldNs = 0);
   Task<Result<ServerEntry>> make(MakeRequest what);
   Task<Result<ServerAttr>> link(InodeId ino, InodeId parent, std::string name, Caller caller);
   // With `keep` they give the inode that has no name now and lives until it is released, if any.
@@ -153,8 +145,11 @@ class MdsOps {
   void enter(const ServerAttr& attr);
   Result<ServerAttr> enter(Result<ServerAttr> attr);
   Result<ServerEntry> enter(Result<ServerEntry> entry);
+  Result<void> enterChanged(const InMessage& reply);
+  Result<ServerEntry> enterNamed(const InMessage& reply, NameCache::Change& change);
   Session& session_;
   LeaseTable& leases_;
+  NameCache names_;
 };
 
 }  // namespace cairn::client

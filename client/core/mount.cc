@@ -6,7 +6,6 @@
 namespace cairn::client {
 
 namespace {
-constexpr Duration kMountPatience = 10s;
 // Pages that the kernel drops: 4 GiB a second were measured on a busy machine.
 constexpr uint64_t kDropBytesPerSec = kGiB;
 }  // namespace
@@ -24,6 +23,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
               .holdings =
                   [this] {
                     files_.doubtAccesses();  // pushes may have been lost
+                    mds_.names().doubtAttrs();
                     return Session::Holdings{.open = files_.openInodes(),
                                              .read = leases_.all(LeaseMode::kRead),
                                              .write = leases_.all(LeaseMode::kWrite),
@@ -73,6 +73,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                   .keep = [this](InodeId ino) { return files_.keepsLease(ino); },
                   .lapsesEarly = [this] { return muchToForget(); },
                   .lapsed = [this] { leasesLapsed(); },
+                  .dropped = [this](InodeId ino) { mds_.names().drop(ino); },
               }),
       mds_(session_, leases_),
       io_(env, options_, maps_, links_, stop_),
@@ -118,6 +119,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                   .taken =
                       [this](InodeId ino, int64_t atNs) {
                         if (auto file = files_.find(ino)) file->accessed(atNs);
+                        mds_.names().accessed(ino, atNs);
                       },
                   .doubted = [this](InodeId ino) { doubtAccess(ino); },
               }),
@@ -136,9 +138,11 @@ Task<Result<std::unique_ptr<Filesystem>>> Filesystem::mount(Env& env, Options op
 }
 
 Task<Result<void>> Mount::start() {
-  auto opened = co_await session_.open(kMountPatience);
+  auto opened = co_await session_.open(options_.connectTimeout);
   if (opened) opened = co_await maps_.refresh();
-  if (!opened) {
+  // Operations and keepalives open a session when there is none, and a keepalive brings the map.
+  const bool later = !opened && opened.error().code == Errc::kIo && options_.connectsLater;
+  if (!opened && !later) {
     co_await abandon();
     // The patience of the start is over: what it waited for is the message.
     if (opened.error().code == Errc::kIo)
@@ -210,6 +214,7 @@ void Mount::doubtAccess(InodeId ino) {
   // The kernel is not told: what it has of the inode it keeps for seconds (mayCache), and an
   // invalidation has a price (edge.h).
   if (auto file = files_.find(ino)) file->doubtAccess();
+  mds_.names().doubtAttr(ino);
 }
 
 Task<void> Mount::sendReturns(std::vector<LeaseReturn> leases) {
@@ -247,6 +252,11 @@ Duration Mount::mayCache(InodeId ino) {
     file->attrsKept();
   }
   return leases_.handOut(ino);
+}
+
+Duration Mount::mayCacheName(InodeId dir, const std::string& name, InodeId ino) {
+  const InodeId named = mds_.names().name(dir, name).value_or(InodeId{});
+  return named && (!ino || named == ino) ? leases_.handOut(dir) : Duration{};
 }
 
 Filesystem::SizeDoubt Mount::sizeDoubt(InodeId ino) const {

@@ -20,6 +20,7 @@ class Mount final : public Filesystem {
   Task<void> abandon() override;
   Stamp stamp(InodeId ino) const override { return {leases_.stamp(ino), core_.nameChanges}; }
   Duration mayCache(InodeId ino) override;
+  Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) override;
   SizeDoubt sizeDoubt(InodeId ino) const override;
   void sizeRaised(InodeId ino, SizeDoubt doubt) override;
   std::vector<PageWait> pageWaits(InodeId ino) const override;
@@ -91,6 +92,9 @@ class Mount final : public Filesystem {
   Attr see(const ServerAttr& a) { return access_.shown(files_.see(a)); }
   Task<Result<Attr>> make(MakeRequest what);
   bool hasNoXattrs(InodeId ino);
+  Task<Result<void>> sendHeld(InodeId ino);
+  Task<Result<void>> storeReplacement(InodeId parent, std::string name, InodeId newParent,
+                                      std::string newName);
   // A change that touches inodes which its answer does not tell of.
   Task<Result<void>> changeNames(Task<Result<void>> change);
   Task<Result<void>> dropName(Task<Result<InodeId>> change);

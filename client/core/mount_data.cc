@@ -146,7 +146,8 @@ Task<Result<void>> Mount::flush(std::shared_ptr<Handle> h) {
   CO_TRY(pass.admitted());
   // Closing a descriptor that cannot write has nothing to wait for.
   if (!writable(h->flags)) co_return Result<void>{};
-  auto synced = co_await h->file->sync(false);
+  Result<void> synced;
+  if (!files_.closeEarly(h->file)) synced = co_await h->file->sync(false);
   if (auto e = h->file->errors().atClose(h->seen)) co_return fail(std::move(*e));
   if (synced) co_await h->file->countBlocks();
   co_return synced;

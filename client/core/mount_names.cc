@@ -1,6 +1,10 @@
 // Names and attributes: the MDS does the work; what this client has not flushed yet is added to
 // what it says.
 #include <fcntl.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
+
+#include <cstring>
 
 #include "client/core/mount.h"
 
@@ -35,6 +39,21 @@ class ChangingXattrs {
   const InodeId ino_;
   Changing changing_;
 };
+
+// The permission bits, if the access control list says no more than these. `cp -a` sets modes so.
+std::optional<uint32_t> modeOfAcl(const std::string& value) {
+  struct {
+    posix_acl_xattr_header header;
+    posix_acl_xattr_entry user, group, other;
+  } acl;
+  if (value.size() != sizeof acl) return std::nullopt;
+  std::memcpy(&acl, value.data(), sizeof acl);
+  if (acl.header.a_version != POSIX_ACL_XATTR_VERSION || acl.user.e_tag != ACL_USER_OBJ ||
+      acl.group.e_tag != ACL_GROUP_OBJ || acl.other.e_tag != ACL_OTHER ||
+      (acl.user.e_perm | acl.group.e_perm | acl.other.e_perm) > 7)
+    return std::nullopt;
+  return acl.user.e_perm << 6 | acl.group.e_perm << 3 | acl.other.e_perm;
+}
 }  // namespace
 
 Task<Result<Attr>> Mount::lookup(InodeId parent, std::string name) {
@@ -95,6 +114,7 @@ Task<Result<Attr>> Mount::setattr(InodeId ino, AttrChange change) {
     CO_TRY(known);
     file = *known;
   }
+  if (file && file->hold(change, maps_.mdsTimeNs())) co_return access_.shown(file->attr());
   if (file) {
     auto attr = co_await file->setattr(std::move(change));
     CO_TRY(attr);
@@ -181,10 +201,21 @@ Task<Result<void>> Mount::rmdir(InodeId parent, std::string name, Caller caller)
       mds_.remove(parent, std::move(name), true, !!hasInode, std::move(caller)));
 }
 
+// "Write, close, rename" must leave the old file or the whole new one, also after a crash or a late
+// error. The kernel has just looked both names up, so they are cached.
+Task<Result<void>> Mount::storeReplacement(InodeId parent, std::string name, InodeId newParent,
+                                           std::string newName) {
+  if (!co_await mds_.lookup(newParent, std::move(newName))) co_return Result<void>{};
+  auto source = co_await mds_.lookup(parent, std::move(name));
+  if (!source) co_return Result<void>{};  // the rename says why
+  co_return co_await fsyncInode(source->ino);
+}
+
 Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newParent,
                                  std::string newName, uint32_t flags, Caller caller) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  if (!options_.closeWaits) CO_TRY(co_await storeReplacement(parent, name, newParent, newName));
   co_return co_await dropName(mds_.rename(parent, std::move(name), newParent, std::move(newName),
                                           flags, !!hasInode, std::move(caller)));
 }
@@ -226,10 +257,26 @@ Task<Result<std::vector<std::string>>> Mount::listxattr(InodeId ino) {
   co_return co_await mds_.listxattr(ino);
 }
 
+// A held chmod or chown would otherwise undo a later access control list or capability.
+Task<Result<void>> Mount::sendHeld(InodeId ino) {
+  if (auto file = files_.find(ino); file && file->holds()) CO_TRY(co_await file->sync(false));
+  co_return Result<void>{};
+}
+
 Task<Result<void>> Mount::setxattr(InodeId ino, std::string name, std::string value, uint32_t flags,
                                    bool dropSgid, Caller caller) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  const auto mode =
+      name == "system.posix_acl_access" && flags == 0 ? modeOfAcl(value) : std::nullopt;
+  if (auto file = files_.find(ino); file && mode) {
+    AttrChange change;
+    change.mode = (file->attr().mode & 07000) | *mode;
+    change.caller = caller;
+    leases_.changed(ino);
+    if (file->hold(change, maps_.mdsTimeNs())) co_return Result<void>{};
+  }
+  CO_TRY(co_await sendHeld(ino));
   ChangingXattrs changing(leases_, ino);
   auto set = co_await changeNames(
       mds_.setxattr(ino, std::move(name), std::move(value), flags, dropSgid, std::move(caller)));

@@ -73,6 +73,10 @@ class MountedViews final : public Filesystem {
   Duration mayCache(InodeId ino) override {
     return isDerived(ino) ? Duration{} : below_->mayCache(ino);
   }
+  // An engine changes names in its view without the kernel.
+  Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) override {
+    return viewAt(dir) ? Duration{} : below_->mayCacheName(dir, name, ino);
+  }
   SizeDoubt sizeDoubt(InodeId ino) const override { return below_->sizeDoubt(ino); }
   void sizeRaised(InodeId ino, SizeDoubt doubt) override { below_->sizeRaised(ino, doubt); }
   std::vector<PageWait> pageWaits(InodeId ino) const override { return below_->pageWaits(ino); }

@@ -1,0 +1,76 @@
+// Changes of a file's mode, owner and times that wait for its buffered data. The mount shows them at
+// once under the write lease, and sends them in order after the data is durable. Pure.
+#pragma once
+
+#include <algorithm>
+#include <list>
+
+#include "client/core/filesystem.h"
+
+namespace cairn::client {
+
+class HeldChanges {
+ public:
+  struct Held {
+    AttrChange change;
+    int64_t atNs = 0;     // the new ctime
+    uint64_t number = 0;  // grows with each change
+  };
+
+  [[nodiscard]] bool empty() const { return held_.empty(); }
+  [[nodiscard]] bool full() const { return held_.size() >= kMaxHeld; }
+
+  // Requires: no size, and no time that is "now".
+  void add(const AttrChange& change, int64_t atNs) {
+    if (held_.empty() || !joins(held_.back(), change)) {
+      held_.push_back({change, atNs, ++last_});
+      return;
+    }
+    AttrChange& both = held_.back().change;
+    if (change.mode) both.mode = change.mode;
+    if (change.uid) both.uid = change.uid;
+    if (change.gid) both.gid = change.gid;
+    if (change.atime) both.atime = change.atime;
+    if (change.mtime) both.mtime = change.mtime;
+    held_.back().atNs = atNs;
+  }
+  // A later write sets the time of modification again.
+  void written() {
+    for (Held& h : held_) h.change.mtime.reset();
+  }
+  // The number of the last change so far. Later changes join none of these.
+  uint64_t seal() { return sealed_ = last_; }
+  // The oldest change, if its number is at most `upTo`.
+  [[nodiscard]] const Held* next(uint64_t upTo) const {
+    return held_.empty() || held_.front().number > upTo ? nullptr : &held_.front();
+  }
+  void remove(uint64_t upTo) {
+    while (next(upTo) != nullptr) held_.pop_front();
+  }
+
+  // As mds/ops/setattr.cc does it. Applying a change twice does no harm.
+  void applyTo(Attr& attr) const {
+    for (const auto& [change, atNs, number] : held_) {
+      if (change.mode) attr.mode = (attr.mode & S_IFMT) | (*change.mode & 07777);
+      attr.uid = change.uid.value_or(attr.uid);
+      attr.gid = change.gid.value_or(attr.gid);
+      if (change.atime) attr.atimeNs = change.atime->ns;
+      if (change.mtime) attr.mtimeNs = change.mtime->ns;
+      attr.ctimeNs = std::max(attr.ctimeNs, atNs);
+    }
+  }
+
+ private:
+  static constexpr size_t kMaxHeld = 8;
+  // One command serves both if the audit trail loses neither a caller nor a value by it.
+  [[nodiscard]] bool joins(const Held& older, const AttrChange& b) const {
+    const AttrChange& a = older.change;
+    return older.number > sealed_ && a.caller == b.caller && !(a.mode && b.mode) &&
+           !(a.uid && b.uid) && !(a.gid && b.gid) && !(a.atime && b.atime) && !(a.mtime && b.mtime);
+  }
+
+  std::list<Held> held_;
+  uint64_t last_ = 0, sealed_ = 0;
+};
+
+}  // namespace cairn::client

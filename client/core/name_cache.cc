@@ -1,0 +1,144 @@
+#include "client/core/name_cache.h"
+
+#include <algorithm>
+
+namespace cairn::client {
+
+namespace {
+constexpr size_t kNodeBytes = 80;  // of an element of a hash table, with a short string
+// Inodes in snapshots (mds/FORMAT.md) end with their snapshot, without a recall.
+constexpr uint64_t kFirstSnapshotInode = uint64_t{1} << 48;
+
+// The MDS answers other names without an entry of the directory, or with an error.
+bool isEntryName(const std::string& name) {
+  return !name.empty() && name.size() <= kMaxNameBytes && name != "." && name != ".." &&
+         name != ".snap";
+}
+}  // namespace
+
+NameCache::Entry* NameCache::usable(InodeId ino) {
+  auto it = entries_.find(ino);
+  if (it == entries_.end() || busy_.contains(ino)) return nullptr;
+  if (it->second.since != leases_.since(ino) || !leases_.tryUse(ino, LeaseMode::kRead))
+    return nullptr;
+  return &it->second;
+}
+
+const ServerAttr* NameCache::attr(InodeId ino) {
+  const Entry* e = blindChanges_ == 0 ? usable(ino) : nullptr;
+  return e != nullptr && e->attrEpoch == attrEpoch_ ? &e->attr : nullptr;
+}
+
+std::optional<InodeId> NameCache::name(InodeId dir, const std::string& name) {
+  Entry* e = usable(dir);
+  if (e == nullptr || !isEntryName(name)) return std::nullopt;
+  if (auto it = e->names.find(name); it != e->names.end()) return it->second;
+  // The size of a directory is the number of its entries.
+  if (e->attrEpoch == attrEpoch_ && S_ISDIR(e->attr.mode) && e->attr.size == e->present)
+    e->complete = true;
+  return e->complete ? std::optional(InodeId{}) : std::nullopt;
+}
+
+NameCache::Entry* NameCache::toFill(InodeId ino) {
+  const uint64_t since = leases_.since(ino);
+  if (since == 0 || ino.value >= kFirstSnapshotInode) return nullptr;
+  // Entries that are not used go with their leases within seconds, so this is rare.
+  if (bytes_ > limitBytes_) {
+    entries_.clear();
+    bytes_ = 0;
+  }
+  Entry& e = entries_[ino];
+  if (e.since != since) {
+    bytes_ -= e.bytes;
+    e = Entry();
+    e.since = since;
+    e.bytes = sizeof(Entry) + kNodeBytes;
+    bytes_ += e.bytes;
+  }
+  return &e;
+}
+
+void NameCache::learn(const ServerAttr& attr) {
+  // An inode without a name ends without a recall.
+  if (attr.lease == LeaseMode::kNone || attr.nlink == 0) return doubtAttr(attr.ino);
+  if (Entry* e = toFill(attr.ino)) {
+    e->attr = attr;
+    e->attrEpoch = attrEpoch_;
+  }
+}
+
+void NameCache::learn(InodeId dir, const std::string& name, InodeId ino) {
+  if (Entry* e = toFill(dir)) bind(*e, name, ino);
+}
+
+void NameCache::bind(Entry& dir, const std::string& name, std::optional<InodeId> ino) {
+  if (!isEntryName(name)) return;
+  const size_t cost = kNodeBytes + name.size();
+  bytes_ -= dir.bytes;
+  if (auto old = dir.names.extract(name)) {
+    if (old.mapped()) --dir.present;
+    dir.bytes -= cost;
+  }
+  if (!ino) {
+    dir.complete = false;
+  } else if (*ino || !dir.complete) {
+    dir.names.emplace(name, *ino);
+    if (*ino) ++dir.present;
+    dir.bytes += cost;
+  }
+  bytes_ += dir.bytes;
+}
+
+void NameCache::accessed(InodeId ino, int64_t atNs) {
+  if (auto it = entries_.find(ino); it != entries_.end())
+    it->second.attr.atimeNs = std::max(it->second.attr.atimeNs, atNs);
+}
+
+void NameCache::doubtAttr(InodeId ino) {
+  if (auto it = entries_.find(ino); it != entries_.end()) it->second.attrEpoch = 0;
+}
+
+void NameCache::drop(InodeId ino) {
+  if (auto old = entries_.extract(ino)) bytes_ -= old.mapped().bytes;
+}
+
+NameCache::Change::Change(NameCache& cache, InodeId ino, std::vector<Name> names)
+    : cache_(&cache), names_(std::move(names)) {
+  auto add = [this](InodeId one) {
+    if (one && std::ranges::count(inodes_, one) == 0) inodes_.push_back(one);
+  };
+  add(ino);
+  for (const Name& n : names_) {
+    const std::optional<InodeId> named = cache.name(n.dir, n.name);
+    before_.push_back({cache.leases_.since(n.dir), named});
+    add(n.dir);
+    if (n.unbinds) add(named.value_or(InodeId{}));
+    if (n.unbinds && !named) blind_ = true;
+  }
+  for (InodeId one : inodes_)
+    if (Busy& busy = cache.busy_[one]; ++busy.changes > 1) busy.overlapped = true;
+  if (blind_) ++cache.blindChanges_;
+}
+
+void NameCache::Change::end(const std::vector<std::optional<InodeId>>& after) {
+  if (cache_ == nullptr) return;
+  NameCache& cache = *std::exchange(cache_, nullptr);
+  // If a lease went meanwhile, another mount may have changed the names before or after this one.
+  bool alone = true;
+  for (size_t i = 0; i < names_.size(); ++i)
+    alone = alone && before_[i].since != 0 &&
+            before_[i].since == cache.leases_.since(names_[i].dir) &&
+            !cache.busy_.at(names_[i].dir).overlapped;
+  for (size_t i = 0; i < names_.size(); ++i) {
+    if (Entry* dir = cache.toFill(names_[i].dir))
+      cache.bind(*dir, names_[i].name, alone && i < after.size() ? after[i] : std::nullopt);
+    if (names_[i].unbinds && (blind_ || !alone)) cache.doubtAttrs();
+  }
+  for (InodeId ino : inodes_) {
+    cache.doubtAttr(ino);
+    if (--cache.busy_.at(ino).changes == 0) cache.busy_.erase(ino);
+  }
+  if (blind_) --cache.blindChanges_;
+}
+
+}  // namespace cairn::client

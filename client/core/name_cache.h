@@ -1,0 +1,101 @@
+// Names and attributes that the MDS has told this mount, kept while their leases stand. MdsOps feeds
+// it with every reply, in the order of the replies. One reactor thread; `leases` outlives it.
+//
+// Another mount's change recalls the lease first, which drops the entry (drop()). This mount's own
+// change recalls nothing, so it runs inside a Change: its inodes are not answered from here until
+// the reply has said what they became.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "client/core/lease_table.h"
+#include "client/core/server_attr.h"
+
+namespace cairn::client {
+
+class NameCache {
+ public:
+  static constexpr size_t kLimitBytes = 64 * kMiB;
+  explicit NameCache(LeaseTable& leases, size_t limitBytes = kLimitBytes)
+      : leases_(leases), limitBytes_(limitBytes) {}
+
+  // Null if unknown. Valid until the next call.
+  [[nodiscard]] const ServerAttr* attr(InodeId ino);
+  // Empty if unknown; inode 0 if the name is known to be absent.
+  [[nodiscard]] std::optional<InodeId> name(InodeId dir, const std::string& name);
+
+  // Requires: the leases of the reply are in the LeaseTable.
+  void learn(const ServerAttr& attr);
+  void learn(InodeId dir, const std::string& name, InodeId ino);
+  // The MDS has stored this time of last access.
+  void accessed(InodeId ino, int64_t atNs);
+  void doubtAttr(InodeId ino);
+  void doubtAttrs() { ++attrEpoch_; }
+  // The inode's lease has ended.
+  void drop(InodeId ino);
+  [[nodiscard]] size_t bytes() const { return bytes_; }
+
+  // A mutation, from before it is sent until its reply is read. At its end the attributes of its
+  // inodes are forgotten, and so are its names unless done() was called.
+  class Change {
+   public:
+    struct Name {
+      InodeId dir;
+      std::string name;
+      bool unbinds = false;  // the inode that has this name changes too
+    };
+    Change(NameCache& cache, InodeId ino, std::vector<Name> names = {});
+    ~Change() { end(); }
+    Change(const Change&) = delete;
+    Change& operator=(const Change&) = delete;
+
+    // The inode that name `i` had when the mutation began, if that is known.
+    [[nodiscard]] std::optional<InodeId> before(size_t i) const { return before_[i].ino; }
+    // The mutation has succeeded, and its names now have these inodes. Call it before the
+    // attributes of the reply are learned.
+    void done(std::vector<std::optional<InodeId>> after = {}) { end(after); }
+
+   private:
+    struct Before {
+      uint64_t since = 0;  // of the directory's lease
+      std::optional<InodeId> ino;
+    };
+    void end(const std::vector<std::optional<InodeId>>& after = {});
+    NameCache* cache_;
+    std::vector<Name> names_;
+    std::vector<Before> before_;
+    std::vector<InodeId> inodes_;
+    bool blind_ = false;  // it changes an inode that is not known here
+  };
+
+ private:
+  struct Entry {
+    uint64_t since = 0;      // LeaseTable::since()
+    uint64_t attrEpoch = 0;  // `attr` is valid if this is attrEpoch_
+    ServerAttr attr;
+    std::unordered_map<std::string, InodeId> names;
+    size_t present = 0;     // names with an inode
+    bool complete = false;  // all other names are absent
+    size_t bytes = 0;
+  };
+  struct Busy {
+    uint32_t changes = 0;
+    bool overlapped = false;  // the order of their replies may differ from that at the MDS
+  };
+  Entry* usable(InodeId ino);
+  Entry* toFill(InodeId ino);
+  void bind(Entry& dir, const std::string& name, std::optional<InodeId> ino);
+
+  LeaseTable& leases_;
+  const size_t limitBytes_;
+  std::unordered_map<InodeId, Entry> entries_;
+  std::unordered_map<InodeId, Busy> busy_;
+  uint32_t blindChanges_ = 0;
+  uint64_t attrEpoch_ = 1;
+  size_t bytes_ = 0;
+};
+
+}  // namespace cairn::client

@@ -1,0 +1,24 @@
+// An inode as a reply of the MDS describes it.
+#pragma once
+
+#include <optional>
+
+#include "client/core/filesystem.h"
+#include "client/core/lease_table.h"
+
+namespace cairn::client {
+
+// What the MDS says of an inode: what stat(2) shows and what the data path needs.
+struct ServerAttr : Attr {
+  uint32_t chunkCount = 0;
+  bool tailUnclean = false;            // see types.capnp
+  uint64_t changeVersion = 0;          // grows with every change of the inode
+  LeaseMode lease = LeaseMode::kNone;  // what the session holds from this answer on
+  uint64_t leaseSerial = 0;
+  bool bare = false;  // no extended attributes, no access control list
+  // See types.capnp.
+  bool sparse = false;
+  std::optional<uint64_t> blocks;
+};
+
+}  // namespace cairn::client
