@@ -1,10 +1,13 @@
 // Writes cairn.conf(5) from the tables of settings, so that the page cannot fall behind the code.
 //   generate            the page, on standard output
 //   generate --names    the names alone, one a line, for the test of the page
+//   generate --mount    mount.cairn(8) from standard input, with the table of mount options
 #include <cstdio>
 #include <cstring>
+#include <iostream>
 #include <string>
 
+#include "client/fuse/option_table.h"
 #include "common/config/config.h"
 
 namespace {
@@ -145,6 +148,18 @@ mds = "storage1:7700"
 .BR mount.cairn (8)
 )";
 
+void writeMountOptions() {
+  std::string names;
+  for (const auto& row : cairn::client::option_table::kRows) {
+    forEachName(row, [&](std::string_view name, bool takesText) {
+      names += (names.empty() ? "\\fB" : ", \\fB") + roff(name) + (takesText ? "\\fR..." : "\\fR");
+    });
+    if (row.text.empty()) continue;
+    std::printf(".TP\n%s\n%s\n", names.c_str(), roff(row.text).c_str());
+    names.clear();
+  }
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -155,8 +170,15 @@ int main(int argc, char** argv) {
       for (const Setting& s : table) std::printf("%s\n", std::string(s.name).c_str());
     return 0;
   }
+  if (argc == 2 && std::strcmp(argv[1], "--mount") == 0) {
+    for (std::string line; std::getline(std::cin, line);) {
+      std::puts(line.c_str());
+      if (line.contains("option_table.h")) writeMountOptions();
+    }
+    return std::fflush(stdout) == 0 ? 0 : 1;
+  }
   if (argc != 1) {
-    std::fprintf(stderr, "usage: %s [--names]\n", argv[0]);
+    std::fprintf(stderr, "usage: %s [--names | --mount]\n", argv[0]);
     return 2;
   }
   std::fputs(kHead, stdout);

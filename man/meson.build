@@ -1,9 +1,18 @@
 # Hand-written pages, and cairn.conf(5), which the tables of settings write themselves.
-install_man('cairn.1', 'cairn-posix.7', 'cairn-timeseries.7', 'cairn-mds.8', 'cairn-osd.8', 'mount.cairn.8')
+install_man('cairn.1', 'cairn-posix.7', 'cairn-timeseries.7', 'cairn-mds.8', 'cairn-osd.8')
 install_man('cairn-nbd.8', 'cairn-gateway.8')
 
 conf_page_generator = executable('generate_conf_page', 'generate.cc', dependencies: dep_common)
+mount_page = custom_target('mount.cairn.8',
+  input: 'mount.cairn.8',
+  output: 'mount.cairn.8',
+  command: [conf_page_generator, '--mount'],
+  feed: true,
+  capture: true,
+  install: true,
+  install_dir: get_option('mandir') / 'man8')
 conf_page = custom_target('cairn.conf.5',
+  depends: mount_page,  # one target builds both pages
   output: 'cairn.conf.5',
   command: conf_page_generator,
   capture: true,

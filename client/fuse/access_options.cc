@@ -36,20 +36,11 @@ bool has(std::string_view options, std::string_view word) {
 
 }  // namespace
 
-bool takeAccessOption(std::string_view word, AccessPolicy& policy) {
-  if (word == "noatime") {
-    policy.when = When::kNever;
-  } else if (word == "atime" || word == "relatime" || word == "norelatime" ||
-             word == "nostrictatime") {
-    policy.when = When::kRelative;
-  } else if (word == "strictatime") {
-    policy.when = When::kAlways;
-  } else if (word == "nodiratime" || word == "diratime") {
-    policy.directories = word == "diratime";
-  } else {
-    return false;
-  }
-  return true;
+AccessPolicy accessPolicyOf(unsigned long flags) {
+  return {.when = (flags & MS_NOATIME) != 0       ? When::kNever
+                  : (flags & MS_STRICTATIME) != 0 ? When::kAlways
+                                                  : When::kRelative,
+          .directories = (flags & MS_NODIRATIME) == 0};
 }
 
 AccessPolicy accessPolicyOf(std::string_view mountOptions) {

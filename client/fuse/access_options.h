@@ -13,9 +13,8 @@
 
 namespace cairn::client {
 
-// Whether the word is one of these options: noatime, relatime, strictatime, nodiratime and their
-// opposites.
-bool takeAccessOption(std::string_view word, AccessPolicy& policy);
+// The policy that flags of mount(2) ask for.
+AccessPolicy accessPolicyOf(unsigned long flags);
 
 // What the options of a mount in /proc/self/mountinfo ask for.
 AccessPolicy accessPolicyOf(std::string_view mountOptions);

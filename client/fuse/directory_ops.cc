@@ -41,7 +41,7 @@ size_t addEntry(FuseEdge& edge, fuse_req_t r, char* to, size_t room, const OpenD
                 uint64_t& given) {
   const DirEntry& d = dir.page.entries[dir.position];
   if (!plus) {
-    struct stat st {};
+    struct stat st{};
     st.st_ino = d.ino.value;
     st.st_mode = static_cast<mode_t>(d.type)
                  << 12;  // DT_* are the type bits of st_mode shifted down
@@ -50,7 +50,7 @@ size_t addEntry(FuseEdge& edge, fuse_req_t r, char* to, size_t room, const OpenD
   fuse_entry_param e{};
   if (d.attr && edge.fs.stillTrue(d.ino, dir.stamps[dir.position]) && d.name != "." &&
       d.name != "..") {
-    e = edge.entryOf(*d.attr);
+    e = edge.entryOf(r, dir.ino, d.name, *d.attr);
   } else {
     e.attr.st_ino = d.ino.value;  // e.ino stays 0: no lookup is implied
     e.attr.st_mode = static_cast<mode_t>(d.type) << 12;

@@ -125,6 +125,13 @@ const fuse_lowlevel_ops& operations() {
   return table;
 }
 
+// Whether a request proves that its thread has taken up its earlier answers. Reads and writes may
+// have been queued before, and a security module asks for a label in the middle of a lookup.
+bool followsLookup(uint32_t opcode) {
+  return opcode != FUSE_READ && opcode != FUSE_WRITE && opcode != FUSE_GETXATTR &&
+         opcode != FUSE_RELEASE && opcode != FUSE_RELEASEDIR;
+}
+
 // For those who may outlive the edge.
 Task<void> waitFor(std::shared_ptr<Event> event) {
   co_await event->wait();
@@ -170,7 +177,8 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f)
           r, scope_, [this](InodeId ino) { return fs.pageWaits(ino); },
           [this](InodeId ino, std::shared_ptr<PageDrops::Walk> walk) {
             return dropPages(ino, std::move(walk));
-          }) {
+          }),
+      names_(r, scope_, gone_) {
   fs.describeCaller = [this](Caller said) { return processes.describe(std::move(said)); };
   fs.hasInode = [this](InodeId ino) { return known_.contains(ino); };
   fs.onForget = [this](InodeId ino, Filesystem::Cached what) { return forget(ino, what); };
@@ -291,8 +299,10 @@ FuseEdge::Taken FuseEdge::takeRequests() {
     buf.size = static_cast<size_t>(got);
     callers_.asked({receive_.data(), buf.size}, reactor.now());
     underWay_.asked({receive_.data(), buf.size});
+    const auto* header = reinterpret_cast<const fuse_in_header*>(receive_.data());
+    if (followsLookup(header->opcode)) names_.asked(header->pid);
     if (takeNewer(*this, {receive_.data(), buf.size})) continue;
-    taking_ = reinterpret_cast<const fuse_in_header*>(receive_.data())->unique;
+    taking_ = header->unique;
     fuse_session_process_buf(session_, &buf);
   }
   return Taken::kSome;
@@ -450,6 +460,22 @@ fuse_entry_param FuseEdge::entryOf(const Attr& attr) {
   return e;
 }
 
+fuse_entry_param FuseEdge::entryOf(fuse_req_t request, InodeId dir, const std::string& name,
+                                   const Attr& attr) {
+  fuse_entry_param e = entryOf(attr);
+  if (fs.mayCacheName(dir, name, attr.ino) >= KernelNames::kTimeout)
+    e.entry_timeout = seconds(names_.give(dir, threadOf(request).pid));
+  return e;
+}
+
+Task<void> FuseEdge::nameMoves(InodeId from, InodeId to, std::string newName) {
+  if (from == to) co_return;
+  if (fs.mayCacheName(to, newName, {}) >= KernelNames::kTimeout)
+    names_.moved(from, to);
+  else
+    co_await names_.runOut(from);
+}
+
 Task<Result<Attr>> FuseEdge::settledAttr(InodeId ino, bool toRead) {
   while (true) {
     auto attr = co_await fs.getattr(ino, toRead);
@@ -545,6 +571,7 @@ Task<void> FuseEdge::dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> wal
 Task<void> FuseEdge::forget(InodeId ino, Filesystem::Cached what) {
   // What invalidates makes the kernel disregard answers that no process has taken up yet (edge.h).
   if (what == Filesystem::Cached::kUntold && !dropping(ino)) co_return;
+  co_await names_.runOut(ino);
   co_await attrForgotten(ino);
   const bool pages = what == Filesystem::Cached::kPages || what == Filesystem::Cached::kUntold;
   if (pages && mounted_) co_await drops_.drop(ino);

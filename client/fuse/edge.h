@@ -15,7 +15,7 @@
 //               (settledAttr).
 //   pages       are dropped on a pool thread, around those that requests which wait here have
 //               locked (page_drops.h).
-//   names       are not kept: the kernel asks for every one, and is answered from our cache. To
+//   names       are kept for a moment, and a recall waits until it is over (kernel_names.h). To
 //               invalidate a name would wait for the directory's lock, which a request may hold
 //               that waits for us. It would also take away what is mounted there, and getcwd(2)
 //               from who is inside; so does raising the mount's epoch (Linux 6.16), for all names.
@@ -54,6 +54,7 @@
 #include "client/core/filesystem.h"
 #include "client/fuse/callers.h"
 #include "client/fuse/failed_writes.h"
+#include "client/fuse/kernel_names.h"
 #include "client/fuse/page_drops.h"
 #include "client/fuse/processes.h"
 #include "client/fuse/under_way.h"
@@ -107,6 +108,7 @@ class FuseEdge {
   Task<void> serve();
   // Takes no more requests: when the edge is destroyed, the kernel fails those that are left.
   void quit();
+  [[nodiscard]] bool mounted() const { return mounted_; }
 
   // Once true: for what is written to the kernel first, the answer to INIT.
   bool firstAnswer() { return std::exchange(unanswered_, false); }
@@ -170,6 +172,11 @@ class FuseEdge {
   void entriesForgotten(uint64_t ino, uint64_t count);
   // An entry, with what the kernel may cache of its inode.
   [[nodiscard]] fuse_entry_param entryOf(const Attr& attr);
+  // The same with a timeout for its name, to be answered to `request` at once.
+  [[nodiscard]] fuse_entry_param entryOf(fuse_req_t request, InodeId dir, const std::string& name,
+                                         const Attr& attr);
+  // Before a rename is answered: the kernel moves a name of `from` to `to`, with its timeout.
+  Task<void> nameMoves(InodeId from, InodeId to, std::string newName);
   // Seconds for which the kernel may keep attributes that are answered now.
   [[nodiscard]] double attrTimeout(InodeId ino);
   // Begins to drop the kernel's pages of the file: they may be wrong.
@@ -229,6 +236,7 @@ class FuseEdge {
   Event gone_;  // the mount
   TaskScope scope_;
   PageDrops drops_;
+  KernelNames names_;
 };
 
 // Replies success when `task` has succeeded.

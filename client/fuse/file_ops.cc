@@ -156,9 +156,10 @@ void flush(fuse_req_t r, fuse_ino_t, fuse_file_info* info) {
   e.run(r, "flush", flushFile(e, r, e.taking(), handleOf(info), info->lock_owner));
 }
 
-void fsync(fuse_req_t r, fuse_ino_t, int, fuse_file_info* info) {
+void fsync(fuse_req_t r, fuse_ino_t, int dataOnly, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "fsync", replyDone(r, e.fs.fsync(handleOf(info))));
+  e.run(r, "fsync",
+        replyDone(r, dataOnly != 0 ? e.fs.fdatasync(handleOf(info)) : e.fs.fsync(handleOf(info))));
 }
 
 void release(fuse_req_t r, fuse_ino_t, fuse_file_info* info) {

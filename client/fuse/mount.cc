@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
@@ -19,46 +18,13 @@
 #include <fstream>
 
 #include "client/fuse/access_options.h"
+#include "client/fuse/edge.h"
 #include "client/fuse/mount_table.h"
 #include "common/logging/log.h"
 
 namespace cairn::client {
 
 namespace {
-
-// Options that say when or by whom something is mounted, which is for mount(8) and systemd; those
-// that ask for what is the case anyway; and those that concern how a local disk is written.
-constexpr std::array kIgnored = {
-    "noauto",   "auto",       "user",       "nouser",  "users",    "group",
-    "nogroup",  "owner",      "noowner",    "_netdev", "nofail",   "silent",
-    "loud",     "defaults",   "remount",    "acl",     "iversion", "noiversion",
-    "lazytime", "nolazytime", "user_xattr", "mand",    "nomand",   "default_permissions"};
-constexpr std::array kIgnoredPrefixes = {"x-", "X-", "user=", "comment="};
-// Options that libfuse and the kernel understand.
-constexpr std::array kPassed = {"ro",   "nosuid",  "nodev",       "noexec",
-                                "sync", "dirsync", "allow_other", "allow_root"};
-// Options that take back one given before them, and are the default.
-constexpr std::array<std::pair<const char*, const char*>, 6> kTakesBack = {{
-    {"symfollow", "nosymfollow"},
-    {"rw", "ro"},
-    {"suid", "nosuid"},
-    {"dev", "nodev"},
-    {"exec", "noexec"},
-    {"async", "sync"},
-}};
-
-// Labels of SELinux, for the kernel. Where it is off they mean nothing, and the kernel refuses
-// them.
-constexpr std::array kLabels = {"context=", "fscontext=", "defcontext=", "rootcontext="};
-
-bool hasSelinux() {
-  return ::access("/sys/fs/selinux/enforce", F_OK) == 0;
-}
-
-template <size_t N>
-bool isIn(const std::array<const char*, N>& list, std::string_view word) {
-  return std::find(list.begin(), list.end(), word) != list.end();
-}
 
 // MAJ:MIN of the mount at `directory`: stat(2) would wait for ourselves.
 std::string deviceOf(const std::string& directory) {
@@ -79,16 +45,6 @@ void raiseReadahead(Env& env, const std::string& directory, uint64_t bytes) {
   if (!out)
     env.log.info("kernel read-ahead stays at its default",
                  {{"reason", "only root may write " + path}});
-}
-
-// libfuse splits options at commas, but for those that follow a backslash.
-std::string escaped(const std::string& value) {
-  std::string out;
-  for (const char c : value) {
-    if (c == ',' || c == '\\') out += '\\';
-    out += c;
-  }
-  return out;
 }
 
 // Nothing finds the mount any more; it goes with its last user.
@@ -128,71 +84,103 @@ Task<void> takeDown(Reactor& reactor, std::string directory) {
   });
 }
 
-// How long an unmount waits for servers that are away and for those who still use the mount.
+// How long an unmount waits for servers that are away, and for processes that use the mount.
 constexpr Duration kPatience = 30s;
+// How long a process that serves no mount any more waits for servers after a signal.
+constexpr Duration kLastPatience = 3s;
+// With the option bg, or retry=0: how long the command waits for the first answer.
+constexpr Duration kFirstTry = 2s;
 
-Task<void> takeDownOnStop(Env& env, const std::string& directory, FuseEdge& edge, Filesystem& fs,
-                          Event& stop, Event& over) {
-  const std::string device = deviceOf(directory);  // while it is listed
-  co_await stop.wait();
-  if (over.isSet()) co_return;
-  co_await takeDown(env.reactor, directory);
-  if (co_await over.waitFor(kPatience)) co_return;
-  env.log.error("the mount is still in use, or waits for servers that are away: it ends now",
-                {{"mount", directory}});
-  co_await fs.abandon();
-  // The kernel fails what it has not handed over yet. Where its control files are not mounted, that
-  // happens when this process ends.
-  if (auto colon = device.find(':'); colon != std::string::npos)
-    std::ofstream("/sys/fs/fuse/connections/" + device.substr(colon + 1) + "/abort") << "1";
-  edge.quit();
-}
+// Ends a mount in time: after a signal, after an unmount, or if the cluster never answers.
+class Ending {
+ public:
+  Ending(Env& env, Filesystem& fs, std::string directory, Event& stop)
+      : env_(env),
+        fs_(fs),
+        directory_(std::move(directory)),
+        stop_(stop),
+        connected_(env.reactor),
+        ended_(env.reactor),
+        scope_(env.reactor) {}
 
-Task<void> endInTime(Env& env, Filesystem& fs, Event& ended) {
-  if (co_await ended.waitFor(kPatience)) co_return;
-  env.log.error("servers are away: what was not written back is lost");
-  co_await fs.abandon();
+  // `edge` has mounted. It stays until finish() is called.
+  void watch(FuseEdge& edge, const GivenOptions& given) {
+    edge_ = &edge;
+    device_ = deviceOf(directory_);
+    scope_.spawn(onStop());
+    if (!given.background || !given.retry) return;
+    scope_.spawn(awaitCluster());
+    scope_.spawn(giveUpAfter(std::max(*given.retry, kFirstTry)));
+  }
+
+  // Writes buffered data back and ends the session.
+  Task<Result<void>> finish() {
+    edge_ = nullptr;
+    scope_.spawn(abandonAfter(kPatience));
+    Result<void> flushed = co_await fs_.unmount();
+    for (Event* event : {&ended_, &connected_, &stop_}) event->set();
+    co_await scope_.join();
+    co_return flushed;
+  }
+
+ private:
+  Task<void> awaitCluster() {
+    if (co_await fs_.statfs()) connected_.set();
+  }
+
+  Task<void> giveUpAfter(Duration retry) {
+    if (co_await connected_.waitFor(retry)) co_return;
+    env_.log.error("no metadata server has answered in the time of the option retry: unmounting",
+                   {{"mount", directory_}});
+    stop_.set();
+    co_await fs_.abandon();
+  }
+
+  Task<void> onStop() {
+    co_await stop_.wait();
+    // After an unmount the directory may hold another mount.
+    const bool mounted = edge_ != nullptr && edge_->mounted();
+    if (mounted && deviceOf(directory_) == device_) co_await takeDown(env_.reactor, directory_);
+    co_await abandonAfter(mounted ? kPatience : kLastPatience);
+  }
+
+  Task<void> abandonAfter(Duration patience) {
+    if (co_await ended_.waitFor(patience)) co_return;
+    env_.log.error(
+        "the mount is still in use, or servers are away: it ends, and loses buffered data",
+        {{"mount", directory_}});
+    co_await fs_.abandon();
+    if (edge_ == nullptr || !edge_->mounted()) co_return;
+    // The kernel fails the requests that it still queues. Where its control files are not mounted,
+    // that happens when this process ends.
+    if (auto colon = device_.find(':'); colon != std::string::npos)
+      std::ofstream("/sys/fs/fuse/connections/" + device_.substr(colon + 1) + "/abort") << "1";
+    edge_->quit();
+  }
+
+  Env& env_;
+  Filesystem& fs_;
+  const std::string directory_;
+  Event& stop_;
+  FuseEdge* edge_ = nullptr;
+  std::string device_;
+  Event connected_, ended_;
+  TaskScope scope_;
+};
+
+Options filesystemOptions(const MountOptions& options) {
+  const GivenOptions& given = options.given;
+  Options o = options.filesystem;
+  o.access = accessPolicyOf(given.flags);
+  if ((given.flags & MS_RDONLY) != 0) o.access.when = AccessPolicy::When::kNever;
+  o.closeWaits = given.syncClose;
+  o.connectsLater = given.background;
+  if (given.retry) o.connectTimeout = std::max(*given.retry, kFirstTry);
+  if (given.background) o.connectTimeout = kFirstTry;
+  return o;
 }
 
 }  // namespace
-
-std::vector<std::string> splitOptions(std::string_view text) {
-  std::vector<std::string> words(1);
-  bool quoted = false;
-  for (const char c : text) {
-    if (c == '"') quoted = !quoted;
-    if (c == ',' && !quoted)
-      words.emplace_back();
-    else
-      words.back() += c;
-  }
-  std::erase(words, "");
-  return words;
-}
-
-Result<void> parseMountOptions(std::string_view text, MountOptions& o) {
-  for (const std::string& option : splitOptions(text)) {
-    const std::string_view word = option;
-    if (isIn(kIgnored, word) ||
-        std::ranges::any_of(kIgnoredPrefixes, [&](auto p) { return word.starts_with(p); }))
-      continue;
-    if (takeAccessOption(word, o.filesystem.access)) continue;
-    if (std::ranges::any_of(kLabels, [&](auto p) { return word.starts_with(p); })) {
-      if (hasSelinux()) o.fuse.push_back(escaped(option));
-      continue;
-    }
-    if (auto back = std::ranges::find(kTakesBack, word, [](auto& p) { return p.first; });
-        back != kTakesBack.end()) {
-      std::erase(o.fuse, back->second);
-    } else if (isIn(kPassed, word) || word == "nosymfollow") {
-      o.fuse.emplace_back(word);
-    } else {
-      return fail(Errc::kInvalid, "mount option \"" + std::string(word) +
-                                      "\" is not known; mount.cairn(8) lists them");
-    }
-  }
-  return {};
-}
 
 Result<void> checkMountPoint(const std::string& directory) {
   struct stat st{};
@@ -236,60 +224,37 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
   CO_TRY(checkMountPoint(options.directory));
   char host[256] = "";
   ::gethostname(host, sizeof host - 1);
-  const AccessPolicy access = options.filesystem.access;
-  auto has = [&](std::string_view word) {
-    return std::find(options.fuse.begin(), options.fuse.end(), word) != options.fuse.end();
-  };
-  if (has("ro")) options.filesystem.access.when = AccessPolicy::When::kNever;
-  auto fs = co_await Filesystem::mount(
-      env, options.filesystem, {options.directory, host, static_cast<uint32_t>(::getpid())});
+  auto fs =
+      co_await Filesystem::mount(env, filesystemOptions(options),
+                                 {options.directory, host, static_cast<uint32_t>(::getpid())});
   CO_TRY(fs);
+  const GivenOptions& given = options.given;
   if (options.inFront) *fs = options.inFront(env, std::move(*fs));
 
-  std::vector<std::string> arguments = {
-      "-o", "fsname=" + escaped(options.source) +
-                ",subtype=cairn,default_permissions,max_read=" + std::to_string(kMiB)};
-  bool root = ::geteuid() == 0;
-  if (root) {
-    // Root's mount is for everybody, with devices and setuid as on any disk, unless told otherwise.
-    if (!has("allow_other") && !has("allow_root")) arguments.back() += ",allow_other";
-    if (!has("nosuid")) arguments.back() += ",suid";
-    if (!has("nodev")) arguments.back() += ",dev";
-  }
-  for (const auto& f : options.fuse)
-    if (f != "nosymfollow") arguments.back() += "," + f;
-  if (access.when == AccessPolicy::When::kNever) arguments.back() += ",noatime";
-
+  Ending ending(env, **fs, options.directory, stop);
   Result<void> outcome;
   {
     FuseEdge edge(env, reactor, **fs);
-    outcome = edge.mount(options.directory, arguments);
-    if (outcome && has("nosymfollow")) outcome = followNoLinks(options.directory);
+    outcome =
+        edge.mount(options.directory, {"-o", fuseOptions(given, options.source, ::geteuid() == 0)});
+    if (outcome && (given.flags & MS_NOSYMFOLLOW) != 0) outcome = followNoLinks(options.directory);
     if (outcome) {
       raiseReadahead(env, options.directory, options.kernelReadaheadBytes);
-      if (access != AccessPolicy{})
+      if (const AccessPolicy access = accessPolicyOf(given.flags); access != AccessPolicy{})
         if (auto set = setAccessOptions(options.directory, access); !set)
           env.log.info("the kernel's table of mounts does not show all options",
                        {{"reason", set.error().text()}});
       MountTableWatch watch(reactor, **fs, options.directory);
       TaskScope scope(reactor);
-      Event over(reactor);
-      scope.spawn(takeDownOnStop(env, options.directory, edge, **fs, stop, over));
       scope.spawn(watch.run());
+      ending.watch(edge, given);
       onMounted();
       co_await edge.serve();
-      over.set();
-      stop.set();
       watch.end();
       co_await scope.join();
     }
   }
-  Event ended(reactor);
-  TaskScope watch(reactor);
-  watch.spawn(endInTime(env, **fs, ended));
-  Result<void> flushed = co_await (*fs)->unmount();
-  ended.set();
-  co_await watch.join();
+  Result<void> flushed = co_await ending.finish();
   if (!outcome) co_return outcome;
   co_return flushed;
 }

@@ -5,11 +5,9 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include "client/core/filesystem.h"
-#include "client/fuse/edge.h"
+#include "client/fuse/mount_options.h"
 #include "common/base/env.h"
 #include "common/base/result.h"
 #include "common/reactor/uring_reactor.h"
@@ -20,18 +18,11 @@ struct MountOptions {
   std::string directory;  // absolute
   std::string source;     // what /proc/mounts shows: the MDS addresses
   Options filesystem;
-  std::vector<std::string> fuse;  // passed on as -o: ro, nosuid, allow_other, ...
+  GivenOptions given;
   uint64_t kernelReadaheadBytes = 8 * kMiB;
   // Puts something in front of the filesystem that the kernel is to see. Empty: nothing.
   std::function<std::unique_ptr<Filesystem>(Env&, std::unique_ptr<Filesystem>)> inFront;
 };
-
-// The words of "-o a,b,...". Commas between double quotes do not separate (context="...").
-std::vector<std::string> splitOptions(std::string_view text);
-
-// Reads "-o a,b,...": options of FUSE and of mount(8); those that only matter to fstab (noauto,
-// _netdev, x-*, ...) are dropped. An unknown one gives kInvalid with its name.
-Result<void> parseMountOptions(std::string_view text, MountOptions& options);
 
 // Can `directory` be mounted on? It must be an empty-handed directory that is no mount of Cairn
 // already, and /dev/fuse must work. The error says what to do. Also finds a dead mount ("transport

@@ -1,14 +1,17 @@
 // lookup, mknod, mkdir, symlink, readlink, link, unlink, rmdir, rename, create.
+#include <cstdio>
+
 #include "client/fuse/edge.h"
 
 namespace cairn::client {
 
 namespace {
 
-Task<Result<void>> replyEntry(FuseEdge& edge, fuse_req_t request, Task<Result<Attr>> task) {
+Task<Result<void>> replyEntry(FuseEdge& edge, fuse_req_t request, InodeId dir, std::string name,
+                              Task<Result<Attr>> task) {
   auto attr = co_await std::move(task);
   CO_TRY(attr);
-  fuse_entry_param e = edge.entryOf(*attr);
+  fuse_entry_param e = edge.entryOf(request, dir, name, *attr);
   if (fuse_reply_entry(request, &e) == 0) edge.entryGiven(e.ino);
   co_return Result<void>{};
 }
@@ -20,14 +23,14 @@ Task<Result<void>> replyLink(fuse_req_t request, Task<Result<std::string>> task)
   co_return Result<void>{};
 }
 
-Task<Result<void>> replyCreate(FuseEdge& edge, fuse_req_t request, fuse_file_info info,
-                               Task<Result<Filesystem::Opened>> task) {
+Task<Result<void>> replyCreate(FuseEdge& edge, fuse_req_t request, InodeId dir, std::string name,
+                               fuse_file_info info, Task<Result<Filesystem::Opened>> task) {
   auto opened = co_await std::move(task);
   CO_TRY(opened);
   auto file = std::make_shared<OpenFile>(opened->handle, info.flags);
   info.fh = reinterpret_cast<uint64_t>(file.get());
   info.direct_io = FuseEdge::bypassesPages(info.flags) ? 1 : 0;
-  fuse_entry_param e = edge.entryOf(opened->attr);
+  fuse_entry_param e = edge.entryOf(request, dir, name, opened->attr);
   if (fuse_reply_create(request, &e, &info) == -ENOENT) {
     co_await edge.fs.release(file->handle);  // the caller was interrupted: no release will come
   } else {
@@ -47,22 +50,28 @@ Maker makerOf(fuse_req_t request) {
 
 void lookup(fuse_req_t r, fuse_ino_t parent, const char* name) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "lookup", replyEntry(e, r, e.fs.lookup(InodeId(parent), name)));
+  e.run(r, "lookup", replyEntry(e, r, InodeId(parent), name, e.fs.lookup(InodeId(parent), name)));
 }
 
 void mknod(fuse_req_t r, fuse_ino_t parent, const char* name, mode_t mode, dev_t rdev) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "mknod", replyEntry(e, r, e.fs.mknod(InodeId(parent), name, mode, rdev, makerOf(r))));
+  e.run(r, "mknod",
+        replyEntry(e, r, InodeId(parent), name,
+                   e.fs.mknod(InodeId(parent), name, mode, rdev, makerOf(r))));
 }
 
 void mkdir(fuse_req_t r, fuse_ino_t parent, const char* name, mode_t mode) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "mkdir", replyEntry(e, r, e.fs.mkdir(InodeId(parent), name, mode, makerOf(r))));
+  e.run(
+      r, "mkdir",
+      replyEntry(e, r, InodeId(parent), name, e.fs.mkdir(InodeId(parent), name, mode, makerOf(r))));
 }
 
 void symlink(fuse_req_t r, const char* target, fuse_ino_t parent, const char* name) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "symlink", replyEntry(e, r, e.fs.symlink(InodeId(parent), name, target, makerOf(r))));
+  e.run(r, "symlink",
+        replyEntry(e, r, InodeId(parent), name,
+                   e.fs.symlink(InodeId(parent), name, target, makerOf(r))));
 }
 
 void readlink(fuse_req_t r, fuse_ino_t ino) {
@@ -72,7 +81,9 @@ void readlink(fuse_req_t r, fuse_ino_t ino) {
 
 void link(fuse_req_t r, fuse_ino_t ino, fuse_ino_t parent, const char* name) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "link", replyEntry(e, r, e.fs.link(InodeId(ino), InodeId(parent), name, e.callerOf(r))));
+  e.run(r, "link",
+        replyEntry(e, r, InodeId(parent), name,
+                   e.fs.link(InodeId(ino), InodeId(parent), name, e.callerOf(r))));
 }
 
 void unlink(fuse_req_t r, fuse_ino_t parent, const char* name) {
@@ -85,19 +96,27 @@ void rmdir(fuse_req_t r, fuse_ino_t parent, const char* name) {
   e.run(r, "rmdir", replyDone(r, e.fs.rmdir(InodeId(parent), name, e.callerOf(r))));
 }
 
+Task<Result<void>> renameKept(FuseEdge& edge, InodeId from, std::string name, InodeId to,
+                              std::string newName, unsigned flags, Caller caller) {
+  CO_TRY(co_await edge.fs.rename(from, name, to, newName, flags, std::move(caller)));
+  co_await edge.nameMoves(from, to, std::move(newName));
+  if ((flags & RENAME_EXCHANGE) != 0) co_await edge.nameMoves(to, from, std::move(name));
+  co_return Result<void>{};
+}
+
 void rename(fuse_req_t r, fuse_ino_t parent, const char* name, fuse_ino_t newParent,
             const char* newName, unsigned flags) {
   auto& e = FuseEdge::of(r);
   e.run(r, "rename",
-        replyDone(r, e.fs.rename(InodeId(parent), name, InodeId(newParent), newName, flags,
-                                 e.callerOf(r))));
+        replyDone(r, renameKept(e, InodeId(parent), name, InodeId(newParent), newName, flags,
+                                e.callerOf(r))));
 }
 
 void create(fuse_req_t r, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  e.run(
-      r, "create",
-      replyCreate(e, r, *info, e.fs.create(InodeId(parent), name, mode, makerOf(r), info->flags)));
+  e.run(r, "create",
+        replyCreate(e, r, InodeId(parent), name, *info,
+                    e.fs.create(InodeId(parent), name, mode, makerOf(r), info->flags)));
 }
 
 }  // namespace

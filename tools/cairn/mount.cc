@@ -154,30 +154,6 @@ int serveInBackground(const client::MountOptions& options, Serving serving) {
   return 1;
 }
 
-bool isSetting(const std::string& word) {
-  if (word.find('=') == std::string::npos) return false;
-  std::string name = "client." + word.substr(0, word.find('='));
-  return std::ranges::any_of(clientSettings(), [&](const Setting& s) { return s.name == name; });
-}
-
-// Sorts the words of "-o": config=FILE, settings of the [client] section without the section, and
-// the rest, which is the mount's.
-Result<void> takeOptions(MountArguments& a, client::MountOptions& o) {
-  for (const auto& text : a.options)
-    for (const auto& word : client::splitOptions(text)) {
-      if (isSetting(word)) {
-        a.settings.push_back("client." + word);
-      } else if (word == "noviews") {
-        o.inFront = nullptr;
-      } else if (word.starts_with("config=")) {
-        a.configFile = word.substr(7);
-      } else if (auto known = client::parseMountOptions(word, o); !known && !a.tolerant) {
-        return known;
-      }
-    }
-  return {};
-}
-
 // What the [client] section of the configuration and the settings given with it say.
 Result<Serving> applyConfig(const MountArguments& a, client::MountOptions& o) {
   std::map<std::string, std::string> overrides;
@@ -207,48 +183,7 @@ Result<Serving> applyConfig(const MountArguments& a, client::MountOptions& o) {
 
 // `mount -o remount`: the kernel changes the flags of the mount that is there. All else stays as it
 // is until the filesystem is mounted anew; the options of /etc/fstab come along and are accepted.
-Result<void> remount(MountArguments a) {
-  // Without a line in /etc/fstab, mount(8) hands back what the kernel says of the mount.
-  for (auto& text : a.options) {
-    std::string rest;
-    for (const auto& word : client::splitOptions(text))
-      if (word != "default_permissions" && !word.starts_with("user_id=") &&
-          !word.starts_with("group_id=") && !word.starts_with("max_read="))
-        rest += "," + word;
-    text = std::move(rest);
-  }
-  client::MountOptions known;
-  TRY(takeOptions(a, known));
-  constexpr struct {
-    const char* word;
-    unsigned long set, clear;
-  } kFlags[] = {{"ro", MS_RDONLY, 0},
-                {"rw", 0, MS_RDONLY},
-                {"nosuid", MS_NOSUID, 0},
-                {"suid", 0, MS_NOSUID},
-                {"nodev", MS_NODEV, 0},
-                {"dev", 0, MS_NODEV},
-                {"noexec", MS_NOEXEC, 0},
-                {"exec", 0, MS_NOEXEC},
-                {"sync", MS_SYNCHRONOUS, 0},
-                {"async", 0, MS_SYNCHRONOUS},
-                {"dirsync", MS_DIRSYNC, 0},
-                {"nosymfollow", MS_NOSYMFOLLOW, 0},
-                {"symfollow", 0, MS_NOSYMFOLLOW},
-                {"noatime", MS_NOATIME, MS_RELATIME | MS_STRICTATIME},
-                {"atime", MS_RELATIME, MS_NOATIME | MS_STRICTATIME},
-                {"relatime", MS_RELATIME, MS_NOATIME | MS_STRICTATIME},
-                {"norelatime", MS_RELATIME, MS_NOATIME | MS_STRICTATIME},
-                {"nostrictatime", MS_RELATIME, MS_NOATIME | MS_STRICTATIME},
-                {"strictatime", MS_STRICTATIME, MS_NOATIME | MS_RELATIME},
-                {"nodiratime", MS_NODIRATIME, 0},
-                {"diratime", 0, MS_NODIRATIME}};
-  unsigned long flags = MS_REMOUNT;
-  for (const auto& text : a.options)
-    for (const auto& word : client::splitOptions(text))
-      for (const auto& f : kFlags)
-        if (word == f.word) flags = (flags & ~f.clear) | f.set;
-  const std::string directory = resolved(a.directory);
+Result<void> remount(const std::string& directory, unsigned long flags) {
   if (::mount(nullptr, directory.c_str(), nullptr, flags, nullptr) == 0) return {};
   switch (const int err = errno; err) {
     case EBUSY:
@@ -263,13 +198,13 @@ Result<void> remount(MountArguments a) {
   }
 }
 
-int mountIt(MountArguments a) {
+int mountIt(MountArguments a, const client::GivenOptions& given) {
   client::MountOptions o;
-  o.inFront = client::withViews;
-  auto serving = [&]() -> Result<Serving> {
-    TRY(takeOptions(a, o));
-    return applyConfig(a, o);
-  }();
+  o.given = given;
+  if (given.views) o.inFront = client::withViews;
+  if (!given.configFile.empty()) a.configFile = given.configFile;
+  a.settings.insert(a.settings.end(), given.settings.begin(), given.settings.end());
+  auto serving = applyConfig(a, o);
   if (!serving) {
     printError(serving.error());
     return 1;
@@ -291,16 +226,11 @@ int mountIt(MountArguments a) {
   return serveInBackground(o, *serving);
 }
 
-bool asksForRemount(const MountArguments& a) {
-  return std::ranges::any_of(a.options, [](const std::string& text) {
-    const auto words = client::splitOptions(text);
-    return std::ranges::find(words, "remount") != words.end();
-  });
-}
-
 int mountOrRemount(const MountArguments& a) {
-  if (!asksForRemount(a)) return mountIt(a);
-  auto done = remount(a);
+  auto given = client::parseMountOptions(a.options, a.tolerant);
+  if (given && (given->flags & MS_REMOUNT) == 0) return mountIt(a, *given);
+  const Result<void> done =
+      given ? remount(resolved(a.directory), given->flags) : fail(given.error());
   if (!done) printError(done.error());
   return done ? 0 : 1;
 }

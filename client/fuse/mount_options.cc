@@ -1,0 +1,142 @@
+#include "client/fuse/mount_options.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <charconv>
+
+#include "client/fuse/option_table.h"
+#include "common/config/config.h"
+
+namespace cairn::client {
+
+namespace {
+
+std::vector<std::string> splitOptions(const std::vector<std::string>& lists) {
+  std::vector<std::string> words;
+  for (const std::string& text : lists) {
+    words.emplace_back();
+    bool quoted = false;
+    for (const char c : text) {
+      if (c == '"') quoted = !quoted;
+      if (c == ',' && !quoted)
+        words.emplace_back();
+      else
+        words.back() += c;
+    }
+  }
+  std::erase(words, "");
+  return words;
+}
+
+bool isSetting(const std::string& word) {
+  if (!word.contains('=')) return false;
+  const std::string name = "client." + word.substr(0, word.find('='));
+  return std::ranges::any_of(clientSettings(), [&](const Setting& s) { return s.name == name; });
+}
+
+const MountOption* rowOf(std::string_view word) {
+  const MountOption* found = nullptr;
+  for (const MountOption& row : option_table::kRows)
+    forEachName(row, [&](std::string_view name, bool takesText) {
+      if (takesText ? word.starts_with(name) : word == name) found = &row;
+    });
+  return found;
+}
+
+Result<Duration> retryTime(const std::string& text) {
+  uint16_t minutes = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), minutes);
+  if (error != std::errc() || end != text.data() + text.size())
+    return fail(Errc::kInvalid,
+                "mount option retry=" + text + ": give whole minutes up to 65535, such as retry=5");
+  return std::chrono::minutes(minutes);
+}
+
+Result<void> applyOption(const MountOption& row, const std::string& word, GivenOptions& given) {
+  const std::string value = word.substr(word.find('=') + 1);
+  switch (row.effect) {
+    using enum MountOption::Effect;
+    case kNone:
+    case kEcho:
+      break;
+    case kFlags:
+      given.flags = (given.flags & ~row.clear) | row.set;
+      break;
+    case kLabel:  // without SELinux the kernel refuses labels
+      if (::access("/sys/fs/selinux/enforce", F_OK) != 0) break;
+      [[fallthrough]];
+    case kFuse:
+      given.fuse.push_back(word);
+      break;
+    case kConfig:
+      given.configFile = value;
+      break;
+    case kBackground:
+    case kForeground:
+      given.background = row.effect == kBackground;
+      break;
+    case kRetry: {
+      auto time = retryTime(value);
+      TRY(time);
+      given.retry = *time;
+      break;
+    }
+    case kSyncClose:
+      given.syncClose = true;
+      break;
+    case kNoViews:
+      given.views = false;
+      break;
+  }
+  return {};
+}
+
+// libfuse splits options at commas, except those that follow a backslash.
+std::string escaped(const std::string& value) {
+  std::string out;
+  for (const char c : value) {
+    if (c == ',' || c == '\\') out += '\\';
+    out += c;
+  }
+  return out;
+}
+
+}  // namespace
+
+Result<GivenOptions> parseMountOptions(const std::vector<std::string>& lists, bool tolerant) {
+  const std::vector<std::string> words = splitOptions(lists);
+  const bool remount = std::ranges::count(words, "remount") != 0;
+  GivenOptions given;
+  for (const std::string& word : words) {
+    const MountOption* row = rowOf(word);
+    if (isSetting(word)) {
+      given.settings.push_back("client." + word);
+    } else if (row != nullptr && (row->effect != MountOption::Effect::kEcho || remount)) {
+      TRY(applyOption(*row, word, given));
+    } else if (!tolerant) {
+      return fail(Errc::kInvalid,
+                  "mount option \"" + word + "\" is not known; mount.cairn(8) lists them");
+    }
+  }
+  return given;
+}
+
+std::string fuseOptions(const GivenOptions& given, const std::string& source, bool byRoot) {
+  // The flags that libfuse passes to the kernel. The others are set after mounting.
+  constexpr unsigned long kPassed =
+      MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC | MS_SYNCHRONOUS | MS_DIRSYNC | MS_NOATIME;
+  std::string out = "fsname=" + escaped(source) +
+                    ",subtype=cairn,default_permissions,max_read=" + std::to_string(kMiB);
+  if (byRoot) {
+    // Root's mount serves all users, with devices and setuid as on any disk. Later words win.
+    out += ",suid,dev";
+    if (std::ranges::count(given.fuse, "allow_root") == 0) out += ",allow_other";
+  }
+  for (const MountOption& row : option_table::kRows)
+    if ((row.set & given.flags & kPassed) != 0) out.append(",").append(row.names);
+  for (const std::string& word : given.fuse) out += "," + escaped(word);
+  return out;
+}
+
+}  // namespace cairn::client

@@ -1,0 +1,101 @@
+// Every mount option: its effect on a mount and on a remount, and its text in mount.cairn(8), which
+// man/generate.cc writes from this table. Settings of the [client] section are options too; they
+// are in common/config/tables.cc.
+#pragma once
+
+#include <sys/mount.h>
+
+#include <cstdint>
+#include <string_view>
+
+namespace cairn::client {
+
+struct MountOption {
+  enum class Effect : uint8_t {
+    kNone,
+    kFlags,  // of mount(2): `clear`, then `set`
+    kFuse,   // passed to libfuse
+    kLabel,  // passed to libfuse where SELinux is on
+    kEcho,   // shown by the kernel; mount(8) hands it back at a remount
+    kConfig,
+    kBackground,
+    kForeground,
+    kRetry,
+    kSyncClose,
+    kNoViews,
+  };
+  // Separated by blanks. A name that ends with "=" or "-" takes any text behind it.
+  std::string_view names;
+  Effect effect = Effect::kNone;
+  unsigned long set = 0, clear = 0;
+  std::string_view text = {};  // empty: the text of the next row that has one
+};
+
+inline constexpr unsigned long kAccessFlags = MS_NOATIME | MS_RELATIME | MS_STRICTATIME;
+
+namespace option_table {
+using enum MountOption::Effect;
+inline constexpr MountOption kRows[] = {
+    {"config=", kConfig, 0, 0,
+     "Read the section [client] from this file instead of /etc/cairn/client.conf."},
+    {"bg", kBackground},
+    {"fg", kForeground, 0, 0,
+     "With bg, mount even if no metadata server answers within two seconds, and keep trying. "
+     "Programs that use the mount wait for the cluster, and can be killed; none writes into the "
+     "directory below it. With fg, the default, the command fails after 10 seconds."},
+    {"retry=", kRetry, 0, 0,
+     "Minutes to wait for the first answer of a metadata server. Then the command fails or, with "
+     "bg, the mount ends. Without this option a mount with bg waits for ever."},
+    {"syncclose", kSyncClose, 0, 0,
+     "close(2) always waits until the data is durable, and so do chmod(2), chown(2) and "
+     "utimensat(2). See cairn-posix(7)."},
+    {"noviews", kNoViews, 0, 0, "Show the data of views as it is stored, for backup and rescue."},
+    {"ro", kFlags, MS_RDONLY},
+    {"rw", kFlags, 0, MS_RDONLY},
+    {"nosuid", kFlags, MS_NOSUID},
+    {"suid", kFlags, 0, MS_NOSUID},
+    {"nodev", kFlags, MS_NODEV},
+    {"dev", kFlags, 0, MS_NODEV},
+    {"noexec", kFlags, MS_NOEXEC},
+    {"exec", kFlags, 0, MS_NOEXEC},
+    {"sync", kFlags, MS_SYNCHRONOUS},
+    {"async", kFlags, 0, MS_SYNCHRONOUS},
+    {"dirsync", kFlags, MS_DIRSYNC},
+    {"nosymfollow", kFlags, MS_NOSYMFOLLOW},
+    {"symfollow", kFlags, 0, MS_NOSYMFOLLOW,
+     "As mount(8) describes them. Only root may give nosymfollow."},
+    {"noatime", kFlags, MS_NOATIME, kAccessFlags},
+    {"strictatime", kFlags, MS_STRICTATIME, kAccessFlags},
+    {"relatime atime norelatime nostrictatime", kFlags, MS_RELATIME, kAccessFlags},
+    {"nodiratime", kFlags, MS_NODIRATIME},
+    {"diratime", kFlags, 0, MS_NODIRATIME,
+     "As mount(8) describes them. The default is relatime; atime, norelatime and nostrictatime "
+     "return to it. cairn-posix(7) says which reads count. With ro none is recorded. Options of "
+     "bind mounts have no effect."},
+    {"remount", kFlags, MS_REMOUNT, 0,
+     "Change the options of the two groups above on a mounted filesystem. All others stay until "
+     "the next mount."},
+    {"user_id= group_id= max_read=", kEcho, 0, 0, "Accepted with remount, without effect."},
+    {"allow_other allow_root", kFuse, 0, 0,
+     "As fuse(8) describes them. A mount by root has allow_other by default."},
+    {"context= fscontext= defcontext= rootcontext=", kLabel, 0, 0,
+     "Labels of SELinux, as mount(8) describes them. Without effect where SELinux is off."},
+    {"auto noauto nofail _netdev defaults user user= nouser users group nogroup owner noowner "
+     "silent loud comment= x- X-",
+     kNone, 0, 0, "Accepted, and left to mount(8) and the service manager."},
+    {"acl user_xattr iversion noiversion lazytime nolazytime mand nomand default_permissions",
+     kNone, 0, 0, "Accepted: Cairn behaves so in any case, or has no use for them."},
+};
+}  // namespace option_table
+
+// Calls `f` with each name of the row, and with whether text follows that name.
+template <class F>
+void forEachName(const MountOption& row, F f) {
+  for (std::string_view rest = row.names; !rest.empty();) {
+    const std::string_view name = rest.substr(0, rest.find(' '));
+    rest.remove_prefix(name.size() < rest.size() ? name.size() + 1 : name.size());
+    f(name, name.ends_with('=') || name.ends_with('-'));
+  }
+}
+
+}  // namespace cairn::client

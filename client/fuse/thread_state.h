@@ -1,0 +1,21 @@
+// What proc(5) says of a thread that has sent a request.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "common/base/units.h"
+
+namespace cairn::client {
+
+struct ThreadState {
+  char state = 0;                        // R, S, D, ...
+  bool exiting = false;                  // it is closing its files
+  bool killed = false;                   // SIGKILL is pending
+  std::optional<Duration> cpuTime = {};  // empty on kernels without CONFIG_SCHED_INFO
+};
+
+// Empty if the thread is gone or hidden. Never waits for the thread.
+std::optional<ThreadState> threadState(uint32_t thread);
+
+}  // namespace cairn::client
