@@ -123,6 +123,13 @@ struct ReadData {
   std::vector<uint32_t> crcs;  // one per block
 };
 
+// Written blocks of a chunk that are neighbours on the disk too.
+struct PlacedRun {
+  uint32_t first = 0, count = 0;
+  uint64_t place = 0;   // of block `first`, in blocks
+  bool shared = false;  // other blocks have the same places
+};
+
 struct ListedChunk {
   ChunkId id;
   ChunkInfo info;
@@ -203,6 +210,9 @@ class Store {
   virtual Result<std::optional<ChunkInfo>> stat(ChunkId chunk) = 0;
   // Blocks that have a place which no other block shares: what is free once the chunk is gone.
   virtual Result<uint32_t> ownBlocks(ChunkId chunk) = 0;
+  // Where the written ones of the blocks [first, first + count) lie, ascending. A block keeps its
+  // place until it is changed.
+  virtual Result<std::vector<PlacedRun>> places(ChunkId chunk, uint32_t first, uint32_t count) = 0;
   virtual Result<std::vector<ListedChunk>> list(ChunkId after, size_t limit) = 0;
 
   // ---- The history of a placement group: one entry for each of its chunks, its last change ----

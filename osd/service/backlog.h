@@ -46,6 +46,7 @@ class Backlog {
   void clear() { *this = {}; }
 
   [[nodiscard]] bool empty() const { return chunks_.empty(); }
+  [[nodiscard]] bool contains(ChunkId chunk) const { return chunks_.contains(chunk); }
   [[nodiscard]] size_t size() const { return chunks_.size(); }
   // Chunks of which all blocks are to be looked at, and the blocks of the others.
   [[nodiscard]] size_t wholeChunks() const { return wholeChunks_; }

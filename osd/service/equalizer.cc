@@ -396,17 +396,16 @@ Task<Result<void>> Equalizer::passVersion(GroupRef group, const ChunkTable::Ref&
   auto first = co_await store_.read(chunk.id(), 0, kBlockSize);
   // What is damaged is not sent; the chunk is looked at again one day.
   if (!first) co_return Result<void>{};
-  co_return co_await touch(group, chunk.id(), member, std::move(*first), theirs->exists, version);
+  co_return co_await touch(group, chunk.id(), member, first->hole, theirs->exists, version);
 }
 
-Task<Result<void>> Equalizer::touch(const GroupRef& group, ChunkId chunk, Holder member,
-                                    ReadData first, bool exists, ChunkVersion version) {
+Task<Result<void>> Equalizer::touch(const GroupRef& group, ChunkId chunk, Holder member, bool hole,
+                                    bool exists, ChunkVersion version) {
   Mutation m;
   m.chunk = chunk;
   m.length = kBlockSize;
-  if (!first.hole) {
-    m.data = std::move(first.data);
-    m.crcs = std::move(first.crcs);
+  if (!hole) {
+    m.kind = Mutation::Kind::kAllocate;  // unlike a write, it leaves a shared block shared
     CO_TRY(co_await send(group, member, std::move(m), version));
     co_return Result<void>{};
   }

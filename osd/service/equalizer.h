@@ -71,10 +71,13 @@ class Equalizer {
   // which may be old.
   Task<Result<Progress>> lose(const GroupRef& group, ChunkId chunk, Holder member, uint32_t block,
                               ChunkVersion version, Error why);
-  // Gives the member's chunk our number without changing a byte. `first` is what its first block
-  // holds, which is locked; `exists`: it has the chunk.
-  Task<Result<void>> touch(const GroupRef& group, ChunkId chunk, Holder member, ReadData first,
+  // Gives the member's chunk our number without changing a byte. Requires: the first block is
+  // locked. `hole`: that block is one; `exists`: the member has the chunk.
+  Task<Result<void>> touch(const GroupRef& group, ChunkId chunk, Holder member, bool hole,
                            bool exists, ChunkVersion version);
+  // One mutation of blocks that are locked. Returns the bytes sent.
+  Task<Result<uint64_t>> send(const GroupRef& group, Holder member, Mutation mutation,
+                              ChunkVersion version);
 
  private:
   Task<Throttle::Turn> turn(GroupRef group, Throttle& throttle);
@@ -98,8 +101,6 @@ class Equalizer {
   Task<Result<void>> takeVersion(const GroupRef& group, ChunkId chunk, ChunkVersion version);
   Task<Result<uint64_t>> removeThere(GroupRef group, const ChunkTable::Ref& chunk, OsdId member);
   Task<Result<void>> passVersion(GroupRef group, const ChunkTable::Ref& chunk, OsdId member);
-  Task<Result<uint64_t>> send(const GroupRef& group, Holder member, Mutation mutation,
-                              ChunkVersion version);
   Result<void> still(const GroupRef& group) const;
 
   Env& env_;

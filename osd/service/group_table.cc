@@ -39,7 +39,7 @@ void Group::follow(Joiner& joiner) const {
 }
 
 bool Group::lacksNothing(const Joiner& joiner) const {
-  return joiner.following && joiner.behind.empty() && joiner.working == 0 &&
+  return joiner.following && joiner.behind.empty() && joiner.working.empty() &&
          committed().value + 1 >= joiner.followsFrom.value;
 }
 

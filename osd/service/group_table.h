@@ -33,6 +33,8 @@ constexpr ChunkVersion firstNumber(MapEpoch epoch) {
 // group's data (PlacementGroup::emptied): nobody may rely on it, and Recovery removes it.
 Result<bool> isGivenUp(Store& store, const PlacementGroup& group, GroupId stored);
 
+struct Sharing;  // sharer.cc
+
 // An OSD that belongs to a group and lacks something.
 struct Joiner {
   OsdId id;
@@ -43,8 +45,10 @@ struct Joiner {
   bool listed = false;     // `behind` has had all that it lacked
   // Where it may differ from us, once what it lacked at the beginning was listed.
   Backlog behind;
-  size_t working = 0;  // taken from `behind`, being made equal
-  size_t fills = 0;    // it was sent, and not told that they are committed (Store::fill)
+  std::multiset<ChunkId> working;  // taken from `behind`, being made equal
+  std::set<ChunkId> cloned;        // sources of clones that it was not sent
+  std::shared_ptr<Sharing> sharing;
+  size_t fills = 0;  // it was sent, and not told that they are committed (Store::fill)
   // Mutations below this may have passed it by while they were under way.
   ChunkVersion followsFrom;
   // The MDS may count it as in sync from now on: so a mutation is acknowledged only if it is
@@ -52,6 +56,10 @@ struct Joiner {
   bool announced = false;
   TimePoint failedAt{};  // its recovery, last
   bool over = false;     // it left the group, or is in sync
+
+  [[nodiscard]] bool lacks(ChunkId chunk) const {
+    return behind.contains(chunk) || working.contains(chunk);
+  }
 };
 
 // How many mutations are under way in a group, whichever primaryship they began in.

@@ -70,12 +70,16 @@ Task<Result<InMessage>> MemberCalls::demand(OsdId to, GroupId group, OutMessage 
   co_return answer;
 }
 
+Result<void> MemberCalls::checkShard(Holder member, GroupId group) const {
+  const PlacementGroup* lists = groups_.lists(group);
+  if (lists == nullptr || lists->shardOf(member.id) == member.shard) return {};
+  return fail(Errc::kStaleEpoch,
+              "osd." + std::to_string(member.id.value) + " holds another shard by now");
+}
+
 Task<Result<void>> MemberCalls::replicate(Holder to, GroupId group, const Mutation* mutation,
                                           ChunkVersion number, ChunkVersion committed) {
-  const PlacementGroup* lists = groups_.lists(group);
-  if (lists != nullptr && lists->shardOf(to.id) != to.shard)
-    co_return fail(Errc::kStaleEpoch,
-                   "osd." + std::to_string(to.id.value) + " holds another shard by now");
+  CO_TRY(checkShard(to, group));
   OpTimer timer(probe_.forward, env_.reactor.clock());
   OutMessage m;
   auto replicate = m.body<schema::OsdRequest>().initReplicate();
@@ -180,6 +184,58 @@ Task<Result<std::vector<std::pair<uint32_t, uint32_t>>>> MemberCalls::extents(Os
     if (end <= offset) co_return fail(Errc::kBadMessage, "a list of extents that does not go on");
     offset = end;
   }
+}
+
+Task<Result<ChunkPlaces>> MemberCalls::places(Holder to, GroupId group, ChunkId chunk,
+                                              BlockRange blocks) {
+  CO_TRY(checkShard(to, group));
+  OutMessage m;
+  auto request = m.body<schema::OsdRequest>().initPlaces();
+  request.setChunk(chunk.value);
+  request.setFrom(blocks.from);
+  request.setTo(blocks.to);
+  auto answer = co_await demand(to.id, group, std::move(m));
+  CO_TRY(answer);
+  auto reply = answer->body<schema::OsdReply>();
+  if (!reply.isPlaces()) co_return fail(Errc::kBadMessage, "not an answer to places");
+  auto got = reply.getPlaces();
+  ChunkPlaces out{ChunkVersion{got.getVersion()}, got.getShares(), {}};
+  for (auto r : got.getRuns()) {
+    const PlacedRun run{r.getFirst(), r.getCount(), r.getPlace(), false};
+    if (run.count == 0 || run.first < out.end() || uint64_t{run.first} + run.count > blocks.to ||
+        run.place >= kNoPlace - run.count)
+      co_return fail(Errc::kBadMessage, "a list of places that is out of order or range");
+    out.runs.push_back(run);
+  }
+  co_return out;
+}
+
+Task<Result<std::set<ChunkId>>> MemberCalls::sharing(OsdId to, GroupId group) {
+  constexpr uint32_t kAtOnce = 64;
+  std::set<ChunkId> found;
+  ChunkVersion last{UINT64_MAX};  // as of the first answer: the list of a busy group has no end
+  for (Changed after; after.version <= last;) {
+    OutMessage m;
+    auto request = m.body<schema::OsdRequest>().initChanges();
+    request.setAfter(after.version.value);
+    request.setAfterChunk(after.chunk.value);
+    request.setLimit(kAtOnce);
+    request.setShares(true);
+    auto answer = co_await demand(to, group, std::move(m));
+    CO_TRY(answer);
+    auto reply = answer->body<schema::OsdReply>();
+    if (!reply.isChanges()) co_return fail(Errc::kBadMessage, "not an answer to changes");
+    auto got = reply.getChanges();
+    last = std::min(last, ChunkVersion{got.getLast()});
+    const Changed before = after;
+    for (auto c : got.getChanges()) {
+      after = {ChunkVersion{c.getVersion()}, ChunkId{c.getChunk()}, false};
+      if (c.getShares()) found.insert(after.chunk);
+    }
+    if (!got.getMore()) break;
+    if (after <= before) co_return fail(Errc::kBadMessage, "a list of changes that does not go on");
+  }
+  co_return found;
 }
 
 Task<Result<std::vector<ChunkId>>> MemberCalls::suspects(OsdId to, GroupId group) {

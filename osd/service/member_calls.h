@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/base/env.h"
+#include "osd/service/block_places.h"
 #include "osd/service/erasure/staged_op.h"
 #include "osd/service/group_table.h"
 #include "osd/service/mutation.h"
@@ -71,6 +72,11 @@ class MemberCalls {
   // Of an erasure-coded pool. Where the member's shard has data: merged (offset, length) pairs.
   Task<Result<std::vector<std::pair<uint32_t, uint32_t>>>> extents(OsdId to, GroupId group,
                                                                    ChunkId chunk, uint32_t offset);
+  // The result of placesHere() on the member, without PlacedRun::shared. kStaleEpoch as with
+  // replicate(); kNotSupported: the member runs an older release.
+  Task<Result<ChunkPlaces>> places(Holder to, GroupId group, ChunkId chunk, BlockRange blocks);
+  // The chunks of the group that share blocks there. Chunks that change meanwhile may be missing.
+  Task<Result<std::set<ChunkId>>> sharing(OsdId to, GroupId group);
   // What stagedIn() says of the member's shard.
   Task<Result<std::vector<StagedOp>>> staged(OsdId to, GroupId group, ChunkId chunk);
   // Chunks of the group of which it could not read everything.
@@ -81,6 +87,7 @@ class MemberCalls {
   [[nodiscard]] std::map<OsdId, TimePoint> awaited(GroupId group) const;
 
  private:
+  Result<void> checkShard(Holder member, GroupId group) const;
   Task<Result<InMessage>> call(OsdId to, GroupId group, OutMessage message);
   // The same for changes: a member whose store is damaged cannot do what it is asked.
   Task<Result<InMessage>> demand(OsdId to, GroupId group, OutMessage message);

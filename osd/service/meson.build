@@ -1,5 +1,6 @@
 osd_sources += files(
   'backlog.cc',
+  'block_places.cc',
   'chunk_table.cc',
   'copy_vote.cc',
   'damage_list.cc',
@@ -36,6 +37,7 @@ osd_sources += files(
   'service_read.cc',
   'service_stripes.cc',
   'service_write.cc',
+  'sharer.cc',
   'throttle.cc',
   'whole_blocks.cc',
 )

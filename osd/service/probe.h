@@ -22,6 +22,7 @@ struct Probe {
         digest(m.op("digest")),
         fetch(m.op("fetch")),
         staged(m.op("staged")),
+        places(m.op("places")),
         forward(m.op("forward")),
         bytesRead(m.counter("osd_read_bytes", "Bytes of data that reads were answered with.")),
         bytesWritten(m.counter("osd_written_bytes", "Bytes of data that clients wrote.")),
@@ -42,6 +43,7 @@ struct Probe {
 
   OpMetrics &read, &write, &zero, &allocate, &clone;
   OpMetrics &remove, &replicate, &extents, &stat, &list, &ping, &changes, &digest, &fetch, &staged;
+  OpMetrics& places;
   OpMetrics& forward;  // one mutation sent to one replica
   uint64_t &bytesRead, &bytesWritten, &bytesCloned, &bytesReplicated;
   uint64_t &refusedBusy, &refusedStale, &refusedFenced, &unhealed, &disputed, &healed;

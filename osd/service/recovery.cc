@@ -22,8 +22,8 @@ constexpr size_t kLookedUpAtOnce = 64;
 
 Recovery::Recovery(Env& env, Store& store, ChunkTable& chunks, MapState& map, GroupTable& groups,
                    MemberCalls& members, Peers& peers, Membership& membership, Equalizer& equalizer,
-                   Replicator& replicator, ShardRebuilder& rebuilder, const StagedSlots& slots,
-                   SlotSweeper& sweeper, Throttle& throttle,
+                   Replicator& replicator, ShardRebuilder& rebuilder, Sharer& sharer,
+                   const StagedSlots& slots, SlotSweeper& sweeper, Throttle& throttle,
                    std::function<void(const Error&)> onStoreError)
     : env_(env),
       store_(store),
@@ -36,6 +36,7 @@ Recovery::Recovery(Env& env, Store& store, ChunkTable& chunks, MapState& map, Gr
       equalizer_(equalizer),
       replicator_(replicator),
       rebuilder_(rebuilder),
+      sharer_(sharer),
       slots_(slots),
       sweeper_(sweeper),
       throttle_(throttle),
@@ -244,10 +245,14 @@ Task<Result<void>> Recovery::forgotten(const GroupRef& group, Joiner& joiner, Ch
   co_return Result<void>{};
 }
 
-// Copies. Our store may have lost the chunk, or have taken back only a part of it: that must not
-// cost the member its own.
 Task<Result<uint64_t>> Recovery::copy(const GroupRef& group, const JoinerRef& joiner, ChunkId chunk,
                                       BlockSet blocks) {
+  if (group->over) co_return fail(Errc::kStaleEpoch, "not the primary any more");
+  if (groups_.pool(group->id)->erasureCoded())
+    co_return co_await rebuilder_.rows(group, chunk, {joiner->id, joiner->shard}, blocks,
+                                       throttle_);
+  // Our store may have lost the chunk, or have taken back only a part of it: that must not cost the
+  // member its own.
   auto here = isWhole(store_, chunk);
   CO_TRY(here);
   if (const PlacementGroup* lists = groups_.lists(group->id); !*here && lists != nullptr) {
@@ -265,16 +270,15 @@ Task<Result<uint64_t>> Recovery::copy(const GroupRef& group, const JoinerRef& jo
 Task<Result<void>> Recovery::work(GroupRef group, JoinerRef joiner) {
   while (!stopped_ && !joiner->over && joiner->following && !joiner->behind.empty()) {
     const auto [chunk, blocks] = joiner->behind.takeFirst();
-    ++joiner->working;
+    const auto working = joiner->working.insert(chunk);
     Result<uint64_t> done = fail(Errc::kBadMessage, "its answer is not readable");
     try {
-      done = groups_.pool(group->id)->erasureCoded()
-                 ? co_await rebuilder_.rows(group, chunk, {joiner->id, joiner->shard}, blocks,
-                                            throttle_)
-                 : co_await copy(group, joiner, chunk, blocks);
+      done = co_await sharer_.bring(group, *joiner, chunk, blocks, [&](BlockSet rest) {
+        return copy(group, joiner, chunk, std::move(rest));
+      });
     } catch (const kj::Exception&) {  // `done` says it
     }
-    --joiner->working;
+    joiner->working.erase(working);
     if (!done) {
       joiner->behind.insert(chunk, blocks);
       co_return fail(done.error());
@@ -291,7 +295,7 @@ RecoveryProgress Recovery::progress() {
   uint64_t whole = 0;
   for (const auto& [id, group] : groups_.all())
     for (const auto& [osd, joiner] : group->joiners) {
-      const uint64_t unlisted = joiner->tracked ? joiner->working : space.chunks / groups;
+      const uint64_t unlisted = joiner->tracked ? joiner->working.size() : space.chunks / groups;
       p.chunksLeft += joiner->behind.size() + unlisted;
       p.bytesLeft += joiner->behind.blocks() * kBlockSize;
       whole += joiner->behind.wholeChunks() + unlisted;

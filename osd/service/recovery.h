@@ -22,6 +22,7 @@
 #include "osd/service/group_table.h"
 #include "osd/service/membership.h"
 #include "osd/service/replicator.h"
+#include "osd/service/sharer.h"
 
 namespace cairn::osd {
 
@@ -30,8 +31,8 @@ class Recovery {
   // All outlive it.
   Recovery(Env& env, Store& store, ChunkTable& chunks, MapState& map, GroupTable& groups,
            MemberCalls& members, Peers& peers, Membership& membership, Equalizer& equalizer,
-           Replicator& replicator, ShardRebuilder& rebuilder, const StagedSlots& slots,
-           SlotSweeper& sweeper, Throttle& throttle,
+           Replicator& replicator, ShardRebuilder& rebuilder, Sharer& sharer,
+           const StagedSlots& slots, SlotSweeper& sweeper, Throttle& throttle,
            std::function<void(const Error&)> onStoreError);
   Recovery(const Recovery&) = delete;
   Recovery& operator=(const Recovery&) = delete;
@@ -84,6 +85,7 @@ class Recovery {
   Equalizer& equalizer_;
   Replicator& replicator_;
   ShardRebuilder& rebuilder_;
+  Sharer& sharer_;
   const StagedSlots& slots_;
   SlotSweeper& sweeper_;
   Throttle& throttle_;

@@ -368,6 +368,7 @@ Task<Result<void>> Replicator::settleJoiners(const GroupRef& group, const Mutati
   for (const auto& [id, joiner] : group->joiners) {
     if (!joiner->tracked || took(id)) continue;
     addTo(joiner->behind, mutation);
+    if (mutation.source) joiner->cloned.insert(mutation.source);
     if (joiner->announced) counted.push_back(id);
   }
   for (const Outcome& o : sent) {

@@ -61,10 +61,11 @@ Service::Service(Env& env, ServiceOptions options, Store& store, MapState& map, 
       resolver_(env, store, map, groups_, members_, replicator_),
       rebuilder_(env, store, chunks_, map, groups_, members_, equalizer_, replicator_, shards_,
                  probe_),
+      sharer_(env, store, chunks_, map, groups_, members_, equalizer_, shards_, throttle_),
       peering_(env, store, map, groups_, source, members_, membership_, equalizer_, replicator_,
                resolver_, onStoreError_),
       recovery_(env, store, chunks_, map, groups_, members_, peers_, membership_, equalizer_,
-                replicator_, rebuilder_, slots_, sweeper_, throttle_, onStoreError_),
+                replicator_, rebuilder_, sharer_, slots_, sweeper_, throttle_, onStoreError_),
       vote_(env, store, chunks_, members_, healer_, throttle_, probe_),
       scrubber_(env, options.scrub, store, chunks_, map, groups_, members_, equalizer_, vote_,
                 rebuilder_, throttle_, damage_, probe_),
@@ -363,13 +364,9 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
       CO_TRY(chunks);
       co_return co_await timed(probe_.remove, clock, remove(ctx, std::move(*chunks)));
     }
-    case schema::OsdRequest::CHANGES: {
-      auto c = body.getChanges();
-      co_return co_await timed(
-          probe_.changes, clock,
-          changes(ctx, {ChunkVersion{c.getAfter()}, ChunkId{c.getAfterChunk()}, false},
-                  c.getLimit(), c.getSizes(), peer.identity()));
-    }
+    case schema::OsdRequest::CHANGES:
+      co_return co_await timed(probe_.changes, clock,
+                               changes(ctx, body.getChanges(), peer.identity()));
     case schema::OsdRequest::DIGEST: {
       auto d = body.getDigest();
       co_return co_await timed(probe_.digest, clock,
@@ -408,7 +405,8 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
     case schema::OsdRequest::RECENT_READS:
       break;
     case schema::OsdRequest::PLACES:
-      break;
+      co_return co_await timed(probe_.places, clock,
+                               fromStore(places(ctx, body.getPlaces(), peer.identity())));
     case schema::OsdRequest::AWAITED:
       co_return awaited(ctx);
     case schema::OsdRequest::INCARNATION: {

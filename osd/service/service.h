@@ -156,12 +156,12 @@ class Service final : public RpcHandler {
   // ---- The primary, at another member (service_member.cc) ----
   Task<Result<OutMessage>> replicate(Context ctx, schema::Replicate::Reader request, Buffer payload,
                                      Identity sender);
-  Task<Result<OutMessage>> changes(Context ctx, Changed after, uint32_t limit, bool sizes,
-                                   Identity sender);
+  Task<Result<OutMessage>> changes(Context ctx, schema::Changes::Reader request, Identity sender);
   Task<Result<OutMessage>> digest(Context ctx, ChunkId chunk, uint32_t offset, uint32_t length,
                                   Identity sender);
   Task<Result<OutMessage>> fetch(Context ctx, ChunkId chunk, uint32_t offset, uint32_t length,
                                  Identity sender);
+  Task<Result<OutMessage>> places(Context ctx, schema::Places::Reader request, Identity sender);
   Task<Result<OutMessage>> stagedOps(Context ctx, ChunkId chunk, Identity sender);
   Task<Result<OutMessage>> shardExtents(Context ctx, ChunkId chunk, uint32_t offset,
                                         Identity sender);
@@ -234,6 +234,7 @@ class Service final : public RpcHandler {
   StripeWriter stripes_;
   StripeResolver resolver_;
   ShardRebuilder rebuilder_;
+  Sharer sharer_;
   Peering peering_;
   Recovery recovery_;
   CopyVote vote_;

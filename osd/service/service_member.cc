@@ -54,18 +54,21 @@ Task<Result<OutMessage>> Service::replicate(Context ctx, schema::Replicate::Read
   co_return out;
 }
 
-Task<Result<OutMessage>> Service::changes(Context ctx, Changed after, uint32_t limit, bool sizes,
+Task<Result<OutMessage>> Service::changes(Context ctx, schema::Changes::Reader request,
                                           Identity sender) {
   auto served = co_await admit(ctx, Need::kMember, std::nullopt);
   CO_TRY(served);
   CO_TRY(checkPrimary(served->at, sender));
   const GroupId group{ctx.target.pool, ctx.target.pg};
   co_await replicator_.applied(group);
-  limit = std::clamp<uint32_t>(limit, 1, sizes ? kMaxSizes : kMaxChanges);
+  const bool sizes = request.getSizes(), shares = request.getShares();
+  const auto limit =
+      std::clamp<uint32_t>(request.getLimit(), 1, sizes || shares ? kMaxSizes : kMaxChanges);
   const uint8_t shard = served->at.group->shardOf(map_.self());
   auto state = store_.groupState(inStore(group, shard));
   CO_TRY(state);
-  after.chunk = inStore(after.chunk, shard);
+  const Changed after{ChunkVersion{request.getAfter()},
+                      inStore(ChunkId{request.getAfterChunk()}, shard), false};
   auto found = store_.changes(inStore(group, shard), after, limit);
   CO_TRY(found);
   OutMessage out = reply(ctx.target);
@@ -78,6 +81,12 @@ Task<Result<OutMessage>> Service::changes(Context ctx, Changed after, uint32_t l
     list[i].setChunk(onWire((*found)[i].chunk).value);
     list[i].setVersion((*found)[i].version.value);
     list[i].setRemoved((*found)[i].removed);
+    if (shares) {
+      co_await yield(env_.reactor);  // the whole map of the chunk is read
+      auto places = placesHere(store_, (*found)[i].chunk);
+      CO_TRY(places);
+      list[i].setShares(places->shares);
+    }
     if (!sizes || (*found)[i].removed) continue;
     auto info = store_.stat((*found)[i].chunk);
     CO_TRY(info);
@@ -138,6 +147,33 @@ Task<Result<OutMessage>> Service::fetch(Context ctx, ChunkId chunk, uint32_t off
   CO_TRY(data);
   OutMessage out = reply(ctx.target);
   fillRead(out, std::move(*data));
+  co_return out;
+}
+
+Task<Result<OutMessage>> Service::places(Context ctx, schema::Places::Reader request,
+                                         Identity sender) {
+  const ChunkId chunk{request.getChunk()};
+  const BlockRange blocks{request.getFrom(), request.getTo()};
+  if (blocks.from >= blocks.to || blocks.to > kBlocksPerChunk)
+    co_return fail(Errc::kInvalid, "the blocks are not within a chunk");
+  CO_TRY(co_await admit(ctx, Need::kMember, chunk));
+  auto entry = chunks_.use(chunk);
+  auto guard = co_await entry->lock.lock(blocks.from, blocks.to, false);
+  auto served = recheck(ctx, Need::kMember, chunk);
+  CO_TRY(served);
+  CO_TRY(checkPrimary(served->at, sender));
+  auto found = placesHere(store_, inStore(chunk, served->at.group->shardOf(map_.self())), blocks);
+  CO_TRY(found);
+  OutMessage out = reply(ctx.target);
+  auto r = out.body<schema::OsdReply>().initPlaces();
+  r.setVersion(found->version.value);
+  r.setShares(found->shares);
+  auto runs = r.initRuns(static_cast<uint32_t>(found->runs.size()));
+  for (uint32_t i = 0; i < runs.size(); ++i) {
+    runs[i].setFirst(found->runs[i].first);
+    runs[i].setCount(found->runs[i].count);
+    runs[i].setPlace(found->runs[i].place);
+  }
   co_return out;
 }
 

@@ -97,6 +97,26 @@ Result<std::optional<ChunkInfo>> ChunkStore::stat(ChunkId chunk) {
   return ChunkInfo{map.header().group, map.header().version, map.header().blocks};
 }
 
+Result<std::vector<PlacedRun>> ChunkStore::places(ChunkId chunk, uint32_t first, uint32_t count) {
+  auto opened = maps_.open(chunk, first, count);
+  TRY(opened);
+  std::vector<PlacedRun> out;
+  auto add = [&](PlacedRun run) {
+    PlacedRun* last = out.empty() ? nullptr : &out.back();
+    if (last != nullptr && last->first + last->count == run.first &&
+        last->place + last->count == run.place && last->shared == run.shared)
+      last->count += run.count;
+    else
+      out.push_back(run);
+  };
+  (*opened)->forRuns(first, count, [&](const ExtentGroup::Run& run, uint32_t block, const auto&) {
+    if (run.written && !run.shared) add({block, run.count, run.phys, false});
+    for (uint32_t i = 0; run.shared && i < run.count; ++i)
+      add({block + i, 1, run.phys + i, shared_.contains(run.phys + i)});
+  });
+  return out;
+}
+
 Result<uint32_t> ChunkStore::ownBlocks(ChunkId chunk) {
   auto opened = maps_.open(chunk, 0, kChunkBlocks);
   TRY(opened);

@@ -96,6 +96,7 @@ class ChunkStore final : public Store {
                                                                   uint32_t length) override;
   Result<std::optional<ChunkInfo>> stat(ChunkId chunk) override;
   Result<uint32_t> ownBlocks(ChunkId chunk) override;
+  Result<std::vector<PlacedRun>> places(ChunkId chunk, uint32_t first, uint32_t count) override;
   Result<std::vector<ListedChunk>> list(ChunkId after, size_t limit) override;
   Result<GroupState> groupState(GroupId group) override { return history_.state(group); }
   Result<std::vector<Changed>> changes(GroupId group, Changed after, size_t limit) override;

@@ -160,7 +160,7 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
   }
   auto good = co_await expected(group, chunk, member, {0, 1});
   CO_TRY(good);
-  CO_TRY(co_await equalizer_.touch(group, chunk, member, std::move(*good), exists, known->version));
+  CO_TRY(co_await equalizer_.touch(group, chunk, member, good->hole, exists, known->version));
   co_return sent;
 }
 

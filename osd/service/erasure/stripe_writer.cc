@@ -41,7 +41,7 @@ std::vector<Mutation> justOne(Mutation m) {
 
 // A failure that says that there is no room or no time, or something in the way, and certainly
 // changed nothing.
-bool refused(const Error& e) {
+bool isRefusal(const Error& e) {
   return e.code == Errc::kNoSpace || e.code == Errc::kBusyTryLater || e.code == Errc::kExists;
 }
 
@@ -61,7 +61,7 @@ struct StripeWriter::Op {
   StagedOp staged;
   std::map<uint8_t, NewRows> content;    // of the shards in `staged`; none if it zeroes
   std::map<uint8_t, FilledRows> filled;  // of all shards, if it fills
-  std::vector<Party> parties;          // who have confirmed all rounds until now
+  std::vector<Party> parties;            // who have confirmed all rounds until now
 };
 
 Mutation StripeWriter::slotOf(Mutation::Kind kind, const Op& op) {
@@ -169,6 +169,7 @@ Task<Result<void>> StripeWriter::settleOthers(Op& op) {
         std::ranges::any_of(op.parties, [&](const Party& p) { return p.id == id; });
     if (!concerned || !joiner->tracked || tookPart) continue;
     joiner->behind.insert(op.chunk);
+    if (op.staged.source) joiner->cloned.insert(op.staged.source);
     if (joiner->announced) counted.push_back(id);
   }
   for (OsdId id : counted) CO_TRY(co_await membership_.exclude(op.group, id));
@@ -350,8 +351,8 @@ bool StripeWriter::fillsHoles(const Op& op, const Change& change) {
     return false;
   const uint8_t ours = lists->shardOf(map_.self());
   auto state = store_.groupState(inStore(op.group->id, ours));
-  auto hole = store_.isHole(inStore(op.chunk, ours), bytesOf(op.staged.rows.from),
-                            bytesOf(op.rows()));
+  auto hole =
+      store_.isHole(inStore(op.chunk, ours), bytesOf(op.staged.rows.from), bytesOf(op.rows()));
   const bool room = std::ranges::all_of(op.group->joiners, [](const auto& joiner) {
     return !joiner.second->following || joiner.second->fills < kMostFills;
   });
@@ -452,7 +453,7 @@ Task<Result<void>> StripeWriter::confirm(Op& op, std::vector<Result<void>> resul
   if (op.group->over) co_return unknown(Error(Errc::kStaleEpoch, "not the primary any more"));
   std::optional<Error> refusal;
   for (size_t i = 0; i < results.size(); ++i)
-    if (!results[i] && refused(results[i].error()) &&
+    if (!results[i] && isRefusal(results[i].error()) &&
         !op.group->joiners.contains(op.parties[i].id))
       refusal = results[i].error();
   if (refusal)

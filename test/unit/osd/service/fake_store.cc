@@ -118,6 +118,7 @@ Task<Result<void>> FakeStore::write(ChunkId chunk, uint32_t offset, Buffer data,
     auto& b = c.blocks[first + i];
     std::memcpy(b.bytes.data(), data.data() + i * kBlockSize, kBlockSize);
     b.crc = crcs[i];
+    b.place = std::make_shared<uint64_t>(disk_->nextPlace++);
     c.reserved.erase(first + i);
   }
   ++disk_->mutations;
@@ -326,6 +327,19 @@ Result<std::optional<ChunkInfo>> FakeStore::stat(ChunkId chunk) {
 }
 
 // It shares nothing.
+Result<std::vector<PlacedRun>> FakeStore::places(ChunkId chunk, uint32_t first, uint32_t count) {
+  std::vector<PlacedRun> runs;
+  auto found = disk_->chunks.find(chunk);
+  if (found == disk_->chunks.end()) return runs;
+  for (auto& [at, block] : found->second.blocks) {
+    if (at < first || at - first >= count) continue;
+    // Tests put blocks on the disk themselves.
+    if (!block.place) block.place = std::make_shared<uint64_t>(disk_->nextPlace++);
+    runs.push_back({at, 1, *block.place, block.place.use_count() > 1});
+  }
+  return runs;
+}
+
 Result<uint32_t> FakeStore::ownBlocks(ChunkId chunk) {
   auto info = stat(chunk);
   TRY(info);

@@ -16,6 +16,7 @@ struct FakeDisk {
   struct Block {
     std::array<uint8_t, kBlockSize> bytes;
     uint32_t crc;
+    std::shared_ptr<uint64_t> place = {};  // clones have the same
   };
   struct Chunk {
     GroupId group;
@@ -33,6 +34,7 @@ struct FakeDisk {
   std::map<ChunkId, Removal> removals;
   std::map<GroupId, GroupState> groups;
   std::map<std::string, std::string> notes;
+  uint64_t nextPlace = 0;
   uint64_t capacityBlocks = UINT64_MAX;
   bool nearlyFull = false;
   // Faults
@@ -79,6 +81,7 @@ class FakeStore final : public Store {
                                                                   uint32_t length) override;
   Result<std::optional<ChunkInfo>> stat(ChunkId chunk) override;
   Result<uint32_t> ownBlocks(ChunkId chunk) override;
+  Result<std::vector<PlacedRun>> places(ChunkId chunk, uint32_t first, uint32_t count) override;
   Result<std::vector<ListedChunk>> list(ChunkId after, size_t limit) override;
   Result<GroupState> groupState(GroupId group) override;
   Result<std::vector<Changed>> changes(GroupId group, Changed after, size_t limit) override;

@@ -14,6 +14,7 @@ osd_tests += files(
   'replication_test.cc',
   'scrub_test.cc',
   'service_test.cc',
+  'sharer_test.cc',
   'staged_slots_test.cc',
   'stripes_damage_test.cc',
   'stripes_failure_test.cc',

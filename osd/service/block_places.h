@@ -1,0 +1,53 @@
+// Which blocks of one store are shared, told by their places on its disk. Places of different
+// stores cannot be compared. One reactor thread.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <vector>
+
+#include "osd/service/block_range.h"
+#include "osd/store.h"
+
+namespace cairn::osd {
+
+inline constexpr uint64_t kNoPlace = UINT64_MAX;  // a hole
+
+// Where one member stores a range of a chunk.
+struct ChunkPlaces {
+  ChunkVersion version;
+  bool shares = false;  // some of the places have another name, not counting the staged chunk
+  std::vector<PlacedRun> runs;
+
+  [[nodiscard]] uint64_t placeOf(uint32_t block) const;
+  // The block behind the last written one.
+  [[nodiscard]] uint32_t end() const {
+    return runs.empty() ? 0 : runs.back().first + runs.back().count;
+  }
+};
+
+// `stored` is the chunk's name in the store.
+Result<ChunkPlaces> placesHere(Store& store, ChunkId stored,
+                               BlockRange blocks = {0, kBlocksPerChunk});
+
+// From places to blocks. Of several blocks at one place it keeps the one that was added last, so
+// its size follows the stored data, not the number of snapshots.
+class PlaceIndex {
+ public:
+  void add(ChunkId chunk, const std::vector<PlacedRun>& runs);
+
+  // `blocks` of the run have the places of the blocks of `chunk` that begin at `first`.
+  using Visit = std::function<void(BlockRange blocks, ChunkId chunk, uint32_t first)>;
+  void find(const PlacedRun& run, const Visit& visit) const;
+
+ private:
+  struct Named {
+    ChunkId chunk;
+    uint32_t first = 0, count = 0;
+  };
+  void cutAt(uint64_t place);
+
+  std::map<uint64_t, Named> runs_;  // by their first place; disjoint
+};
+
+}  // namespace cairn::osd

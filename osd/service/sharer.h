@@ -1,0 +1,74 @@
+// Keeps blocks shared on a member that joins. If the joiner has a block already as part of another
+// chunk, it is told to clone the block, and no data is read or sent. osd/README.md has the method.
+//
+// Invariants
+//   - A clone is sent only with source and target locked, and if the joiner's source is proven
+//     under these locks to hold the bytes that its target needs. The index only proposes sources.
+//   - A clone goes only into holes of the joiner, so it destroys no copy.
+//
+// One reactor thread. Errors: those of MemberCalls and of `copy`.
+#pragma once
+
+#include <functional>
+
+#include "osd/service/block_places.h"
+#include "osd/service/equalizer.h"
+#include "osd/service/erasure/shard_reader.h"
+
+namespace cairn::osd {
+
+class Sharer {
+ public:
+  // All outlive it.
+  Sharer(Env& env, Store& store, ChunkTable& chunks, const MapState& map, const GroupTable& groups,
+         MemberCalls& members, Equalizer& equalizer, ShardReader& reader, Throttle& throttle)
+      : env_(env),
+        store_(store),
+        chunks_(chunks),
+        map_(map),
+        groups_(groups),
+        members_(members),
+        equalizer_(equalizer),
+        reader_(reader),
+        throttle_(throttle) {}
+
+  // Makes these blocks of the joiner's chunk equal by sending data. Returns the bytes sent.
+  using Copy = std::function<Task<Result<uint64_t>>(BlockSet blocks)>;
+  // Brings `blocks` of the joiner's chunk up to date: by clones where it can, by `copy` elsewhere.
+  // Requires: the chunk is in `joiner.working`; `joiner` outlives the call. Returns the bytes sent.
+  Task<Result<uint64_t>> bring(GroupRef group, Joiner& joiner, ChunkId chunk, BlockSet blocks,
+                               Copy copy);
+
+ private:
+  struct Job;
+  struct Origin;
+  struct Match;
+
+  Result<void> chooseWitnesses(Job& job) const;
+  Task<Result<ChunkPlaces>> ask(GroupId group, Holder member, ChunkId chunk, BlockRange blocks);
+  Task<Result<std::vector<ChunkPlaces>>> askAll(GroupId group, std::vector<Holder> members,
+                                                ChunkId chunk, BlockRange blocks);
+  Task<Result<bool>> shares(const Job& job);
+  Task<Result<std::set<ChunkId>>> sharingChunks(const Job& job, Holder witness);
+  Task<Result<void>> updateIndexes(const Job& job);
+  static std::vector<Origin> originsOf(const Job& job);
+  Task<Result<void>> cloneAll(Job& job);
+  Task<Result<void>> cloneFrom(Job& job, Match match);
+  Task<Result<ReadData>> expected(const Job& job, BlockRange rows);
+  Task<std::vector<uint32_t>> equalByHash(const Job& job, const Match& match, BlockRange rows);
+  Task<Result<void>> sendClones(const Job& job, const Match& match, BlockSet blocks,
+                                ChunkVersion version);
+  static Task<Result<uint64_t>> copyRest(const Job& job, const Copy& copy);
+
+  Env& env_;
+  Store& store_;
+  ChunkTable& chunks_;
+  const MapState& map_;
+  const GroupTable& groups_;
+  MemberCalls& members_;
+  Equalizer& equalizer_;
+  ShardReader& reader_;
+  Throttle& throttle_;
+};
+
+}  // namespace cairn::osd
