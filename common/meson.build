@@ -16,6 +16,7 @@ subdir('metrics')
 subdir('config')
 subdir('daemon')
 subdir('sim')
+subdir('tiering')
 
 common_lib = static_library('cairn_common', common_sources,
   cpp_pch: 'pch/common_pch.h', include_directories: root_inc,

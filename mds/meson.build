@@ -4,6 +4,7 @@ subdir('ops')
 subdir('log')
 subdir('cluster')
 subdir('server')
+subdir('tiering')
 mds_lib = static_library('cairn_mds', mds_sources, cpp_pch: '../common/pch/common_pch.h', include_directories: root_inc,
   dependencies: [dep_common, dep_xxhash])
 dep_mds = declare_dependency(link_with: mds_lib, dependencies: dep_common)

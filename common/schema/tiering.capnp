@@ -135,7 +135,7 @@ struct TierReply {
     nowNs @0 :Int64;
     paused @1 :Bool;
     version @2 :UInt64;         # changes with every rule and pin
-    clientOps @3 :UInt64;       # requests of clients that the MDS and the OSDs have served
+    clientUs @3 :UInt64;        # how long the MDS and the OSDs have served requests of clients, in sum
     daemons @4 :List(TierReport);  # ascending by id
     map @5 :Types.ClusterMap;
   }

@@ -42,7 +42,7 @@ Result<void> allocChunks(OpContext& ctx, schema::Chunks::Reader args) {
       const bool unseen = index * kChunkSize >= file.size;
       const bool misplaced = wanted && unseen && !isNear(ctx, file, chunk, wanted);
       if (!misplaced && !file.condemns(index, chunk.id)) {
-        chunk.frozen = ctx.isFrozen(file, chunk.id);
+        chunk.frozen = ctx.isFrozen(file, chunk.birth());
         chunk.spare = args.getOwn() && chunk.frozen ? allocateSpare(ctx, file, chunk) : ChunkId();
         chunks.push_back(chunk);
         continue;

@@ -63,18 +63,32 @@ ChunkId newChunk(OpContext& ctx, PoolId id, ChunkId near) {
 }  // namespace
 
 Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near) {
-  Chunk chunk{index, newChunk(ctx, file.pool, near), file.pool};
+  PoolId pool(ctx.command().getOverflowPool());
+  if (ctx.cluster().map.pool(pool) == nullptr) pool = file.pool;
+  Chunk chunk{index, newChunk(ctx, pool, near), pool};
   ctx.state().txn.put(keys::chunk(file.ino, index), encodeChunk({chunk.id, chunk.pool}));
   ++file.chunkCount;
   ctx.touch(file);
   return chunk;
 }
 
+ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool) {
+  constexpr uint64_t kTries = 256;
+  uint64_t& next = ctx.counters().nextChunk;
+  for (uint64_t id = next; id - next < kTries; ++id) {
+    const PgState state = pgState(ctx.cluster().map, pool, pool.pgs[pool.pgOf(ChunkId(id)).value]);
+    if (state != PgState::kClean && state != PgState::kRecovering) continue;
+    next = id;
+    return newChunk(ctx, pool.id, {});
+  }
+  return {};
+}
+
 ChunkId allocateSpare(OpContext& ctx, const Inode& file, const Chunk& chunk) {
   if (chunk.spare) discardChunk(ctx, chunk.spare, chunk.pool);
   const ChunkId spare = newChunk(ctx, chunk.pool, chunk.id);
   ctx.state().txn.put(keys::chunk(file.ino, chunk.index),
-                      encodeChunk({chunk.id, chunk.pool, chunk.written, spare}));
+                      encodeChunk({chunk.id, chunk.pool, chunk.written, spare, chunk.first}));
   return spare;
 }
 
@@ -84,7 +98,9 @@ Result<void> replaceBySpare(OpContext& ctx, Inode& file, uint32_t index, ChunkId
   TRY(there);
   if (!*there || !spare || (*there)->spare != spare) return {};
   const ChunkRecord old = **there;
-  discard(ctx, file, {.index = index, .id = old.id, .pool = old.pool, .written = old.written});
+  discard(
+      ctx, file,
+      {.index = index, .id = old.id, .pool = old.pool, .written = old.written, .first = old.first});
   ++file.chunkCount;
   ctx.state().txn.put(keys::chunk(file.ino, index), encodeChunk({spare, old.pool, written}));
   return {};
@@ -108,8 +124,9 @@ void discardChunk(OpContext& ctx, ChunkId id, PoolId pool) {
 
 void discard(OpContext& ctx, Inode& file, const Chunk& chunk) {
   const std::string key = keys::chunk(file.ino, chunk.index);
-  if (ctx.isFrozen(file, chunk.id))
-    ctx.keep(key, ctx.snapshotOf(file.ino), encodeChunk({chunk.id, chunk.pool, chunk.written}));
+  if (ctx.isFrozen(file, chunk.birth()))
+    ctx.keep(key, ctx.snapshotOf(file.ino),
+             encodeChunk({chunk.id, chunk.pool, chunk.written, {}, chunk.first}));
   else
     discardChunk(ctx, chunk.id, chunk.pool);
   if (chunk.spare) discardChunk(ctx, chunk.spare, chunk.pool);

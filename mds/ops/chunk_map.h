@@ -21,6 +21,8 @@ inline constexpr uint32_t kMaxNear = 64;
 // A new chunk at `index`, where there is no record: in a group that takes writes, if there is one;
 // with `near`, in the group in which that chunk is, if it takes writes and is of the file's pool.
 Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near = {});
+// A new chunk that no record names yet, in a group with all its copies; none if no such is found.
+ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool);
 // Whether the chunk is where allocate() would put it.
 bool isNear(OpContext& ctx, const Inode& file, const Chunk& chunk, ChunkId near);
 // Data is stored in the chunk. Nothing happens if the file has another one there by now, or none.

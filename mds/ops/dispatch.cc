@@ -1,4 +1,5 @@
 #include "mds/ops/ops.h"
+#include "mds/tiering/ops.h"
 
 namespace cairn::mds::ops {
 
@@ -70,6 +71,8 @@ Result<void> dispatch(OpContext& ctx) {
       return rebalancePause(ctx, m.getRebalancePause());
     case Kind::CHUNKS_LEAKED:
       return chunksLeaked(ctx, m.getChunksLeaked());
+    case Kind::TIER:
+      return tier(ctx, m.getTier().getAs<schema::TierCommand>());
     case Kind::STARTED:
       return started(ctx);
     case Kind::MAP_LOST:
@@ -87,7 +90,6 @@ Result<void> dispatch(OpContext& ctx) {
     case Kind::SNAPSHOT_PURGE:
       return snapshotPurge(ctx, m.getSnapshotPurge());
     case Kind::AUDIT:
-    case Kind::TIER:
       break;
   }
   // Written by a newer program. Every member of this version answers the same, and the log goes on.

@@ -6,6 +6,7 @@
 
 #include "mds/ops/groups.h"
 #include "mds/ops/ops.h"
+#include "mds/tiering/ops.h"
 
 namespace cairn::mds::ops {
 
@@ -13,6 +14,7 @@ Result<void> poolRemove(OpContext& ctx, capnp::Text::Reader text) {
   const auto name = textOf(text);
   const Pool* pool = ctx.cluster().map.poolByName(name);
   if (pool == nullptr) return fail(Errc::kNotFound, "there is no pool '" + std::string(name) + "'");
+  TRY(checkNoPolicyNames(ctx, *pool));
   const PoolId id = pool->id;
   const auto& uses = ctx.state().poolUse;
   const PoolUse use = uses.contains(id) ? uses.at(id) : PoolUse();

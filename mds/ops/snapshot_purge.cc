@@ -45,7 +45,7 @@ Result<void> giveUp(OpContext& ctx, const std::string& version, uint64_t number)
     default: {
       auto chunk = decodeChunk(key, **value);
       TRY(chunk);
-      if (chunk->id.value < state.snapshots.bound(*older)) break;
+      if (chunk->birth().value < state.snapshots.bound(*older)) break;
       discardChunk(ctx, chunk->id, chunk->pool);
       return {};
     }

@@ -6,6 +6,7 @@
 #include "mds/ops/chunk_map.h"
 #include "mds/ops/xattrs.h"
 #include "mds/state/keys.h"
+#include "mds/tiering/ops.h"
 
 namespace cairn::mds::ops {
 namespace {
@@ -64,7 +65,8 @@ Result<void> release(OpContext& ctx, Inode& inode) {
                  .id = (*only)->id,
                  .pool = (*only)->pool,
                  .written = (*only)->written,
-                 .spare = (*only)->spare});
+                 .spare = (*only)->spare,
+                 .first = (*only)->first});
     }
     TRY(freeContents(ctx, inode, budget));
     ctx.dropOrphan(inode.ino);
@@ -83,8 +85,9 @@ Result<void> freeContents(OpContext& ctx, Inode& inode, size_t& budget) {
     TRY(discardCondemned(ctx, inode, budget));
   }
   TRY(freeXattrs(ctx, inode, budget));
-  if (inode.chunkCount == 0 && inode.xattrCount == 0) ctx.dropInode(inode);
-  return {};
+  if (inode.chunkCount != 0 || inode.xattrCount != 0) return {};
+  ctx.dropInode(inode);
+  return dropPolicy(ctx, inode.ino);
 }
 
 }  // namespace cairn::mds::ops

@@ -237,6 +237,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::SNAPSHOT_PURGE:
     case Mutation::FILL_PARENTS:
     case Mutation::BOOTSTRAP:
+    case Mutation::TIER:
     case Mutation::STARTED:
     case Mutation::MAP_LOST:
     case Mutation::MAP_FOUND:
@@ -365,6 +366,7 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
     case MdsRequest::REACH:
       TRY(checkLabel("an OSD's address", request.getReach().getAddr()));
       return only(role, Role::OSD, "OSDs");
+    case MdsRequest::TIER:
     case MdsRequest::SNAPSHOTS:
     case MdsRequest::SNAPSHOT_SCHEDULES:
     case MdsRequest::SNAPSHOT_CHUNKS:
@@ -442,6 +444,8 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "remove_leaked";
     case MdsRequest::BLOCKERS:
       return "blockers";
+    case MdsRequest::TIER:
+      return "tier";
     case MdsRequest::DUMP:
       return "dump";
     case MdsRequest::SNAPSHOTS:

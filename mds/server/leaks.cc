@@ -4,6 +4,7 @@
 
 #include "common/logging/log.h"
 #include "common/reactor/pulse.h"
+#include "mds/tiering/records.h"
 
 namespace cairn::mds {
 namespace {
@@ -41,7 +42,9 @@ Error gone() {
 // in this order none slips by.
 Task<Result<Leaked>> findLeaked(Reactor& reactor, StateMachine& state,
                                 std::vector<Suspect> suspects, const Caller& caller, size_t page) {
-  const ChunkId below = state.nextChunk();
+  auto settled = state.tiering().settledBelow();
+  CO_TRY(settled);
+  const ChunkId below = *settled;
   auto foreign = state.foreignChunks();
   CO_TRY(foreign);
   std::erase_if(suspects, [&](const Suspect& s) {

@@ -46,6 +46,7 @@ void LeaseTable::grant(SessionId id, InodeId ino, LeaseMode mode, uint64_t seria
   const bool conflict =
       othersHoldMore(ino, id, mode == LeaseMode::kWrite ? LeaseMode::kNone : LeaseMode::kRead);
   CAIRN_ASSERT(!conflict, "one writer, or readers");
+  if (mode == LeaseMode::kWrite && onWriter) onWriter(ino);
   Session& session = sessions_[id];
   session.id = id;
   auto [it, isNew] = session.leases.try_emplace(ino);

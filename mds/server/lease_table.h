@@ -55,6 +55,8 @@ class LeaseTable {
   // From now on the session holds this, neither more nor less. A recall that it has not answered
   // was of the lease as it stood, and counts no longer.
   void grant(SessionId session, InodeId ino, LeaseMode mode, uint64_t serial);
+  // Called by each grant of a write lease. May be empty.
+  std::function<void(InodeId)> onWriter;
 
   // Notes that every session but this one is to keep no more than `keep`, and gives those whom to
   // tell: who has been told already is not among them.

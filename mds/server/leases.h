@@ -155,6 +155,9 @@ class Leases {
 
   // ---- grants ----
 
+  // `told` is called whenever a session is granted a write lease, by whatever request.
+  void onWriter(std::function<void(InodeId)> told) { table_.onWriter = std::move(told); }
+
   // What one reply grants. Made and used where the reply is built, without waiting in between: a
   // recall that follows is sent behind it.
   class Grants {

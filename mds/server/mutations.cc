@@ -9,6 +9,7 @@
 #include "mds/server/server.h"
 #include "mds/server/status.h"
 #include "mds/state/versions.h"
+#include "mds/tiering/service.h"
 
 namespace cairn::mds {
 namespace {
@@ -367,6 +368,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     command.setAckedBelow(request.getAckedBelow());
     if (request.hasAnswered()) command.setAnswered(request.getAnswered());
   }
+  command.setOverflowPool(tiering_->overflowPool(m).value);
   command.setOnlyIfDone(request.getOnlyIfDone());
   command.setMutation(m);
   if (m.isSessionOpen() && m.getSessionOpen().getAddr().size() == 0)

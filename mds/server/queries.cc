@@ -5,6 +5,7 @@
 #include "mds/ops/context.h"
 #include "mds/server/admission.h"
 #include "mds/state/versions.h"
+#include "mds/tiering/records.h"
 
 namespace cairn::mds {
 namespace {
@@ -141,6 +142,9 @@ Result<OutMessage> Queries::chunkList(schema::ChunkListPlace::Reader after) {
   auto reply = out.body<schema::MdsReply>().initChunkList();
   reply.setBelow(state_.nextChunk().value);
   if (after.getIno() == 0 && !after.getGarbage()) {
+    auto settled = state_.tiering().settledBelow();
+    TRY(settled);
+    reply.setBelow(settled->value);
     auto foreign = state_.foreignChunks();
     TRY(foreign);
     auto list = reply.initForeign(static_cast<uint32_t>(foreign->intervals().size()));

@@ -6,6 +6,7 @@
 #include "mds/server/admission.h"
 #include "mds/server/server.h"
 #include "mds/server/status.h"
+#include "mds/tiering/service.h"
 
 namespace cairn::mds {
 namespace {
@@ -99,6 +100,9 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return snapshotChunks(request.getSnapshotChunks());
     case MdsRequest::SNAPSHOT_SCHEDULES:
       co_return schedules();
+    case MdsRequest::TIER:
+      co_return co_await tiering_->handle(request.getTier().getAs<schema::TierRequest>(),
+                                          callerOf(peer));
     case MdsRequest::STATFS:
       co_return statfs();
     case MdsRequest::MAP: {
@@ -131,7 +135,6 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
     case MdsRequest::RECLAIM:
       co_return reclaim(session, request.getReclaim(), peer);
     case MdsRequest::AUDIT:
-    case MdsRequest::TIER:
       break;
   }
   co_return fail(Errc::kNotSupported, "this metadata server does not know that request");
@@ -406,6 +409,7 @@ Activity Server::activity() const {
   Activity a = Activity::mine(env_.reactor.now());
   for (const auto& [name, op] : metrics_) {
     if (name == "heartbeat" || name == "keepalive" || name == "status" || name == "map") continue;
+    if (name == "tier") continue;
     a.ops += op->latency.count();
     a.opsUs += static_cast<uint64_t>(op->latency.sumSeconds() * 1e6);
   }
@@ -447,7 +451,8 @@ Result<OutMessage> Server::status() {
   reply.setHealth(health.text);
   auto problems = reply.initProblems(static_cast<uint32_t>(health.problems.size()));
   for (uint32_t i = 0; i < problems.size(); ++i) problems.set(i, health.problems[i].c_str());
-  const auto told = judgeDisks(map, disks, env_.reactor.wallNow());
+  auto told = judgeDisks(map, disks, env_.reactor.wallNow());
+  for (const std::string& notice : tiering_->notices()) told.push_back(notice);
   auto notices = reply.initNotices(static_cast<uint32_t>(told.size()));
   for (uint32_t i = 0; i < notices.size(); ++i) notices.set(i, told[i].c_str());
   auto self = reply.initMds(1)[0];

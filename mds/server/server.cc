@@ -5,6 +5,7 @@
 #include "common/logging/log.h"
 #include "mds/server/admission.h"
 #include "mds/server/status.h"
+#include "mds/tiering/service.h"
 
 namespace cairn::mds {
 namespace {
@@ -59,6 +60,12 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
     env_.log.error("nothing can be changed any more", {{"reason", error.text()}});
     if (options_.onFatal) options_.onFatal(error);
   };
+  tiering_ = std::make_unique<TierService>(
+      env, state, proposer_, leases_, sessions_, osds_,
+      TierService::Options{.backupDirectory = options_.backup.directory,
+                           .clientLease = options_.clientLease,
+                           .pathOf = [this](InodeId ino) { return pathOf(ino); },
+                           .clientUs = [this] { return activity().opsUs; }});
 }
 
 Server::~Server() = default;  // scope_ asserts that close() drained it
@@ -86,6 +93,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   started.mutation().setStarted();
   auto jumped = co_await proposer_.propose(std::move(started));
   CO_TRY(jumped);
+  CO_TRY(co_await tiering_->start());
   const TimePoint now = env_.reactor.now();
   for (const SessionInfo& s : state_.sessions()) sessions_.addKnown(s.id, now);
   CO_TRY(state_.answers([this](SessionId session, uint64_t seq, const Applied& answer) {
@@ -104,6 +112,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   if (!options_.directory.empty()) scope_.spawn(watchSpace());
   scope_.spawn(garbage_.run());
   scope_.spawn(orphans_.run());
+  scope_.spawn(tiering_->run(stopped_));
   snapshotRemoved_.set();
   scope_.spawn(purgeSnapshots());
   scope_.spawn(keepSchedules());
@@ -154,6 +163,7 @@ void Server::onClosing(RpcPeer& peer) {
 void Server::onDisconnected(RpcPeer& peer) {
   auto at = peerAt_.find(&peer);
   if (at == peerAt_.end()) return;
+  tiering_->disconnected(callerOf(peer));
   forgetSession(peer);
   peers_.erase(at->second);
   peerAt_.erase(at);

@@ -39,6 +39,8 @@
 
 namespace cairn::mds {
 
+class TierService;
+
 struct ServerOptions {
   Uuid cluster;           // of the data directory
   uint16_t replicas = 3;  // of the first pool, when the cluster is made
@@ -212,6 +214,7 @@ class Server final : public RpcHandler {
   std::set<OsdId> met_;
   CommandLog* log_ = nullptr;
   std::unique_ptr<Checkpointer> checkpointer_;
+  std::unique_ptr<TierService> tiering_;
   // In the order in which they came, so that what goes to all goes in the same order in every
   // simulated run.
   std::list<Connection> peers_;

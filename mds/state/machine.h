@@ -47,6 +47,7 @@ class Machine final : public StateMachine {
     for (const auto& [pool, use] : state_.poolUse) chunks[pool] = use.chunks;
     return chunks;
   }
+  TierRecords tiering() override;
   std::vector<std::string> verify() override;
   Result<std::vector<FileChunk>> fileChunks(InodeId ino, uint32_t index, size_t limit) override;
   [[nodiscard]] bool mapLost() const override { return state_.cluster.mapLost; }

@@ -4,6 +4,7 @@
 #include "mds/state/keys.h"
 #include "mds/state/machine.h"
 #include "mds/state/versions.h"
+#include "mds/tiering/records.h"
 
 namespace cairn::mds {
 
@@ -124,7 +125,7 @@ Result<std::vector<Chunk>> Machine::chunks(InodeId ino, uint32_t first, uint32_t
     auto newest = state_.newestOf(ino);
     TRY(newest);
     if (records)
-      for (Chunk& c : *records) c.frozen = c.id.value < state_.snapshots.bound(*newest);
+      for (Chunk& c : *records) c.frozen = c.birth().value < state_.snapshots.bound(*newest);
   }
   TRY(records);
   std::erase_if(*records, [&](const Chunk& c) { return file->condemns(c.index, c.id); });
@@ -210,6 +211,10 @@ Result<std::vector<Orphan>> Machine::orphans(InodeId after, size_t limit) {
     out.push_back({it->first, it->second, state_.condemned.contains(it->first)});
   }
   return out;
+}
+
+TierRecords Machine::tiering() {
+  return TierRecords(state_);
 }
 
 std::vector<SessionInfo> Machine::sessions() {

@@ -2,6 +2,7 @@
 
 #include "mds/state/keys.h"
 #include "mds/state/records.h"
+#include "mds/tiering/records.h"
 
 namespace cairn::mds {
 namespace {
@@ -61,6 +62,8 @@ Result<void> checkRecord(std::string_view key, std::string_view value) {
       return outcome(decodePoolUse(key, value));
     case keys::kCounters:
       return key == keys::counters() ? outcome(decodeCounters(key, value)) : Result<void>{};
+    case keys::kTiering:
+      return checkTierRecord(key, value);
     case keys::kMap:
       return checkMap(key, value);
     default:

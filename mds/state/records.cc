@@ -12,6 +12,7 @@ constexpr uint8_t kRecordVersion = 1;
 constexpr uint8_t kEmptiedGroup = 2;  // of a placement group
 constexpr uint8_t kWithSince = 2;     // of a dentry or xattr that was written after a snapshot
 constexpr uint8_t kWithSpare = 2;     // of a chunk
+constexpr uint8_t kMovedChunk = 3;
 // Of an answer that also says what was answered above ackedBelow.
 constexpr uint8_t kReplyWithAnswered = 2;
 // Of the whole database, in the counters record. A reader refuses incompat bits it does not know
@@ -191,8 +192,10 @@ Result<DentryRecord> decodeDentry(std::string_view key, std::string_view value) 
 std::string encodeChunk(const ChunkRecord& c) {
   const uint64_t place = uint64_t{c.pool.value} << 1 | (c.written ? 1 : 0);
   Encoder out;
-  out.u8(c.spare ? kWithSpare : kRecordVersion).varint(c.id.value).varint(place);
-  if (c.spare) out.varint(c.spare.value);
+  const uint8_t version = c.first ? kMovedChunk : c.spare ? kWithSpare : kRecordVersion;
+  out.u8(version).varint(c.id.value).varint(place);
+  if (version >= kWithSpare) out.varint(c.spare.value);
+  if (version >= kMovedChunk) out.varint(c.first.value);
   return out.take();
 }
 
@@ -205,9 +208,10 @@ Result<ChunkRecord> decodeChunk(std::string_view key, std::string_view value, bo
   if (place >> 33 != 0) in.fail();
   c.pool = PoolId(static_cast<uint32_t>(place >> 1));
   c.written = (place & 1) != 0;
-  if (version == kWithSpare) c.spare = ChunkId(in.varint());
-  if (version == 0 || version > kWithSpare || !in.done())
-    return fail(damaged(key, version, kWithSpare));
+  if (version >= kWithSpare) c.spare = ChunkId(in.varint());
+  if (version >= kMovedChunk) c.first = ChunkId(in.varint());
+  if (version == 0 || version > kMovedChunk || !in.done())
+    return fail(damaged(key, version, kMovedChunk));
   return c;
 }
 

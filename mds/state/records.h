@@ -42,6 +42,9 @@ struct ChunkRecord {
   PoolId pool;
   bool written = false;  // see Chunk
   ChunkId spare = {};
+  ChunkId first = {};
+
+  [[nodiscard]] ChunkId birth() const { return first ? first : id; }
 };
 
 // A remembered answer. The highest ackedBelow of a session's replies is the session's own, and so

@@ -252,7 +252,8 @@ Result<std::vector<Chunk>> State::chunkRecords(InodeId ino, uint32_t from, uint3
           failure = fail(std::move(chunk).error());
           return false;
         }
-        out.push_back({index, chunk->id, chunk->pool, chunk->written, false, chunk->spare});
+        out.push_back(
+            {index, chunk->id, chunk->pool, chunk->written, false, chunk->spare, chunk->first});
         return out.size() < limit;
       }));
   TRY(failure);

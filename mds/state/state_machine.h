@@ -11,7 +11,7 @@
 //   - Every chunk id is in at most one of: an inode's chunk map, the chunks kept by snapshots, the
 //   garbage queue. It comes into a chunk map when it is given out, goes on only in this order, or
 //   into the queue because the leader found it in none (mds/ops/chunks_leaked.cc). None is ever
-//   given out again.
+//   given out again. The target of a move between pools is lent before all that (mds/tiering).
 //   - applied() grows by one for each command, in the same atomic batch as the command's effects;
 //   replaying an index at or below it
 //     changes nothing.
@@ -106,6 +106,10 @@ struct Chunk {
   bool written = false;
   bool frozen = false;  // a snapshot holds it
   ChunkId spare = {};   // will take its place (mds/ops/commit_write.cc)
+  ChunkId first = {};   // its id before it first moved to another pool; none: it never moved
+
+  // A snapshot holds the chunk if this is below the snapshot's bound.
+  [[nodiscard]] ChunkId birth() const { return first ? first : id; }
 };
 
 // A chunk of some file.
@@ -175,6 +179,8 @@ struct StateOptions {
   // database's life. nullptr: nameCookie (mds/state/keys.h).
   uint64_t (*cookieOf)(std::string_view name) = nullptr;
 };
+
+class TierRecords;
 
 class StateMachine {
  public:
@@ -249,6 +255,9 @@ class StateMachine {
   [[nodiscard]] virtual Counts counts() const = 0;
   // Per pool: chunks in chunk maps.
   virtual std::map<PoolId, uint64_t> poolChunks() = 0;
+
+  // Rules, pins and lent chunks (mds/tiering/records.h).
+  virtual TierRecords tiering() = 0;
 
   // Walks everything and names each broken invariant; for tests.
   virtual std::vector<std::string> verify() = 0;

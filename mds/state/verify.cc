@@ -9,6 +9,7 @@
 
 #include "mds/state/keys.h"
 #include "mds/state/machine.h"
+#include "mds/tiering/records.h"
 
 namespace cairn::mds {
 namespace {
@@ -78,6 +79,15 @@ class Verifier {
         break;
       case keys::kVersion:
         version(key, value);
+        break;
+      case keys::kTiering:
+        if (key.starts_with(keys::kPolicies))
+          with(decodePolicy(key, value), [&](auto& policy) { inodes_.try_emplace(policy.ino); });
+        if (key.starts_with(keys::kLentChunks))
+          with(decodeChunk(key, value), [&](ChunkRecord c) {
+            ++foundUse_[c.pool].chunks;
+            chunk(c);
+          });
         break;
       case keys::kGarbage:
         with(decodeChunk(key, value), [&](ChunkRecord c) {

@@ -175,7 +175,7 @@ Result<std::vector<Chunk>> State::chunksAt(InodeId ino, uint64_t number, uint32_
   const uint64_t bound = snapshots.bound(number);
   std::vector<Chunk> out;
   for (const auto& [index, c] : seen)
-    if (c.id.value < bound) out.push_back({index, c.id, c.pool, c.written, true, {}});
+    if (c.birth().value < bound) out.push_back({index, c.id, c.pool, c.written, true, {}});
   return out;
 }
 

@@ -175,7 +175,7 @@ Result<std::vector<Chunk>> Machine::onlyHeldBy(uint64_t number, LogIndex& after,
     if (!*value) continue;
     auto chunk = decodeChunk(key, **value);
     TRY(chunk);
-    if (chunk->id.value >= bounds[file])
+    if (chunk->birth().value >= bounds[file])
       out.push_back({keys::be32(key, 9), chunk->id, chunk->pool, chunk->written, true, {}});
   }
   return out;
@@ -221,7 +221,7 @@ Result<bool> Machine::holdsFrozen(InodeId file) {
   for (uint32_t from = 0;;) {
     auto chunks = state_.chunkRecords(file, from, kMaxChunkIndex, kChunksLookedAt);
     TRY(chunks);
-    if (std::ranges::any_of(*chunks, [&](const Chunk& c) { return c.id.value < bound; }))
+    if (std::ranges::any_of(*chunks, [&](const Chunk& c) { return c.birth().value < bound; }))
       return true;
     if (chunks->size() < kChunksLookedAt) return false;
     from = chunks->back().index + 1;

@@ -1,0 +1,90 @@
+// Rules and pins of tiering as values (mds/tiering/README.md). Pure; any thread.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "common/base/ids.h"
+#include "common/base/result.h"
+#include "common/base/units.h"
+#include "common/schema/tiering.capnp.h"
+
+namespace cairn {
+
+struct OsdEntry;
+
+namespace tiering {
+
+inline constexpr size_t kMaxStages = 16;
+inline constexpr uint32_t kChunksPerMove = 16;
+inline constexpr uint32_t kChunksPerEntry = 16;  // TierEntry.chunks
+inline constexpr Duration kLongestAge = 100 * 366 * 24h;
+// No move fills an OSD above this.
+inline constexpr unsigned kFullPercent = 90;
+// Heat is counted over so many periods.
+inline constexpr unsigned kHeatPeriods = 64;
+
+// The bytes that the OSD holds when it is filled to `percent`.
+uint64_t bytesAtMark(const OsdEntry& osd, unsigned percent);
+
+struct Stage {
+  PoolId pool;
+  Duration after{};          // the age from which a file belongs here
+  bool byMtime = false;      // reads do not make a file young
+  uint64_t largerBytes = 0;  // only files above this size come here
+  bool operator==(const Stage&) const = default;
+};
+
+struct Rule {
+  std::vector<Stage> stages;  // the fastest first; empty: no rule
+  // A pool above the high mark gives files to a later stage until it is at the low mark.
+  uint8_t highPercent = 80, lowPercent = 70;
+  bool overflow = false;  // new chunks go to a later stage while their pool is full
+  // A file is hot if one of its chunks was read in so many periods. 0: never.
+  uint8_t heatReads = 3;
+  Duration heatPeriod = 10min;
+
+  bool operator==(const Rule&) const = default;
+  explicit operator bool() const { return !stages.empty(); }
+  // The position of the pool; stages.size() if the rule does not name it.
+  [[nodiscard]] size_t stageOf(PoolId pool) const;
+  // kInvalid, with the reason. Does not check that the pools exist.
+  [[nodiscard]] Result<void> check() const;
+
+  static Rule read(schema::TierRule::Reader in);
+  void write(schema::TierRule::Builder out) const;
+};
+
+struct Pin {
+  PoolId pool;          // none: no pin
+  WallNs untilNs = 0;   // 0: for ever
+  bool byHeat = false;  // set by cairn-tierd; it yields to the marks
+
+  bool operator==(const Pin&) const = default;
+  [[nodiscard]] bool holdsAt(WallNs now) const { return pool && (untilNs == 0 || now < untilNs); }
+
+  static Pin read(schema::TierPin::Reader in);
+  void write(schema::TierPin::Builder out) const;
+};
+
+// What is set on one inode, or what applies to it.
+struct Policy {
+  InodeId ino;
+  Rule rule;
+  Pin pin;
+
+  bool operator==(const Policy&) const = default;
+  explicit operator bool() const { return rule || pin.pool; }
+  // What applies to an inode with the policy `own` in a directory to which this one applies.
+  // A rule replaces the rule and the pin from above; a pin replaces only the pin.
+  [[nodiscard]] Policy refinedBy(const Policy& own, WallNs now) const;
+
+  static Policy read(schema::TierPolicy::Reader in);
+  void write(schema::TierPolicy::Builder out) const;
+};
+
+// What applies at the end of a path with these policies, the outermost first.
+Policy effective(std::span<const Policy> path, WallNs now);
+
+}  // namespace tiering
+}  // namespace cairn

@@ -1,0 +1,140 @@
+#include "mds/tiering/journal.h"
+
+#include <algorithm>
+#include <ctime>
+#include <memory>
+
+#include "common/crc/crc32c.h"
+#include "common/logging/log.h"
+#include "leveldb/env.h"
+#include "mds/state/codec.h"
+
+namespace cairn::mds {
+namespace {
+
+constexpr std::string_view kJournalSuffix = ".moves";
+constexpr size_t kEntryBytes = 42, kSummedBytes = 34, kEntriesPerRedo = 1024;
+constexpr uint8_t kEntryVersion = 1;
+
+// 2026-01-31.moves
+std::string journalName(WallNs now) {
+  char text[32];
+  const time_t seconds = now / 1'000'000'000;
+  std::tm tm{};
+  ::gmtime_r(&seconds, &tm);
+  std::strftime(text, sizeof text, "%Y-%m-%d", &tm);
+  return text + std::string(kJournalSuffix);
+}
+
+uint32_t entrySum(std::string_view entry) {
+  return crc32c({reinterpret_cast<const uint8_t*>(entry.data()), kSummedBytes});
+}
+
+std::optional<MoveJournal::Entry> decodeJournalEntry(std::string_view bytes) {
+  Decoder in(bytes);
+  MoveJournal::Entry entry;
+  const uint8_t version = in.u8();
+  entry.to.written = in.u8() != 0;
+  entry.ino = InodeId(in.fixed64());
+  entry.from = ChunkId(in.fixed64());
+  entry.to.id = ChunkId(in.fixed64());
+  const uint64_t place = in.fixed64();
+  entry.to.index = static_cast<uint32_t>(place);
+  entry.to.pool = PoolId(static_cast<uint32_t>(place >> 32));
+  const uint64_t sum = in.fixed64();
+  if (!in.done() || version != kEntryVersion || sum != entrySum(bytes)) return std::nullopt;
+  return entry;
+}
+
+Result<void> journalOutcome(const leveldb::Status& status) {
+  if (status.ok()) return {};
+  return fail(Errc::kIo, "the journal of moves: " + status.ToString() + "; check mds.backup");
+}
+
+}  // namespace
+
+void MoveJournal::add(const Entry& entry) {
+  if (directory_.empty()) return;
+  Encoder out;
+  out.u8(kEntryVersion).u8(entry.to.written ? 1 : 0).fixed64(entry.ino.value);
+  out.fixed64(entry.from.value).fixed64(entry.to.id.value);
+  const std::string bytes =
+      out.fixed64(uint64_t{entry.to.pool.value} << 32 | entry.to.index).take();
+  pending_ += bytes + Encoder().fixed64(entrySum(bytes)).take();
+}
+
+Task<Result<void>> MoveJournal::flush() {
+  auto guard = co_await turn_.lock();
+  Result<void> done;
+  if (pending_.empty()) co_return done;
+  const std::string bytes = pending_, name = journalName(env_.reactor.wallNow());
+  co_await offloaded(env_.reactor, [&] { done = append(name, bytes); });
+  if (done) pending_.erase(0, bytes.size());
+  failing_ = !done;
+  co_return done;
+}
+
+Result<void> MoveJournal::append(const std::string& name, std::string bytes) {
+  leveldb::Env& files = env_.kv.files();
+  const std::string path = directory_ + "/" + name;
+  uint64_t size = 0;
+  if (!files.GetFileSize(path, &size).ok()) {
+    static_cast<void>(files.CreateDir(directory_));  // opening the file reports what is wrong
+    prune();
+  }
+  bytes.insert(0, roundUp(size, kEntryBytes) - size, '\0');  // completes a torn entry
+  leveldb::WritableFile* opened = nullptr;
+  TRY(journalOutcome(files.NewAppendableFile(path, &opened)));
+  const std::unique_ptr<leveldb::WritableFile> file(opened);
+  TRY(journalOutcome(file->Append(bytes)));
+  TRY(journalOutcome(file->Sync()));
+  return journalOutcome(file->Close());
+}
+
+std::vector<std::string> MoveJournal::names(std::string_view suffix) {
+  std::vector<std::string> all;
+  static_cast<void>(env_.kv.files().GetChildren(directory_, &all));  // no directory, no files
+  std::erase_if(all, [suffix](const std::string& name) { return !name.ends_with(suffix); });
+  std::ranges::sort(all);
+  return all;
+}
+
+// Removes the days before that of the oldest dump. Both kinds of names begin with the date.
+void MoveJournal::prune() {
+  const auto dumps = names(".dump");
+  if (dumps.empty()) return;
+  const size_t dayEnd = dumps.front().find('T');
+  if (dayEnd != std::string_view("2026-01-31").size()) return;
+  for (const std::string& name : names(kJournalSuffix))
+    if (name < dumps.front().substr(0, dayEnd))
+      static_cast<void>(env_.kv.files().RemoveFile(directory_ + "/" + name));
+}
+
+Task<Result<void>> MoveJournal::replay(Redo redo) {
+  std::vector<std::string> days;
+  if (!directory_.empty()) co_await offloaded(env_.reactor, [&] { days = names(kJournalSuffix); });
+  for (const std::string& name : days) {
+    std::string bytes;
+    leveldb::Status status;
+    co_await offloaded(env_.reactor, [&] {
+      status = leveldb::ReadFileToString(&env_.kv.files(), directory_ + "/" + name, &bytes);
+    });
+    CO_TRY(journalOutcome(status));
+    std::vector<Entry> batch;
+    uint64_t damaged = 0;
+    for (size_t at = 0; at < bytes.size(); at += kEntryBytes) {
+      if (auto entry = decodeJournalEntry(std::string_view(bytes).substr(at, kEntryBytes)))
+        batch.push_back(*entry);
+      else
+        ++damaged;
+      if (batch.size() == kEntriesPerRedo) CO_TRY(co_await redo(std::exchange(batch, {})));
+    }
+    if (!batch.empty()) CO_TRY(co_await redo(std::move(batch)));
+    if (damaged != 0)
+      env_.log.warning("entries of the journal of moves are damaged; run cairn fsck",
+                       {{"file", name}, {"entries", damaged}});
+  }
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::mds

@@ -1,0 +1,151 @@
+// A move in the state machine: chunks are lent, and then switched into a chunk map or released.
+// That the copies equal their sources is the leader's concern (moves.h).
+#include <algorithm>
+
+#include "mds/ops/chunk_map.h"
+#include "mds/state/keys.h"
+#include "mds/tiering/ops.h"
+#include "mds/tiering/records.h"
+
+namespace cairn::mds::ops {
+namespace {
+
+// Errors: kNotFound, kInvalid, kBusy (the pool lacks copies).
+Result<void> lendChunks(OpContext& ctx, schema::TierCommand::Lend::Reader args) {
+  const Pool* pool = ctx.cluster().map.pool(PoolId(args.getPool()));
+  if (pool == nullptr) return fail(Errc::kNotFound, "the target pool was removed");
+  if (args.getCount() > tiering::kChunksPerMove) return fail(Errc::kInvalid);
+  std::vector<Chunk> chunks;
+  for (uint32_t i = 0; i < args.getCount(); ++i) {
+    const ChunkId id = allocateInWholeGroup(ctx, *pool);
+    if (!id) return fail(Errc::kBusy, "pool " + pool->name + " lacks copies; see: cairn status");
+    ctx.state().txn.put(keys::lent(id), encodeChunk({id, pool->id}));
+    chunks.push_back({i, id, pool->id});
+  }
+  ctx.replyChunks(chunks);
+  return {};
+}
+
+// Ends the loan and gives the chunk's pool; none if the chunk is not lent.
+Result<PoolId> endLoan(OpContext& ctx, ChunkId id) {
+  const std::string key = keys::lent(id);
+  auto value = ctx.state().txn.get(key);
+  TRY(value);
+  if (!*value) return PoolId();
+  auto chunk = decodeChunk(key, **value);
+  TRY(chunk);
+  ctx.state().txn.del(key);
+  return chunk->pool;
+}
+
+Result<void> releaseChunks(OpContext& ctx, capnp::List<uint64_t>::Reader ids) {
+  for (uint64_t id : ids) {
+    auto pool = endLoan(ctx, ChunkId(id));
+    TRY(pool);
+    if (*pool) discardChunk(ctx, ChunkId(id), *pool);
+  }
+  return {};
+}
+
+// The record of the copy's source, if that is still a chunk of the file.
+Result<std::optional<ChunkRecord>> sourceOf(OpContext& ctx, const Inode& file,
+                                            schema::TierCopy::Reader copy) {
+  const uint32_t index = copy.getFrom().getIndex();
+  const ChunkId id(copy.getFrom().getChunk());
+  auto there = ctx.state().chunk(file.ino, index);
+  TRY(there);
+  if (!*there || (*there)->id != id || file.condemns(index, id)) return std::nullopt;
+  return there;
+}
+
+// No version is kept: snapshots that saw the source see the copy, which has the same birth().
+void putCopy(OpContext& ctx, const Inode& file, const ChunkRecord& old,
+             schema::TierCopy::Reader copy) {
+  const auto to = copy.getTo();
+  ctx.state().txn.put(keys::chunk(file.ino, copy.getFrom().getIndex()),
+                      encodeChunk({.id = ChunkId(to.getChunk()),
+                                   .pool = PoolId(to.getPool()),
+                                   .written = to.getWritten(),
+                                   .first = old.birth()}));
+  if (old.spare) discardChunk(ctx, old.spare, old.pool);
+}
+
+// All copies or none. Errors: kStale (the file is gone), kLeaseLost (its chunks have changed),
+// kReadOnly (see below).
+Result<void> switchChunks(OpContext& ctx, schema::TierCommand::Switch::Reader args) {
+  auto found = ctx.regularFile(InodeId(args.getIno()));
+  TRY(found);
+  Inode& file = **found;
+  for (auto copy : args.getCopies()) {
+    auto source = sourceOf(ctx, file, copy);
+    TRY(source);
+    auto pool = endLoan(ctx, ChunkId(copy.getTo().getChunk()));
+    TRY(pool);
+    if (!*source || !*pool || pool->value != copy.getTo().getPool())
+      return fail(Errc::kLeaseLost, "the file's chunks changed during the copy");
+    const ChunkRecord& old = **source;
+    if (!old.written && copy.getTo().getWritten()) {
+      // A writer died before it reported this data. A client that still knows the source reads
+      // zeros there once it is removed, and no lease tells a reader of a snapshot to look again.
+      if (ctx.isFrozen(file, old.birth()))
+        return fail(Errc::kReadOnly, "a snapshot holds data that its writer never reported");
+      ++file.dataVersion;
+      ctx.touch(file);
+    }
+    putCopy(ctx, file, old, copy);
+    discardChunk(ctx, old.id, old.pool);
+  }
+  return {};
+}
+
+// Skips switches that this metadata has made already, and those of chunks that it does not know.
+Result<void> redoSwitch(OpContext& ctx, schema::TierCommand::Switch::Reader args) {
+  auto file = ctx.storedInode(InodeId(args.getIno()));
+  TRY(file);
+  if (*file == nullptr) return {};
+  for (auto copy : args.getCopies()) {
+    auto source = sourceOf(ctx, **file, copy);
+    TRY(source);
+    if (!*source) continue;
+    const ChunkRecord& old = **source;
+    const ChunkId id(copy.getTo().getChunk());
+    auto lentIn = endLoan(ctx, id);
+    TRY(lentIn);
+    if (!*lentIn) ctx.countUse(PoolId(copy.getTo().getPool()), {.chunks = 1});
+    ctx.counters().nextChunk = std::max(ctx.counters().nextChunk, id.value + 1);
+    putCopy(ctx, **file, old, copy);
+    // A pool that is newer than the dump comes back with the map, unless it was removed again.
+    if (ctx.cluster().map.pool(old.pool) != nullptr)
+      discardChunk(ctx, old.id, old.pool);
+    else
+      ctx.countUse(old.pool, {.chunks = -1});
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<void> tier(OpContext& ctx, schema::TierCommand::Reader command) {
+  switch (command.which()) {
+    case schema::TierCommand::SET:
+      return setPolicy(ctx, command.getSet());
+    case schema::TierCommand::PAUSE:
+      if (command.getPause())
+        ctx.state().txn.put(std::string(keys::kTieringPause), encodePause());
+      else
+        ctx.state().txn.del(std::string(keys::kTieringPause));
+      return {};
+    case schema::TierCommand::LEND:
+      return lendChunks(ctx, command.getLend());
+    case schema::TierCommand::RELEASE:
+      return releaseChunks(ctx, command.getRelease());
+    case schema::TierCommand::SWITCH_CHUNKS:
+      return switchChunks(ctx, command.getSwitchChunks());
+    case schema::TierCommand::REDO:
+      for (auto one : command.getRedo()) TRY(redoSwitch(ctx, one));
+      return {};
+  }
+  return fail(Errc::kNotSupported, "this MDS does not know that command of tiering");
+}
+
+}  // namespace cairn::mds::ops

@@ -1,0 +1,262 @@
+#include "mds/tiering/moves.h"
+
+#include <algorithm>
+
+#include "mds/tiering/listing.h"
+#include "mds/tiering/records.h"
+
+namespace cairn::mds {
+namespace {
+
+constexpr size_t kMaxMoves = 1024;
+constexpr Duration kMoveTimeout = 60s;
+constexpr Duration kLongestHold = 5s;
+constexpr size_t kWordsPerCopy = 16;
+
+schema::TierCommand::Builder tierCommandOf(Draft& draft) {
+  return draft.mutation().initTier().initAs<schema::TierCommand>();
+}
+
+Error moveEnded() {
+  return Error(Errc::kLeaseLost, "the metadata server has ended the move");
+}
+
+}  // namespace
+
+Moves::Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
+             const Sessions& sessions, MoveJournal& journal, Duration silence)
+    : env_(env),
+      state_(state),
+      proposer_(proposer),
+      leases_(leases),
+      sessions_(sessions),
+      journal_(journal),
+      silence_(silence) {
+  leases_.onWriter([this](InodeId ino) {
+    if (auto it = moves_.find(ino); it != moves_.end()) it->second.spoiled = true;
+  });
+}
+
+Task<Result<void>> Moves::recover() {
+  // First, because a chunk that is lent in a dump may have replaced its source since.
+  if (state_.mapLost())
+    CO_TRY(co_await journal_.replay([this](auto entries) { return redo(std::move(entries)); }));
+  auto lent = state_.tiering().lent();
+  CO_TRY(lent);
+  toRelease_ = std::move(*lent);
+  co_return co_await release();
+}
+
+Task<Result<void>> Moves::redo(std::vector<MoveJournal::Entry> entries) {
+  Draft draft((entries.size() + 1) * kWordsPerCopy);
+  auto list = tierCommandOf(draft).initRedo(static_cast<uint32_t>(entries.size()));
+  for (uint32_t i = 0; i < list.size(); ++i) {
+    const auto& [ino, from, to] = entries[i];
+    list[i].setIno(ino.value);
+    auto copy = list[i].initCopies(1)[0];
+    writeChunkRef({to.index, from, {}}, copy.initFrom());
+    writeChunkRef(to, copy.initTo());
+  }
+  auto done = co_await proposer_.propose(std::move(draft));
+  CO_TRY(done);
+  co_return Result<void>{};
+}
+
+Result<void> Moves::checkAllowed(const Move& move) {
+  auto paused = state_.tiering().paused();
+  TRY(paused);
+  if (move.pausable && (*paused || state_.map().rebalancePaused))
+    return fail(Errc::kBusy, "tiering is paused");
+  if (state_.mapLost()) return fail(Errc::kBusy, "the metadata is being restored");
+  // An unanswered recall would cost a silent mount its session and its unflushed data.
+  const auto silent = [this](SessionId id) {
+    const Sessions::State* session = sessions_.find(id);
+    return session != nullptr && env_.reactor.now() - session->heard > silence_;
+  };
+  if (sessions_.unreclaimed() != 0 ||
+      std::ranges::any_of(leases_.table().holders(move.ino), silent))
+    return fail(Errc::kBusy, "a mount that may use the file does not answer");
+  for (SessionId id : sessions_.mayHold(move.ino))
+    if (!sessions_.takesLeases(id))
+      return fail(Errc::kBusy, "a client without leases has the file open");
+  auto path = state_.tiering().inherited(move.ino);
+  TRY(path);
+  const tiering::Pin pin = tiering::effective(*path, env_.reactor.wallNow()).pin;
+  if (pin.pool && !pin.byHeat && pin.pool != move.pool)
+    return fail(Errc::kBusy, "the file is pinned to another pool");
+  return {};
+}
+
+Result<void> Moves::checkCopies(const Move& move) {
+  auto file = state_.inode(move.ino);
+  TRY(file);
+  if (move.spoiled || file->dataVersion != move.dataVersion)
+    return fail(Errc::kLeaseLost, "a client began to write during the copy");
+  const Pool& pool = *state_.map().pool(move.pool);  // lent chunks keep it from being removed
+  for (const Chunk& copy : move.to) {
+    const PlacementGroup& group = pool.pgs[pool.pgOf(copy.id).value];
+    if (group.inSync() < pool.width() || group.emptied > move.epoch)
+      return fail(Errc::kBusy, "pool " + pool.name + " lost an OSD during the copy");
+  }
+  return {};
+}
+
+Task<Result<void>> Moves::begin(schema::TierRequest::BeginMove::Reader args, Caller& caller,
+                                schema::TierReply::Move::Builder reply) {
+  const auto indexes = args.getIndexes();
+  if (indexes.size() > tiering::kChunksPerMove) co_return fail(Errc::kInvalid, "too many chunks");
+  // A restore could not follow more moves.
+  if (journal_.failing()) CO_TRY(co_await journal_.flush());
+  const InodeId ino(args.getIno());
+  if (moves_.contains(ino) || moves_.size() >= kMaxMoves)
+    co_return fail(Errc::kWouldBlock, "another move is under way");
+  Move& move = moves_[ino];
+  move.owner = &caller;
+  move.ino = ino;
+  move.pool = PoolId(args.getPool());
+  move.pausable = args.getPausable();
+  auto begun = co_await settle(move, args.getHold(), caller);
+  if (begun) begun = co_await lend(move, indexes, reply);
+  move.inRequest = false;
+  move.began = move.heard = env_.reactor.now();
+  if (!begun || move.to.empty()) end(move);
+  co_return begun;
+}
+
+// Waits until the writer, if there is one, has flushed and given up its write lease.
+Task<Result<void>> Moves::settle(Move& move, bool hold, Caller& caller) {
+  CO_TRY(checkAllowed(move));
+  // The two claims are entered together: a hold that came later would queue behind the next writer.
+  if (hold)
+    move.hold.emplace(leases_, holder_, SessionId(), ClaimKind::kChange,
+                      std::initializer_list<InodeId>{move.ino});
+  Leases::Claim claim(leases_, caller, {}, hold ? ClaimKind::kChange : ClaimKind::kAcquireRead,
+                      {move.ino});
+  CO_TRY(co_await claim.wait());
+  move.spoiled = false;
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Moves::lend(Move& move, capnp::List<uint32_t>::Reader indexes,
+                               schema::TierReply::Move::Builder reply) {
+  auto file = state_.inode(move.ino);
+  CO_TRY(file);
+  writeTierEntry(*file, reply.initFile());
+  move.dataVersion = file->dataVersion;
+  move.epoch = state_.map().epoch;
+  for (uint32_t index : indexes) {
+    auto found = state_.chunks(move.ino, index, 1);
+    CO_TRY(found);
+    if (!found->empty() && found->front().pool != move.pool) move.from.push_back(found->front());
+  }
+  if (move.from.empty()) co_return Result<void>{};
+
+  Draft draft;
+  auto command = tierCommandOf(draft).initLend();
+  command.setPool(move.pool.value);
+  command.setCount(static_cast<uint32_t>(move.from.size()));
+  auto answer = co_await proposer_.propose(std::move(draft));
+  CO_TRY(answer);
+  FlatReader reader({reinterpret_cast<const uint8_t*>(answer->data()), answer->size()});
+  const auto lent = reader.root<schema::MdsReply>().getChunks().getChunks();
+  auto copies = reply.initCopies(lent.size());
+  for (uint32_t i = 0; i < lent.size(); ++i) {
+    move.to.push_back({move.from[i].index, ChunkId(lent[i].getChunk()), move.pool});
+    writeChunkRef(move.from[i], copies[i].initFrom());
+    writeChunkRef(move.to[i], copies[i].initTo());
+  }
+  move.id = move.to.front().id.value;  // unique, also over restarts
+  reply.setId(move.id);
+  co_return Result<void>{};
+}
+
+Moves::Move* Moves::waiting(uint64_t id) {
+  for (auto& [ino, move] : moves_)
+    if (move.id == id && !move.inRequest) return &move;
+  return nullptr;
+}
+
+Result<void> Moves::renew(uint64_t id) {
+  Move* move = waiting(id);
+  if (move == nullptr) return fail(moveEnded());
+  move->heard = env_.reactor.now();
+  return checkCopies(*move);
+}
+
+Task<Result<void>> Moves::finish(schema::TierRequest::FinishMove::Reader args, Caller& caller) {
+  const auto written = args.getWritten();
+  Move* move = waiting(args.getMove());
+  if (move == nullptr) co_return fail(moveEnded());
+  Result<void> done = fail(Errc::kInvalid, "the move has another number of copies");
+  if (written.size() == move->to.size()) {
+    for (uint32_t i = 0; i < written.size(); ++i) move->to[i].written = written[i];
+    move->inRequest = true;
+    done = co_await switchChunks(*move, caller);
+  }
+  end(*move);
+  if (done) (void)co_await journal_.flush();  // the switch stands; begin() reports the failure
+  co_return done;
+}
+
+Task<Result<void>> Moves::switchChunks(Move& move, Caller& caller) {
+  CO_TRY(checkCopies(move));  // spares the clients a needless recall
+  CO_TRY(checkAllowed(move));
+  std::optional<Leases::Claim> claim;
+  if (!move.hold) {
+    claim.emplace(leases_, caller, SessionId(), ClaimKind::kChange,
+                  std::initializer_list<InodeId>{move.ino});
+    CO_TRY(co_await claim->wait());
+    CO_TRY(checkCopies(move));
+  }
+  Draft draft((move.to.size() + 1) * kWordsPerCopy);
+  auto command = tierCommandOf(draft).initSwitchChunks();
+  command.setIno(move.ino.value);
+  auto copies = command.initCopies(static_cast<uint32_t>(move.to.size()));
+  for (uint32_t i = 0; i < copies.size(); ++i) {
+    writeChunkRef(move.from[i], copies[i].initFrom());
+    writeChunkRef(move.to[i], copies[i].initTo());
+  }
+  auto done = co_await proposer_.propose(std::move(draft));
+  CO_TRY(done);
+  for (size_t i = 0; i < move.to.size(); ++i) journal_.add({move.ino, move.from[i].id, move.to[i]});
+  move.to.clear();
+  co_return Result<void>{};
+}
+
+void Moves::end(Move& move) {
+  for (const Chunk& copy : move.to) toRelease_.push_back(copy.id);
+  moves_.erase(InodeId(move.ino));
+}
+
+void Moves::drop(uint64_t id) {
+  if (Move* move = waiting(id)) end(*move);
+}
+
+void Moves::disconnected(const Caller& caller) {
+  for (auto it = moves_.begin(); it != moves_.end();)
+    if (Move& move = it++->second; move.owner == &caller && !move.inRequest) end(move);
+}
+
+Task<void> Moves::sweep() {
+  const TimePoint now = env_.reactor.now();
+  for (auto it = moves_.begin(); it != moves_.end();) {
+    Move& move = it++->second;
+    if (move.inRequest) continue;
+    if (now - move.began > kLongestHold) move.hold.reset();
+    if (now - move.heard > kMoveTimeout) end(move);
+  }
+  (void)co_await release();  // fails only with the log; the next start releases the chunks
+}
+
+Task<Result<void>> Moves::release() {
+  if (toRelease_.empty()) co_return Result<void>{};
+  const std::vector<ChunkId> ids = std::exchange(toRelease_, {});
+  Draft draft(ids.size() + kWordsPerCopy);
+  auto list = tierCommandOf(draft).initRelease(static_cast<uint32_t>(ids.size()));
+  for (uint32_t i = 0; i < list.size(); ++i) list.set(i, ids[i].value);
+  auto done = co_await proposer_.propose(std::move(draft));
+  CO_TRY(done);
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::mds

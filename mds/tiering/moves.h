@@ -1,0 +1,80 @@
+// Moves that are under way (README.md, "One move"). They live in memory only: a restart of the MDS
+// ends them all. One reactor thread.
+//
+// Invariant: a copy replaces its source only if no session had the file's write lease at any moment
+// since the move began, and only while no session has any lease on the file.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+
+#include "common/schema/tiering.capnp.h"
+#include "mds/server/leases.h"
+#include "mds/server/proposer.h"
+#include "mds/tiering/journal.h"
+
+namespace cairn::mds {
+
+class Moves {
+ public:
+  // All references outlive it. A session that was not heard for `silence` gets no recall for a move.
+  Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, const Sessions& sessions,
+        MoveJournal& journal, Duration silence);
+
+  // Before the first request. Redoes the journal in restored metadata, and releases all lent chunks.
+  Task<Result<void>> recover();
+
+  // Errors: kStale, kInvalid, kBusy (the message says what is in the way), kWouldBlock (another move
+  // of the file is under way).
+  Task<Result<void>> begin(schema::TierRequest::BeginMove::Reader args, Caller& caller,
+                           schema::TierReply::Move::Builder reply);
+  // kLeaseLost: the move cannot succeed any more.
+  Result<void> renew(uint64_t id);
+  // Ends the move. On success the switch is durable; on any error the copies become garbage.
+  Task<Result<void>> finish(schema::TierRequest::FinishMove::Reader args, Caller& caller);
+  void drop(uint64_t id);
+  // Drops the moves that were begun over this connection.
+  void disconnected(const Caller& caller);
+  // To be called several times a second: ends overdue moves and holds, and releases their chunks.
+  Task<void> sweep();
+
+ private:
+  struct Move {
+    uint64_t id = 0;
+    const Caller* owner = nullptr;
+    InodeId ino;
+    PoolId pool;
+    bool pausable = false;
+    bool inRequest = true;  // begin() or finish() runs, and it alone may end the move
+    bool spoiled = false;   // a session has got the write lease
+    uint64_t dataVersion = 0;
+    MapEpoch epoch;  // in which the chunks were lent
+    TimePoint began, heard;
+    std::vector<Chunk> from, to;
+    std::optional<Leases::Claim> hold;
+  };
+  Move* waiting(uint64_t id);
+  void end(Move& move);
+  Result<void> checkAllowed(const Move& move);
+  Result<void> checkCopies(const Move& move);
+  Task<Result<void>> settle(Move& move, bool hold, Caller& caller);
+  Task<Result<void>> lend(Move& move, capnp::List<uint32_t>::Reader indexes,
+                          schema::TierReply::Move::Builder reply);
+  Task<Result<void>> switchChunks(Move& move, Caller& caller);
+  Task<Result<void>> redo(std::vector<MoveJournal::Entry> entries);
+  Task<Result<void>> release();
+
+  Env& env_;
+  StateMachine& state_;
+  Proposer& proposer_;
+  Leases& leases_;
+  const Sessions& sessions_;
+  MoveJournal& journal_;
+  const Duration silence_;
+  Caller holder_;  // of holds, which outlive their requests
+  std::map<InodeId, Move> moves_;
+  std::vector<ChunkId> toRelease_;
+};
+
+}  // namespace cairn::mds

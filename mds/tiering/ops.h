@@ -1,0 +1,20 @@
+// The commands of tiering in the state machine (TierCommand in common/schema/tiering.capnp).
+#pragma once
+
+#include "common/schema/tiering.capnp.h"
+#include "mds/ops/context.h"
+
+namespace cairn::mds::ops {
+
+Result<void> tier(OpContext& ctx, schema::TierCommand::Reader command);
+
+// Errors: kStale, kNotDirectory, kInvalid, kNotFound (no such pool; nothing to remove).
+Result<void> setPolicy(OpContext& ctx, schema::TierSet::Reader args);
+// Whether setPolicy() may change the inode itself, so that the leases on it must be recalled first.
+bool changesLayout(schema::TierSet::Reader args);
+// Removes the policy of an inode that is freed.
+Result<void> dropPolicy(OpContext& ctx, InodeId ino);
+// kBusy if a rule or a pin names the pool.
+Result<void> checkNoPolicyNames(OpContext& ctx, const Pool& pool);
+
+}  // namespace cairn::mds::ops

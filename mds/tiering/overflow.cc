@@ -1,0 +1,40 @@
+#include "mds/tiering/overflow.h"
+
+#include "common/cluster/health.h"
+#include "mds/tiering/records.h"
+
+namespace cairn::mds {
+
+void Overflow::findFullPools() {
+  if (reactor_.now() < validUntil_) return;
+  validUntil_ = reactor_.now() + 100ms;  // heartbeats bring news less often
+  const auto scarce = osds_.nearlyFull();
+  full_ = {scarce.begin(), scarce.end()};
+  const ClusterMap map = osds_.currentMap();
+  for (const auto& [id, pool] : map.pools) {
+    if (countPgs(map, pool).unavailable == pool.pgs.size()) full_.insert(id);
+    for (const auto& [number, osd] : map.osds)
+      if (serves(osd, pool) && osd.bytesUsed > tiering::bytesAtMark(osd, tiering::kFullPercent))
+        full_.insert(id);
+  }
+}
+
+PoolId Overflow::poolFor(schema::Mutation::Reader mutation) {
+  InodeId ino;
+  if (mutation.isAllocChunks()) ino = InodeId(mutation.getAllocChunks().getIno());
+  if (mutation.isMake() && mutation.getMake().getOpen())
+    ino = InodeId(mutation.getMake().getParent());
+  if (!enabled_ || !ino) return {};
+  findFullPools();
+  auto inode = state_.inode(ino);
+  if (!inode || !full_.contains(inode->pool)) return {};
+  auto path = state_.tiering().inherited(ino);
+  if (!path) return {};
+  const auto [source, rule, pin] = tiering::effective(*path, reactor_.wallNow());
+  if (!rule.overflow || (pin.pool && pin.untilNs == 0)) return {};
+  for (size_t i = rule.stageOf(inode->pool) + 1; i < rule.stages.size(); ++i)
+    if (!full_.contains(rule.stages[i].pool)) return rule.stages[i].pool;
+  return {};
+}
+
+}  // namespace cairn::mds

@@ -1,0 +1,48 @@
+// The records of tiering in the MDS database (mds/FORMAT.md): policies, the pause, lent chunks.
+// None of them is kept in memory. One thread.
+#pragma once
+
+#include <functional>
+
+#include "common/tiering/rule.h"
+#include "mds/state/records.h"
+
+namespace cairn::mds {
+
+struct State;
+
+namespace keys {
+inline constexpr char kTiering = 'P';
+inline constexpr std::string_view kPolicies = "Pr", kLentChunks = "Pl", kTieringPause = "Pp";
+std::string policy(InodeId ino);
+std::string lent(ChunkId chunk);
+}  // namespace keys
+
+std::string encodePolicy(const tiering::Policy& policy);
+Result<tiering::Policy> decodePolicy(std::string_view key, std::string_view value);
+// Whether a record under keys::kTiering can be decoded.
+Result<void> checkTierRecord(std::string_view key, std::string_view value);
+
+class TierRecords {
+ public:
+  explicit TierRecords(State& state) : state_(state) {}
+
+  // Without rule and pin if the inode has none of its own.
+  Result<tiering::Policy> policy(InodeId ino);
+  // The policies of the inode and of the directories above it, the outermost first. A file that
+  // does not know its directory counts as lying in `directory`, if that is given.
+  Result<std::vector<tiering::Policy>> inherited(InodeId ino, InodeId directory = {});
+  // Visits the policies of inodes above `after`, ascending, until `visit` returns false.
+  Result<void> eachPolicy(InodeId after, const std::function<bool(tiering::Policy)>& visit);
+  Result<bool> paused();
+  // Ascending.
+  Result<std::vector<ChunkId>> lent();
+  // No chunk with an id below this one can still enter a chunk map. A search for leaked chunks must
+  // ignore all others: a lent chunk may enter a map that the search has passed.
+  Result<ChunkId> settledBelow();
+
+ private:
+  State& state_;
+};
+
+}  // namespace cairn::mds

@@ -1,0 +1,191 @@
+#include "mds/tiering/service.h"
+
+#include "mds/server/admission.h"
+#include "mds/state/versions.h"
+#include "mds/tiering/listing.h"
+#include "mds/tiering/ops.h"
+#include "mds/tiering/records.h"
+
+namespace cairn::mds {
+namespace {
+
+using schema::TierRequest;
+
+constexpr size_t kPoliciesPerReply = 64;
+constexpr size_t kMaxDaemons = 16;
+constexpr size_t kMaxTierRequestWords = 1536;  // all reports fit into one answer beside the map
+constexpr Duration kDaemonSilence = 10s;
+
+Result<void> checkTierRequest(TierRequest::Reader request) {
+  // Follows every pointer: a damaged message throws here, and not halfway through a move.
+  if (request.totalSize().wordCount > kMaxTierRequestWords)
+    return fail(Errc::kTooBig, "a request of tiering has at most 12 KiB");
+  InodeId ino;
+  if (request.isSet()) ino = InodeId(request.getSet().getIno());
+  if (request.isList()) ino = InodeId(request.getList().getIno());
+  if (request.isBeginMove()) ino = InodeId(request.getBeginMove().getIno());
+  if (viewOf(ino) == 0) return {};
+  return fail(Errc::kReadOnly, "a snapshot moves along with the live files; name those");
+}
+
+}  // namespace
+
+TierService::TierService(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
+                         const Sessions& sessions, const OsdMonitor& osds, Options options)
+    : env_(env),
+      state_(state),
+      proposer_(proposer),
+      leases_(leases),
+      osds_(osds),
+      options_(std::move(options)),
+      journal_(env, options_.backupDirectory),
+      // A mount sends four keepalives in the time of its lease.
+      moves_(env, state, proposer, leases, sessions, journal_, options_.clientLease / 2),
+      overflow_(env.reactor, state, osds) {}
+
+Task<Result<void>> TierService::start() {
+  version_ = state_.applied().value;
+  CO_TRY(state_.tiering().eachPolicy({}, [this](const tiering::Policy& policy) {
+    if (policy.rule.overflow) overflow_.enable();
+    return !policy.rule.overflow;
+  }));
+  co_return co_await moves_.recover();
+}
+
+Task<void> TierService::run(Event& stopped) {
+  while (!co_await stopped.waitFor(500ms)) co_await moves_.sweep();
+}
+
+void TierService::disconnected(const Caller& caller) {
+  moves_.disconnected(caller);
+  std::erase_if(daemons_, [&](const auto& d) { return d.second.connection == &caller; });
+}
+
+std::set<std::string> TierService::notices() const {
+  std::set<std::string> all;
+  for (const auto& [id, daemon] : daemons_)
+    all.insert(daemon.notices.begin(), daemon.notices.end());
+  return all;
+}
+
+Task<Result<OutMessage>> TierService::handle(TierRequest::Reader request, Caller& caller) {
+  CO_TRY(checkTierRequest(request));
+  OutMessage out;
+  auto reply = out.body<schema::MdsReply>().initTier().initAs<schema::TierReply>();
+  CO_TRY(co_await answer(request, caller, reply));
+  co_return out;
+}
+
+Task<Result<void>> TierService::answer(TierRequest::Reader request, Caller& caller,
+                                       schema::TierReply::Builder reply) {
+  switch (request.which()) {
+    case TierRequest::STATE:
+      co_return state(request.getState(), caller, reply.initState());
+    case TierRequest::POLICIES:
+    case TierRequest::INHERITED:
+      co_return policies(request, reply);
+    case TierRequest::LIST:
+      co_return listForTiering(state_, request.getList(), reply.initListing());
+    case TierRequest::SET:
+    case TierRequest::PAUSE:
+      co_return co_await change(request, caller);
+    case TierRequest::BEGIN_MOVE:
+      co_return co_await moves_.begin(request.getBeginMove(), caller, reply.initMove());
+    case TierRequest::RENEW_MOVE:
+      co_return moves_.renew(request.getRenewMove());
+    case TierRequest::FINISH_MOVE:
+      co_return co_await moves_.finish(request.getFinishMove(), caller);
+    case TierRequest::DROP_MOVE:
+      moves_.drop(request.getDropMove());
+      co_return Result<void>{};
+  }
+  co_return fail(Errc::kNotSupported, "this metadata server does not know that request");
+}
+
+Result<void> TierService::state(TierRequest::State::Reader args, const Caller& caller,
+                                schema::TierReply::State::Builder reply) {
+  const TimePoint now = env_.reactor.now();
+  std::erase_if(daemons_, [now](const auto& d) { return now - d.second.heard > kDaemonSilence; });
+  if (args.hasReport()) {
+    const uint64_t id = args.getReport().getId();
+    if (!daemons_.contains(id) && daemons_.size() == kMaxDaemons)
+      return fail(Errc::kBusy, std::to_string(kMaxDaemons) + " cairn-tierd run already");
+    auto report = std::make_unique<capnp::MallocMessageBuilder>();
+    report->setRoot(args.getReport());
+    daemons_[id] = {&caller, now, std::move(report)};
+    for (auto problem : args.getReport().getProblems())
+      daemons_[id].notices.push_back(std::string("tiering: ") + problem.cStr());
+  }
+  auto paused = state_.tiering().paused();
+  TRY(paused);
+  reply.setPaused(*paused || state_.map().rebalancePaused);
+  reply.setNowNs(env_.reactor.wallNow());
+  reply.setVersion(version_);
+  uint64_t us = options_.clientUs();
+  for (const auto& [id, activity] : osds_.activities()) us += activity.opsUs;
+  reply.setClientUs(us);
+  auto list = reply.initDaemons(static_cast<uint32_t>(daemons_.size()));
+  uint32_t i = 0;
+  for (auto& [id, daemon] : daemons_)
+    list.setWithCaveats(i++, daemon.report->getRoot<schema::TierReport>().asReader());
+  if (args.getWithMap()) osds_.currentMap().write(reply.initMap());
+  return {};
+}
+
+Result<void> TierService::policies(TierRequest::Reader request, schema::TierReply::Builder reply) {
+  std::vector<tiering::Policy> found;
+  bool directoryPaths = true, filePaths = false;
+  if (request.isInherited()) {
+    const auto args = request.getInherited();
+    auto path = state_.tiering().inherited(InodeId(args.getIno()), InodeId(args.getDirectory()));
+    TRY(path);
+    found = std::move(*path);
+    directoryPaths = args.getPaths();
+  } else {
+    filePaths = request.getPolicies().getFilePaths();
+    const InodeId after(request.getPolicies().getAfter());
+    TRY(state_.tiering().eachPolicy(after, [&](tiering::Policy policy) {
+      found.push_back(std::move(policy));
+      return found.size() < kPoliciesPerReply;
+    }));
+  }
+  auto list = reply.initPolicies(static_cast<uint32_t>(found.size()));
+  for (uint32_t i = 0; i < list.size(); ++i) {
+    found[i].write(list[i]);
+    auto inode = state_.inode(found[i].ino);
+    TRY(inode);
+    list[i].setDirectory(inode->isDirectory());
+    // Files that heat has pinned can be very many.
+    const bool wanted = inode->isDirectory() ? directoryPaths : filePaths && !found[i].pin.byHeat;
+    if (!wanted || !inode->parent) continue;
+    auto path = options_.pathOf(inode->ino);
+    TRY(path);
+    if (path->size() <= kMaxPathBytes)
+      list[i].setPath(kj::StringPtr(path->c_str(), path->size()).asBytes());
+  }
+  return {};
+}
+
+Task<Result<void>> TierService::change(TierRequest::Reader request, Caller& caller) {
+  Draft draft(request.totalSize().wordCount + 16);
+  auto command = draft.mutation().initTier().initAs<schema::TierCommand>();
+  std::optional<Leases::Claim> claim;
+  if (request.isPause()) {
+    command.setPause(request.getPause());
+  } else {
+    const auto set = request.getSet();
+    command.setSet(set);
+    if (set.isRule() && set.getRule().getOverflow()) overflow_.enable();
+    if (ops::changesLayout(set)) {
+      claim.emplace(leases_, caller, SessionId(), ClaimKind::kChange,
+                    std::initializer_list<InodeId>{InodeId(set.getIno())});
+      CO_TRY(co_await claim->wait());
+    }
+  }
+  auto done = co_await proposer_.propose(std::move(draft));
+  CO_TRY(done);
+  version_ = state_.applied().value;
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::mds

@@ -1,0 +1,60 @@
+// Answers TierRequest (common/schema/tiering.capnp). Owned by the Server; one reactor thread.
+#pragma once
+
+#include <functional>
+
+#include "mds/tiering/moves.h"
+#include "mds/tiering/overflow.h"
+
+namespace cairn::mds {
+
+class TierService {
+ public:
+  struct Options {
+    std::string backupDirectory;
+    Duration clientLease;
+    std::function<Result<std::string>(InodeId)> pathOf;
+    std::function<uint64_t()> clientUs;  // how long this MDS has served requests of clients
+  };
+  // All references outlive it.
+  TierService(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
+              const Sessions& sessions, const OsdMonitor& osds, Options options);
+
+  // Before the first request.
+  Task<Result<void>> start();
+  Task<void> run(Event& stopped);
+  // Changes are durable when it completes.
+  Task<Result<OutMessage>> handle(schema::TierRequest::Reader request, Caller& caller);
+  void disconnected(const Caller& caller);
+  // For `cairn status`: what keeps the daemons from moving files.
+  [[nodiscard]] std::set<std::string> notices() const;
+  PoolId overflowPool(schema::Mutation::Reader mutation) { return overflow_.poolFor(mutation); }
+
+ private:
+  struct Daemon {
+    const Caller* connection = nullptr;
+    TimePoint heard;
+    std::unique_ptr<capnp::MallocMessageBuilder> report;
+    std::vector<std::string> notices = {};
+  };
+  Task<Result<void>> answer(schema::TierRequest::Reader request, Caller& caller,
+                            schema::TierReply::Builder reply);
+  Result<void> state(schema::TierRequest::State::Reader args, const Caller& caller,
+                     schema::TierReply::State::Builder reply);
+  Result<void> policies(schema::TierRequest::Reader request, schema::TierReply::Builder reply);
+  Task<Result<void>> change(schema::TierRequest::Reader request, Caller& caller);
+
+  Env& env_;
+  StateMachine& state_;
+  Proposer& proposer_;
+  Leases& leases_;
+  const OsdMonitor& osds_;
+  const Options options_;
+  MoveJournal journal_;
+  Moves moves_;
+  Overflow overflow_;
+  uint64_t version_ = 0;
+  std::map<uint64_t, Daemon> daemons_;
+};
+
+}  // namespace cairn::mds
