@@ -61,6 +61,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     if (append) offset = size();
     CO_TRY(checkEnd(offset, data.size()));
     const uint64_t end = offset + data.size();
+    if (end > how.endAtMost) co_return fail(Errc::kTooBig, "the write passes its size limit");
     if (tailInTheWay(end)) {
       CO_TRY(co_await cleanTail(accepted));
       continue;
@@ -73,6 +74,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   }
   if (how.fromMapping) CO_TRY(checkMapping(lossesBefore));
   CO_TRY(handle.usable());
+  if (how.lock) CO_TRY(how.lock->usable());
   CO_TRY(stillIn(accepted));
   // It waited, and others may have written since what it must not undo.
   if (!how.fromMapping && co_await unwanted())

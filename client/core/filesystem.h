@@ -87,6 +87,10 @@ class LockWait {
   bool interrupted_ = false;
 };
 
+// An open file. Made by open() and create(), given back by release(). `direct`: O_DIRECT, writes
+// are durable when they complete.
+class Handle;
+
 // What setattr changes; unset fields stay.
 struct AttrChange {
   std::optional<uint32_t> mode, uid, gid;
@@ -98,6 +102,7 @@ struct AttrChange {
   std::optional<Time> atime, mtime;
   bool clearSuid = false;
   Caller caller = {};
+  std::shared_ptr<Handle> through = {};  // the open file of an ftruncate(2)
 };
 
 // Who makes something new. The umask counts unless the directory has a default ACL.
@@ -109,10 +114,6 @@ struct Maker {
 struct Capacity {
   uint64_t bytesTotal = 0, bytesFree = 0, inodes = 0, inodesFree = 0;
 };
-
-// An open file. Made by open() and create(), given back by release(). `direct`: O_DIRECT, writes
-// are durable when they complete.
-class Handle;
 
 struct MountInfo {
   std::string mountPoint;  // shown in `cairn status`
@@ -160,6 +161,9 @@ struct Writing {
   bool dropCapability = false;             // security.capability goes, if the file has one
   // As open(2) takes them. fcntl(2) may have changed them since, and pwritev2(2) adds to them.
   std::optional<int> flags = {};
+  std::shared_ptr<Handle> lock = {};  // see Filesystem::link
+  // A write that would end behind this offset fails with kTooBig and writes nothing.
+  uint64_t endAtMost = kMaxFileSize;
 };
 
 class Filesystem {
@@ -177,6 +181,10 @@ class Filesystem {
   // Sees this client's unflushed size and mtime. `toRead`: for a read that will show pages of the
   // cache above, if they are there. The lease under which they are filled is got first.
   virtual Task<Result<Attr>> getattr(InodeId ino, bool toRead = false) = 0;
+  // The size that one open file sees, if it is not the inode's (a draft of client/views).
+  [[nodiscard]] virtual std::optional<uint64_t> ownSize(const std::shared_ptr<Handle>& h) const {
+    return std::nullopt;
+  }
   virtual Task<Result<Attr>> setattr(InodeId ino, AttrChange change) = 0;
   virtual Task<Result<std::string>> readlink(InodeId ino) = 0;
   virtual Task<Result<Attr>> mknod(InodeId parent, std::string name, uint32_t mode, uint64_t rdev,
@@ -185,12 +193,16 @@ class Filesystem {
                                    Maker maker) = 0;
   virtual Task<Result<Attr>> symlink(InodeId parent, std::string name, std::string target,
                                      Maker maker) = 0;
+  // `lock`, here and in unlink, rename and write, is a handle that holds a file lock. The change is
+  // made only in the session that has the lock. Errors once the lock is lost: kIo or kLeaseLost.
   virtual Task<Result<Attr>> link(InodeId ino, InodeId newParent, std::string newName,
-                                  Caller caller = {}) = 0;
-  virtual Task<Result<void>> unlink(InodeId parent, std::string name, Caller caller = {}) = 0;
+                                  Caller caller = {}, std::shared_ptr<Handle> lock = {}) = 0;
+  virtual Task<Result<void>> unlink(InodeId parent, std::string name, Caller caller = {},
+                                    std::shared_ptr<Handle> lock = {}) = 0;
   virtual Task<Result<void>> rmdir(InodeId parent, std::string name, Caller caller = {}) = 0;
   virtual Task<Result<void>> rename(InodeId parent, std::string name, InodeId newParent,
-                                    std::string newName, uint32_t flags, Caller caller = {}) = 0;
+                                    std::string newName, uint32_t flags, Caller caller = {},
+                                    std::shared_ptr<Handle> lock = {}) = 0;
   // `quiet`: with O_NOATIME.
   virtual Task<Result<DirPage>> readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
                                         bool quiet = false) = 0;

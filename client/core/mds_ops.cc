@@ -143,8 +143,8 @@ Task<Result<ServerEntry>> MdsOps::make(MakeRequest what) {
   co_return enterNamed(*reply, changing);
 }
 
-Task<Result<ServerAttr>> MdsOps::link(InodeId ino, InodeId parent, std::string name,
-                                      Caller caller) {
+Task<Result<ServerAttr>> MdsOps::link(InodeId ino, InodeId parent, std::string name, Caller caller,
+                                      std::optional<SessionId> only) {
   NameCache::Change changing(names_, ino, {{parent, name}});
   auto reply = co_await session_.mutate(
       [&](Request r) {
@@ -154,7 +154,7 @@ Task<Result<ServerAttr>> MdsOps::link(InodeId ino, InodeId parent, std::string n
         l.setParent(parent.value);
         l.setName(bytes(name));
       },
-      Repeat::kNever);
+      Repeat::kNever, only);
   CO_TRY(reply);
   auto entry = enterNamed(*reply, changing);
   CO_TRY(entry);
@@ -168,7 +168,7 @@ Result<InodeId> readKept(const InMessage& m) {
 }  // namespace
 
 Task<Result<InodeId>> MdsOps::remove(InodeId parent, std::string name, bool directory, bool keep,
-                                     Caller caller) {
+                                     Caller caller, std::optional<SessionId> only) {
   NameCache::Change changing(names_, {}, {{parent, name, true}});
   auto reply = co_await session_.mutate(
       [&](Request r) {
@@ -179,7 +179,7 @@ Task<Result<InodeId>> MdsOps::remove(InodeId parent, std::string name, bool dire
         m.setDirectory(directory);
         m.setKeep(keep);
       },
-      Repeat::kNever);
+      Repeat::kNever, only);
   CO_TRY(reply);
   changing.done({InodeId{}});
   CO_TRY(enterChanged(*reply));
@@ -187,8 +187,8 @@ Task<Result<InodeId>> MdsOps::remove(InodeId parent, std::string name, bool dire
 }
 
 Task<Result<InodeId>> MdsOps::rename(InodeId parent, std::string name, InodeId newParent,
-                                     std::string newName, uint32_t flags, bool keep,
-                                     Caller caller) {
+                                     std::string newName, uint32_t flags, bool keep, Caller caller,
+                                     std::optional<SessionId> only) {
   NameCache::Change changing(names_, {}, {{parent, name, true}, {newParent, newName, true}});
   auto reply = co_await session_.mutate(
       [&](Request r) {
@@ -201,7 +201,7 @@ Task<Result<InodeId>> MdsOps::rename(InodeId parent, std::string name, InodeId n
         m.setFlags(flags);
         m.setKeep(keep);
       },
-      Repeat::kNever);
+      Repeat::kNever, only);
   CO_TRY(reply);
   const std::optional<InodeId> moved = changing.before(0), replaced = changing.before(1);
   // Two names of one inode both stay, and so do those of an exchange or a whiteout.

@@ -91,12 +91,15 @@ class MdsOps {
   Task<Result<ServerAttr>> setattr(InodeId ino, AttrChange change, SessionId holder = {},
                                    int64_t heldNs = 0);
   Task<Result<ServerEntry>> make(MakeRequest what);
-  Task<Result<ServerAttr>> link(InodeId ino, InodeId parent, std::string name, Caller caller);
+  // `only`: see Session::mutate.
+  Task<Result<ServerAttr>> link(InodeId ino, InodeId parent, std::string name, Caller caller,
+                                std::optional<SessionId> only = {});
   // With `keep` they give the inode that has no name now and lives until it is released, if any.
   Task<Result<InodeId>> remove(InodeId parent, std::string name, bool directory, bool keep,
-                               Caller caller);
+                               Caller caller, std::optional<SessionId> only = {});
   Task<Result<InodeId>> rename(InodeId parent, std::string name, InodeId newParent,
-                               std::string newName, uint32_t flags, bool keep, Caller caller);
+                               std::string newName, uint32_t flags, bool keep, Caller caller,
+                               std::optional<SessionId> only = {});
   Task<Result<LinkTarget>> readlink(InodeId ino);
   Task<Result<ServerPage>> readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus);
   Task<Result<std::string>> getxattr(InodeId ino, std::string name);

@@ -177,21 +177,34 @@ Task<Result<Attr>> Mount::symlink(InodeId parent, std::string name, std::string 
                .caller = maker.caller});
 }
 
-Task<Result<Attr>> Mount::link(InodeId ino, InodeId newParent, std::string newName, Caller caller) {
+// The end of a session breaks the handles of its locks before a new session begins.
+Result<std::optional<SessionId>> Mount::sessionOf(const std::shared_ptr<Handle>& lock) const {
+  if (!lock) return std::nullopt;
+  TRY(lock->usable());
+  return session_.id();
+}
+
+Task<Result<Attr>> Mount::link(InodeId ino, InodeId newParent, std::string newName, Caller caller,
+                               std::shared_ptr<Handle> lock) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  auto only = sessionOf(lock);
+  CO_TRY(only);
   Changing inode(leases_, ino);
   Changing directory(leases_, newParent);
-  auto attr = co_await mds_.link(ino, newParent, std::move(newName), std::move(caller));
+  auto attr = co_await mds_.link(ino, newParent, std::move(newName), std::move(caller), *only);
   CO_TRY(attr);
   co_return see(*attr);
 }
 
-Task<Result<void>> Mount::unlink(InodeId parent, std::string name, Caller caller) {
+Task<Result<void>> Mount::unlink(InodeId parent, std::string name, Caller caller,
+                                 std::shared_ptr<Handle> lock) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  auto only = sessionOf(lock);
+  CO_TRY(only);
   co_return co_await dropName(
-      mds_.remove(parent, std::move(name), false, !!hasInode, std::move(caller)));
+      mds_.remove(parent, std::move(name), false, !!hasInode, std::move(caller), *only));
 }
 
 Task<Result<void>> Mount::rmdir(InodeId parent, std::string name, Caller caller) {
@@ -212,12 +225,15 @@ Task<Result<void>> Mount::storeReplacement(InodeId parent, std::string name, Ino
 }
 
 Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newParent,
-                                 std::string newName, uint32_t flags, Caller caller) {
+                                 std::string newName, uint32_t flags, Caller caller,
+                                 std::shared_ptr<Handle> lock) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  auto only = sessionOf(lock);
+  CO_TRY(only);
   if (!options_.closeWaits) CO_TRY(co_await storeReplacement(parent, name, newParent, newName));
   co_return co_await dropName(mds_.rename(parent, std::move(name), newParent, std::move(newName),
-                                          flags, !!hasInode, std::move(caller)));
+                                          flags, !!hasInode, std::move(caller), *only));
 }
 
 Task<Result<DirPage>> Mount::readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,

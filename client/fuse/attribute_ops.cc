@@ -12,9 +12,11 @@ namespace cairn::client {
 
 namespace {
 
-Task<Result<void>> replyAttr(FuseEdge& edge, fuse_req_t request, Task<Result<Attr>> task) {
+Task<Result<void>> replyAttr(FuseEdge& edge, fuse_req_t request, Task<Result<Attr>> task,
+                             std::optional<uint64_t> ownSize = {}) {
   auto attr = co_await std::move(task);
   CO_TRY(attr);
+  if (ownSize) attr->size = *ownSize;
   struct stat st = FuseEdge::statOf(*attr);
   fuse_reply_attr(request, &st, edge.attrTimeout(attr->ino));
   co_return Result<void>{};
@@ -76,7 +78,8 @@ int64_t nsOf(const timespec& t) {
 void getattr(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
   const bool throughPages = info != nullptr && !openFileOf(info).direct;
-  e.run(r, "getattr", replyAttr(e, r, e.settledAttr(InodeId(ino), throughPages)));
+  const auto ownSize = info != nullptr ? e.fs.ownSize(handleOf(info)) : std::nullopt;
+  e.run(r, "getattr", replyAttr(e, r, e.settledAttr(InodeId(ino), throughPages), ownSize));
 }
 
 void setattr(fuse_req_t r, fuse_ino_t ino, struct stat* st, int valid, fuse_file_info* info) {
@@ -87,6 +90,7 @@ void setattr(fuse_req_t r, fuse_ino_t ino, struct stat* st, int valid, fuse_file
                                       static_cast<uint64_t>(st->st_size), e.reactor.now()))
     return e.run(r, "setattr", replyAttr(e, r, e.fs.getattr(InodeId(ino))));
   AttrChange c;
+  if (info != nullptr && (valid & FUSE_SET_ATTR_SIZE) != 0) c.through = handleOf(info);
   c.caller = e.callerOf(r);
   if (valid & FUSE_SET_ATTR_MODE) c.mode = st->st_mode & 07777;
   if (valid & FUSE_SET_ATTR_UID) c.uid = st->st_uid;

@@ -29,7 +29,7 @@ Task<Result<void>> replyCreate(FuseEdge& edge, fuse_req_t request, InodeId dir, 
   CO_TRY(opened);
   auto file = std::make_shared<OpenFile>(opened->handle, info.flags);
   info.fh = reinterpret_cast<uint64_t>(file.get());
-  info.direct_io = FuseEdge::bypassesPages(info.flags) ? 1 : 0;
+  info.direct_io = opened->direct || FuseEdge::bypassesPages(info.flags) ? 1 : 0;
   fuse_entry_param e = edge.entryOf(request, dir, name, opened->attr);
   if (fuse_reply_create(request, &e, &info) == -ENOENT) {
     co_await edge.fs.release(file->handle);  // the caller was interrupted: no release will come

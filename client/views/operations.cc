@@ -63,11 +63,11 @@ Task<Result<Attr>> MountedViews::symlink(InodeId parent, std::string name, std::
 }
 
 Task<Result<Attr>> MountedViews::link(InodeId ino, InodeId newParent, std::string newName,
-                                      Caller caller) {
+                                      Caller caller, std::shared_ptr<Handle> lock) {
   if (isDerived(ino)) co_return fail(Errc::kCrossDevice);
   if (isDerived(newParent) || viewAt(newParent))
     CO_TRY(co_await mayMake(newParent, newName, false));
-  co_return co_await below_->link(ino, newParent, std::move(newName), caller);
+  co_return co_await below_->link(ino, newParent, std::move(newName), caller, std::move(lock));
 }
 
 Task<Result<void>> MountedViews::removeDerived(Place place, bool directory, Caller caller) {
@@ -75,14 +75,15 @@ Task<Result<void>> MountedViews::removeDerived(Place place, bool directory, Call
   co_return co_await audit(Audited::kUnlinked, place.view->directory, place.path, caller);
 }
 
-Task<Result<void>> MountedViews::unlink(InodeId parent, std::string name, Caller caller) {
+Task<Result<void>> MountedViews::unlink(InodeId parent, std::string name, Caller caller,
+                                        std::shared_ptr<Handle> lock) {
   if (isDerived(parent) || viewAt(parent)) {
     bool below = false;
     auto place = co_await derivedAt(parent, name, below);
     if (place) co_return co_await removeDerived(std::move(*place), false, caller);
     if (!below) co_return fail(place.error());
   }
-  co_return co_await below_->unlink(parent, std::move(name), caller);
+  co_return co_await below_->unlink(parent, std::move(name), caller, std::move(lock));
 }
 
 Task<Result<void>> MountedViews::rmdir(InodeId parent, std::string name, Caller caller) {
@@ -98,7 +99,8 @@ Task<Result<void>> MountedViews::rmdir(InodeId parent, std::string name, Caller 
 }
 
 Task<Result<void>> MountedViews::rename(InodeId parent, std::string name, InodeId newParent,
-                                        std::string newName, uint32_t flags, Caller caller) {
+                                        std::string newName, uint32_t flags, Caller caller,
+                                        std::shared_ptr<Handle> lock) {
   for (const auto& [directory, entry] :
        {std::pair(parent, &name), std::pair(newParent, &newName)}) {
     if (!isDerived(directory) && !viewAt(directory)) continue;
@@ -109,7 +111,7 @@ Task<Result<void>> MountedViews::rename(InodeId parent, std::string name, InodeI
     if (!below) co_return fail(place.error());
   }
   co_return co_await below_->rename(parent, std::move(name), newParent, std::move(newName), flags,
-                                    caller);
+                                    caller, std::move(lock));
 }
 
 // ---- Extended attributes ----

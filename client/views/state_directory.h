@@ -12,6 +12,11 @@ inline constexpr const char* kStateName = ".cairn";
 // Values of kViewMark: a kind, and the version of its format.
 inline constexpr std::string_view kTimeSeriesKind = "timeseries 1";
 
+// The upper 16 bits of an inode number name its snapshot (mds/state/versions.h).
+inline bool inSnapshot(InodeId ino) {
+  return (ino.value >> 48) != 0;
+}
+
 // The owner of what an engine makes in the view's directory.
 inline Maker ownerOf(const Attr& directory) {
   return {.uid = directory.uid, .gid = directory.gid, .umask = 0};
