@@ -1,66 +1,98 @@
-// What a kind of view brings along: the files that it derives from its data. Everything is named by
-// its path below the view's directory ("" is that directory), names joined by '/'. The mechanism
-// (views.h) gives them inode numbers, owners and modes, and answers the system calls.
+// One kind of view: the files that it derives from its data, and the files whose changes it
+// commits. A path is relative to the view's directory ("" is that directory), with names joined by
+// '/'. The mechanism (views.h) adds inode numbers, owners and modes, and answers the system calls.
 //
-// One reactor thread. An engine lives as long as the mount knows its view.
+// One reactor thread. An engine lives as long as the mount knows its view. All changes are durable
+// when they complete.
 #pragma once
 
-#include <cstdint>
+#include <fcntl.h>
+
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "client/core/filesystem.h"
+#include "client/views/open_item.h"
 
 namespace cairn::client::views {
-
-// A derived file or directory.
-struct Item {
-  bool directory = false;
-  bool takesInput = false;  // it is written, and reads as empty
-  uint64_t size = 0;        // exact: tools ask for it before they read
-  int64_t mtimeNs = 0;
-};
 
 struct Listed {
   std::string name;
   bool directory = false;
 };
 
-// An open derived file.
-class OpenItem {
- public:
-  virtual ~OpenItem() = default;
-  // Fewer bytes than `length` only at the end.
-  virtual Task<Result<std::string>> read(uint64_t offset, uint32_t length) = 0;
-  // In the order of the calls, whatever the offset. Durable when it completes.
-  virtual Task<Result<void>> write(Buffer data) = 0;
-  // close(2) of one descriptor: an error that write() did not give. It is given once.
-  virtual Result<void> closeError() = 0;
-  // After the last close.
-  virtual Task<void> released() = 0;
+struct OpenRequest {
+  std::string path;
+  std::optional<Item> item;  // as it was looked up; null: the file is to be created
+  int flags = 0;
+  uint32_t mode = 0;                     // of a new file
+  Maker maker;                           // the process that opens
+  std::shared_ptr<uint64_t> draftBytes;  // in all drafts of the mount
+  [[nodiscard]] bool writes() const { return !item || (flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY; }
+};
+
+struct OpenedItem {
+  Item item;
+  std::shared_ptr<OpenItem> open;
+};
+
+// The source, the target or both are managed paths of the view.
+struct RenameRequest {
+  InodeId fromDirectory;  // 0: `from` is a managed path; otherwise an ordinary name in there
+  std::string from, to;
+  bool noReplace = false;
+  Caller caller;
 };
 
 class Engine {
  public:
   virtual ~Engine() = default;
-  // kNotFound: nothing that is derived has this path.
+  // Called once, on the mount that has made the view.
+  virtual Task<Result<void>> created() { co_return {}; }
+  // Ends background work and gives back open files. Precedes the destructor, and can be repeated.
+  virtual Task<void> close() = 0;
+
+  // kNotFound: the engine shows nothing at this path.
   virtual Task<Result<Item>> find(std::string path) = 0;
   virtual Task<Result<std::vector<Listed>>> list(std::string path) = 0;
-  // Of a file that find() has found.
+  // Requires: find() has found a file that is not managed.
   virtual Task<Result<std::shared_ptr<OpenItem>>> open(std::string path) = 0;
-  // unlink(2) and rmdir(2). Durable when it completes.
+  // unlink(2) and rmdir(2) of an item that is no stored file.
   virtual Task<Result<void>> remove(std::string path, bool directory) = 0;
-  // Whether the view holds data that would go with it.
+
+  // True if the hidden directory holds data that would go with the view.
   virtual Task<Result<bool>> holdsData() = 0;
-  // Whether people may make an ordinary directory of this name in the view's. (They may make any
-  // file there: editors do. What is derived hides an ordinary file of its name.)
-  [[nodiscard]] virtual bool mayMakeDirectory(std::string_view name) const = 0;
-  // Ordinary files in the view's directory that the engine has made, and that go with the view.
+  // Stored files in the view's directory that go with the view.
   [[nodiscard]] virtual std::vector<std::string> ownFiles() const = 0;
-  // Gives back what it has open. Nothing else is called at the same time.
-  virtual Task<void> close() = 0;
+  // True if listings leave out this stored file.
+  [[nodiscard]] virtual bool hides(std::string_view name) const { return false; }
+  [[nodiscard]] virtual bool mayMakeDirectory(std::string_view name) const = 0;
+  // True if a directory of this name is a view of the same kind.
+  [[nodiscard]] virtual bool nests(std::string_view name) const { return false; }
+
+  // ---- Managed paths: only the engine creates, opens, renames and removes their files ----
+
+  [[nodiscard]] virtual bool manages(std::string_view path) const { return false; }
+  // kStale: the stored file of `request.item` is gone.
+  virtual Task<Result<OpenedItem>> openManaged(OpenRequest request) {
+    co_return fail(Errc::kPermission);
+  }
+  virtual Task<Result<void>> rename(RenameRequest request) { co_return fail(Errc::kCrossDevice); }
+  virtual Task<Result<void>> removeStored(std::string path, Caller caller) {
+    co_return fail(Errc::kPermission);
+  }
+
+  // ---- Extended attributes of derived files. They are not listed, so a copy has none ----
+
+  virtual Task<Result<std::string>> attribute(std::string path, Item item, std::string name) {
+    co_return fail(Errc::kNoAttribute);
+  }
+  // A null `value` removes the attribute.
+  virtual Task<Result<void>> setAttribute(std::string path, std::string name,
+                                          std::optional<std::string> value) {
+    co_return fail(value ? Errc::kNotSupported : Errc::kNoAttribute);
+  }
 };
 
 }  // namespace cairn::client::views

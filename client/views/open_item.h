@@ -1,0 +1,72 @@
+// An open file of a view. The defaults suit a file that takes each write as it comes; draft.h has
+// the file that commits its writes together. One reactor thread.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "client/core/filesystem.h"
+
+namespace cairn::client::views {
+
+// A file or directory that an engine shows.
+struct Item {
+  bool directory = false;
+  bool takesInput = false;  // it can be written
+  uint64_t size = 0;        // exact: tools ask for it before they read
+  int64_t mtimeNs = 0;
+  // Not 0: the attributes and bytes of this item never change, and the next version of the path
+  // gets another inode number.
+  uint64_t version = 0;
+  // The stored file in the view's directory that is shown here, under its own name and inode.
+  std::optional<Attr> file = {};
+};
+
+class OpenItem {
+ public:
+  virtual ~OpenItem() = default;
+  // Fewer bytes than `length` only at the end.
+  virtual Task<Result<std::string>> read(uint64_t offset, uint32_t length) = 0;
+  // Appends.
+  virtual Task<Result<void>> write(Buffer data) = 0;
+  virtual Task<Result<void>> writeAt(uint64_t offset, Buffer data) {
+    return write(std::move(data));
+  }
+  virtual Task<Result<void>> resize(uint64_t size) { co_return {}; }
+
+  // An error that write() did not give. It is given once.
+  virtual Result<void> closeError() { return {}; }
+  // close(2) of one descriptor.
+  virtual Task<Result<void>> flush() { co_return closeError(); }
+  // fsync(2): all writes are durable when it completes.
+  virtual Task<Result<void>> sync() { co_return {}; }
+  // After the last close.
+  virtual Task<void> released() { co_return; }
+
+  // The size for this open file, if it is not the item's.
+  [[nodiscard]] virtual std::optional<uint64_t> ownSize() const { return std::nullopt; }
+  // True if released() can change the view.
+  [[nodiscard]] virtual bool unsaved() const { return false; }
+  // The version that this open file has committed last.
+  [[nodiscard]] virtual std::optional<Item> saved() const { return std::nullopt; }
+  // The mode, owner or times of the stored file have changed.
+  virtual Task<Result<void>> attributesChanged(AttrChange change) { co_return {}; }
+};
+
+class ReadOnlyItem : public OpenItem {
+ public:
+  Task<Result<void>> write(Buffer) final { co_return fail(Errc::kPermission); }
+};
+
+class FixedText final : public ReadOnlyItem {
+ public:
+  explicit FixedText(std::string text) : text_(std::move(text)) {}
+  Task<Result<std::string>> read(uint64_t offset, uint32_t length) override {
+    co_return text_.substr(std::min<uint64_t>(offset, text_.size()), length);
+  }
+
+ private:
+  const std::string text_;
+};
+
+}  // namespace cairn::client::views
