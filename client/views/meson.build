@@ -1,3 +1,4 @@
+subdir('storage')
 client_views_lib = static_library('cairn_client_views',
   files('mounted_views.cc', 'operations.cc', 'state_directory.cc',
     'timeseries/batch.cc', 'timeseries/engine.cc', 'timeseries/log_file.cc', 'timeseries/log_format.cc',

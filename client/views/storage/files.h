@@ -1,0 +1,68 @@
+// The files of one directory, as an engine uses them. Open files are shared, and closed after one
+// to two idle seconds: an idle mount then holds neither write leases nor the space of removed files.
+//
+// One reactor thread. Drop every FilePtr and call close() before the object is destroyed.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "client/core/filesystem.h"
+
+namespace cairn::client::views::storage {
+
+// An open file. The last owner releases it, and its lock, in the background.
+using FilePtr = std::shared_ptr<const Filesystem::Opened>;
+
+class Files {
+ public:
+  // `owner`: of new files.
+  Files(Env& env, Filesystem& fs, InodeId directory, Maker owner);
+
+  Env& env;
+  Filesystem& fs;
+  const InodeId directory;
+  const Maker owner;
+
+  // Errors: kExists.
+  Task<Result<FilePtr>> create(std::string name, uint32_t mode = 0600);
+  Task<Result<Attr>> findOrCreate(std::string name, uint32_t mode = 0600);
+  // A shared open file. Errors: kStale if the file was removed.
+  Task<Result<FilePtr>> open(InodeId ino, int flags);
+  // Ends the sharing of a file after an error: its handles may belong to an expired session.
+  void discard(InodeId ino);
+
+  // Exactly `length` bytes. Errors: kStale if the file was removed, kCorrupt if it is too short.
+  Task<Result<std::string>> read(InodeId ino, uint64_t offset, uint64_t length);
+  // Not durable before fsync. `bytes` outlives the call.
+  Task<Result<void>> write(FilePtr file, uint64_t offset, std::string_view bytes);
+  // Sets the content of a file in one step. Durable when it completes. `lock` fences the step.
+  Task<Result<void>> replace(std::string name, std::string bytes,
+                             std::shared_ptr<Handle> lock = {});
+  // A missing file is no error.
+  Task<Result<void>> remove(std::string name, std::shared_ptr<Handle> lock = {});
+  Task<Result<std::vector<std::string>>> names();
+
+  // Takes the exclusive lock of a file, which is made if it is missing. Errors: kWouldBlock if the
+  // lock is taken and `wait` is null; kInterrupted.
+  Task<Result<FilePtr>> lock(std::string name, std::shared_ptr<LockWait> wait = {});
+
+  Task<void> close();
+
+  // Begins the names of the temporary files of replace().
+  static constexpr std::string_view kTemporaryPrefix = "new.";
+
+ private:
+  FilePtr own(Filesystem::Opened opened);
+  Task<void> closeIdle();
+
+  using OpenFiles = std::map<std::pair<InodeId, int>, FilePtr>;
+  TaskScope tasks_;
+  Event closing_;
+  OpenFiles recent_, older_;  // used in this second, and in the second before
+  bool watching_ = false;     // closeIdle() runs
+};
+
+}  // namespace cairn::client::views::storage

@@ -1,0 +1,48 @@
+// The file `manifest` names the tables of a view, and the first log that is not in them. Only the
+// holder of the view's compaction lock changes it. One reactor thread.
+#pragma once
+
+#include "client/views/storage/files.h"
+
+namespace cairn::client::views::storage {
+
+using TableId = uint64_t;  // random, so a file name is never used twice
+std::string tableName(TableId id);
+std::string logName(uint64_t number);
+
+struct Manifest {
+  uint64_t generation = 0;  // 0: the view has no manifest yet
+  uint64_t firstLog = 1;
+  std::vector<TableId> tables;  // in the order that the engine gives them
+  std::string body;             // the engine's own state
+};
+using ManifestPtr = std::shared_ptr<const Manifest>;
+
+std::string encodeManifest(const Manifest& manifest);
+// Errors: kCorrupt, kVersion.
+Result<Manifest> decodeManifest(std::string_view bytes);
+
+class ManifestFile {
+ public:
+  explicit ManifestFile(Files& files) : files_(files), reading_(files.env.reactor) {}
+
+  // The manifest at some moment during the call. Errors: kCorrupt if it is damaged or lost.
+  Task<Result<ManifestPtr>> current();
+  // Stores `next` as the next generation, then removes the tables and logs that it replaces.
+  // Durable when it completes. Requires: the new tables are finished, and all logs before
+  // `next.firstLog` are sealed. Fails without a change if `lock` was lost.
+  Task<Result<void>> publish(Manifest next, std::shared_ptr<Handle> lock);
+  // Removes the files that a failed compactor has left. Requires: no table is being built.
+  Task<Result<void>> removeLeftovers(std::shared_ptr<Handle> lock);
+
+ private:
+  Task<Result<bool>> wasCompacted();
+
+  Files& files_;
+  AsyncMutex reading_;
+  ManifestPtr known_;
+  InodeId knownIno_;
+  Filesystem::Stamp knownUnder_;  // of the directory
+};
+
+}  // namespace cairn::client::views::storage

@@ -1,0 +1,94 @@
+// The logs of a view, `log.1`, `log.2` and so on, which all mounts append to and follow.
+//
+// Invariants:
+//   - A log whose size has reached `logBytes` is sealed, and takes no more appends.
+//   - A log takes appends only after the log before it is sealed.
+//   - A log is used only if a manifest that was read after its lookup still needs it. A mount that
+//     was stopped may create a compacted log again, and records in that file would be lost.
+//
+// One reactor thread; one object for each view and Filesystem.
+#pragma once
+
+#include "client/views/storage/manifest.h"
+#include "client/views/storage/record.h"
+
+namespace cairn::client::views::storage {
+
+struct LogPosition {
+  uint64_t log = 0, offset = 0;
+  auto operator<=>(const LogPosition&) const = default;
+};
+
+// Part of an engine's format: all mounts must use the same values.
+struct LogLimits {
+  uint64_t logBytes = 32 * kMiB;
+  uint64_t maxLogs = 3;  // that are not compacted; bounds the replay
+};
+
+class LogFollower {
+ public:
+  // Called first, and for each newer manifest. The tables now hold all logs before
+  // `manifest->firstLog`, including records that onRecord() has not seen.
+  virtual Result<void> onManifest(const ManifestPtr& manifest) = 0;
+  // Called once for each record, in order. Returns false if the record is malformed.
+  virtual bool onRecord(LogPosition at, const Record& record) = 0;
+
+ protected:
+  ~LogFollower() = default;
+};
+
+class SharedLog {
+ public:
+  SharedLog(Files& files, ManifestFile& manifest, LogLimits limits = {});
+
+  // Appends records (putRecord) to the open log: all or none, durable when it completes. `lock`
+  // fences the append. `records` outlives the call.
+  // Errors: kBusyTryLater if `maxLogs` logs are sealed (compact, then repeat); kTooBig if no log
+  // can hold the records; kStale if the view was removed.
+  Task<Result<void>> append(std::string_view records, std::shared_ptr<Handle> lock = {});
+
+  // append() and follow() without reading the records back. Requires: every writer holds `lock`, and
+  // follow() has run under it.
+  Task<Result<void>> appendFollowed(std::string_view records, std::shared_ptr<Handle> lock,
+                                    LogFollower& follower);
+
+  // The two steps of append(), for records that are valid in one log only. openLog() gives the
+  // number of the log to try. appendTo() gives false, and writes nothing, if that log is sealed.
+  Task<Result<uint64_t>> openLog();
+  Task<Result<bool>> appendTo(uint64_t log, std::string_view records,
+                              std::shared_ptr<Handle> lock = {});
+
+  // Seals a log before it is full. Requires: `log` <= position().log.
+  Task<Result<void>> seal(uint64_t log);
+
+  // Hands on every record that was durable before the call. Always pass the same follower.
+  Task<Result<void>> follow(LogFollower& follower);
+  // Where follow() continues. All logs before `position().log` are sealed and can be compacted.
+  [[nodiscard]] LogPosition position() const { return position_; }
+  // When the log at position() was created. Requires: `position().offset` > 0.
+  [[nodiscard]] WallNs createdAt() const { return createdAt_; }
+  [[nodiscard]] const LogLimits& limits() const { return limits_; }
+
+ private:
+  Task<Result<void>> sealFile(InodeId ino);
+  Task<Result<Attr>> followedLog();
+  // Moves position_ behind the whole records in `bytes`, and returns their length.
+  size_t handOn(std::string_view bytes, LogFollower& follower);
+  Task<Result<void>> replay(Attr log, LogFollower& follower);
+
+  Files& files_;
+  ManifestFile& manifest_;
+  const LogLimits limits_;
+
+  AsyncMutex following_;  // taken before appending_
+  ManifestPtr followedManifest_;
+  LogPosition position_;
+  std::optional<InodeId> followedIno_;
+  WallNs createdAt_ = 0;
+
+  AsyncMutex appending_;
+  uint64_t tail_ = 1;  // all logs before it are sealed
+  std::optional<InodeId> tailIno_;
+};
+
+}  // namespace cairn::client::views::storage

@@ -1,0 +1,90 @@
+// Reads the immutable sorted tables of a view through one cache. Keys and values are any bytes.
+//
+// Errors of every operation: kCorrupt; kStale if the table was removed. After kStale, follow the
+// log and repeat with the tables of the newer manifest. One reactor thread.
+#pragma once
+
+#include <list>
+
+#include "client/views/storage/manifest.h"
+#include "client/views/storage/table_format.h"
+
+namespace cairn::client::views::storage {
+
+class Tables {
+ public:
+  Tables(Files& files, size_t cacheBytes) : files_(files), cacheBytes_(cacheBytes) {}
+
+  Task<Result<std::optional<std::string>>> get(TableId table, std::string key);
+  void setCacheBytes(size_t bytes) { cacheBytes_ = bytes; }
+
+ private:
+  friend class TableCursor;
+  // A page of entries; or the root of a table, whose page is the index.
+  struct Node {
+    Page page;
+    InodeId ino = {};         // root only
+    std::string filter = {};  // root only
+    [[nodiscard]] size_t memoryBytes() const;
+  };
+  using NodePtr = std::shared_ptr<const Node>;
+  using Key = std::pair<TableId, size_t>;  // the number of the page, or kRoot
+  using Lru = std::list<std::pair<Key, NodePtr>>;
+  static constexpr size_t kRoot = SIZE_MAX;
+
+  Task<Result<NodePtr>> root(TableId table);
+  Task<Result<NodePtr>> leaf(TableId table, NodePtr root, size_t number);
+  Task<Result<Node>> readRoot(TableId table);
+  Task<Result<std::string>> readPlain(InodeId ino, PagePointer pointer);
+  NodePtr cached(Key key);
+  NodePtr keep(Key key, Node node);
+
+  Files& files_;
+  size_t cacheBytes_, usedBytes_ = 0;
+  Lru lru_;  // the last used node first
+  std::map<Key, Lru::iterator> nodes_;
+};
+
+// key() and value() require valid(), and stay until the cursor moves.
+class TableCursor {
+ public:
+  TableCursor(Tables& tables, TableId table) : tables_(&tables), table_(table) {}
+
+  // Moves to the first entry whose key is not below `key`.
+  Task<Result<void>> seek(std::string key);
+  Task<Result<void>> next();
+  [[nodiscard]] bool valid() const { return leaf_ && entry_ < leaf_->page.size(); }
+  [[nodiscard]] std::string_view key() const { return leaf_->page.key(entry_); }
+  [[nodiscard]] std::string_view value() const { return leaf_->page.value(entry_); }
+
+ private:
+  Task<Result<void>> enter(size_t page);
+
+  Tables* tables_;
+  TableId table_;
+  Tables::NodePtr root_, leaf_;
+  size_t page_ = 0, entry_ = 0;
+};
+
+// Several tables as one, each key once. `ids`: the oldest table first.
+class MergedCursor {
+ public:
+  MergedCursor(Tables& tables, std::span<const TableId> ids);
+
+  Task<Result<void>> seek(std::string key);
+  Task<Result<void>> next();
+  [[nodiscard]] bool valid() const { return !atKey_.empty(); }
+  [[nodiscard]] std::string_view key() const { return atKey_.back()->key(); }
+  // From the newest table that has the key.
+  [[nodiscard]] std::string_view value() const { return atKey_.back()->value(); }
+  // The cursors of all tables that have the key, the oldest first.
+  [[nodiscard]] const std::vector<TableCursor*>& versions() const { return atKey_; }
+
+ private:
+  void findLeast();
+
+  std::vector<TableCursor> cursors_;
+  std::vector<TableCursor*> atKey_;
+};
+
+}  // namespace cairn::client::views::storage

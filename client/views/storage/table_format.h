@@ -1,0 +1,81 @@
+// The pages of a sorted table. FORMAT.md describes the bytes.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "client/views/storage/coding.h"
+#include "common/base/result.h"
+
+namespace cairn::client::views::storage {
+
+// Where a page lies in its file.
+struct PagePointer {
+  uint64_t offset = 0;
+  uint32_t storedBytes = 0;
+  uint32_t plainBytes = 0;  // differs from storedBytes if the page is compressed
+  uint32_t crc = 0;         // of the stored bytes
+  uint32_t reserved = 0;
+};
+static_assert(sizeof(PagePointer) == 24);
+
+struct TableFooter {
+  static constexpr uint32_t kMagic = 0x31625443;  // "CTb1"
+  PagePointer index, filter;
+  uint32_t magic = kMagic;
+  uint32_t crc = 0;
+
+  [[nodiscard]] uint32_t checksum() const {
+    return crc32c({reinterpret_cast<const uint8_t*>(this), offsetof(TableFooter, crc)});
+  }
+};
+static_assert(sizeof(TableFooter) == 56);
+
+// Appends a page to `to`, compressed if that saves a tenth. `offset`: its place in the file.
+PagePointer storePage(std::string_view plain, uint64_t offset, std::string& to);
+// Errors: kCorrupt.
+Result<std::string> loadPage(const PagePointer& pointer, std::string stored);
+
+class PageBuilder {
+ public:
+  void add(std::string_view key, std::string_view value);
+  [[nodiscard]] size_t size() const { return bytes_.size(); }
+  [[nodiscard]] const std::string& lastKey() const { return lastKey_; }
+  std::string take() { return std::exchange(bytes_, {}); }
+
+ private:
+  std::string bytes_, lastKey_;
+};
+
+// The entries of a page, in the order of their keys.
+class Page {
+ public:
+  // Errors: kCorrupt.
+  static Result<Page> parse(std::string plain);
+
+  [[nodiscard]] size_t size() const { return entries_.size(); }
+  [[nodiscard]] std::string_view key(size_t i) const { return keyOf(entries_[i]); }
+  [[nodiscard]] std::string_view value(size_t i) const {
+    return {plain_.data() + entries_[i].valueAt, entries_[i].valueSize};
+  }
+  // The first entry whose key is not below `key`, or size().
+  [[nodiscard]] size_t lowerBound(std::string_view key) const;
+  [[nodiscard]] size_t memoryBytes() const;
+
+ private:
+  struct Entry {
+    uint32_t keyAt, keySize, valueAt, valueSize;
+  };
+  [[nodiscard]] std::string_view keyOf(const Entry& entry) const {
+    return {keys_.data() + entry.keyAt, entry.keySize};
+  }
+  std::string plain_, keys_;
+  std::vector<Entry> entries_;
+};
+
+// A Bloom filter with 10 bits a key: 1 % of absent keys pass it. An empty filter passes all keys.
+uint64_t filterHash(std::string_view key);
+std::string makeFilter(std::span<const uint64_t> hashes);
+bool passesFilter(std::string_view filter, uint64_t hash);
+
+}  // namespace cairn::client::views::storage
