@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/assert.h"
+#include "osd/service/pool_kind.h"
 
 namespace cairn::osd {
 
@@ -167,14 +168,18 @@ bool GroupTable::goesOn(const Group& group, const PlacementGroup& lists) const {
          });
 }
 
+PoolKind& GroupTable::kind(GroupId id) const {
+  const Pool* of = pool(id);
+  return of != nullptr && of->erasureCoded() ? *erasure_ : *replicated_;
+}
+
 void GroupTable::followMembers(Group& group) const {
   if (!group.active) return;
-  // Shards cannot take over from others: what is resolved with those in sync is certain.
-  const Pool& p = *pool(group.id);
+  const PoolKind& rules = kind(group.id);
   const PlacementGroup& now = *lists(group.id);
-  if (p.erasureCoded() || now.inSync() >= p.minSize) group.committable = true;
+  if (rules.commits(*pool(group.id), now)) group.committable = true;
   group.inSync = now.osds;
-  group.alone = p.erasureCoded() ? now.complete.empty() : group.committable;
+  group.alone = group.committable && rules.mayReturn(now).empty();
 }
 
 void GroupTable::activate(const GroupRef& group, ChunkVersion last, MapEpoch epoch) {

@@ -33,6 +33,7 @@ constexpr ChunkVersion firstNumber(MapEpoch epoch) {
 // group's data (PlacementGroup::emptied): nobody may rely on it, and Recovery removes it.
 Result<bool> isGivenUp(Store& store, const PlacementGroup& group, GroupId stored);
 
+class PoolKind;
 struct Sharing;  // sharer.cc
 
 // An OSD that belongs to a group and lacks something.
@@ -148,6 +149,12 @@ class GroupTable {
   GroupTable(Reactor& reactor, const MapState& map, std::function<void(GroupRef)> onNew)
       : reactor_(reactor), map_(map), onNew_(std::move(onNew)) {}
 
+  // To be called before anything else.
+  void setKinds(PoolKind& replicated, PoolKind& erasure) {
+    replicated_ = &replicated;
+    erasure_ = &erasure;
+  }
+
   // The map or the lease has changed.
   void follow();
   // Null when we are not its primary.
@@ -165,6 +172,8 @@ class GroupTable {
   // What the map says of the group now; null if it is not there.
   [[nodiscard]] const PlacementGroup* lists(GroupId id) const;
   [[nodiscard]] const Pool* pool(GroupId id) const;
+  // For a pool that is not in the map: the replicated kind, whose checks then refuse the group.
+  [[nodiscard]] PoolKind& kind(GroupId id) const;
   // False when so few are in sync that not all of the group's data can be read. A group of which
   // that was true begins anew: others, who hold as much, may come into the list again.
   [[nodiscard]] bool readable(GroupId id) const;
@@ -184,6 +193,8 @@ class GroupTable {
   std::map<GroupId, GroupRef> groups_;
   // Also of groups that are not led here at the moment, for as long as anything is under way.
   std::map<GroupId, std::weak_ptr<UnderWay>> underWay_;
+  PoolKind* replicated_ = nullptr;
+  PoolKind* erasure_ = nullptr;
   uint64_t lapses_ = 0;
   bool closed_ = false;
 };

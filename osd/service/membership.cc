@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/logging/log.h"
+#include "osd/service/pool_kind.h"
 
 namespace cairn::osd {
 
@@ -15,12 +16,10 @@ Membership::Membership(Env& env, MapState& map, GroupTable& groups, MapSource& s
     : env_(env), map_(map), groups_(groups), source_(source), work_(env.reactor) {}
 
 // Whether the MDS can no longer come to count `member` beside us: it does not now, and the group
-// has another epoch than any report of ours that would make it. A copy that returns as it was
-// replaces ours, a shard joins it (mds/ops/groups.h).
+// has another epoch than any report of ours that would make it.
 bool Membership::excluded(const GroupId& group, const PlacementGroup& lists, OsdId member,
                           const Wish& wish) const {
-  const bool returns =
-      groups_.pool(group)->erasureCoded() && std::ranges::count(lists.complete, member) != 0;
+  const bool returns = std::ranges::count(groups_.kind(group).mayReturn(lists), member) != 0;
   return std::ranges::count(lists.osds, member) == 0 && !returns && lists.epoch > wish.announcedAt;
 }
 

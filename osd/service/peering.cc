@@ -4,12 +4,13 @@
 
 #include "common/logging/log.h"
 #include "osd/service/erasure/shard_ids.h"
+#include "osd/service/pool_kind.h"
 
 namespace cairn::osd {
 
 namespace {
 
-constexpr uint64_t kGroupsAtOnce = 64, kChunksAtOnce = 16;
+constexpr uint64_t kGroupsAtOnce = 64;
 constexpr size_t kPage = 4096;
 constexpr Duration kFirstPause = 20ms, kLongestPause = 200ms;
 
@@ -32,8 +33,7 @@ Result<std::vector<Changed>> changesHere(Store& store, GroupId group, ChunkVersi
 }
 
 Peering::Peering(Env& env, Store& store, MapState& map, GroupTable& groups, MapSource& source,
-                 MemberCalls& members, Membership& membership, Equalizer& equalizer,
-                 Replicator& replicator, StripeResolver& resolver,
+                 MemberCalls& members, Membership& membership, Replicator& replicator,
                  std::function<void(const Error&)> onStoreError)
     : env_(env),
       store_(store),
@@ -42,12 +42,9 @@ Peering::Peering(Env& env, Store& store, MapState& map, GroupTable& groups, MapS
       source_(source),
       members_(members),
       membership_(membership),
-      equalizer_(equalizer),
       replicator_(replicator),
-      resolver_(resolver),
       onStoreError_(std::move(onStoreError)),
-      groupsAtOnce_(env.reactor, kGroupsAtOnce),
-      chunksAtOnce_(env.reactor, kChunksAtOnce) {}
+      groupsAtOnce_(env.reactor, kGroupsAtOnce) {}
 
 Task<void> Peering::activate(GroupRef group) {
   Duration pause = kFirstPause;
@@ -97,9 +94,9 @@ Task<Result<void>> Peering::attempt(const GroupRef& group) {
   CO_TRY(ours);
   const std::vector<OsdId> others(lists->osds.begin() + 1, lists->osds.end());
 
-  const bool stripes = groups_.pool(group->id)->erasureCoded();
+  PoolKind& kind = groups_.kind(group->id);
   ChunkVersion from = ours->committed;
-  if (stripes) {
+  if (!kind.changesReachAll()) {
     std::vector<Task<Result<MemberChanges>>> states;
     for (OsdId id : others) states.push_back(changesOf(group, id, ChunkVersion{UINT64_MAX}));
     // Who does not answer is dealt with below.
@@ -126,24 +123,14 @@ Task<Result<void>> Peering::attempt(const GroupRef& group) {
   }
 
   if (group->over) co_return fail(Errc::kStaleEpoch, "not the primary any more");
-  auto here = changesHere(store_, stored, stripes ? from : committed);
+  if (kind.changesReachAll()) from = committed;
+  auto here = changesHere(store_, stored, from);
   if (!here) onStoreError_(here.error());
   CO_TRY(here);
-  if (stripes) {
-    std::vector<Changed> changed = std::move(*here);
-    for (const auto& answer : answers)
-      changed.insert(changed.end(), answer->changes.begin(), answer->changes.end());
-    CO_TRY(co_await resolve(group, {committed, from, last, std::move(changed)}));
-  } else {
-    std::vector<Task<Result<void>>> tasks;
-    for (size_t i = 0; i < others.size(); ++i) {
-      std::vector<Changed>& there = answers[i]->changes;
-      std::erase_if(there, [&](const Changed& c) { return c.version <= committed; });
-      tasks.push_back(reconcile(
-          group, others[i], replicator_.recent().differences(group->id, committed, *here, there)));
-    }
-    for (auto& done : co_await whenAll(env_.reactor, std::move(tasks))) CO_TRY(done);
-  }
+  Histories histories{committed, from, last, std::move(*here), {}};
+  for (size_t i = 0; i < others.size(); ++i)
+    histories.others.emplace_back(others[i], std::move(answers[i]->changes));
+  CO_TRY(co_await kind.reconcile(group, std::move(histories)));
 
   // Whoever came or left meanwhile has not been asked.
   if (group->over || !map_.leased() || groups_.lists(group->id)->epoch != epoch)
@@ -152,26 +139,6 @@ Task<Result<void>> Peering::attempt(const GroupRef& group) {
   groups_.activate(group, std::max(last, committed), epoch);
   replicator_.activated(*group);
   co_return Result<void>{};
-}
-
-Task<Result<void>> Peering::resolve(GroupRef group, StripeResolver::Known known) {
-  std::optional<OsdId> failed;
-  auto alone = [&]() -> Task<Result<void>> {
-    if (group->over) co_return fail(Errc::kStaleEpoch, "not the primary any more");
-    if (groups_.lists(group->id)->complete.empty()) co_return Result<void>{};
-    CO_TRY(co_await membership_.excludeComplete(group));
-    // The others are to be asked anew what they have.
-    co_return fail(Errc::kUnavailable, "the group changed meanwhile");
-  };
-  auto done = co_await resolver_.resolve(group, std::move(known), alone, failed);
-  if (done || !failed) co_return done;
-  const Errc code = done.error().code;
-  if (*failed == map_.self()) {
-    if (code == Errc::kCorrupt || code == Errc::kIo) onStoreError_(done.error());
-  } else if (code == Errc::kUnavailable || code == Errc::kNoSpace) {
-    CO_TRY(co_await membership_.exclude(group, *failed));
-  }
-  co_return done;
 }
 
 Task<Result<MemberChanges>> Peering::changesOf(GroupRef group, OsdId member, ChunkVersion after) {
@@ -184,36 +151,6 @@ Task<Result<MemberChanges>> Peering::changesOf(GroupRef group, OsdId member, Chu
     all->more = page->more;
   }
   co_return all;
-}
-
-Task<Result<void>> Peering::reconcile(GroupRef group, OsdId member, Backlog chunks) {
-  std::vector<Task<Result<uint64_t>>> tasks;
-  tasks.reserve(chunks.size());
-  while (!chunks.empty()) {
-    auto [chunk, blocks] = chunks.takeFirst();
-    tasks.push_back(equalize(group, member, chunk, std::move(blocks)));
-  }
-  auto results = co_await whenAll(env_.reactor, std::move(tasks));
-  for (auto& done : results) {
-    if (done) continue;
-    const Error why = done.error();
-    if (why.code == Errc::kUnavailable || why.code == Errc::kNoSpace)
-      CO_TRY(co_await membership_.exclude(group, member));
-    co_return fail(why);
-  }
-  co_return Result<void>{};
-}
-
-Task<Result<uint64_t>> Peering::equalize(GroupRef group, OsdId member, ChunkId chunk,
-                                         BlockSet blocks) {
-  co_await chunksAtOnce_.acquire();
-  Result<uint64_t> done = fail(Errc::kBadMessage, "its answer is not readable");
-  try {
-    done = co_await equalizer_.blocks(group, chunk, member, std::move(blocks), nullptr);
-  } catch (const kj::Exception&) {  // `done` says it
-  }
-  chunksAtOnce_.release();
-  co_return done;
 }
 
 }  // namespace cairn::osd

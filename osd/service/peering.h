@@ -17,8 +17,6 @@
 #pragma once
 
 #include "common/base/env.h"
-#include "osd/service/equalizer.h"
-#include "osd/service/erasure/stripe_resolver.h"
 #include "osd/service/group_table.h"
 #include "osd/service/membership.h"
 #include "osd/service/replicator.h"
@@ -29,8 +27,7 @@ class Peering {
  public:
   // All outlive it.
   Peering(Env& env, Store& store, MapState& map, GroupTable& groups, MapSource& source,
-          MemberCalls& members, Membership& membership, Equalizer& equalizer,
-          Replicator& replicator, StripeResolver& resolver,
+          MemberCalls& members, Membership& membership, Replicator& replicator,
           std::function<void(const Error&)> onStoreError);
   Peering(const Peering&) = delete;
   Peering& operator=(const Peering&) = delete;
@@ -41,10 +38,7 @@ class Peering {
 
  private:
   Task<Result<void>> attempt(const GroupRef& group);
-  Task<Result<void>> resolve(GroupRef group, StripeResolver::Known known);
   Task<Result<MemberChanges>> changesOf(GroupRef group, OsdId member, ChunkVersion after);
-  Task<Result<void>> reconcile(GroupRef group, OsdId member, Backlog chunks);
-  Task<Result<uint64_t>> equalize(GroupRef group, OsdId member, ChunkId chunk, BlockSet blocks);
 
   Env& env_;
   Store& store_;
@@ -53,11 +47,9 @@ class Peering {
   MapSource& source_;
   MemberCalls& members_;
   Membership& membership_;
-  Equalizer& equalizer_;
   Replicator& replicator_;
-  StripeResolver& resolver_;
   std::function<void(const Error&)> onStoreError_;
-  Semaphore groupsAtOnce_, chunksAtOnce_;
+  Semaphore groupsAtOnce_;
 };
 
 // All changes of our own store behind `after`. The group is named as there, chunks as on the wire.

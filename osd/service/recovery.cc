@@ -5,6 +5,7 @@
 #include "common/logging/log.h"
 #include "osd/service/erasure/shard_ids.h"
 #include "osd/service/peering.h"
+#include "osd/service/pool_kind.h"
 
 namespace cairn::osd {
 
@@ -21,10 +22,9 @@ constexpr size_t kLookedUpAtOnce = 64;
 }  // namespace
 
 Recovery::Recovery(Env& env, Store& store, ChunkTable& chunks, MapState& map, GroupTable& groups,
-                   MemberCalls& members, Peers& peers, Membership& membership, Equalizer& equalizer,
-                   Replicator& replicator, ShardRebuilder& rebuilder, Sharer& sharer,
-                   const StagedSlots& slots, SlotSweeper& sweeper, Throttle& throttle,
-                   std::function<void(const Error&)> onStoreError)
+                   MemberCalls& members, Peers& peers, Membership& membership,
+                   Replicator& replicator, Sharer& sharer, const StagedSlots& slots,
+                   SlotSweeper& sweeper, std::function<void(const Error&)> onStoreError)
     : env_(env),
       store_(store),
       chunks_(chunks),
@@ -33,13 +33,10 @@ Recovery::Recovery(Env& env, Store& store, ChunkTable& chunks, MapState& map, Gr
       members_(members),
       peers_(peers),
       membership_(membership),
-      equalizer_(equalizer),
       replicator_(replicator),
-      rebuilder_(rebuilder),
       sharer_(sharer),
       slots_(slots),
       sweeper_(sweeper),
-      throttle_(throttle),
       onStoreError_(std::move(onStoreError)),
       work_(env.reactor),
       stop_(env.reactor),
@@ -130,8 +127,7 @@ Task<Result<void>> Recovery::finish(const GroupRef& group, const JoinerRef& join
   while (!joiner->over && !stopped_ && joiner->following && joiner->behind.empty()) {
     if (!group->lacksNothing(*joiner)) {
       co_await group->changed.event().waitFor(kPause);  // for what began before it followed
-    } else if (groups_.pool(group->id)->erasureCoded() &&
-               !groups_.lists(group->id)->complete.empty()) {
+    } else if (!groups_.kind(group->id).mayReturn(*groups_.lists(group->id)).empty()) {
       // Nobody can be told what is committed while these could return as they were. Once this one
       // is in sync they could not any more, but then it is too late to tell it.
       CO_TRY(co_await membership_.excludeComplete(group));
@@ -169,7 +165,7 @@ Task<Result<void>> Recovery::list(const GroupRef& group, const JoinerRef& joiner
                                           {ChunkVersion{UINT64_MAX}, ChunkId{UINT64_MAX}, false});
   CO_TRY(theirs);
   if (joiner->over || group->over) co_return fail(Errc::kStaleEpoch, "it left the group");
-  const bool stripes = groups_.pool(group->id)->erasureCoded();
+  PoolKind& kind = groups_.kind(group->id);
   const GroupId stored = inStore(group->id, groups_.lists(group->id)->shardOf(map_.self()));
   auto ours = store_.groupState(stored);
   CO_TRY(ours);
@@ -200,7 +196,7 @@ Task<Result<void>> Recovery::list(const GroupRef& group, const JoinerRef& joiner
   CO_TRY(here);
   if (joiner->over || group->over) co_return fail(Errc::kStaleEpoch, "it left the group");
   CO_TRY(co_await forgotten(group, *joiner, known, *has));
-  if (stripes) {
+  if (!kind.changesReachAll()) {
     // A change of a stripe may have concerned others in sync, and not us.
     if (const PlacementGroup* lists = groups_.lists(group->id); lists != nullptr) {
       const std::vector<OsdId> others(lists->osds.begin() + 1, lists->osds.end());
@@ -225,56 +221,33 @@ Task<Result<void>> Recovery::forgotten(const GroupRef& group, Joiner& joiner, Ch
   const auto old = std::ranges::partition(has, [&](const Changed& c) { return c.version > known; });
   const std::vector<Changed> perhaps(old.begin(), old.end());
   has.erase(old.begin(), old.end());
-  const bool stripes = groups_.pool(group->id)->erasureCoded();
+  PoolKind& kind = groups_.kind(group->id);
   for (size_t next = 0; next < perhaps.size();) {
     std::vector<ChunkId> some;
     for (; next < perhaps.size() && some.size() < kLookedUpAtOnce; ++next)
       if (!perhaps[next].removed) some.push_back(unstaged(perhaps[next].chunk));
     std::vector<Task<Result<bool>>> questions;
-    if (stripes)
-      for (ChunkId chunk : some) questions.push_back(rebuilder_.exists(group, chunk));
-    const auto elsewhere = co_await whenAll(env_.reactor, std::move(questions));
+    for (ChunkId chunk : some) questions.push_back(kind.exists(group, chunk));
+    const auto exists = co_await whenAll(env_.reactor, std::move(questions));
     co_await yield(env_.reactor);
     if (joiner.over || group->over) co_return fail(Errc::kStaleEpoch, "it left the group");
     for (size_t i = 0; i < some.size(); ++i) {
-      const auto exists = stripes ? elsewhere[i] : isWhole(store_, some[i]);
-      CO_TRY(exists);
-      if (!*exists) joiner.behind.insert(some[i]);
+      CO_TRY(exists[i]);
+      if (!*exists[i]) joiner.behind.insert(some[i]);
     }
   }
   co_return Result<void>{};
 }
 
-Task<Result<uint64_t>> Recovery::copy(const GroupRef& group, const JoinerRef& joiner, ChunkId chunk,
-                                      BlockSet blocks) {
-  if (group->over) co_return fail(Errc::kStaleEpoch, "not the primary any more");
-  if (groups_.pool(group->id)->erasureCoded())
-    co_return co_await rebuilder_.rows(group, chunk, {joiner->id, joiner->shard}, blocks,
-                                       throttle_);
-  // Our store may have lost the chunk, or have taken back only a part of it: that must not cost the
-  // member its own.
-  auto here = isWhole(store_, chunk);
-  CO_TRY(here);
-  if (const PlacementGroup* lists = groups_.lists(group->id); !*here && lists != nullptr) {
-    auto found = co_await equalizer_.recall(
-        group, chunk, {lists->osds.begin() + 1, lists->osds.end()}, throttle_);
-    CO_TRY(found);
-    auto left = store_.stat(chunk);
-    CO_TRY(left);
-    if (!*found && *left)
-      co_return fail(Errc::kUnavailable, "who has the rest of the chunk is not in sync");
-  }
-  co_return co_await equalizer_.blocks(group, chunk, joiner->id, std::move(blocks), &throttle_);
-}
-
 Task<Result<void>> Recovery::work(GroupRef group, JoinerRef joiner) {
+  PoolKind& kind = groups_.kind(group->id);
   while (!stopped_ && !joiner->over && joiner->following && !joiner->behind.empty()) {
     const auto [chunk, blocks] = joiner->behind.takeFirst();
     const auto working = joiner->working.insert(chunk);
     Result<uint64_t> done = fail(Errc::kBadMessage, "its answer is not readable");
     try {
       done = co_await sharer_.bring(group, *joiner, chunk, blocks, [&](BlockSet rest) {
-        return copy(group, joiner, chunk, std::move(rest));
+        return kind.bringUp(group, chunk, {joiner->id, joiner->shard}, std::move(rest));
       });
     } catch (const kj::Exception&) {  // `done` says it
     }

@@ -16,8 +16,6 @@
 #include <set>
 
 #include "common/base/env.h"
-#include "osd/service/equalizer.h"
-#include "osd/service/erasure/shard_rebuilder.h"
 #include "osd/service/erasure/slot_sweeper.h"
 #include "osd/service/group_table.h"
 #include "osd/service/membership.h"
@@ -30,9 +28,8 @@ class Recovery {
  public:
   // All outlive it.
   Recovery(Env& env, Store& store, ChunkTable& chunks, MapState& map, GroupTable& groups,
-           MemberCalls& members, Peers& peers, Membership& membership, Equalizer& equalizer,
-           Replicator& replicator, ShardRebuilder& rebuilder, Sharer& sharer,
-           const StagedSlots& slots, SlotSweeper& sweeper, Throttle& throttle,
+           MemberCalls& members, Peers& peers, Membership& membership, Replicator& replicator,
+           Sharer& sharer, const StagedSlots& slots, SlotSweeper& sweeper,
            std::function<void(const Error&)> onStoreError);
   Recovery(const Recovery&) = delete;
   Recovery& operator=(const Recovery&) = delete;
@@ -63,8 +60,6 @@ class Recovery {
   Task<Result<void>> finish(const GroupRef& group, const JoinerRef& joiner);
   Task<Result<void>> forgotten(const GroupRef& group, Joiner& joiner, ChunkVersion known,
                                std::vector<Changed>& has);
-  Task<Result<uint64_t>> copy(const GroupRef& group, const JoinerRef& joiner, ChunkId chunk,
-                              BlockSet blocks);
   Task<Result<void>> work(GroupRef group, JoinerRef joiner);
   Task<void> tidyOnce();
   Task<void> tidy();
@@ -82,13 +77,10 @@ class Recovery {
   MemberCalls& members_;
   Peers& peers_;
   Membership& membership_;
-  Equalizer& equalizer_;
   Replicator& replicator_;
-  ShardRebuilder& rebuilder_;
   Sharer& sharer_;
   const StagedSlots& slots_;
   SlotSweeper& sweeper_;
-  Throttle& throttle_;
   const std::function<void(const Error&)> onStoreError_;
   std::map<JoinerRef, GroupId> running_;
   std::set<GroupId> dropping_;

@@ -5,6 +5,7 @@
 #include "common/crc/crc32c.h"
 #include "common/logging/log.h"
 #include "osd/service/erasure/shard_ids.h"
+#include "osd/service/pool_kind.h"
 
 namespace cairn::osd {
 
@@ -98,7 +99,7 @@ Task<Result<void>> Replicator::apply(Mutation m, Stamp stamp, uint8_t shard) {
   const uint64_t ticket = nextTicket_++;
   const GroupId group = stamp.group;
   applying_[group].insert(ticket);
-  if (const Pool* pool = groups_.pool(group); pool != nullptr && !pool->erasureCoded())
+  if (groups_.kind(group).changesReachAll())
     recent_.note(m, stamp, [&]() -> Result<ChunkVersion> {
       auto state = store_.groupState(group);
       TRY(state);
@@ -195,15 +196,13 @@ Task<Result<void>> Replicator::send(GroupRef group, OsdId member, uint8_t shard,
 }
 
 void Replicator::activated(const Group& group) {
-  const Pool* pool = groups_.pool(group.id);
-  if (pool != nullptr && pool->erasureCoded())
+  if (!groups_.kind(group.id).changesReachAll())
     recent_.forget(group.id, ChunkVersion{group.first().value - 1});
 }
 
 // Only the primary knows which rows a change concerns on shards that are not its own.
 void Replicator::noteStripes(const GroupRef& group, const Mutation& mutation, const Stamp& stamp) {
-  const Pool* pool = groups_.pool(group->id);
-  if (pool == nullptr || !pool->erasureCoded()) return;
+  if (groups_.kind(group->id).changesReachAll()) return;
   recent_.note(mutation, stamp, [] { return Result<ChunkVersion>(); });
 }
 

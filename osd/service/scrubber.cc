@@ -6,7 +6,6 @@
 #include "common/logging/log.h"
 #include "common/reactor/pulse.h"
 #include "osd/service/erasure/shard_ids.h"
-#include "osd/service/own_blocks.h"
 #include "osd/service/peering.h"
 
 namespace cairn::osd {
@@ -36,22 +35,15 @@ void read(std::string_view text, WallNs& light, WallNs& deep) {
 
 }  // namespace
 
-Scrubber::Scrubber(Env& env, ScrubOptions options, Store& store, ChunkTable& chunks, MapState& map,
-                   GroupTable& groups, MemberCalls& members, Equalizer& equalizer, CopyVote& vote,
-                   ShardRebuilder& rebuilder, Throttle& throttle, DamageList& damage, Probe& probe)
+Scrubber::Scrubber(Env& env, ScrubOptions options, Store& store, MapState& map, GroupTable& groups,
+                   MemberCalls& members, DamageList& damage)
     : env_(env),
       options_(options),
       store_(store),
-      chunks_(chunks),
       map_(map),
       groups_(groups),
       members_(members),
-      equalizer_(equalizer),
-      vote_(vote),
-      rebuilder_(rebuilder),
-      throttle_(throttle),
       damage_(damage),
-      probe_(probe),
       looking_(env.reactor),
       work_(env.reactor) {
   if (auto note = store_.note(kAsked)) read(*note, asked_.light, asked_.deep);
@@ -136,9 +128,7 @@ Task<void> Scrubber::run() {
     const WallNs began = now();
     Result<void> done = fail(Errc::kBadMessage, "a member's answer is not readable");
     try {
-      done = groups_.pool(group->id)->erasureCoded()
-                 ? co_await scrubStripes(group, what == Due::kDeep)
-                 : co_await scrub(group, what == Due::kDeep);
+      done = co_await scrub(group, what == Due::kDeep);
     } catch (const kj::Exception&) {  // `done` says it
     }
     if (stopped_) break;
@@ -163,9 +153,9 @@ void Scrubber::stop() {
   work_.set();
 }
 
-Task<Result<std::map<ChunkId, Scrubber::Copy>>> Scrubber::copiesOf(GroupRef group, OsdId member,
-                                                                   bool sizes) {
-  std::map<ChunkId, Copy> all;
+Task<Result<std::map<ChunkId, ChunkCopy>>> Scrubber::copiesOf(GroupRef group, OsdId member,
+                                                              bool sizes) {
+  std::map<ChunkId, ChunkCopy> all;
   const PlacementGroup* lists = groups_.lists(group->id);
   if (lists == nullptr) co_return fail(Errc::kStaleEpoch, "the group is gone");
   if (member == map_.self()) {
@@ -175,7 +165,7 @@ Task<Result<std::map<ChunkId, Scrubber::Copy>>> Scrubber::copiesOf(GroupRef grou
     for (size_t i = 0; i < here->size(); ++i) {
       const Changed& c = (*here)[i];
       if (c.removed || isStaged(c.chunk)) continue;
-      Copy& copy = all[c.chunk] = {c.version, 0};
+      ChunkCopy& copy = all[c.chunk] = {c.version, 0};
       if (!sizes) continue;
       if (i % kSizesAtOnce == 0) co_await yield(env_.reactor);
       auto info = store_.stat(inStore(c.chunk, shard));
@@ -197,10 +187,10 @@ Task<Result<std::map<ChunkId, Scrubber::Copy>>> Scrubber::copiesOf(GroupRef grou
   }
 }
 
-Task<Result<std::map<ChunkId, Scrubber::Copies>>> Scrubber::listAll(GroupRef group,
-                                                                    std::vector<OsdId> members,
-                                                                    bool sizes) {
-  std::map<ChunkId, Copies> all;
+Task<Result<std::map<ChunkId, ChunkCopies>>> Scrubber::listAll(GroupRef group,
+                                                               std::vector<OsdId> members,
+                                                               bool sizes) {
+  std::map<ChunkId, ChunkCopies> all;
   for (OsdId member : members) {
     auto theirs = co_await copiesOf(group, member, sizes);
     CO_TRY(theirs);
@@ -215,13 +205,13 @@ bool Scrubber::wereEqual(GroupId group, ChunkId chunk) const {
   return known != equal_.end() && known->second.contains(chunk);
 }
 
-void Scrubber::noteEqual(GroupId group, ChunkId chunk, const Copies& copies) {
+void Scrubber::noteEqual(GroupId group, ChunkId chunk, const ChunkCopies& copies) {
   size_t known = 0;
   for (const auto& [id, chunks] : equal_) known += chunks.size();
   if (known < options_.remembered) equal_[group].insert_or_assign(chunk, copies);
 }
 
-void Scrubber::forgetChanged(GroupId group, const std::map<ChunkId, Copies>& all) {
+void Scrubber::forgetChanged(GroupId group, const std::map<ChunkId, ChunkCopies>& all) {
   std::erase_if(equal_, [&](const auto& g) { return !groups_.find(g.first); });
   std::erase_if(equal_[group], [&](const auto& e) {
     auto now = all.find(e.first);
@@ -230,75 +220,29 @@ void Scrubber::forgetChanged(GroupId group, const std::map<ChunkId, Copies>& all
 }
 
 Task<Result<void>> Scrubber::scrub(GroupRef group, bool deep) {
-  const std::vector<OsdId> members = groups_.lists(group->id)->osds;
-  auto all = co_await listAll(group, members, !deep);
+  const PlacementGroup lists = *groups_.lists(group->id);
+  auto all = co_await listAll(group, lists.osds, !deep);
   CO_TRY(all);
-  std::set<ChunkId> ours;
+  std::set<ChunkId> existing;
   for (const auto& [chunk, copies] : *all) {
-    if (copies.contains(map_.self())) ours.insert(chunk);
-    const Copy& first = copies.begin()->second;
-    const auto agree = [&](auto Copy::* what) {
-      return copies.size() == members.size() && std::ranges::all_of(copies, [&](const auto& c) {
-               return c.second.*what == first.*what;
-             });
-    };
-    const bool versions = agree(&Copy::version);
-    if (!deep && versions && (agree(&Copy::blocks) || wereEqual(group->id, chunk))) continue;
+    const Pool* pool = groups_.pool(group->id);
+    if (pool == nullptr) co_return fail(Errc::kCanceled, "the pool is gone");
+    const auto [exists, versions, sizes] = groups_.kind(group->id).agreement(*pool, lists, copies);
+    if (exists) existing.insert(chunk);
+    if (!deep && versions && (sizes || wereEqual(group->id, chunk))) continue;
     if (stopped_ || group->over) co_return fail(Errc::kCanceled, "not the primary any more");
-    // All of them, whoever differs: they vote.
-    CO_TRY(co_await lookAtCopies(group, chunk, {members.begin() + 1, members.end()}));
+    CO_TRY(co_await look(group, chunk));
     if (!deep && versions) noteEqual(group->id, chunk, copies);
   }
-  damage_.forgetOthers(group->id, [&](ChunkId chunk) { return ours.contains(chunk); });
+  damage_.forgetOthers(group->id, [&](ChunkId chunk) { return existing.contains(chunk); });
   co_return Result<void>{};
 }
 
 Task<Result<void>> Scrubber::look(GroupRef group, ChunkId chunk) {
-  const PlacementGroup* lists = groups_.lists(group->id);
-  if (group->over || lists == nullptr)
-    co_return fail(Errc::kStaleEpoch, "not the primary any more");
-  if (groups_.pool(group->id)->erasureCoded()) co_return co_await lookAtStripes(group, chunk);
-  co_return co_await lookAtCopies(group, chunk, {lists->osds.begin() + 1, lists->osds.end()});
-}
-
-// Mends what it finds. Only what keeps it from looking is an error.
-Task<Result<void>> Scrubber::lookAtCopies(GroupRef group, ChunkId chunk,
-                                          std::vector<OsdId> members) {
   auto alone = co_await looking_.lock();
-  const uint64_t healedBefore = probe_.healed, unhealedBefore = probe_.unhealed;
-  uint64_t sent = 0;
-  bool lost = false;
-  // Who has something later that cannot be taken is left as it is: it may be all that is left.
-  std::vector<OsdId> equal;
-  for (OsdId member : members) {
-    auto taken = co_await equalizer_.takeNewer(group, chunk, member, throttle_);
-    // There is no room for it now. The next scrub tries again.
-    if (!taken && taken.error().code == Errc::kNoSpace) continue;
-    if (!taken && taken.error().code != Errc::kCorrupt) co_return fail(taken.error());
-    lost |= !taken;
-    if (!taken) continue;
-    equal.push_back(member);
-    if (*taken == 0) continue;
-    env_.log.error("changes of a chunk were lost here and are taken from another member",
-                   {{"chunk", chunk.value}, {"osd", member.value}});
-    sent += *taken;
-  }
-  auto vote = co_await vote_.hold(group, chunk, equal);
-  CO_TRY(vote);
-  sent += vote->taken * kBlockSize;
-  for (OsdId member : vote->differ) {
-    auto done = co_await equalizer_.chunk(group, chunk, member, &throttle_);
-    if (!done && done.error().code != Errc::kCorrupt) co_return fail(done.error());
-    lost |= !done;
-    if (done) sent += *done;
-  }
-  std::vector<BlockRange> blocks;
-  if (members.empty() || lost || probe_.unhealed != unhealedBefore) {
-    auto here = co_await unreadable(store_, chunks_, chunk, 0, throttle_);
-    CO_TRY(here);
-    blocks = std::move(*here);
-  }
-  note(group->id, chunk, probe_.healed - healedBefore + sent / kBlockSize, std::move(blocks));
+  auto mended = co_await groups_.kind(group->id).mend(group, chunk);
+  CO_TRY(mended);
+  note(group->id, chunk, mended->blocks, std::move(mended->lost));
   co_return Result<void>{};
 }
 
@@ -310,56 +254,6 @@ void Scrubber::note(GroupId group, ChunkId chunk, uint64_t mended, std::vector<B
   if (!damage_.looked(group, chunk, std::move(lost))) return;
   ++found_;
   env_.log.error("a chunk has blocks of which nothing good is left", {{"chunk", chunk.value}});
-}
-
-// Every change of a chunk concerns all of its parity: so those who hold parity agree on the
-// version, and nobody has a greater one. Where a row holds data its parity does, too: so they have
-// as many blocks, and nobody has more. A light scrub looks at the chunks of which that is not true.
-Task<Result<void>> Scrubber::scrubStripes(GroupRef group, bool deep) {
-  const PlacementGroup lists = *groups_.lists(group->id);
-  const ShardLayout layout = ShardLayout::of(*groups_.pool(group->id));
-  auto all = co_await listAll(group, lists.osds, !deep);
-  CO_TRY(all);
-  const auto holdsParity = [&](OsdId id) { return lists.shardOf(id) >= layout.data; };
-  const auto parities = std::ranges::count_if(lists.osds, holdsParity);
-  for (const auto& [chunk, copies] : *all) {
-    std::set<ChunkVersion> data, parity;
-    std::set<uint32_t> dataBlocks, parityBlocks;
-    for (const auto& [id, copy] : copies) {
-      (holdsParity(id) ? parity : data).insert(copy.version);
-      (holdsParity(id) ? parityBlocks : dataBlocks).insert(copy.blocks);
-    }
-    auto even = [&](const auto& ofData, const auto& ofParity) {
-      return parities == 0 ||
-             (ofParity.size() == 1 && (ofData.empty() || *ofData.rbegin() <= *ofParity.rbegin()));
-    };
-    const bool versions =
-        std::ranges::count_if(copies, [&](const auto& c) { return holdsParity(c.first); }) ==
-            parities &&
-        even(data, parity);
-    if (!deep && versions && (even(dataBlocks, parityBlocks) || wereEqual(group->id, chunk)))
-      continue;
-    if (stopped_ || group->over) co_return fail(Errc::kCanceled, "not the primary any more");
-    CO_TRY(co_await lookAtStripes(group, chunk));
-    if (!deep && versions) noteEqual(group->id, chunk, copies);
-  }
-  damage_.forgetOthers(group->id, [&](ChunkId chunk) { return all->contains(chunk); });
-  co_return Result<void>{};
-}
-
-Task<Result<void>> Scrubber::lookAtStripes(GroupRef group, ChunkId chunk) {
-  auto alone = co_await looking_.lock();
-  const uint64_t healedBefore = probe_.healed;
-  auto done = co_await rebuilder_.scrub(group, chunk, throttle_);
-  if (!done && done.error().code != Errc::kCorrupt) co_return fail(done.error());
-  std::vector<BlockRange> blocks;
-  if (!done) {
-    auto lost = co_await rebuilder_.lost(group, chunk, throttle_);
-    CO_TRY(lost);
-    blocks = std::move(*lost);
-  }
-  note(group->id, chunk, probe_.healed - healedBefore, std::move(blocks));
-  co_return Result<void>{};
 }
 
 ScrubProgress Scrubber::progress() {

@@ -20,12 +20,10 @@
 #include <map>
 
 #include "common/base/env.h"
-#include "osd/service/copy_vote.h"
 #include "osd/service/damage_list.h"
-#include "osd/service/equalizer.h"
-#include "osd/service/erasure/shard_rebuilder.h"
 #include "osd/service/group_table.h"
 #include "osd/service/mds_link.h"
+#include "osd/service/pool_kind.h"
 
 namespace cairn::osd {
 
@@ -39,9 +37,8 @@ struct ScrubOptions {
 class Scrubber {
  public:
   // All outlive it.
-  Scrubber(Env& env, ScrubOptions options, Store& store, ChunkTable& chunks, MapState& map,
-           GroupTable& groups, MemberCalls& members, Equalizer& equalizer, CopyVote& vote,
-           ShardRebuilder& rebuilder, Throttle& throttle, DamageList& damage, Probe& probe);
+  Scrubber(Env& env, ScrubOptions options, Store& store, MapState& map, GroupTable& groups,
+           MemberCalls& members, DamageList& damage);
   Scrubber(const Scrubber&) = delete;
   Scrubber& operator=(const Scrubber&) = delete;
 
@@ -69,43 +66,27 @@ class Scrubber {
   Due due(GroupId group);
   GroupRef next(Due& what);
   Task<Result<void>> scrub(GroupRef group, bool deep);
-  // What a member has of a chunk, as it says.
-  struct Copy {
-    ChunkVersion version;
-    uint32_t blocks = 0;  // that have a place; 0 unless `sizes` were asked for
-    bool operator==(const Copy&) const = default;
-  };
-  Task<Result<std::map<ChunkId, Copy>>> copiesOf(GroupRef group, OsdId member, bool sizes);
-  using Copies = std::map<OsdId, Copy>;
-  Task<Result<std::map<ChunkId, Copies>>> listAll(GroupRef group, std::vector<OsdId> members,
-                                                  bool sizes);
+  Task<Result<std::map<ChunkId, ChunkCopy>>> copiesOf(GroupRef group, OsdId member, bool sizes);
+  Task<Result<std::map<ChunkId, ChunkCopies>>> listAll(GroupRef group, std::vector<OsdId> members,
+                                                       bool sizes);
   [[nodiscard]] bool wereEqual(GroupId group, ChunkId chunk) const;
-  void noteEqual(GroupId group, ChunkId chunk, const Copies& copies);
-  void forgetChanged(GroupId group, const std::map<ChunkId, Copies>& all);
-  Task<Result<void>> lookAtCopies(GroupRef group, ChunkId chunk, std::vector<OsdId> members);
-  Task<Result<void>> lookAtStripes(GroupRef group, ChunkId chunk);
-  Task<Result<void>> scrubStripes(GroupRef group, bool deep);
+  void noteEqual(GroupId group, ChunkId chunk, const ChunkCopies& copies);
+  void forgetChanged(GroupId group, const std::map<ChunkId, ChunkCopies>& all);
   void note(GroupId group, ChunkId chunk, uint64_t mended, std::vector<BlockRange> lost);
   [[nodiscard]] WallNs now() const;
 
   Env& env_;
   const ScrubOptions options_;
   Store& store_;
-  ChunkTable& chunks_;
   MapState& map_;
   GroupTable& groups_;
   MemberCalls& members_;
-  Equalizer& equalizer_;
-  CopyVote& vote_;
-  ShardRebuilder& rebuilder_;
-  Throttle& throttle_;
   DamageList& damage_;
-  Probe& probe_;
   Times asked_;
   std::map<GroupId, Times> known_;
   std::map<GroupId, TimePoint> failed_;  // when
   // Chunks that were found equal although their copies have such different numbers of blocks.
-  std::map<GroupId, std::map<ChunkId, Copies>> equal_;
+  std::map<GroupId, std::map<ChunkId, ChunkCopies>> equal_;
   AsyncMutex looking_;  // one chunk at a time, whoever asks
   uint64_t found_ = 0, repaired_ = 0;
   bool stopped_ = false;

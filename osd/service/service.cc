@@ -10,7 +10,6 @@ namespace cairn::osd {
 namespace {
 
 constexpr Duration kDrain = 1s;
-constexpr Duration kActivation = 1s;
 
 }  // namespace
 
@@ -37,13 +36,14 @@ Service::Service(Env& env, ServiceOptions options, Store& store, MapState& map, 
       options_(options),
       store_(store),
       map_(map),
-      source_(source),
       onStoreError_(std::move(onStoreError)),
       probe_(env.metrics),
       chunks_(env.reactor),
       groups_(env.reactor, map,
               [this](GroupRef group) { scope_.spawn(peering_.activate(std::move(group))); }),
       peers_(env, map, store.cluster()),
+      gate_(env, store, chunks_, map, source, groups_, peers_, probe_,
+            [this](GroupId stored) { return recovery_.dropping(stored); }),
       throttle_(env.reactor),
       members_(env, options.memberTimeout, groups_, peers_, probe_),
       membership_(env, map, groups_, source),
@@ -57,22 +57,23 @@ Service::Service(Env& env, ServiceOptions options, Store& store, MapState& map, 
                   onStoreError_),
       shards_(env, store, map, groups_, members_),
       sweeper_(env, groups_, replicator_, slots_),
-      stripes_(env, store, groups_, map, membership_, replicator_, shards_, slots_, sweeper_),
-      resolver_(env, store, map, groups_, members_, replicator_),
-      rebuilder_(env, store, chunks_, map, groups_, members_, equalizer_, replicator_, shards_,
-                 probe_),
+      replicated_(poolParts(), healer_),
+      erasure_(poolParts(), shards_, slots_, sweeper_, onStoreError_),
       sharer_(env, store, chunks_, map, groups_, members_, equalizer_, shards_, throttle_),
-      peering_(env, store, map, groups_, source, members_, membership_, equalizer_, replicator_,
-               resolver_, onStoreError_),
-      recovery_(env, store, chunks_, map, groups_, members_, peers_, membership_, equalizer_,
-                replicator_, rebuilder_, sharer_, slots_, sweeper_, throttle_, onStoreError_),
-      vote_(env, store, chunks_, members_, healer_, throttle_, probe_),
-      scrubber_(env, options.scrub, store, chunks_, map, groups_, members_, equalizer_, vote_,
-                rebuilder_, throttle_, damage_, probe_),
+      peering_(env, store, map, groups_, source, members_, membership_, replicator_, onStoreError_),
+      recovery_(env, store, chunks_, map, groups_, members_, peers_, membership_, replicator_,
+                sharer_, slots_, sweeper_, onStoreError_),
+      scrubber_(env, options.scrub, store, map, groups_, members_, damage_),
       quiet_(env.reactor),
       named_(env.reactor),
       scope_(env.reactor) {
+  groups_.setKinds(replicated_, erasure_);
   for (auto& [name, help, sample] : gauges()) env_.metrics.gauge(name, help, std::move(sample));
+}
+
+PoolParts Service::poolParts() {
+  return {env_,        store_,     chunks_,     map_,      groups_, gate_, members_,
+          membership_, equalizer_, replicator_, throttle_, damage_, probe_};
 }
 
 Service::~Service() {
@@ -148,6 +149,7 @@ void Service::mapChanged() {
 
 Task<void> Service::close() {
   closed_ = true;
+  gate_.close();
   named_.set();
   map_.onChange({});
   groups_.close();
@@ -157,7 +159,7 @@ Task<void> Service::close() {
   damage_.stop();
   if (running_ != 0) co_await quiet_.waitFor(kDrain);
   co_await peers_.close();
-  co_await stripes_.close();  // whose last changes leave slots
+  co_await erasure_.close();  // whose last changes leave slots
   co_await sweeper_.close();
   co_await scope_.join();
 }
@@ -173,21 +175,6 @@ Task<Result<void>> Service::onHello(const Identity& peer) {
   co_return Result<void>{};
 }
 
-OutMessage Service::reply(const Target& target) const {
-  OutMessage m;
-  auto body = m.body<schema::OsdReply>();
-  body.setNearlyFull(store_.space().nearlyFull);
-  auto group = map_.map() ? map_.map()->group(target.pool, target.pg) : fail(Errc::kNotFound);
-  if (!group) return m;
-  body.setPgEpoch((*group)->epoch.value);
-  // Others ask their own peers: what one has heard of us comes from us.
-  const auto& members = (*group)->osds;
-  if (!members.empty() && members.front() == map_.self() &&
-      std::ranges::any_of(members, [this](OsdId id) { return peers_.isNearlyFull(id); }))
-    body.setNearlyFull(true);
-  return m;
-}
-
 Result<Service::Admission> Service::take(size_t bytes) {
   if (ops_ >= options_.maxOps || (bytes_ != 0 && bytes_ + bytes > options_.maxBytes)) {
     ++probe_.refusedBusy;
@@ -196,63 +183,6 @@ Result<Service::Admission> Service::take(size_t bytes) {
   }
   throttle_.noteClient();
   return Admission(*this, bytes);
-}
-
-Result<void> Service::checkFence(const Context& ctx) {
-  if (!map_.map() || !map_.map()->fenced(ctx.session)) return {};
-  ++probe_.refusedFenced;
-  return fail(Errc::kSessionExpired, "osd." + std::to_string(map_.self().value) + ": session " +
-                                         std::to_string(ctx.session.value) +
-                                         " expired and is fenced in map epoch " +
-                                         std::to_string(map_.epoch().value));
-}
-
-Result<Service::Served> Service::recheck(const Context& ctx, Need need,
-                                         std::optional<ChunkId> chunk) {
-  if (closed_) return fail(Errc::kUnavailable, "the OSD is stopping; try again");
-  if (env_.reactor.now() >= ctx.deadline)
-    return fail(Errc::kTimeout, "the request waited longer than its sender");
-  TRY(checkFence(ctx));
-  auto at = map_.check(ctx.target, need);
-  if (!at && at.error().code == Errc::kStaleEpoch) ++probe_.refusedStale;
-  TRY(at);
-  if (chunk) TRY(MapState::checkChunk(*at, ctx.target, unstaged(*chunk)));
-  const GroupId id{ctx.target.pool, ctx.target.pg};
-  const GroupId stored = inStore(id, at->group->shardOf(map_.self()));
-  auto givenUp = isGivenUp(store_, *at->group, stored);
-  TRY(givenUp);
-  if (*givenUp || recovery_.dropping(stored))
-    return fail(Errc::kBusyTryLater, "what was left of the group here is being removed; try again");
-  Served served{std::move(*at), need == Need::kPrimary ? groups_.find(id) : nullptr};
-  if (need == Need::kPrimary && (!served.group || !served.group->committable))
-    return fail(Errc::kUnavailable,
-                "osd." + std::to_string(map_.self().value) + ": group " +
-                    std::to_string(id.pool.value) + "." + std::to_string(id.pg.value) +
-                    " is not ready: its members are being made equal, or are too few; try again");
-  return served;
-}
-
-Task<Result<Service::Served>> Service::admit(const Context& ctx, Need need,
-                                             std::optional<ChunkId> chunk) {
-  const MapEpoch wanted = std::max(ctx.target.epoch, ctx.mapEpoch);
-  if (map_.leased() && wanted > map_.epoch()) {
-    (void)co_await source_.refresh(wanted);
-    if (wanted > map_.epoch())
-      co_return fail(Errc::kUnavailable,
-                     "map epoch " + std::to_string(wanted.value) + " has not reached osd." +
-                         std::to_string(map_.self().value) + " yet, which is at " +
-                         std::to_string(map_.epoch().value) + "; try again");
-  }
-  if (need == Need::kPrimary) {
-    const TimePoint until = std::min(ctx.deadline, env_.reactor.now() + kActivation);
-    const GroupId id{ctx.target.pool, ctx.target.pg};
-    while (env_.reactor.now() < until) {
-      GroupRef group = groups_.find(id);
-      if (!group || group->committable || !map_.check(ctx.target, need)) break;
-      (void)co_await group->changed.event().waitFor(until - env_.reactor.now());
-    }
-  }
-  co_return recheck(ctx, need, chunk);
 }
 
 Task<Result<OutMessage>> Service::handle(const InMessage& request, RpcPeer& peer) {

@@ -34,9 +34,9 @@ Task<Result<OutMessage>> Service::replicate(Context ctx, schema::Replicate::Read
                     ChunkVersion{request.getCommitted()}};
   // What recovery sends says nothing of what is committed, or only that.
   if (stamp.committed && m->kind != Mutation::Kind::kNone) throttle_.noteMember();
-  CO_TRY(co_await admit(ctx, Need::kMember, std::nullopt));
-  const Locked locked = co_await lock(*m);
-  auto served = recheck(ctx, Need::kMember, std::nullopt);
+  CO_TRY(co_await gate_.admit(ctx, Need::kMember, std::nullopt));
+  const Locked locked = co_await gate_.lock(*m);
+  auto served = gate_.recheck(ctx, Need::kMember, std::nullopt);
   CO_TRY(served);
   for (const ChunkTable::Ref& chunk : locked.chunks)
     CO_TRY(MapState::checkChunk(served->at, ctx.target, unstaged(chunk.id())));
@@ -49,14 +49,14 @@ Task<Result<OutMessage>> Service::replicate(Context ctx, schema::Replicate::Read
   for (const ChunkTable::Ref& chunk : locked.chunks) damage_.changed(unstaged(chunk.id()));
   if (lost) damage_.suspect(stamp.group, locked.chunks.front().id(), range);
   probe_.bytesReplicated += bytes;
-  OutMessage out = reply(ctx.target);
+  OutMessage out = gate_.reply(ctx.target);
   out.body<schema::OsdReply>().setVersion(stamp.version.value);
   co_return out;
 }
 
 Task<Result<OutMessage>> Service::changes(Context ctx, schema::Changes::Reader request,
                                           Identity sender) {
-  auto served = co_await admit(ctx, Need::kMember, std::nullopt);
+  auto served = co_await gate_.admit(ctx, Need::kMember, std::nullopt);
   CO_TRY(served);
   CO_TRY(checkPrimary(served->at, sender));
   const GroupId group{ctx.target.pool, ctx.target.pg};
@@ -71,7 +71,7 @@ Task<Result<OutMessage>> Service::changes(Context ctx, schema::Changes::Reader r
                       inStore(ChunkId{request.getAfterChunk()}, shard), false};
   auto found = store_.changes(inStore(group, shard), after, limit);
   CO_TRY(found);
-  OutMessage out = reply(ctx.target);
+  OutMessage out = gate_.reply(ctx.target);
   auto r = out.body<schema::OsdReply>().initChanges();
   r.setCommitted(state->committed.value);
   r.setLast(state->last.value);
@@ -101,11 +101,11 @@ Task<Result<Service::MemberRange>> Service::lockForRead(const Context& ctx, Chun
                                                         Identity sender, bool admins) {
   CO_TRY(checkRange(offset, length, true));
   if (length > kMaxIoBytes) co_return fail(Errc::kInvalid, "more than 4 MiB at once");
-  CO_TRY(co_await admit(ctx, Need::kMember, chunk));
+  CO_TRY(co_await gate_.admit(ctx, Need::kMember, chunk));
   const BlockRange range = blocksOf(offset, length);
   MemberRange held{chunks_.use(chunk), {}, {}};
   held.guard = co_await held.chunk->lock.lock(range.from, range.to, false);
-  auto served = recheck(ctx, Need::kMember, chunk);
+  auto served = gate_.recheck(ctx, Need::kMember, chunk);
   CO_TRY(served);
   if (!admins || sender.role != schema::Hello::Role::ADMIN)
     CO_TRY(checkPrimary(served->at, sender));
@@ -127,7 +127,7 @@ Task<Result<OutMessage>> Service::digest(Context ctx, ChunkId chunk, uint32_t of
   CO_TRY(hashes);
   if (std::ranges::count(*hashes, kDamagedHash) != 0)
     damage_.suspect({ctx.target.pool, ctx.target.pg}, chunk, range);
-  OutMessage out = reply(ctx.target);
+  OutMessage out = gate_.reply(ctx.target);
   auto r = out.body<schema::OsdReply>().initDigest();
   r.setExists(info->has_value());
   if (*info) r.setVersion((*info)->version.value);
@@ -145,7 +145,7 @@ Task<Result<OutMessage>> Service::fetch(Context ctx, ChunkId chunk, uint32_t off
   if (!data && data.error().code == Errc::kCorrupt)
     damage_.suspect({ctx.target.pool, ctx.target.pg}, chunk, blocksOf(offset, length));
   CO_TRY(data);
-  OutMessage out = reply(ctx.target);
+  OutMessage out = gate_.reply(ctx.target);
   fillRead(out, std::move(*data));
   co_return out;
 }
@@ -156,15 +156,15 @@ Task<Result<OutMessage>> Service::places(Context ctx, schema::Places::Reader req
   const BlockRange blocks{request.getFrom(), request.getTo()};
   if (blocks.from >= blocks.to || blocks.to > kBlocksPerChunk)
     co_return fail(Errc::kInvalid, "the blocks are not within a chunk");
-  CO_TRY(co_await admit(ctx, Need::kMember, chunk));
+  CO_TRY(co_await gate_.admit(ctx, Need::kMember, chunk));
   auto entry = chunks_.use(chunk);
   auto guard = co_await entry->lock.lock(blocks.from, blocks.to, false);
-  auto served = recheck(ctx, Need::kMember, chunk);
+  auto served = gate_.recheck(ctx, Need::kMember, chunk);
   CO_TRY(served);
   CO_TRY(checkPrimary(served->at, sender));
   auto found = placesHere(store_, inStore(chunk, served->at.group->shardOf(map_.self())), blocks);
   CO_TRY(found);
-  OutMessage out = reply(ctx.target);
+  OutMessage out = gate_.reply(ctx.target);
   auto r = out.body<schema::OsdReply>().initPlaces();
   r.setVersion(found->version.value);
   r.setShares(found->shares);
@@ -178,7 +178,7 @@ Task<Result<OutMessage>> Service::places(Context ctx, schema::Places::Reader req
 }
 
 Task<Result<OutMessage>> Service::stagedOps(Context ctx, ChunkId chunk, Identity sender) {
-  auto served = co_await admit(ctx, Need::kMember, chunk);
+  auto served = co_await gate_.admit(ctx, Need::kMember, chunk);
   CO_TRY(served);
   CO_TRY(checkPrimary(served->at, sender));
   const uint8_t shard = served->at.group->shardOf(map_.self());
@@ -186,8 +186,8 @@ Task<Result<OutMessage>> Service::stagedOps(Context ctx, ChunkId chunk, Identity
   co_await replicator_.applied(group);
   auto ops = co_await stagedIn(store_, group, shard, chunk);
   CO_TRY(ops);
-  CO_TRY(recheck(ctx, Need::kMember, chunk));
-  OutMessage out = reply(ctx.target);
+  CO_TRY(gate_.recheck(ctx, Need::kMember, chunk));
+  OutMessage out = gate_.reply(ctx.target);
   auto r = out.body<schema::OsdReply>().initStaged();
   auto list = r.initOps(static_cast<uint32_t>(ops->size()));
   for (uint32_t i = 0; i < ops->size(); ++i) {
@@ -208,11 +208,11 @@ Task<Result<OutMessage>> Service::stagedOps(Context ctx, ChunkId chunk, Identity
 Task<Result<OutMessage>> Service::shardExtents(Context ctx, ChunkId chunk, uint32_t offset,
                                                Identity sender) {
   CO_TRY(checkRange(offset, 1, false));
-  auto served = co_await admit(ctx, Need::kMember, chunk);
+  auto served = co_await gate_.admit(ctx, Need::kMember, chunk);
   CO_TRY(served);
   CO_TRY(checkPrimary(served->at, sender));
   const ChunkId stored = inStore(chunk, served->at.group->shardOf(map_.self()));
-  co_return answerExtents(ctx.target, stored, offset);
+  co_return answerExtents(gate_.reply(ctx.target), store_, stored, offset);
 }
 
 }  // namespace cairn::osd

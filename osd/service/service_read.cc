@@ -1,8 +1,6 @@
 // The requests that change nothing.
 #include <algorithm>
 
-#include "common/crc/crc32c.h"
-#include "common/logging/log.h"
 #include "osd/service/erasure/shard_ids.h"
 #include "osd/service/request_checks.h"
 #include "osd/service/service.h"
@@ -12,116 +10,16 @@ namespace cairn::osd {
 namespace {
 constexpr size_t kMaxListed = 4096;
 constexpr size_t kMaxDamaged = 256;
-
-Error notThere(ChunkId chunk) {
-  return Error(Errc::kStale, "chunk " + std::to_string(chunk.value) +
-                                 " was written and is not there: it was removed, or it is lost");
-}
 }  // namespace
-
-void fillRead(OutMessage& out, ReadData data) {
-  auto r = out.body<schema::OsdReply>().initRead();
-  r.setVersion(data.version.value);
-  r.setHole(data.hole);
-  if (data.hole) return;
-  Bytes crcs = crcBytes(data.crcs);
-  r.setCrcs(capnp::Data::Reader(crcs.data(), crcs.size()));
-  out.addPayload(std::move(data.data));
-}
-
-Task<Result<OutMessage>> Service::read(Context ctx, ChunkId chunk, uint32_t offset,
-                                       uint32_t length) {
-  CO_TRY(checkRange(offset, length, true));
-  if (length > kMaxIoBytes) co_return fail(Errc::kInvalid, "a read of more than 4 MiB");
-  if (erasurePool(ctx) != nullptr) co_return co_await readStripes(ctx, chunk, offset, length);
-  CO_TRY(co_await admit(ctx, Need::kPrimary, chunk));
-  auto entry = chunks_.use(chunk);
-  const BlockRange range = blocksOf(offset, length);
-  auto guard = co_await entry->lock.lock(range.from, range.to, false);
-  auto served = recheck(ctx, Need::kPrimary, chunk);
-  CO_TRY(served);
-  auto data = co_await store_.read(chunk, offset, length);
-  if (!data && data.error().code == Errc::kCorrupt) {
-    guard.unlock();
-    guard = co_await entry->lock.lock(range.from, range.to, true);
-    served = recheck(ctx, Need::kPrimary, chunk);
-    CO_TRY(served);
-    CO_TRY(co_await healer_.heal(served->group, chunk, range));
-    data = co_await store_.read(chunk, offset, length);
-  }
-  CO_TRY(data);
-  // Zeros would hide that it is lost. What was written has a chunk as long as it is not removed,
-  // however much of it is zeroed, on every member.
-  if (ctx.written && data->hole) {
-    auto here = isWhole(store_, chunk);
-    CO_TRY(here);
-    if (!*here) {
-      guard.unlock();
-      CO_TRY(co_await recall(served->group, chunk));
-      co_return co_await read(ctx, chunk, offset, length);
-    }
-  }
-  OutMessage out = reply(ctx.target);
-  fillRead(out, std::move(*data));
-  probe_.bytesRead += length;
-  co_return out;
-}
-
-Task<Result<void>> Service::recall(GroupRef group, ChunkId chunk) {
-  const PlacementGroup* lists = groups_.lists(group->id);
-  if (group->over || lists == nullptr)
-    co_return fail(Errc::kStaleEpoch, "not the primary any more");
-  auto here = co_await equalizer_.recall(group, chunk, {lists->osds.begin() + 1, lists->osds.end()},
-                                         throttle_);
-  CO_TRY(here);
-  if (!*here) co_return fail(notThere(chunk));
-  co_return Result<void>{};
-}
-
-Task<Result<OutMessage>> Service::extents(Context ctx, ChunkId chunk, uint32_t offset) {
-  CO_TRY(checkRange(offset, 1, false));
-  if (erasurePool(ctx) != nullptr) co_return co_await extentsOfStripes(ctx, chunk, offset);
-  CO_TRY(co_await admit(ctx, Need::kPrimary, chunk));
-  auto entry = chunks_.use(chunk);
-  const BlockRange range{static_cast<uint32_t>(offset / kBlockSize), kBlocksPerChunk};
-  auto guard = co_await entry->lock.lock(range.from, range.to, false);
-  auto served = recheck(ctx, Need::kPrimary, chunk);
-  CO_TRY(served);
-  if (ctx.written) {
-    auto here = isWhole(store_, chunk);
-    CO_TRY(here);
-    if (!*here) {
-      guard.unlock();
-      CO_TRY(co_await recall(served->group, chunk));
-      co_return co_await extents(ctx, chunk, offset);
-    }
-  }
-  co_return answerExtents(ctx.target, chunk, offset);
-}
-
-Result<OutMessage> Service::answerExtents(const Target& target, ChunkId stored, uint32_t offset) {
-  auto found = store_.extents(stored, offset, kMaxExtents);
-  TRY(found);
-  OutMessage out = reply(target);
-  auto e = out.body<schema::OsdReply>().initExtents();
-  auto list = e.initData(static_cast<uint32_t>(found->size()));
-  for (uint32_t i = 0; i < found->size(); ++i) {
-    list[i].setOffset((*found)[i].first);
-    list[i].setLength((*found)[i].second);
-  }
-  const bool all = found->size() < kMaxExtents;
-  e.setEnd(all ? static_cast<uint32_t>(kChunkSize) : found->back().first + found->back().second);
-  return out;
-}
 
 Task<Result<OutMessage>> Service::stat(Context ctx, schema::Stat::Reader of) {
   const ChunkId chunk{of.getChunk()};
-  auto served = co_await admit(ctx, Need::kMember, chunk);
+  auto served = co_await gate_.admit(ctx, Need::kMember, chunk);
   CO_TRY(served);
   const ChunkId stored = inStore(chunk, served->at.group->shardOf(map_.self()));
   auto info = store_.stat(stored);
   CO_TRY(info);
-  OutMessage out = reply(ctx.target);
+  OutMessage out = gate_.reply(ctx.target);
   auto s = out.body<schema::OsdReply>().initStat();
   s.setExists(info->has_value());
   if (*info) {

@@ -1,10 +1,10 @@
-// The requests that change chunks.
+// Requests of clients to a group of a replicated pool.
 #include <algorithm>
 #include <cstring>
 
 #include "osd/service/erasure/shard_ids.h"
+#include "osd/service/replicated/replicated_pool.h"
 #include "osd/service/request_checks.h"
-#include "osd/service/service.h"
 #include "osd/service/whole_blocks.h"
 
 namespace cairn::osd {
@@ -22,7 +22,7 @@ Mutation writeOf(ChunkId chunk, const WholeBlocks& b, uint32_t from, uint32_t le
   return m;
 }
 
-Mutation rangeOf(Mutation::Kind kind, ChunkId chunk, uint64_t from, uint64_t to) {
+Mutation changeOf(Mutation::Kind kind, ChunkId chunk, uint64_t from, uint64_t to) {
   Mutation m;
   m.kind = kind;
   m.chunk = chunk;
@@ -75,50 +75,90 @@ Error removedChunk(ChunkId chunk) {
   return Error(Errc::kStale, "chunk " + std::to_string(chunk.value) + " was removed");
 }
 
+Error notThere(ChunkId chunk) {
+  return Error(Errc::kStale, "chunk " + std::to_string(chunk.value) +
+                                 " was written and is not there: it was removed, or it is lost");
+}
+
 }  // namespace
 
-Task<Service::Locked> Service::lock(const Mutation& m) {
-  struct Part {
-    ChunkId chunk;
-    BlockRange range;
-    bool exclusive;
-  };
-  std::vector<Part> parts;
-  if (m.kind == Mutation::Kind::kRemove) {
-    for (ChunkId id : m.removed) parts.push_back({id, {0, kBlocksPerChunk}, true});
-  } else if (m.kind != Mutation::Kind::kNone) {
-    parts.push_back({m.chunk, blocksOf(m.offset, m.length), true});
+// ---- Reading ----
+
+Task<Result<OutMessage>> ReplicatedPool::read(Context ctx, ChunkId chunk, uint32_t offset,
+                                              uint32_t length) {
+  CO_TRY(co_await gate_.admit(ctx, Need::kPrimary, chunk));
+  auto entry = chunks_.use(chunk);
+  const BlockRange range = blocksOf(offset, length);
+  auto guard = co_await entry->lock.lock(range.from, range.to, false);
+  auto served = gate_.recheck(ctx, Need::kPrimary, chunk);
+  CO_TRY(served);
+  auto data = co_await store_.read(chunk, offset, length);
+  if (!data && data.error().code == Errc::kCorrupt) {
+    guard.unlock();
+    guard = co_await entry->lock.lock(range.from, range.to, true);
+    served = gate_.recheck(ctx, Need::kPrimary, chunk);
+    CO_TRY(served);
+    CO_TRY(co_await healer_.heal(served->group, chunk, range));
+    data = co_await store_.read(chunk, offset, length);
   }
-  if (m.kind == Mutation::Kind::kClone) {
-    const BlockRange read = blocksOf(m.sourceOffset, m.length);
-    BlockRange& changed = parts.front().range;
-    // Within one chunk both ranges, and what lies between, in one step: a second lock could wait
-    // behind somebody who waits for the first.
-    if (m.source == m.chunk)
-      changed = {std::min(changed.from, read.from), std::max(changed.to, read.to)};
-    else
-      parts.push_back({m.source, read, false});
+  CO_TRY(data);
+  // Zeros would hide that it is lost. What was written has a chunk as long as it is not removed,
+  // however much of it is zeroed, on every member.
+  if (ctx.written && data->hole) {
+    auto here = isWhole(store_, chunk);
+    CO_TRY(here);
+    if (!*here) {
+      guard.unlock();
+      CO_TRY(co_await recall(served->group, chunk));
+      co_return co_await read(ctx, chunk, offset, length);
+    }
   }
-  std::ranges::sort(parts, {}, &Part::chunk);
-  Locked locked;
-  locked.chunks.reserve(parts.size());
-  locked.guards.reserve(parts.size());
-  for (const Part& p : parts) {
-    locked.chunks.push_back(chunks_.use(p.chunk));
-    locked.guards.push_back(
-        co_await locked.chunks.back()->lock.lock(p.range.from, p.range.to, p.exclusive));
-  }
-  co_return locked;
+  OutMessage out = gate_.reply(ctx.target);
+  fillRead(out, std::move(*data));
+  probe_.bytesRead += length;
+  co_return out;
 }
+
+Task<Result<void>> ReplicatedPool::recall(GroupRef group, ChunkId chunk) {
+  const PlacementGroup* lists = groups_.lists(group->id);
+  if (group->over || lists == nullptr)
+    co_return fail(Errc::kStaleEpoch, "not the primary any more");
+  auto here = co_await equalizer_.recall(group, chunk, {lists->osds.begin() + 1, lists->osds.end()},
+                                         throttle_);
+  CO_TRY(here);
+  if (!*here) co_return fail(notThere(chunk));
+  co_return Result<void>{};
+}
+
+Task<Result<OutMessage>> ReplicatedPool::extents(Context ctx, ChunkId chunk, uint32_t offset) {
+  CO_TRY(co_await gate_.admit(ctx, Need::kPrimary, chunk));
+  auto entry = chunks_.use(chunk);
+  const BlockRange range{static_cast<uint32_t>(offset / kBlockSize), kBlocksPerChunk};
+  auto guard = co_await entry->lock.lock(range.from, range.to, false);
+  auto served = gate_.recheck(ctx, Need::kPrimary, chunk);
+  CO_TRY(served);
+  if (ctx.written) {
+    auto here = isWhole(store_, chunk);
+    CO_TRY(here);
+    if (!*here) {
+      guard.unlock();
+      CO_TRY(co_await recall(served->group, chunk));
+      co_return co_await extents(ctx, chunk, offset);
+    }
+  }
+  co_return answerExtents(gate_.reply(ctx.target), store_, chunk, offset);
+}
+
+// ---- Changing ----
 
 // What is put into a chunk that was lost here would make it anew, with zeros for all the rest, and
 // the members that still have it would be made equal to that.
-Task<Result<Service::Locked>> Service::lockToChange(const Context& ctx, const Mutation& m,
-                                                    Served& served, bool sourceWritten) {
-  CO_TRY(co_await admit(ctx, Need::kPrimary, m.chunk));
+Task<Result<Locked>> ReplicatedPool::lockToChange(const Context& ctx, const Mutation& m,
+                                                  Served& served, bool sourceWritten) {
+  CO_TRY(co_await gate_.admit(ctx, Need::kPrimary, m.chunk));
   while (true) {
-    std::optional<Locked> locked = co_await lock(m);
-    auto now = recheck(ctx, Need::kPrimary, m.chunk);
+    std::optional<Locked> locked = co_await gate_.lock(m);
+    auto now = gate_.recheck(ctx, Need::kPrimary, m.chunk);
     CO_TRY(now);
     if (m.source) CO_TRY(MapState::checkChunk(now->at, ctx.target, m.source));
     for (ChunkId id : {m.chunk, m.source})
@@ -141,13 +181,14 @@ Task<Result<Service::Locked>> Service::lockToChange(const Context& ctx, const Mu
   }
 }
 
-Task<Result<OutMessage>> Service::mutateAll(Context ctx, Served served,
-                                            std::vector<Mutation> pieces, const Locked& locked) {
+Task<Result<OutMessage>> ReplicatedPool::mutateAll(Context ctx, Served served,
+                                                   std::vector<Mutation> pieces,
+                                                   const Locked& locked) {
   ChunkVersion version;
   for (Mutation& piece : pieces) {
     // Reading the edges or storing the piece before took time: the fence may have come meanwhile,
     // or another map. From here to where the mutation is numbered and sent nothing waits.
-    auto now = recheck(ctx, Need::kPrimary, std::nullopt);
+    auto now = gate_.recheck(ctx, Need::kPrimary, std::nullopt);
     CO_TRY(now);
     if (now->group != served.group) co_return fail(Errc::kUnavailable, "the group began anew");
     auto done = co_await replicator_.mutate(std::move(now->at), served.group, std::move(piece));
@@ -155,18 +196,14 @@ Task<Result<OutMessage>> Service::mutateAll(Context ctx, Served served,
     version = *done;
   }
   for (const ChunkTable::Ref& chunk : locked.chunks) damage_.changed(unstaged(chunk.id()));
-  OutMessage out = reply(ctx.target);
+  OutMessage out = gate_.reply(ctx.target);
   out.body<schema::OsdReply>().setVersion(version.value);
   co_return out;
 }
 
-Task<Result<OutMessage>> Service::write(Context ctx, ChunkId chunk, uint32_t offset,
-                                        uint32_t length, Buffer payload, Bytes crcs) {
-  CO_TRY(checkRange(offset, length, false));
-  CO_TRY(checkPayload(offset, length, payload, crcs));
-  if (erasurePool(ctx) != nullptr)
-    co_return co_await writeStripes(ctx, chunk, offset, length, std::move(payload), crcs);
-  const Mutation range = rangeOf(Mutation::Kind::kWrite, chunk, offset, uint64_t{offset} + length);
+Task<Result<OutMessage>> ReplicatedPool::write(Context ctx, ChunkId chunk, uint32_t offset,
+                                               uint32_t length, Buffer payload, Bytes crcs) {
+  const Mutation range = changeOf(Mutation::Kind::kWrite, chunk, offset, uint64_t{offset} + length);
   Served served;
   auto locked = co_await lockToChange(ctx, range, served);
   CO_TRY(locked);
@@ -186,11 +223,9 @@ Task<Result<OutMessage>> Service::write(Context ctx, ChunkId chunk, uint32_t off
   co_return done;
 }
 
-Task<Result<OutMessage>> Service::zero(Context ctx, ChunkId chunk, uint32_t offset,
-                                       uint32_t length) {
-  CO_TRY(checkRange(offset, length, false));
-  if (erasurePool(ctx) != nullptr) co_return co_await zeroStripes(ctx, chunk, offset, length);
-  const Mutation range = rangeOf(Mutation::Kind::kZero, chunk, offset, uint64_t{offset} + length);
+Task<Result<OutMessage>> ReplicatedPool::zero(Context ctx, ChunkId chunk, uint32_t offset,
+                                              uint32_t length) {
+  const Mutation range = changeOf(Mutation::Kind::kZero, chunk, offset, uint64_t{offset} + length);
   Served served;
   auto locked = co_await lockToChange(ctx, range, served);
   CO_TRY(locked);
@@ -208,28 +243,24 @@ Task<Result<OutMessage>> Service::zero(Context ctx, ChunkId chunk, uint32_t offs
     pieces.push_back(writeOf(chunk, edge, 0, static_cast<uint32_t>(kBlockSize)));
   const uint64_t from = roundUp(offset, kBlockSize);
   const uint64_t to = roundDown(uint64_t{offset} + length, kBlockSize);
-  if (from < to) pieces.push_back(rangeOf(Mutation::Kind::kZero, chunk, from, to));
+  if (from < to) pieces.push_back(changeOf(Mutation::Kind::kZero, chunk, from, to));
   co_return co_await mutateAll(ctx, std::move(served), std::move(pieces), *locked);
 }
 
-Task<Result<OutMessage>> Service::allocate(Context ctx, ChunkId chunk, uint32_t offset,
-                                           uint32_t length) {
-  CO_TRY(checkRange(offset, length, false));
-  if (erasurePool(ctx) != nullptr)
-    co_return co_await allocateStripes(ctx, chunk, blocksOf(offset, length));
+Task<Result<OutMessage>> ReplicatedPool::allocate(Context ctx, ChunkId chunk, uint32_t offset,
+                                                  uint32_t length) {
   std::vector<Mutation> pieces;
-  pieces.push_back(rangeOf(Mutation::Kind::kAllocate, chunk, roundDown(offset, kBlockSize),
-                           roundUp(uint64_t{offset} + length, kBlockSize)));
+  pieces.push_back(changeOf(Mutation::Kind::kAllocate, chunk, roundDown(offset, kBlockSize),
+                            roundUp(uint64_t{offset} + length, kBlockSize)));
   Served served;
   auto locked = co_await lockToChange(ctx, pieces.front(), served);
   CO_TRY(locked);
   co_return co_await mutateAll(ctx, std::move(served), std::move(pieces), *locked);
 }
 
-Task<Result<OutMessage>> Service::clone(Context ctx, Mutation what, bool sourceWritten) {
+Task<Result<OutMessage>> ReplicatedPool::clone(Context ctx, Mutation what, bool sourceWritten) {
   const ChunkId source = what.source;
   const uint64_t bytes = what.length;
-  if (erasurePool(ctx) != nullptr) co_return co_await cloneStripes(ctx, std::move(what));
   Served served;
   auto locked = co_await lockToChange(ctx, what, served, sourceWritten);
   CO_TRY(locked);
@@ -242,24 +273,6 @@ Task<Result<OutMessage>> Service::clone(Context ctx, Mutation what, bool sourceW
   auto done = co_await mutateAll(ctx, std::move(served), std::move(pieces), *locked);
   if (done) probe_.bytesCloned += bytes;
   co_return done;
-}
-
-Task<Result<OutMessage>> Service::remove(Context ctx, std::vector<ChunkId> chunks) {
-  CO_TRY(co_await admit(ctx, Need::kPrimary, std::nullopt));
-  Mutation m;
-  m.kind = Mutation::Kind::kRemove;
-  m.removed = std::move(chunks);
-  if (erasurePool(ctx) != nullptr)
-    for (size_t i = 0, n = m.removed.size(); i < n; ++i) m.removed.push_back(staged(m.removed[i]));
-  // From here on nobody makes them anew; whoever is at work on them is waited for.
-  for (ChunkId id : m.removed) chunks_.bury(id);
-  const Locked locked = co_await lock(m);
-  auto served = recheck(ctx, Need::kPrimary, std::nullopt);
-  CO_TRY(served);
-  for (ChunkId id : m.removed) CO_TRY(MapState::checkChunk(served->at, ctx.target, unstaged(id)));
-  std::vector<Mutation> pieces;
-  if (!m.removed.empty()) pieces.push_back(std::move(m));
-  co_return co_await mutateAll(ctx, std::move(*served), std::move(pieces), locked);
 }
 
 }  // namespace cairn::osd

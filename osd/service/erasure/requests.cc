@@ -4,9 +4,9 @@
 #include <cstring>
 
 #include "common/crc/crc32c.h"
+#include "osd/service/erasure/erasure_pool.h"
 #include "osd/service/erasure/shard_ids.h"
 #include "osd/service/request_checks.h"
-#include "osd/service/service.h"
 
 namespace cairn::osd {
 
@@ -15,7 +15,7 @@ namespace {
 // Data of one change, so that what each shard is sent fits into a message.
 constexpr auto kMostBlocks = static_cast<uint32_t>(kMaxIoBytes / kBlockSize);
 
-uint32_t bytesOf(uint32_t blocks) {
+uint32_t bytesIn(uint32_t blocks) {
   return static_cast<uint32_t>(blocks * kBlockSize);
 }
 
@@ -28,43 +28,39 @@ StripeWriter::Change cut(const StripeWriter::Change& all, BlockRange piece) {
   StripeWriter::Change part{piece, {}, {}, all.source};
   if (all.data.empty()) return part;
   const uint32_t from = piece.from - all.blocks.from, count = piece.to - piece.from;
-  part.data = all.data.slice(bytesOf(from), bytesOf(count));
+  part.data = all.data.slice(bytesIn(from), bytesIn(count));
   part.crcs.assign(all.crcs.begin() + from, all.crcs.begin() + from + count);
   return part;
 }
 
 }  // namespace
 
-struct Service::RowLock {
+struct ErasurePool::RowLock {
   ChunkTable::Ref chunk;
   RangeLock::Guard guard;
 };
 
-const Pool* Service::erasurePool(const Context& ctx) const {
-  const Pool* pool = map_.map() ? map_.map()->pool(ctx.target.pool) : nullptr;
-  return pool != nullptr && pool->erasureCoded() ? pool : nullptr;
+const Pool* ErasurePool::erasurePool(const Context& ctx) const {
+  return shards_.pool({ctx.target.pool, ctx.target.pg});
 }
 
 // Admits the request and locks the rows that hold its blocks.
-Task<Result<std::shared_ptr<Service::RowLock>>> Service::lockRows(const Context& ctx, ChunkId chunk,
-                                                                  BlockRange blocks, bool exclusive,
-                                                                  Served& served) {
-  CO_TRY(co_await admit(ctx, Need::kPrimary, chunk));
+Task<Result<std::shared_ptr<ErasurePool::RowLock>>> ErasurePool::lockRows(
+    const Context& ctx, ChunkId chunk, BlockRange blocks, bool exclusive, Served& served) {
+  CO_TRY(co_await gate_.admit(ctx, Need::kPrimary, chunk));
   const Pool* pool = erasurePool(ctx);
   if (pool == nullptr) co_return fail(Errc::kStaleEpoch, "the pool is not in the map");
   const BlockRange rows = ShardLayout::of(*pool).rowsOf(blocks);
   auto lock = std::make_shared<RowLock>(chunks_.use(chunk), RangeLock::Guard());
   lock->guard = co_await lock->chunk->lock.lock(rows.from, rows.to, exclusive);
-  auto now = recheck(ctx, Need::kPrimary, chunk);
+  auto now = gate_.recheck(ctx, Need::kPrimary, chunk);
   CO_TRY(now);
   served = std::move(*now);
   co_return lock;
 }
 
-Task<Result<std::shared_ptr<Service::RowLock>>> Service::lockRowsToChange(const Context& ctx,
-                                                                          ChunkId chunk,
-                                                                          BlockRange blocks,
-                                                                          Served& served) {
+Task<Result<std::shared_ptr<ErasurePool::RowLock>>> ErasurePool::lockRowsToChange(
+    const Context& ctx, ChunkId chunk, BlockRange blocks, Served& served) {
   auto lock = co_await lockRows(ctx, chunk, blocks, true, served);
   CO_TRY(lock);
   if (chunks_.buried(chunk)) co_return fail(Errc::kStale, "the chunk was removed");
@@ -74,7 +70,7 @@ Task<Result<std::shared_ptr<Service::RowLock>>> Service::lockRowsToChange(const 
 
 // Our shard alone may well have nothing of it, so others are asked. Not while the chunk is being
 // changed, or was just now: its first change may be decided, and not made yet.
-Task<Result<void>> Service::checkShards(const Served& served, ChunkId chunk) {
+Task<Result<void>> ErasurePool::checkShards(const Served& served, ChunkId chunk) {
   auto here = store_.stat(inStore(chunk, served.at.group->shardOf(map_.self())));
   CO_TRY(here);
   if (*here || slots_.knows(served.group, chunk)) co_return Result<void>{};
@@ -87,8 +83,8 @@ Task<Result<void>> Service::checkShards(const Served& served, ChunkId chunk) {
 
 // ---- Reading ----
 
-ReadData Service::joined(const ShardLayout& layout, BlockRange blocks, const ShardRows& shards,
-                         BlockRange rows) {
+ReadData ErasurePool::joined(const ShardLayout& layout, BlockRange blocks, const ShardRows& shards,
+                             BlockRange rows) {
   ReadData out;
   out.hole = true;
   for (const auto& [shard, data] : shards) {
@@ -96,18 +92,18 @@ ReadData Service::joined(const ShardLayout& layout, BlockRange blocks, const Sha
     if (shard < layout.data) out.hole &= data.hole;
   }
   if (out.hole) return out;
-  out.data = env_.buffers.get(bytesOf(blocks.to - blocks.from));
+  out.data = env_.buffers.get(bytesIn(blocks.to - blocks.from));
   out.crcs.resize(blocks.to - blocks.from, crc32cZeroBlock());
   for (uint32_t block = blocks.from; block < blocks.to;) {
     // To the end of the unit.
     const uint32_t to = std::min(blocks.to, block - block % layout.unit + layout.unit);
     const uint32_t at = block - blocks.from, row = layout.rowOf(block) - rows.from;
     const ReadData& from = shards.at(layout.shardOf(block));
-    uint8_t* into = out.data.data() + bytesOf(at);
+    uint8_t* into = out.data.data() + bytesIn(at);
     if (from.hole) {
-      std::memset(into, 0, bytesOf(to - block));
+      std::memset(into, 0, bytesIn(to - block));
     } else {
-      std::memcpy(into, from.data.data() + bytesOf(row), bytesOf(to - block));
+      std::memcpy(into, from.data.data() + bytesIn(row), bytesIn(to - block));
       std::copy_n(from.crcs.begin() + row, to - block, out.crcs.begin() + at);
     }
     block = to;
@@ -115,7 +111,7 @@ ReadData Service::joined(const ShardLayout& layout, BlockRange blocks, const Sha
   return out;
 }
 
-Task<Result<ReadData>> Service::readBlocks(GroupRef group, ChunkId chunk, BlockRange blocks) {
+Task<Result<ReadData>> ErasurePool::readBlocks(GroupRef group, ChunkId chunk, BlockRange blocks) {
   const Pool* pool = shards_.pool(group->id);
   if (pool == nullptr) co_return fail(Errc::kStaleEpoch, "the pool is not in the map");
   const ShardLayout layout = ShardLayout::of(*pool);
@@ -132,7 +128,7 @@ Task<Result<ReadData>> Service::readBlocks(GroupRef group, ChunkId chunk, BlockR
   co_return joined(layout, blocks, decoded->rows, rows);
 }
 
-Task<Result<ReadData>> Service::readHealed(GroupRef group, ChunkId chunk, BlockRange blocks) {
+Task<Result<ReadData>> ErasurePool::readHealed(GroupRef group, ChunkId chunk, BlockRange blocks) {
   auto data = co_await readBlocks(group, chunk, blocks);
   if (data || !isDamage(data.error())) co_return data;
   const Pool* pool = shards_.pool(group->id);
@@ -143,8 +139,8 @@ Task<Result<ReadData>> Service::readHealed(GroupRef group, ChunkId chunk, BlockR
   co_return co_await readBlocks(group, chunk, blocks);
 }
 
-Task<Result<OutMessage>> Service::readStripes(Context ctx, ChunkId chunk, uint32_t offset,
-                                              uint32_t length) {
+Task<Result<OutMessage>> ErasurePool::read(Context ctx, ChunkId chunk, uint32_t offset,
+                                           uint32_t length) {
   const BlockRange blocks = blocksOf(offset, length);
   Served served;
   auto lock = co_await lockRows(ctx, chunk, blocks, false, served);
@@ -158,7 +154,7 @@ Task<Result<OutMessage>> Service::readStripes(Context ctx, ChunkId chunk, uint32
   }
   CO_TRY(data);
   if (ctx.written && data->hole) CO_TRY(co_await checkShards(served, chunk));
-  OutMessage out = reply(ctx.target);
+  OutMessage out = gate_.reply(ctx.target);
   fillRead(out, std::move(*data));
   probe_.bytesRead += length;
   co_return out;
@@ -166,7 +162,7 @@ Task<Result<OutMessage>> Service::readStripes(Context ctx, ChunkId chunk, uint32
 
 // Where the data shards have data. Of one that nobody holds it is taken to be where any other shard
 // of the row has some: where all the others are holes, it is one.
-Task<Result<OutMessage>> Service::extentsOfStripes(Context ctx, ChunkId chunk, uint32_t offset) {
+Task<Result<OutMessage>> ErasurePool::extents(Context ctx, ChunkId chunk, uint32_t offset) {
   const auto first = static_cast<uint32_t>(offset / kBlockSize);
   Served served;
   auto lock = co_await lockRows(ctx, chunk, {first, kBlocksPerChunk}, false, served);
@@ -188,8 +184,8 @@ Task<Result<OutMessage>> Service::extentsOfStripes(Context ctx, ChunkId chunk, u
   for (uint8_t shard : ask) {
     const OsdId holder = holders.at(shard);
     auto found = holder == map_.self()
-                     ? store_.extents(inStore(chunk, shard), bytesOf(fromRow), kBlocksPerChunk)
-                     : co_await members_.extents(holder, served.group->id, chunk, bytesOf(fromRow));
+                     ? store_.extents(inStore(chunk, shard), bytesIn(fromRow), kBlocksPerChunk)
+                     : co_await members_.extents(holder, served.group->id, chunk, bytesIn(fromRow));
     CO_TRY(found);
     for (auto [at, length] : *found)
       for (uint64_t row = at / kBlockSize; row < (uint64_t{at} + length) / kBlockSize; ++row) {
@@ -215,26 +211,27 @@ Task<Result<OutMessage>> Service::extentsOfStripes(Context ctx, ChunkId chunk, u
     }
     block = to;
   }
-  OutMessage out = reply(ctx.target);
+  OutMessage out = gate_.reply(ctx.target);
   auto e = out.body<schema::OsdReply>().initExtents();
   auto list = e.initData(static_cast<uint32_t>(runs.size()));
   for (uint32_t i = 0; i < runs.size(); ++i) {
-    const uint32_t from = std::max(bytesOf(runs[i].first), offset);
+    const uint32_t from = std::max(bytesIn(runs[i].first), offset);
     list[i].setOffset(from);
-    list[i].setLength(bytesOf(runs[i].second) - from);
+    list[i].setLength(bytesIn(runs[i].second) - from);
   }
-  e.setEnd(bytesOf(end));
+  e.setEnd(bytesIn(end));
   co_return out;
 }
 
 // ---- Changing ----
 
 // Pieces lie in different stripes, so they run at once; each is whole or not at all.
-Task<Result<OutMessage>> Service::changeAll(Context ctx, Served served, ChunkId chunk,
-                                            std::vector<StripeWriter::Change> changes, Held lock) {
+Task<Result<OutMessage>> ErasurePool::changeAll(Context ctx, Served served, ChunkId chunk,
+                                                std::vector<StripeWriter::Change> changes,
+                                                Held lock) {
   const ShardLayout layout = ShardLayout::of(*erasurePool(ctx));
   auto allowed = [&]() -> Result<void> {
-    auto now = recheck(ctx, Need::kPrimary, std::nullopt);
+    auto now = gate_.recheck(ctx, Need::kPrimary, std::nullopt);
     TRY(now);
     if (now->group != served.group) return fail(Errc::kUnavailable, "the group began anew");
     return {};
@@ -253,13 +250,13 @@ Task<Result<OutMessage>> Service::changeAll(Context ctx, Served served, ChunkId 
     version = std::max(version, *done);
   }
   damage_.changed(chunk);
-  OutMessage out = reply(ctx.target);
+  OutMessage out = gate_.reply(ctx.target);
   out.body<schema::OsdReply>().setVersion(version.value);
   co_return out;
 }
 
-Task<Result<OutMessage>> Service::writeStripes(Context ctx, ChunkId chunk, uint32_t offset,
-                                               uint32_t length, Buffer payload, Bytes crcs) {
+Task<Result<OutMessage>> ErasurePool::write(Context ctx, ChunkId chunk, uint32_t offset,
+                                            uint32_t length, Buffer payload, Bytes crcs) {
   Served served;
   auto lock = co_await lockRowsToChange(ctx, chunk, blocksOf(offset, length), served);
   CO_TRY(lock);
@@ -278,8 +275,8 @@ Task<Result<OutMessage>> Service::writeStripes(Context ctx, ChunkId chunk, uint3
 }
 
 // A stripe at whose edge a block is zeroed in part is written, whole stripes between become holes.
-Task<Result<OutMessage>> Service::zeroStripes(Context ctx, ChunkId chunk, uint32_t offset,
-                                              uint32_t length) {
+Task<Result<OutMessage>> ErasurePool::zero(Context ctx, ChunkId chunk, uint32_t offset,
+                                           uint32_t length) {
   const BlockRange blocks = blocksOf(offset, length);
   Served served;
   auto lock = co_await lockRowsToChange(ctx, chunk, blocks, served);
@@ -297,10 +294,10 @@ Task<Result<OutMessage>> Service::zeroStripes(Context ctx, ChunkId chunk, uint32
       const auto at = static_cast<uint32_t>(edge.offset / kBlockSize);
       if (at < from || at >= to) continue;
       if (change.data.empty()) {
-        change.data = env_.buffers.zeroed(bytesOf(to - from));
+        change.data = env_.buffers.zeroed(bytesIn(to - from));
         change.crcs.assign(to - from, crc32cZeroBlock());
       }
-      std::memcpy(change.data.data() + bytesOf(at - from), edge.data.data(), kBlockSize);
+      std::memcpy(change.data.data() + bytesIn(at - from), edge.data.data(), kBlockSize);
       change.crcs[at - from] = edge.crcs.front();
     }
     changes.push_back(std::move(change));
@@ -319,13 +316,13 @@ Task<Result<OutMessage>> Service::zeroStripes(Context ctx, ChunkId chunk, uint32
 }
 
 // Whole stripes are cloned on each shard; what is left of others at the edges is copied.
-Task<Result<OutMessage>> Service::cloneStripes(Context ctx, Mutation what) {
+Task<Result<OutMessage>> ErasurePool::clone(Context ctx, Mutation what, bool sourceWritten) {
   const ChunkId source = what.source, target = what.chunk;
   if (source == target || what.sourceOffset != what.offset)
     co_return fail(Errc::kNotSupported,
                    "in an erasure-coded pool only the same place of another chunk is cloned");
   const BlockRange blocks = blocksOf(what.offset, what.length);
-  CO_TRY(co_await admit(ctx, Need::kPrimary, target));
+  CO_TRY(co_await gate_.admit(ctx, Need::kPrimary, target));
   const Pool* pool = erasurePool(ctx);
   if (pool == nullptr) co_return fail(Errc::kStaleEpoch, "the pool is not in the map");
   const ShardLayout layout = ShardLayout::of(*pool);
@@ -336,7 +333,7 @@ Task<Result<OutMessage>> Service::cloneStripes(Context ctx, Mutation what) {
     lock->guards.push_back(
         co_await lock->chunks.back()->lock.lock(rows.from, rows.to, id == target));
   }
-  auto served = recheck(ctx, Need::kPrimary, target);
+  auto served = gate_.recheck(ctx, Need::kPrimary, target);
   CO_TRY(served);
   CO_TRY(MapState::checkChunk(served->at, ctx.target, source));
   // Removed ids are not remembered for ever. Who asks knows the chunk from the MDS and asks again.
@@ -355,9 +352,8 @@ Task<Result<OutMessage>> Service::cloneStripes(Context ctx, Mutation what) {
       if (!data && isDamage(data.error())) {
         // A read mends it, under a lock of its own.
         lock.reset();
-        CO_TRY(
-            co_await readStripes(ctx, source, bytesOf(piece.from), bytesOf(piece.to - piece.from)));
-        co_return co_await cloneStripes(ctx, std::move(what));
+        CO_TRY(co_await read(ctx, source, bytesIn(piece.from), bytesIn(piece.to - piece.from)));
+        co_return co_await clone(ctx, std::move(what), sourceWritten);
       }
       CO_TRY(data);
       change.data = std::move(data->data);
@@ -370,12 +366,14 @@ Task<Result<OutMessage>> Service::cloneStripes(Context ctx, Mutation what) {
   co_return done;
 }
 
-Task<Result<OutMessage>> Service::allocateStripes(Context ctx, ChunkId chunk, BlockRange blocks) {
+Task<Result<OutMessage>> ErasurePool::allocate(Context ctx, ChunkId chunk, uint32_t offset,
+                                               uint32_t length) {
+  const BlockRange blocks = blocksOf(offset, length);
   Served served;
   auto lock = co_await lockRowsToChange(ctx, chunk, blocks, served);
   CO_TRY(lock);
   CO_TRY(co_await stripes_.allocate(served.group, chunk, blocks));
-  OutMessage out = reply(ctx.target);
+  OutMessage out = gate_.reply(ctx.target);
   out.body<schema::OsdReply>().setVersion(0);
   co_return out;
 }

@@ -1,0 +1,85 @@
+// Pools in which every member of a group holds one shard of each chunk: pool_kind.h.
+#pragma once
+
+#include "osd/service/damage_list.h"
+#include "osd/service/erasure/shard_rebuilder.h"
+#include "osd/service/erasure/stripe_resolver.h"
+#include "osd/service/erasure/stripe_writer.h"
+#include "osd/service/pool_kind.h"
+
+namespace cairn::osd {
+
+class ErasurePool final : public PoolKind {
+ public:
+  // All outlive it.
+  ErasurePool(const PoolParts& parts, ShardReader& shards, StagedSlots& slots, SlotSweeper& sweeper,
+              std::function<void(const Error&)> onStoreError);
+  // Waits for the changes that are answered and not made yet.
+  Task<void> close() { return stripes_.close(); }
+
+  Task<Result<OutMessage>> read(Context ctx, ChunkId chunk, uint32_t offset,
+                                uint32_t length) override;
+  Task<Result<OutMessage>> extents(Context ctx, ChunkId chunk, uint32_t offset) override;
+  Task<Result<OutMessage>> write(Context ctx, ChunkId chunk, uint32_t offset, uint32_t length,
+                                 Buffer payload, Bytes crcs) override;
+  Task<Result<OutMessage>> zero(Context ctx, ChunkId chunk, uint32_t offset,
+                                uint32_t length) override;
+  Task<Result<OutMessage>> allocate(Context ctx, ChunkId chunk, uint32_t offset,
+                                    uint32_t length) override;
+  Task<Result<OutMessage>> clone(Context ctx, Mutation what, bool sourceWritten) override;
+  [[nodiscard]] std::vector<ChunkId> removedWith(std::vector<ChunkId> chunks) const override;
+
+  [[nodiscard]] bool changesReachAll() const override;
+  [[nodiscard]] bool commits(const Pool& pool, const PlacementGroup& lists) const override;
+  [[nodiscard]] std::span<const OsdId> mayReturn(const PlacementGroup& lists) const override;
+
+  Task<Result<void>> reconcile(GroupRef group, Histories histories) override;
+  Task<Result<bool>> exists(GroupRef group, ChunkId chunk) override;
+  Task<Result<uint64_t>> bringUp(GroupRef group, ChunkId chunk, Holder member,
+                                 BlockSet blocks) override;
+
+  [[nodiscard]] Agreement agreement(const Pool& pool, const PlacementGroup& lists,
+                                    const ChunkCopies& copies) const override;
+  Task<Result<Mended>> mend(GroupRef group, ChunkId chunk) override;
+
+ private:
+  // Blocks of a chunk whose rows are locked. Damage is healed on the way if they are exclusively;
+  // otherwise it is kCorrupt as long as it is not.
+  Task<Result<ReadData>> readBlocks(GroupRef group, ChunkId chunk, BlockRange blocks);
+  Task<Result<ReadData>> readHealed(GroupRef group, ChunkId chunk, BlockRange blocks);
+  ReadData joined(const ShardLayout& layout, BlockRange blocks, const ShardRows& shards,
+                  BlockRange rows);
+  struct RowLock;
+  Task<Result<std::shared_ptr<RowLock>>> lockRows(const Context& ctx, ChunkId chunk,
+                                                  BlockRange blocks, bool exclusive,
+                                                  Served& served);
+  // The same, exclusively, for a change. kStale: the chunk was removed, or is lost.
+  Task<Result<std::shared_ptr<RowLock>>> lockRowsToChange(const Context& ctx, ChunkId chunk,
+                                                          BlockRange blocks, Served& served);
+  // kStale unless some shard is there of a chunk that was written.
+  Task<Result<void>> checkShards(const Served& served, ChunkId chunk);
+  Task<Result<OutMessage>> changeAll(Context ctx, Served served, ChunkId chunk,
+                                     std::vector<StripeWriter::Change> changes, Held lock);
+  // Null if the pool is gone.
+  [[nodiscard]] const Pool* erasurePool(const Context& ctx) const;
+
+  Env& env_;
+  Store& store_;
+  ChunkTable& chunks_;
+  MapState& map_;
+  GroupTable& groups_;
+  RequestGate& gate_;
+  MemberCalls& members_;
+  Membership& membership_;
+  Throttle& throttle_;
+  DamageList& damage_;
+  Probe& probe_;
+  ShardReader& shards_;
+  StagedSlots& slots_;
+  const std::function<void(const Error&)> onStoreError_;
+  StripeWriter stripes_;
+  StripeResolver resolver_;
+  ShardRebuilder rebuilder_;
+};
+
+}  // namespace cairn::osd

@@ -1,0 +1,108 @@
+// Everything that an OSD does differently for replicated pools (replicated/) and for erasure-coded
+// ones (erasure/). One object for each kind serves all its pools; GroupTable::kind() chooses.
+// One reactor thread. Errors: those of service.h and of MemberCalls.
+#pragma once
+
+#include <map>
+#include <span>
+
+#include "osd/service/member_calls.h"
+#include "osd/service/request_gate.h"
+
+namespace cairn::osd {
+
+class DamageList;
+class Equalizer;
+class Membership;
+class Replicator;
+class Throttle;
+
+// The parts of the service that both kinds work with. All outlive them.
+struct PoolParts {
+  Env& env;
+  Store& store;
+  ChunkTable& chunks;
+  MapState& map;
+  GroupTable& groups;
+  RequestGate& gate;
+  MemberCalls& members;
+  Membership& membership;
+  Equalizer& equalizer;
+  Replicator& replicator;
+  Throttle& throttle;
+  DamageList& damage;
+  Probe& probe;
+};
+
+// The answers of the members in sync to a new primary.
+struct Histories {
+  ChunkVersion committed;  // the greatest
+  ChunkVersion from;       // the lists hold the changes behind this number
+  ChunkVersion last;       // the greatest number that any member has seen
+  std::vector<Changed> here;
+  std::vector<std::pair<OsdId, std::vector<Changed>>> others;
+};
+
+// One member's copy or shard of a chunk, as the member lists it.
+struct ChunkCopy {
+  ChunkVersion version;
+  uint32_t blocks = 0;  // that have a place; 0 unless sizes were asked for
+  bool operator==(const ChunkCopy&) const = default;
+};
+using ChunkCopies = std::map<OsdId, ChunkCopy>;
+
+// The verdict of a light scrub on one chunk.
+struct Agreement {
+  bool exists = false;
+  bool versions = false, sizes = false;  // they fit together
+};
+
+struct Mended {
+  uint64_t blocks = 0;
+  std::vector<BlockRange> lost;  // cannot be repaired
+};
+
+class PoolKind {
+ public:
+  virtual ~PoolKind() = default;
+
+  // ---- Requests of clients, at the primary. Requires: ranges and checksums are checked ----
+  virtual Task<Result<OutMessage>> read(Context ctx, ChunkId chunk, uint32_t offset,
+                                        uint32_t length) = 0;
+  virtual Task<Result<OutMessage>> extents(Context ctx, ChunkId chunk, uint32_t offset) = 0;
+  virtual Task<Result<OutMessage>> write(Context ctx, ChunkId chunk, uint32_t offset,
+                                         uint32_t length, Buffer payload, Bytes crcs) = 0;
+  virtual Task<Result<OutMessage>> zero(Context ctx, ChunkId chunk, uint32_t offset,
+                                        uint32_t length) = 0;
+  virtual Task<Result<OutMessage>> allocate(Context ctx, ChunkId chunk, uint32_t offset,
+                                            uint32_t length) = 0;
+  virtual Task<Result<OutMessage>> clone(Context ctx, Mutation what, bool sourceWritten) = 0;
+  // The chunks, and the others that are removed with them. Ascending, if `chunks` is.
+  [[nodiscard]] virtual std::vector<ChunkId> removedWith(std::vector<ChunkId> chunks) const = 0;
+
+  // ---- Members ----
+  // True if every change goes to every member, so that one member's history is the group's.
+  [[nodiscard]] virtual bool changesReachAll() const = 0;
+  // Whether the data of an active group is committed with these members in sync.
+  [[nodiscard]] virtual bool commits(const Pool& pool, const PlacementGroup& lists) const = 0;
+  // Absent members that the MDS may add to those in sync without a recovery (mds/ops/groups.h).
+  [[nodiscard]] virtual std::span<const OsdId> mayReturn(const PlacementGroup& lists) const = 0;
+
+  // ---- Peering and recovery ----
+  // Gives each change that is not committed one outcome on all members in sync. A member that fails
+  // is taken out of the group.
+  virtual Task<Result<void>> reconcile(GroupRef group, Histories histories) = 0;
+  virtual Task<Result<bool>> exists(GroupRef group, ChunkId chunk) = 0;
+  // Makes these blocks of a joining member's chunk right, under the throttle. Returns the bytes sent.
+  virtual Task<Result<uint64_t>> bringUp(GroupRef group, ChunkId chunk, Holder member,
+                                         BlockSet blocks) = 0;
+
+  // ---- Scrub ----
+  [[nodiscard]] virtual Agreement agreement(const Pool& pool, const PlacementGroup& lists,
+                                            const ChunkCopies& copies) const = 0;
+  // Reads all of the chunk on all members in sync, and repairs it. Damage is no error.
+  // Requires: no other call of it runs.
+  virtual Task<Result<Mended>> mend(GroupRef group, ChunkId chunk) = 0;
+};
+
+}  // namespace cairn::osd

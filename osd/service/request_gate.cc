@@ -1,0 +1,144 @@
+#include "osd/service/request_gate.h"
+
+#include <algorithm>
+
+#include "common/crc/crc32c.h"
+#include "osd/service/erasure/shard_ids.h"
+#include "osd/service/request_checks.h"
+
+namespace cairn::osd {
+
+namespace {
+constexpr Duration kActivation = 1s;
+}  // namespace
+
+OutMessage RequestGate::reply(const Target& target) const {
+  OutMessage m;
+  auto body = m.body<schema::OsdReply>();
+  body.setNearlyFull(store_.space().nearlyFull);
+  auto group = map_.map() ? map_.map()->group(target.pool, target.pg) : fail(Errc::kNotFound);
+  if (!group) return m;
+  body.setPgEpoch((*group)->epoch.value);
+  // Others ask their own peers: what one has heard of us comes from us.
+  const auto& members = (*group)->osds;
+  if (!members.empty() && members.front() == map_.self() &&
+      std::ranges::any_of(members, [this](OsdId id) { return peers_.isNearlyFull(id); }))
+    body.setNearlyFull(true);
+  return m;
+}
+
+Result<void> RequestGate::checkFence(const Context& ctx) {
+  if (!map_.map() || !map_.map()->fenced(ctx.session)) return {};
+  ++probe_.refusedFenced;
+  return fail(Errc::kSessionExpired, "osd." + std::to_string(map_.self().value) + ": session " +
+                                         std::to_string(ctx.session.value) +
+                                         " expired and is fenced in map epoch " +
+                                         std::to_string(map_.epoch().value));
+}
+
+Result<Served> RequestGate::recheck(const Context& ctx, Need need, std::optional<ChunkId> chunk) {
+  if (closed_) return fail(Errc::kUnavailable, "the OSD is stopping; try again");
+  if (env_.reactor.now() >= ctx.deadline)
+    return fail(Errc::kTimeout, "the request waited longer than its sender");
+  TRY(checkFence(ctx));
+  auto at = map_.check(ctx.target, need);
+  if (!at && at.error().code == Errc::kStaleEpoch) ++probe_.refusedStale;
+  TRY(at);
+  if (chunk) TRY(MapState::checkChunk(*at, ctx.target, unstaged(*chunk)));
+  const GroupId id{ctx.target.pool, ctx.target.pg};
+  const GroupId stored = inStore(id, at->group->shardOf(map_.self()));
+  auto givenUp = isGivenUp(store_, *at->group, stored);
+  TRY(givenUp);
+  if (*givenUp || dropping_(stored))
+    return fail(Errc::kBusyTryLater, "what was left of the group here is being removed; try again");
+  Served served{std::move(*at), need == Need::kPrimary ? groups_.find(id) : nullptr};
+  if (need == Need::kPrimary && (!served.group || !served.group->committable))
+    return fail(Errc::kUnavailable,
+                "osd." + std::to_string(map_.self().value) + ": group " +
+                    std::to_string(id.pool.value) + "." + std::to_string(id.pg.value) +
+                    " is not ready: its members are being made equal, or are too few; try again");
+  return served;
+}
+
+Task<Result<Served>> RequestGate::admit(const Context& ctx, Need need,
+                                        std::optional<ChunkId> chunk) {
+  const MapEpoch wanted = std::max(ctx.target.epoch, ctx.mapEpoch);
+  if (map_.leased() && wanted > map_.epoch()) {
+    (void)co_await source_.refresh(wanted);
+    if (wanted > map_.epoch())
+      co_return fail(Errc::kUnavailable,
+                     "map epoch " + std::to_string(wanted.value) + " has not reached osd." +
+                         std::to_string(map_.self().value) + " yet, which is at " +
+                         std::to_string(map_.epoch().value) + "; try again");
+  }
+  if (need == Need::kPrimary) {
+    const TimePoint until = std::min(ctx.deadline, env_.reactor.now() + kActivation);
+    const GroupId id{ctx.target.pool, ctx.target.pg};
+    while (env_.reactor.now() < until) {
+      GroupRef group = groups_.find(id);
+      if (!group || group->committable || !map_.check(ctx.target, need)) break;
+      (void)co_await group->changed.event().waitFor(until - env_.reactor.now());
+    }
+  }
+  co_return recheck(ctx, need, chunk);
+}
+
+Task<Locked> RequestGate::lock(const Mutation& m) {
+  struct Part {
+    ChunkId chunk;
+    BlockRange range;
+    bool exclusive;
+  };
+  std::vector<Part> parts;
+  if (m.kind == Mutation::Kind::kRemove) {
+    for (ChunkId id : m.removed) parts.push_back({id, {0, kBlocksPerChunk}, true});
+  } else if (m.kind != Mutation::Kind::kNone) {
+    parts.push_back({m.chunk, blocksOf(m.offset, m.length), true});
+  }
+  if (m.kind == Mutation::Kind::kClone) {
+    const BlockRange read = blocksOf(m.sourceOffset, m.length);
+    BlockRange& changed = parts.front().range;
+    // Within one chunk both ranges, and what lies between, in one step: a second lock could wait
+    // behind somebody who waits for the first.
+    if (m.source == m.chunk)
+      changed = {std::min(changed.from, read.from), std::max(changed.to, read.to)};
+    else
+      parts.push_back({m.source, read, false});
+  }
+  std::ranges::sort(parts, {}, &Part::chunk);
+  Locked locked;
+  locked.chunks.reserve(parts.size());
+  locked.guards.reserve(parts.size());
+  for (const Part& p : parts) {
+    locked.chunks.push_back(chunks_.use(p.chunk));
+    locked.guards.push_back(
+        co_await locked.chunks.back()->lock.lock(p.range.from, p.range.to, p.exclusive));
+  }
+  co_return locked;
+}
+
+void fillRead(OutMessage& out, ReadData data) {
+  auto r = out.body<schema::OsdReply>().initRead();
+  r.setVersion(data.version.value);
+  r.setHole(data.hole);
+  if (data.hole) return;
+  Bytes crcs = crcBytes(data.crcs);
+  r.setCrcs(capnp::Data::Reader(crcs.data(), crcs.size()));
+  out.addPayload(std::move(data.data));
+}
+
+Result<OutMessage> answerExtents(OutMessage out, Store& store, ChunkId stored, uint32_t offset) {
+  auto found = store.extents(stored, offset, kMaxExtents);
+  TRY(found);
+  auto e = out.body<schema::OsdReply>().initExtents();
+  auto list = e.initData(static_cast<uint32_t>(found->size()));
+  for (uint32_t i = 0; i < found->size(); ++i) {
+    list[i].setOffset((*found)[i].first);
+    list[i].setLength((*found)[i].second);
+  }
+  const bool all = found->size() < kMaxExtents;
+  e.setEnd(all ? static_cast<uint32_t>(kChunkSize) : found->back().first + found->back().second);
+  return out;
+}
+
+}  // namespace cairn::osd

@@ -1,0 +1,86 @@
+// The steps that every data request takes, in any kind of pool: the checks of map, lease and fence
+// (service.h), the locks, and the frame of the answer. One reactor thread.
+#pragma once
+
+#include <functional>
+
+#include "osd/service/chunk_table.h"
+#include "osd/service/group_table.h"
+#include "osd/service/mds_link.h"
+#include "osd/service/mutation.h"
+#include "osd/service/peers.h"
+#include "osd/service/probe.h"
+
+namespace cairn::osd {
+
+// A request's frame of reference.
+struct Context {
+  Target target;
+  TimePoint deadline;  // the sender waits no longer
+  SessionId session;   // of the client that asks; none for everybody else
+  MapEpoch mapEpoch;   // our map is to be at least this new
+  bool written;        // the sender knows that data was stored in the chunk
+};
+
+// Where a request is served: the group in the map, and, for the primary, its primaryship.
+struct Served {
+  Placement at;
+  GroupRef group;
+};
+
+// The blocks of one or more chunks that a mutation reads and changes.
+struct Locked {
+  std::vector<ChunkTable::Ref> chunks;
+  std::vector<RangeLock::Guard> guards;  // after the chunks: released first
+};
+
+class RequestGate {
+ public:
+  // All outlive it. `dropping`: whether the group, by its name in the store, is being removed.
+  RequestGate(Env& env, Store& store, ChunkTable& chunks, MapState& map, MapSource& source,
+              GroupTable& groups, Peers& peers, Probe& probe, std::function<bool(GroupId)> dropping)
+      : env_(env),
+        store_(store),
+        chunks_(chunks),
+        map_(map),
+        source_(source),
+        groups_(groups),
+        peers_(peers),
+        probe_(probe),
+        dropping_(std::move(dropping)) {}
+
+  // Map, lease and fence, refreshing the map when the sender's is newer; the primary also waits
+  // until the group is active. Waits for one answer of an MDS at the most, or for the lack of it,
+  // and for activation as long as the sender does, a second at most. No chunk: those of the group.
+  Task<Result<Served>> admit(const Context& ctx, Need need, std::optional<ChunkId> chunk);
+  // The same without waiting: to be asked once the lock is held.
+  Result<Served> recheck(const Context& ctx, Need need, std::optional<ChunkId> chunk);
+  Task<Locked> lock(const Mutation& m);
+  [[nodiscard]] OutMessage reply(const Target& target) const;
+  // Every later check fails.
+  void close() { closed_ = true; }
+
+ private:
+  // kSessionExpired if the sender is fenced.
+  Result<void> checkFence(const Context& ctx);
+
+  Env& env_;
+  Store& store_;
+  ChunkTable& chunks_;
+  MapState& map_;
+  MapSource& source_;
+  GroupTable& groups_;
+  Peers& peers_;
+  Probe& probe_;
+  const std::function<bool(GroupId)> dropping_;
+  bool closed_ = false;
+};
+
+inline constexpr size_t kMaxExtents = 1024;  // of an answer
+
+// Makes `out` the answer to a read.
+void fillRead(OutMessage& out, ReadData data);
+// Makes `out` the answer to extents, from this store alone.
+Result<OutMessage> answerExtents(OutMessage out, Store& store, ChunkId stored, uint32_t offset);
+
+}  // namespace cairn::osd
