@@ -60,17 +60,24 @@ Result<Served> RequestGate::recheck(const Context& ctx, Need need, std::optional
   return served;
 }
 
+bool RequestGate::isBehind(const Context& ctx) const {
+  return map_.leased() && std::max(ctx.target.epoch, ctx.mapEpoch) > map_.epoch();
+}
+
+Task<Result<void>> RequestGate::catchUp(const Context& ctx) {
+  const MapEpoch wanted = std::max(ctx.target.epoch, ctx.mapEpoch);
+  (void)co_await source_.refresh(wanted);
+  if (wanted > map_.epoch())
+    co_return fail(Errc::kUnavailable,
+                   "map epoch " + std::to_string(wanted.value) + " has not reached osd." +
+                       std::to_string(map_.self().value) + " yet, which is at " +
+                       std::to_string(map_.epoch().value) + "; try again");
+  co_return Result<void>{};
+}
+
 Task<Result<Served>> RequestGate::admit(const Context& ctx, Need need,
                                         std::optional<ChunkId> chunk) {
-  const MapEpoch wanted = std::max(ctx.target.epoch, ctx.mapEpoch);
-  if (map_.leased() && wanted > map_.epoch()) {
-    (void)co_await source_.refresh(wanted);
-    if (wanted > map_.epoch())
-      co_return fail(Errc::kUnavailable,
-                     "map epoch " + std::to_string(wanted.value) + " has not reached osd." +
-                         std::to_string(map_.self().value) + " yet, which is at " +
-                         std::to_string(map_.epoch().value) + "; try again");
-  }
+  if (isBehind(ctx)) CO_TRY(co_await catchUp(ctx));
   if (need == Need::kPrimary) {
     const TimePoint until = std::min(ctx.deadline, env_.reactor.now() + kActivation);
     const GroupId id{ctx.target.pool, ctx.target.pg};

@@ -55,6 +55,9 @@ class RequestGate {
   Task<Result<Served>> admit(const Context& ctx, Need need, std::optional<ChunkId> chunk);
   // The same without waiting: to be asked once the lock is held.
   Result<Served> recheck(const Context& ctx, Need need, std::optional<ChunkId> chunk);
+  // The first step of admit(): whether the sender's map is newer, and the fetch of it.
+  [[nodiscard]] bool isBehind(const Context& ctx) const;
+  Task<Result<void>> catchUp(const Context& ctx);
   Task<Locked> lock(const Mutation& m);
   [[nodiscard]] OutMessage reply(const Target& target) const;
   // Every later check fails.

@@ -232,6 +232,9 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
       SessionId{body.getSession()},
       MapEpoch{body.getMapEpoch()},
       body.getWritten()};
+  // The pool's kind decides how data is stored, so a new pool must be known before it is chosen.
+  if (gate_.isBehind(ctx) && groups_.pool({ctx.target.pool, ctx.target.pg}) == nullptr)
+    CO_TRY(co_await gate_.catchUp(ctx));
   switch (body.which()) {
     case schema::OsdRequest::READ: {
       auto r = body.getRead();

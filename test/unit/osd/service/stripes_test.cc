@@ -206,3 +206,18 @@ TEST_CASE("stripes: a full member refuses, and nothing has changed") {
   m.check();
   CHECK(c.group().osds.size() == 6);
 }
+
+TEST_CASE("a write to a pool that the primary has not heard of is stored as stripes") {
+  TestCluster c(TestCluster::Stripes{2, 1, 4});
+  Pool added = c.mds.map.pools[kPool];
+  added.id = PoolId{2};
+  c.mds.newEpoch();
+  c.epoch = added.pgs[0].epoch = c.mds.map.epoch;
+  c.mds.map.pools[added.id] = added;
+  const auto data = bytesOf(8 * kB, 1);
+  OutMessage write = c.writeRequest(42, 0, data);
+  write.body<schema::OsdRequest>().setPool(added.id.value);
+  REQUIRE(c.ask(1, std::move(write)));
+  checkWords(c, 42, 4);
+  CHECK(shard(c, 2, 42, 4) == std::vector(data.begin() + 4 * kB, data.end()));
+}
