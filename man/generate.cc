@@ -163,8 +163,8 @@ void writeMountOptions() {
 }  // namespace
 
 int main(int argc, char** argv) {
-  const auto tables = {cairn::mdsSettings(), cairn::osdSettings(), cairn::clientSettings(),
-                       cairn::nbdSettings(), cairn::gatewaySettings()};
+  const auto tables = {cairn::mdsSettings(), cairn::osdSettings(),     cairn::clientSettings(),
+                       cairn::nbdSettings(), cairn::gatewaySettings(), cairn::tierdSettings()};
   if (argc == 2 && std::strcmp(argv[1], "--names") == 0) {
     for (auto table : tables)
       for (const Setting& s : table) std::printf("%s\n", std::string(s.name).c_str());
@@ -187,6 +187,7 @@ int main(int argc, char** argv) {
   writeSection("client", "A MOUNT", cairn::clientSettings());
   writeSection("nbd", "THE BLOCK DEVICE SERVER", cairn::nbdSettings());
   writeSection("gateway", "THE GATEWAY", cairn::gatewaySettings());
+  writeSection("tierd", "THE TIERING DAEMON", cairn::tierdSettings());
   std::fputs(kTail, stdout);
   return std::fflush(stdout) == 0 ? 0 : 1;
 }

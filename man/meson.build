@@ -1,6 +1,6 @@
 # Hand-written pages, and cairn.conf(5), which the tables of settings write themselves.
 install_man('cairn.1', 'cairn-posix.7', 'cairn-timeseries.7', 'cairn-mds.8', 'cairn-osd.8')
-install_man('cairn-nbd.8', 'cairn-gateway.8')
+install_man('cairn-nbd.8', 'cairn-gateway.8', 'cairn-tierd.8')
 
 conf_page_generator = executable('generate_conf_page', 'generate.cc', dependencies: dep_common)
 mount_page = custom_target('mount.cairn.8',
@@ -29,4 +29,5 @@ test('man', find_program('python3'), suite: 'lint', timeout: 60,
          meson.project_build_root() / 'mds/cairn-mds',
          meson.project_build_root() / 'osd/cairn-osd',
          meson.project_build_root() / 'tools/nbd/cairn-nbd',
+         meson.project_build_root() / 'tools/tierd/cairn-tierd',
          meson.project_build_root() / 'tools/gateway/cairn-gateway'])

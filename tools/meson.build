@@ -1,5 +1,6 @@
 subdir('nbd')
 subdir('gateway')
+subdir('tierd')
 
 cairn_sources = files(
   'cairn/main.cc', 'cairn/command.cc', 'cairn/output.cc', 'cairn/embedded.cc', 'cairn/find_cluster.cc', 'cairn/daemon_process.cc', 'cairn/spawn.cc',
@@ -8,9 +9,10 @@ cairn_sources = files(
   'cairn/chunk_findings.cc', 'cairn/stored_chunks.cc', 'cairn/erasure_code.cc', 'cairn/fsck_repair.cc',
   'cairn/second_look.cc', 'cairn/fsck.cc', 'cairn/key.cc', 'cairn/mds.cc', 'cairn/view.cc')
 cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc')
+cairn_sources += files('cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')
 
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.
 cairn_sources += files('cairn/sync.cc')
 cairn = executable('cairn', cairn_sources, include_directories: root_inc,
-  dependencies: [dep_common, dep_client_fuse, dep_client_views, dep_nbd, dep_cli11, dep_json], install: true,
+  dependencies: [dep_common, dep_client_fuse, dep_client_views, dep_nbd, dep_tierd, dep_cli11, dep_json], install: true,
   override_options: edge_options + ['unity=on', 'unity_size=100'])

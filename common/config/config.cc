@@ -47,8 +47,8 @@ size_t editDistance(std::string_view a, std::string_view b) {
 // The settings of all programs: one file may serve several of them, so a key of another program is
 // no mistake.
 const Setting* findAnywhere(std::span<const Setting> table, std::string_view name) {
-  for (auto list :
-       {table, mdsSettings(), osdSettings(), clientSettings(), nbdSettings(), gatewaySettings()})
+  for (auto list : {table, mdsSettings(), osdSettings(), clientSettings(), nbdSettings(),
+                    gatewaySettings(), tierdSettings()})
     for (const Setting& s : list)
       if (s.name == name) return &s;
   return nullptr;
@@ -61,8 +61,8 @@ std::string unknownKey(std::span<const Setting> table, std::string_view name) {
   constexpr size_t kLongestName = 64;  // compared names: a file may hold anything
   std::string_view best;
   size_t bestDistance = SIZE_MAX;
-  for (auto list :
-       {table, mdsSettings(), osdSettings(), clientSettings(), nbdSettings(), gatewaySettings()}) {
+  for (auto list : {table, mdsSettings(), osdSettings(), clientSettings(), nbdSettings(),
+                    gatewaySettings(), tierdSettings()}) {
     for (const Setting& s : list) {
       if (name.size() > kLongestName) continue;
       size_t distance = editDistance(name, s.name);

@@ -233,6 +233,33 @@ constexpr Setting kNbd[] = {
      kLogLevels},
 };
 
+constexpr Setting kTierd[] = {
+    {"tierd.mds", "Addresses of the metadata servers.", Unit::kEndpoints, "127.0.0.1:7700"},
+    {"tierd.key",
+     "File with the cluster's secret key, as client.key. Unset: the file that the metadata server "
+     "names, if root or the user of the daemon owns it.",
+     Unit::kPath, ""},
+    {"tierd.key_required",
+     "Whether servers without the key are refused. False only while a cluster that had no key gets "
+     "one.",
+     Unit::kBool, "true"},
+    {"tierd.interval",
+     "Time between two looks for changed directories. A file that comes due, a new rule and a pool "
+     "above its high mark are noticed earlier.",
+     Unit::kDuration, "10s", kSecond, 24 * kHour},
+    {"tierd.share",
+     "Per cent of the time in which data moves while clients are busy. 100: moves never rest.",
+     Unit::kCount, "10", 1, 100},
+    {"tierd.while_exists",
+     "The daemon ends when this file is removed. An embedded cluster names its own, so that the "
+     "daemon does not outlive it.",
+     Unit::kPath, ""},
+    {"tierd.metrics_listen", "Address and port of /metrics and /healthz. Empty: none.",
+     Unit::kEndpoint, "127.0.0.1:7721"},
+    {"tierd.log_level", "The least important messages that are logged.", Unit::kChoice, "info", 0,
+     0, kLogLevels},
+};
+
 constexpr Setting kGateway[] = {
     {"gateway.mds", "Addresses of the metadata servers.", Unit::kEndpoints, ""},
     {"gateway.listen",
@@ -273,6 +300,9 @@ std::span<const Setting> osdSettings() {
 }
 std::span<const Setting> clientSettings() {
   return kClient;
+}
+std::span<const Setting> tierdSettings() {
+  return kTierd;
 }
 std::span<const Setting> gatewaySettings() {
   return kGateway;

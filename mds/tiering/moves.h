@@ -18,15 +18,17 @@ namespace cairn::mds {
 
 class Moves {
  public:
-  // All references outlive it. A session that was not heard for `silence` gets no recall for a move.
+  // All references outlive it. A session that was not heard for `silence` gets no recall for a
+  // move.
   Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, const Sessions& sessions,
         MoveJournal& journal, Duration silence);
 
-  // Before the first request. Redoes the journal in restored metadata, and releases all lent chunks.
+  // Before the first request. Redoes the journal in restored metadata, and releases all lent
+  // chunks.
   Task<Result<void>> recover();
 
-  // Errors: kStale, kInvalid, kBusy (the message says what is in the way), kWouldBlock (another move
-  // of the file is under way).
+  // Errors: kStale, kInvalid, kBusy (the message says what is in the way), kWouldBlock (another
+  // move of the file is under way).
   Task<Result<void>> begin(schema::TierRequest::BeginMove::Reader args, Caller& caller,
                            schema::TierReply::Move::Builder reply);
   // kLeaseLost: the move cannot succeed any more.

@@ -1,5 +1,6 @@
-// Chooses another pool for new chunks while their own is full, under rules that allow it. The choice
-// goes into the command, because the fill of OSDs is not part of the state machine. One thread.
+// Chooses another pool for new chunks while their own is full, under rules that allow it. The
+// choice goes into the command, because the fill of OSDs is not part of the state machine. One
+// thread.
 #pragma once
 
 #include <set>

@@ -13,7 +13,7 @@ import sys
 
 import tree
 
-SECTIONS = {"cairn": 1, "cairn-mds": 8, "cairn-osd": 8, "cairn-nbd": 8, "cairn-gateway": 8}
+SECTIONS = {"cairn": 1, "cairn-mds": 8, "cairn-osd": 8, "cairn-nbd": 8, "cairn-gateway": 8, "cairn-tierd": 8}
 FLAG = re.compile(r"(?<![\w-])(--[a-z][a-z0-9-]*|-[A-Za-z])(?![\w-])")
 
 
@@ -139,7 +139,7 @@ def check_settings(page, settings):
     for name in names:
         if not re.search(rf"^\.B {re.escape(name)}$", text, re.M):
             yield f"cairn.conf.5: no entry for {name}"
-    for name in re.findall(r"^\.B ((?:mds|osd|client|nbd|gateway)\.\S+)$", text, re.M):
+    for name in re.findall(r"^\.B ((?:mds|osd|client|nbd|gateway|tierd)\.\S+)$", text, re.M):
         if name not in names:
             yield f"cairn.conf.5: there is no setting {name}"
 
@@ -153,7 +153,7 @@ def check_readers(settings):
     shared = "".join(tree.text(p) for p in tree.files(".cc", under=("common",)) if "daemon" in p.parts)
     for name in run.stdout.split():
         section, key = name.split(".", 1)
-        if f'"{name}"' not in code and not (section in ("mds", "osd", "nbd", "gateway") and f'".{key}"' in shared):
+        if f'"{name}"' not in code and not (section in ("mds", "osd", "nbd", "gateway", "tierd") and f'".{key}"' in shared):
             yield f"common/config/tables.cc: nothing reads {name}"
 
 

@@ -68,7 +68,8 @@ Result<Embedded> Embedded::load(const std::string& directory) {
     e.mount = nameIn(j, "mount");
     e.cluster = j.value("cluster", "");
     e.osdBytes = j.value("osd_bytes", uint64_t{0});
-    for (const auto& o : j.at("osds")) e.osds.push_back({o.at("number"), o.at("port")});
+    for (const auto& o : j.at("osds"))
+      e.osds.push_back({o.at("number"), o.at("port"), o.value("class", "ssd")});
   } catch (const nlohmann::json::exception& x) {
     return fail(Errc::kCorrupt, file + ": " + x.what());
   }
@@ -85,7 +86,8 @@ Result<void> Embedded::save() const {
   setName(j, "mount", mount);
   if (!cluster.empty()) j["cluster"] = cluster;
   j["osds"] = nlohmann::json::array();
-  for (const auto& o : osds) j["osds"].push_back({{"number", o.number}, {"port", o.port}});
+  for (const auto& o : osds)
+    j["osds"].push_back({{"number", o.number}, {"port", o.port}, {"class", o.deviceClass}});
   std::string file = path("embedded.json"), fresh = file + ".new", text = j.dump(2) + "\n";
   int fd = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
   if (fd < 0) return fail(errnoError(errno, fresh));

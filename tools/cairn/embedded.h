@@ -22,6 +22,7 @@ namespace cairn::tools {
 struct EmbeddedOsd {
   unsigned number = 0;  // directory osdN
   uint16_t port = 0;
+  std::string deviceClass = "ssd";
 };
 
 class Embedded {

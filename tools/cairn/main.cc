@@ -5,6 +5,7 @@
 
 #include "common/daemon/daemon.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/tier.h"
 
 int main(int argc, char** argv) {
   using namespace cairn::tools;
@@ -35,6 +36,7 @@ int main(int argc, char** argv) {
   addFsckCommand(app, exitCode);
   addMdsCommand(app, exitCode);
   addSnapshotCommand(app, exitCode);
+  tier::addCommand(app, exitCode);
   addKeyCommand(app, exitCode);
   addViewCommand(app, exitCode);
   try {

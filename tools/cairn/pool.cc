@@ -13,6 +13,7 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/erasure_code.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/tier.h"
 
 namespace cairn::tools {
 
@@ -129,18 +130,21 @@ Task<Result<void>> layoutGet(Env& env, MountedPath at, std::string path, bool as
   const Pool* p = f->cluster.map.pool(f->pool);
   std::string redundancy = p == nullptr ? "?" : p->redundancy();
   const uint32_t stripeUnit = p == nullptr ? 0 : p->stripeUnit;
-  if (asJson) {
     nlohmann::json j = {
         {"pool", poolName(*f, f->pool)}, {"redundancy", redundancy}, {"chunk_bytes", kChunkSize}};
-    if (stripeUnit != 0) j["stripe_unit_bytes"] = stripeUnit;
-    setName(j, "path", path);
-    printJson(j);
-  } else
-    std::cout << shownName(path) << ": pool " << poolName(*f, f->pool) << " (" << redundancy
-              << "), chunks of " << formatBytes(kChunkSize)
-              << (stripeUnit == 0 ? "" : ", stripe units of " + formatBytes(stripeUnit))
-              << (at.isDirectory ? "; new files in it inherit this" : "") << "\n";
-  co_return Result<void>{};
+    std::string rule;
+    CO_TRY(co_await tier::describe(env, at, path, j, rule));
+    if (asJson) {
+      if (stripeUnit != 0) j["stripe_unit_bytes"] = stripeUnit;
+      setName(j, "path", path);
+      printJson(j);
+    } else
+      std::cout << shownName(path) << ": pool " << poolName(*f, f->pool) << " (" << redundancy
+                << "), chunks of " << formatBytes(kChunkSize)
+                << (stripeUnit == 0 ? "" : ", stripe units of " + formatBytes(stripeUnit))
+                << (at.isDirectory ? "; new files in it inherit this" : "") << "\n"
+                << rule;
+    co_return Result<void>{};
 }
 
 Task<Result<void>> layoutSet(Env& env, MountedPath at, std::string path, std::string pool) {
@@ -202,18 +206,26 @@ Task<void> askVersions(Env& env, const FileView& f, ChunkView& chunk) {
   }
 }
 
+// The pool of all chunks; if they lie in several, or there are none, the pool of new chunks.
+PoolId dataPool(const FileView& f, const std::vector<ChunkView>& chunks) {
+  std::set<PoolId> pools;
+  for (const ChunkView& c : chunks)
+    if (c.index * kChunkSize < f.size) pools.insert(c.pool);
+  return pools.size() == 1 ? *pools.begin() : f.pool;
+}
+
 void printFile(const std::string& path, const FileView& f, const std::vector<ChunkView>& chunks) {
   char mode[8];
   std::snprintf(mode, sizeof mode, "%06o", f.mode);
   std::cout << shownName(path) << "\n  inode " << f.ino << ", mode " << mode << ", links "
             << f.nlink << ", owner " << f.uid << ":" << f.gid << "\n  size " << f.size << " bytes ("
             << formatBytes(f.size) << "), modified " << timeText(f.mtimeNs) << "\n  pool "
-            << poolName(f, f.pool) << ", " << f.chunkCount << " chunks\n";
+            << poolName(f, dataPool(f, chunks)) << ", " << f.chunkCount << " chunks\n";
   if (chunks.empty()) return;
   const bool shards = std::ranges::any_of(chunks, [](const auto& c) { return !c.shards.empty(); });
   std::vector<std::vector<std::string>> rows = {
       {"  INDEX", "CHUNK", "GROUP", shards ? "OSDS:SHARDS (primary first)" : "OSDS (primary first)",
-       "VERSIONS"}};
+       "VERSIONS", "POOL"}};
   for (const auto& c : chunks) {
     std::string osds, versions;
     for (size_t i = 0; i < c.osds.size(); ++i)
@@ -221,8 +233,8 @@ void printFile(const std::string& path, const FileView& f, const std::vector<Chu
               (c.shards.empty() ? "" : ":" + std::to_string(c.shards[i]));
     for (const auto& v : c.versions) versions += (versions.empty() ? "" : ",") + v;
     rows.push_back({"  " + std::to_string(c.index), std::to_string(c.id.value),
-                    std::to_string(c.pool.value) + "." + std::to_string(c.pg.value), osds,
-                    versions});
+                    std::to_string(c.pool.value) + "." + std::to_string(c.pg.value), osds, versions,
+                    poolName(f, c.pool)});
   }
   printTable(rows);
 }
@@ -287,7 +299,7 @@ Task<Result<void>> statPath(Env& env, MountedPath at, std::string path, bool asJ
                       {"uid", f->uid},
                       {"gid", f->gid},
                       {"size", f->size},
-                      {"pool", poolName(*f, f->pool)},
+                      {"pool", poolName(*f, dataPool(*f, chunks))},
                       {"snapshots", snapshots},
                       {"chunks", nlohmann::json::array()}};
   for (const auto& c : chunks) {
@@ -295,6 +307,7 @@ Task<Result<void>> statPath(Env& env, MountedPath at, std::string path, bool asJ
     for (OsdId id : c.osds) osds.push_back(id.value);
     j["chunks"].push_back({{"index", c.index},
                            {"id", c.id.value},
+                           {"pool", poolName(*f, c.pool)},
                            {"pg", std::to_string(c.pool.value) + "." + std::to_string(c.pg.value)},
                            {"osds", osds},
                            {"versions", c.versions}});

@@ -42,6 +42,7 @@ struct UpOptions {
   std::string data, mount, osdSize;
   unsigned osds = 0, replicas = 0, mds = 1;
   bool secure = false;  // give a key to a cluster that has none
+  Words classes;        // of the OSDs in their order; repeated if there are more OSDs
 };
 
 void step(const std::string& text) {
@@ -70,7 +71,11 @@ Result<uint64_t> defaultOsdBytes(const std::string& directory, unsigned osds) {
   return each;
 }
 
-Result<void> addOsds(Embedded& e, unsigned wanted) {
+std::string classAt(const Words& classes, size_t position) {
+  return classes.empty() ? "ssd" : classes[position % classes.size()];
+}
+
+Result<void> addOsds(Embedded& e, unsigned wanted, const Words& classes) {
   while (e.osds.size() < wanted) {
     auto port = freePort();
     TRY(port);
@@ -78,7 +83,7 @@ Result<void> addOsds(Embedded& e, unsigned wanted) {
     for (const auto& o : e.osds) taken = taken || o.port == *port;
     if (taken) continue;
     unsigned number = e.osds.empty() ? 1 : e.osds.back().number + 1;
-    e.osds.push_back({number, *port});
+    e.osds.push_back({number, *port, classAt(classes, e.osds.size())});
   }
   return {};
 }
@@ -99,6 +104,10 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
     return fail(Errc::kNotSupported,
                 "--mds " + std::to_string(o.mds) +
                     ": this release runs one metadata server; leave --mds out");
+  if (o.osds != 0 && o.classes.size() > o.osds)
+    return fail(Errc::kInvalid, "--osd-class names " + std::to_string(o.classes.size()) +
+                                    " OSDs, and --osds is " + std::to_string(o.osds) +
+                                    "; leave --osds out");
   Embedded e = Embedded::make(directory);
   if (Embedded::exists(directory)) {
     auto loaded = Embedded::load(directory);
@@ -113,6 +122,11 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
       return fail(Errc::kInvalid, directory + ": this cluster has " +
                                       std::to_string(e.osds.size()) +
                                       " OSDs; --osds can add to them, not take away");
+    for (size_t i = 0; i < e.osds.size() && !o.classes.empty(); ++i)
+      if (e.osds[i].deviceClass != classAt(o.classes, i))
+        return fail(Errc::kInvalid, directory + ": osd" + std::to_string(e.osds[i].number) +
+                                        " keeps its class " + e.osds[i].deviceClass +
+                                        "; add others: cairn osd add --class CLASS");
   } else {
     std::error_code ec;
     if (std::filesystem::exists(directory, ec) && !std::filesystem::is_empty(directory, ec))
@@ -120,7 +134,8 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
           Errc::kExists,
           directory +
               ": not empty and no cluster of ours; choose an empty or new directory with --data");
-    unsigned osds = o.osds == 0 ? 3 : o.osds;
+    unsigned osds = o.osds;
+    if (osds == 0) osds = o.classes.size() > 1 ? static_cast<unsigned>(o.classes.size()) : 3;
     e.replicas = o.replicas == 0 ? std::min(3u, osds) : o.replicas;
     if (e.replicas > osds)
       return fail(Errc::kInvalid, "--replicas " + std::to_string(e.replicas) +
@@ -128,7 +143,7 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
     auto port = freePort();
     TRY(port);
     e.mdsPort = *port;
-    TRY(addOsds(e, osds));
+    TRY(addOsds(e, osds, o.classes));
   }
   if (o.mount.empty()) return e;
   const std::string mount = trimSlash(absolute(o.mount));
@@ -206,10 +221,23 @@ Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o) {
   step("starting " + name + " on " + at.text());
   return process.start(
       Words{*binary, "--set", "osd.data=" + e.path(name), "--set", "osd.listen=" + at.text(),
-            "--set", "osd.mds=" + e.mdsEndpoint().text(), "--set",
-            "osd.replace=spared", "--set",
-            "osd.size=" + std::to_string(e.osdBytes), "--set", "osd.metrics_listen="} +
+            "--set", "osd.mds=" + e.mdsEndpoint().text(), "--set", "osd.replace=spared", "--set",
+            "osd.class=" + o.deviceClass, "--set", "osd.size=" + std::to_string(e.osdBytes),
+            "--set", "osd.metrics_listen="} +
           keySetting(e, "osd"),
+      kStartSec);
+}
+
+Result<void> startTierd(const Embedded& e) {
+  DaemonProcess process(e, "tierd");
+  if (process.running()) return {};
+  auto binary = siblingBinary("cairn-tierd");
+  TRY(binary);
+  step("starting the tiering daemon");
+  return process.start(
+      Words{*binary, "--set", "tierd.mds=" + e.mdsEndpoint().text(), "--set",
+            "tierd.while_exists=" + e.path("embedded.json"), "--set", "tierd.metrics_listen="} +
+          keySetting(e, "tierd"),
       kStartSec);
 }
 
@@ -307,6 +335,8 @@ Result<std::vector<std::string>> startAll(const Embedded& e, bool fresh) {
   if (struct statvfs v{}; !e.mount.empty() && ::statvfs(e.mount.c_str(), &v) != 0)
     return fail(errnoError(
         errno, e.mount + ": mounted, but does not answer; see " + e.path("log/mount.log")));
+  // The cluster serves without it.
+  if (auto running = startTierd(e); !running) step("no tiering: " + running.error().message);
   return problems;
 }
 
@@ -322,10 +352,10 @@ void abandon(const Embedded& e) {
 }
 
 // Adds storage daemons to a cluster that runs. One that does not start leaves no trace in the plan.
-Result<void> addRunning(Embedded& e, unsigned count) {
+Result<void> addRunning(Embedded& e, unsigned count, const Words& classes) {
   for (; count > 0; --count) {
     Embedded before = e;
-    TRY(addOsds(e, static_cast<unsigned>(e.osds.size()) + 1));
+    TRY(addOsds(e, static_cast<unsigned>(e.osds.size()) + 1, classes));
     const EmbeddedOsd added = e.osds.back();
     const std::string name = "osd" + std::to_string(added.number);
     const bool existed = ::access(e.path(name).c_str(), F_OK) == 0;
@@ -390,7 +420,8 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
     if (fresh && code != Errc::kTimeout && code != Errc::kCanceled && code != Errc::kIo) abandon(e);
     return fail(outcome.error());
   }
-  if (o.osds > e.osds.size()) TRY(addRunning(e, o.osds - static_cast<unsigned>(e.osds.size())));
+  if (const size_t osds = std::max<size_t>(o.osds, o.classes.size()); osds > e.osds.size())
+    TRY(addRunning(e, static_cast<unsigned>(osds - e.osds.size()), o.classes));
   if (outcome->empty())
     step("The cluster is healthy" + (e.mount.empty() ? "" : " and mounted at " + e.mount) + ".");
   else
@@ -447,6 +478,7 @@ Result<void> down(const std::string& data) {
   const Embedded& e = *loaded;
   TRY(volume::stopExports(e));
   TRY(unmountAt(e.mount, DaemonProcess(e, "mount")));
+  TRY(DaemonProcess(e, "tierd").stop(SIGTERM, kStopSec));
   // First who would have the groups of each OSD taken over by those that stop next.
   DaemonProcess mds(e, "mds");
   if (mds.running()) step("stopping the metadata server");
@@ -460,7 +492,7 @@ Result<void> down(const std::string& data) {
   return {};
 }
 
-Result<void> add(const std::string& data, unsigned count) {
+Result<void> add(const std::string& data, unsigned count, const std::string& deviceClass) {
   std::string directory = trimSlash(absolute(data.empty() ? defaultDataDirectory() : data));
   auto lock = EmbeddedLock::take(directory);
   TRY(lock);
@@ -470,7 +502,7 @@ Result<void> add(const std::string& data, unsigned count) {
     return fail(
         Errc::kUnavailable,
         directory + ": this cluster is not running; start it with: cairn up --data " + directory);
-  return addRunning(*loaded, count);
+  return addRunning(*loaded, count, {deviceClass});
 }
 
 int reported(const Result<void>& result) {
@@ -507,6 +539,11 @@ void addUpCommand(CLI::App& app, int& exitCode) {
                 "Disk space for each OSD of a new cluster (default: up to 16GiB, at most half of "
                 "what is free)")
       ->type_name("SIZE");
+  c->add_option("--osd-class", o->classes,
+                "Class of each OSD, ssd or hdd; a short list is repeated (default: ssd)")
+      ->delimiter(',')
+      ->check(CLI::IsMember({"ssd", "hdd"}))
+      ->type_name("CLASS[,CLASS...]");
   c->add_flag("--secure", o->secure,
               "Give a key to a cluster of an older release, which is down; new ones have one");
   c->callback([o, &exitCode] { exitCode = reported(up(*o)); });
@@ -514,7 +551,7 @@ void addUpCommand(CLI::App& app, int& exitCode) {
 
 void addOsdAddCommand(CLI::App& osd, int& exitCode) {
   struct Options {
-    std::string data;
+    std::string data, deviceClass = "ssd";
     unsigned count = 1;
   };
   auto o = std::make_shared<Options>();
@@ -526,7 +563,10 @@ void addOsdAddCommand(CLI::App& osd, int& exitCode) {
   c->add_option("--count", o->count, "How many (default: 1)")
       ->check(CLI::Range(1, 100))
       ->type_name("N");
-  c->callback([o, &exitCode] { exitCode = reported(add(o->data, o->count)); });
+  c->add_option("--class", o->deviceClass, "Their class: ssd or hdd (default: ssd)")
+      ->check(CLI::IsMember({"ssd", "hdd"}))
+      ->type_name("CLASS");
+  c->callback([o, &exitCode] { exitCode = reported(add(o->data, o->count, o->deviceClass)); });
 }
 
 void addDownCommand(CLI::App& app, int& exitCode) {

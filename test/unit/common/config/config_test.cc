@@ -200,6 +200,7 @@ TEST_CASE("every setting has a name of its own, a described meaning and a valid 
                                 {"osd.", osdSettings()},
                                 {"client.", clientSettings()},
                                 {"nbd.", nbdSettings()},
+                                {"tierd.", tierdSettings()},
                                 {"gateway.", gatewaySettings()}}) {
     auto config = Config::load(table, std::nullopt);  // judges every default
     REQUIRE_MESSAGE(config.has_value(), config.error().message);

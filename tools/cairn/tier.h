@@ -1,0 +1,39 @@
+// What the subcommands of `cairn tier` share.
+#pragma once
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "tools/cairn/command.h"
+#include "tools/tierd/link.h"
+#include "tools/tierd/rule_text.h"
+
+namespace cairn::tools::tier {
+
+struct Request {
+  // As given.
+  Target target;
+  std::string path, pool, lasts, at, heatPeriod;
+  std::vector<std::string> stages;
+  unsigned high = tiering::Rule().highPercent, low = 0, heatReads = tiering::Rule().heatReads;
+  bool overflow = false, json = false, dryRun = false, noWait = false;
+  // Of `path`.
+  InodeId ino, directory;
+};
+
+// The link has the cluster's state when these are called.
+Task<Result<void>> list(tiering::Link& link, const Request& request);
+Task<Result<void>> status(tiering::Link& link, const Request& request);
+Task<Result<void>> run(tiering::Link& link, const Request& request);
+
+// The rule that --stage and the other options describe. kNotFound: no such pool.
+Result<tiering::Rule> ruleOf(const ClusterMap& map, const Request& request);
+// The directory in which the file at `path` lies; a file with several names does not know it.
+InodeId directoryOf(const std::string& path);
+
+// For `cairn layout get`: adds the rule and the pin that apply to `path`, as JSON and as lines.
+Task<Result<void>> describe(Env& env, MountedPath at, std::string path, nlohmann::json& json,
+                            std::string& text);
+
+void addCommand(CLI::App& app, int& exitCode);
+
+}  // namespace cairn::tools::tier

@@ -1,0 +1,47 @@
+// Copies one chunk into an empty one, and reads the copy back. The checksums that the source has
+// stored travel with the data, so the target also detects an error in the mover's memory.
+//
+// All of the chunk is copied, also behind the end of its file: a snapshot may see a longer file.
+#pragma once
+
+#include "common/base/interval_set.h"
+#include "tools/tierd/link.h"
+
+namespace cairn::tiering {
+
+class ChunkCopy {
+ public:
+  // Called after each piece; an error ends the copy.
+  using Step = std::function<Task<Result<void>>()>;
+  struct Place {
+    PoolId pool;
+    ChunkId id;
+    bool written = false;  // an OSD that lacks the chunk reports an error instead of zeros
+  };
+
+  ChunkCopy(Link& link, schema::TierCopy::Reader copy, uint64_t fileSize);
+
+  // First: finds where the source has data, and gives the number of these bytes.
+  Task<Result<uint64_t>> measure();
+  // The copy is durable and equal to the source when it succeeds. kCorrupt: the source is damaged,
+  // or the copy differs. kStale: one of the two is gone. After any error the copy must be dropped.
+  Task<Result<void>> run(uint32_t pieceBytes, Step step);
+  [[nodiscard]] const Place& target() const { return to_; }
+
+ private:
+  struct Piece {
+    Buffer data;  // empty: a hole
+    std::vector<uint32_t> crcs;
+  };
+  Task<Result<Piece>> read(Place from, uint32_t offset, uint32_t length);
+  Task<Result<void>> write(const Piece& piece, uint32_t offset);
+
+  Link& link_;
+  const Place from_;
+  Place to_;
+  const uint32_t visibleEnd_;  // of the file in this chunk, in whole blocks
+  uint32_t end_;
+  IntervalSet stored_;
+};
+
+}  // namespace cairn::tiering

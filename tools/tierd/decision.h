@@ -1,0 +1,62 @@
+// Where one file belongs by its rule and its pin, whatever the room. Pure.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "common/tiering/rule.h"
+
+namespace cairn::tiering {
+
+inline constexpr WallNs kNever = INT64_MAX;
+
+// How much of a file of this size lies in the chunk at `index`.
+uint64_t bytesInChunk(uint64_t size, uint32_t index);
+
+struct FileChunk {
+  uint32_t index = 0;
+  ChunkId id;
+  PoolId pool;
+  uint64_t bytes = 0;  // of a sparse file an estimate
+};
+
+struct FileInfo {
+  InodeId ino;
+  std::string path;
+  uint32_t nlink = 1;
+  uint64_t size = 0;
+  WallNs atimeNs = 0, mtimeNs = 0, ctimeNs = 0;
+  std::vector<FileChunk> chunks;  // those that begin before the end of the file
+
+  // Without path and chunks.
+  static FileInfo read(schema::TierEntry::Reader entry);
+  // The time from which its age counts.
+  [[nodiscard]] WallNs usedNs(bool byMtime) const;
+  [[nodiscard]] uint64_t bytes() const;
+};
+
+// In the order in which moves are made.
+enum class Reason : uint8_t {
+  kPin,
+  kRoom,  // its pool is above the high mark
+  kHeat,
+  kAge,
+  kStray,  // it belongs into the first stage, and lies in a pool that the rule does not name
+};
+
+struct Move {
+  FileInfo file;  // with only the chunks that move
+  Stage to;
+  Reason reason = Reason::kAge;
+  uint8_t lowPercent = 0;  // of the rule
+  bool urgent = false;     // it relieves a pool that is above its high mark
+};
+
+// The last stage whose age and size the file has at `now`.
+size_t stageByAge(const Rule& rule, const FileInfo& file, WallNs now);
+// Without chunks if the file stays. Age moves no chunk up.
+Move decide(const Policy& policy, const FileInfo& file, WallNs now);
+// The first time after `now` at which decide() may change its answer for the unchanged file.
+WallNs nextChange(const Policy& policy, const FileInfo& file, WallNs now);
+
+}  // namespace cairn::tiering

@@ -1,0 +1,85 @@
+// The connections of a mover to the MDS and the OSDs, and the cluster as the MDS last described it.
+// There is no session: no client ever waits for a mover. One reactor thread; close() before it
+// dies.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+
+#include "common/cluster/cluster_map.h"
+#include "common/reactor/sync.h"
+#include "common/schema/mds.capnp.h"
+#include "common/schema/osd.capnp.h"
+#include "common/tiering/rule.h"
+#include "common/wire/rpc.h"
+
+namespace cairn::tiering {
+
+// A policy with the place where it is set.
+struct PlacedPolicy {
+  Policy policy;
+  bool directory = false;
+  std::string path;  // from the root of the filesystem; "inode N" if it is not known
+};
+
+Policy effective(const std::vector<PlacedPolicy>& path, WallNs now);
+schema::TierReply::Reader tierReply(const InMessage& message);
+
+class Link {
+ public:
+  struct Cluster {
+    std::shared_ptr<const ClusterMap> map = std::make_shared<ClusterMap>();
+    bool paused = false;
+    uint64_t version = 0;           // of the rules and pins
+    std::vector<uint64_t> daemons;  // ascending
+    double load = 0;                // requests of clients in service, on average
+  };
+  using Fill = std::function<void(schema::TierRequest::Builder)>;
+  using FillOsd = std::function<void(schema::OsdRequest::Builder)>;
+
+  Link(Env& env, const std::vector<Endpoint>& servers);
+  // Ends all calls with kCanceled, also later ones.
+  Task<void> close();
+
+  [[nodiscard]] Env& env() { return env_; }
+  [[nodiscard]] const Cluster& cluster() const { return cluster_; }
+  [[nodiscard]] const ClusterMap& map() const { return *cluster_.map; }  // until the next wait
+  // By the clock of the MDS.
+  [[nodiscard]] WallNs now() const { return clockNs_ + (env_.reactor.now() - heard_).count(); }
+  // Asks for the cluster's state, unless the last answer is younger than `fresh`.
+  Task<Result<void>> refresh(Duration fresh = 500ms);
+  // Always asks. `fill` adds a report, or asks for the map.
+  Task<Result<InMessage>> state(std::function<void(schema::TierRequest::State::Builder)> fill);
+
+  Task<Result<InMessage>> askMds(std::function<void(schema::MdsRequest::Builder)> fill);
+  Task<Result<InMessage>> ask(Fill fill);
+  Task<Result<std::vector<PlacedPolicy>>> policies(bool filePaths);
+  // See TierRequest.inherited.
+  Task<Result<std::vector<PlacedPolicy>>> inherited(InodeId ino, InodeId directory = {},
+                                                    bool paths = false);
+  Task<Result<void>> set(InodeId ino, std::function<void(schema::TierSet::Builder)> fill);
+
+  Task<Result<InMessage>> askOsd(std::string address, OutMessage request);
+  // Asks the primary of the chunk's group. A request is sent again only after the OSD has refused
+  // it. A write whose fate is unknown could arrive after the switch and undo a client's write, so
+  // the caller must drop its copy after any error.
+  Task<Result<InMessage>> askPrimary(PoolId pool, ChunkId chunk, FillOsd fill, Buffer payload = {});
+
+ private:
+  void noteLoad(uint64_t clientUs);
+
+  Env& env_;
+  std::vector<std::unique_ptr<RpcClient>> servers_;
+  size_t current_ = 0;
+  std::map<std::string, std::unique_ptr<RpcClient>> osds_;  // by address
+  bool closed_ = false;
+  AsyncMutex refreshing_;
+  Cluster cluster_;
+  MapEpoch barrier_;
+  WallNs clockNs_ = 0;
+  uint64_t clientUs_ = 0;
+  TimePoint heard_{}, mapHeard_{}, loadHeard_{};
+};
+
+}  // namespace cairn::tiering

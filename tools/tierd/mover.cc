@@ -1,0 +1,197 @@
+#include "tools/tierd/mover.h"
+
+#include <algorithm>
+
+#include "tools/tierd/room.h"
+
+namespace cairn::tiering {
+namespace {
+
+// After so many lost copies of a pinned file, clients wait while one chunk at a time is moved.
+constexpr int kCopiesBeforeHold = 3;
+// A command gives up when daemons are away and nothing has moved for so long.
+constexpr Duration kCommandPatience = 30s;
+constexpr Duration kBetweenTries = 250ms;
+// From a write to the map that shows it: a heartbeat of the OSD, and Link::refresh.
+constexpr Duration kUsageDelay = 1500ms;
+
+bool usedSincePlan(const Move& move, const FileInfo& now) {
+  if (move.reason == Reason::kPin || move.reason == Reason::kHeat) return false;
+  return now.ctimeNs != move.file.ctimeNs ||
+         (move.reason == Reason::kAge &&
+          now.usedNs(move.to.byMtime) != move.file.usedNs(move.to.byMtime));
+}
+
+}  // namespace
+
+Mover::Mover(Link& link, Event& stop, Options options)
+    : link_(link),
+      reactor_(link.env().reactor),
+      stop_(stop),
+      options_(std::move(options)),
+      pacer_(link, stop, options_.sharePercent),
+      oneDone_(reactor_) {}
+
+bool Mover::wanted() const {
+  return !stop_.isSet() && (!options_.wanted || options_.wanted());
+}
+
+Task<void> Mover::run(std::span<const Move> moves) {
+  TaskScope scope(reactor_);
+  progressed_ = reactor_.now();
+  for (const Move& move : moves) {
+    while (moving_ >= (move.urgent ? Pacer::kMaxFiles : pacer_.files())) {
+      oneDone_.reset();
+      co_await oneDone_.waitFor(1s);  // the clients may become idle
+    }
+    if (!wanted()) break;
+    ++moving_;
+    scope.spawn(moveAndTell(move));
+  }
+  co_await scope.join();
+}
+
+Task<void> Mover::moveAndTell(const Move& move) {
+  const Result<void> outcome = co_await moveFile(move);
+  if (options_.done) options_.done(move, outcome);
+  --moving_;
+  oneDone_.set();
+}
+
+Task<Result<void>> Mover::moveFile(const Move& move) {
+  int lost = 0;
+  bool singly = false;
+  Result<void> outcome;
+  for (std::span<const FileChunk> left = move.file.chunks; !left.empty();) {
+    if (!wanted()) co_return fail(Errc::kCanceled);
+    const bool hold = lost >= kCopiesBeforeHold;
+    // Beside clients a batch takes long, and a writer would spoil all of it.
+    const size_t count = hold || singly || move.urgent ? 1
+                         : pacer_.clientsBusy()        ? 4
+                                                       : kChunksPerMove;
+    Batch batch{move, left.first(std::min(count, left.size())), hold};
+    auto done = co_await moveBatch(batch);
+    const Errc code = done ? Errc::kOk : done.error().code;
+    // These concern one chunk, or its group: the other chunks can move.
+    const bool ofOneChunk = code == Errc::kCorrupt || code == Errc::kReadOnly;
+    if ((ofOneChunk || code == Errc::kNoSpace) && batch.chunks.size() > 1) {
+      singly = true;
+    } else if (done || ofOneChunk) {
+      if (!done) outcome = std::move(done);
+      left = left.subspan(batch.chunks.size());
+      progressed_ = reactor_.now();
+      lost = std::min(lost, kCopiesBeforeHold);
+    } else if (code == Errc::kLeaseLost && move.reason == Reason::kPin) {
+      if (++lost == 2 * kCopiesBeforeHold) co_return done;
+    } else {
+      const bool passes =
+          done.error().retryable() && reactor_.now() - progressed_ < kCommandPatience;
+      if (options_.daemon || !(passes || code == Errc::kWouldBlock)) co_return done;
+      co_await stop_.waitFor(kBetweenTries);
+    }
+  }
+  co_return outcome;
+}
+
+Task<Result<void>> Mover::moveBatch(Batch& batch) {
+  CO_TRY(co_await link_.refresh());
+  batch.rested = batch.renewed = reactor_.now();
+  auto reply = co_await link_.ask([&](auto request) {
+    auto args = request.initBeginMove();
+    args.setIno(batch.move.file.ino.value);
+    args.setPool(batch.move.to.pool.value);
+    args.setHold(batch.hold);
+    args.setPausable(options_.daemon);
+    auto indexes = args.initIndexes(static_cast<uint32_t>(batch.chunks.size()));
+    for (uint32_t i = 0; i < indexes.size(); ++i) indexes.set(i, batch.chunks[i].index);
+  });
+  CO_TRY(reply);
+  const auto begun = tierReply(*reply).getMove();
+  batch.id = begun.getId();
+  if (batch.id == 0) co_return Result<void>{};
+  auto done = co_await copyAndSwitch(batch, begun);
+  showing_.emplace_back(reactor_.now() + kUsageDelay, std::move(batch.reserved));
+  // If this request is lost, the MDS drops the move with the connection.
+  if (!done) (void)co_await link_.ask([&](auto request) { request.setDropMove(batch.id); });
+  (void)co_await pacer_.rest(reactor_.now() - batch.rested, moving_, batch.move.urgent);
+  co_return done;
+}
+
+Task<Result<void>> Mover::copyAndSwitch(Batch& batch, schema::TierReply::Move::Reader begun) {
+  const FileInfo file = FileInfo::read(begun.getFile());
+  if (usedSincePlan(batch.move, file))
+    co_return fail(Errc::kInterrupted, "it was used or changed since it was found due");
+  std::vector<ChunkCopy> copies;
+  for (auto copy : begun.getCopies()) copies.emplace_back(link_, copy, file.size);
+  auto copied = co_await reserve(batch, copies);
+  for (ChunkCopy& copy : copies) {
+    const auto pieceBytes =
+        static_cast<uint32_t>(pacer_.clientsBusy() && !batch.hold ? kMiB : kMaxIoBytes);
+    if (copied) copied = co_await copy.run(pieceBytes, [&] { return step(batch); });
+  }
+  if (!copied && copied.error().code == Errc::kStale) {
+    CO_TRY(co_await renew(batch));  // tells a truncated or removed file from a lost chunk
+    co_return fail(Errc::kCorrupt, copied.error().message + "; run: cairn fsck");
+  }
+  CO_TRY(copied);
+  CO_TRY(co_await link_.ask([&](auto request) {
+    auto args = request.initFinishMove();
+    args.setMove(batch.id);
+    auto written = args.initWritten(static_cast<uint32_t>(copies.size()));
+    for (uint32_t i = 0; i < written.size(); ++i) written.set(i, copies[i].target().written);
+  }));
+  co_return Result<void>{};
+}
+
+// The plan assumed an even spread; now the groups are known.
+Task<Result<void>> Mover::reserve(Batch& batch, std::vector<ChunkCopy>& copies) {
+  const std::shared_ptr<const ClusterMap> map = link_.cluster().map;
+  const Pool* pool = map->pool(batch.move.to.pool);
+  if (pool == nullptr) co_return fail(Errc::kUnavailable, "the target pool is not in the map");
+  std::map<OsdId, uint64_t> needed;
+  for (ChunkCopy& copy : copies) {
+    auto bytes = co_await copy.measure();
+    CO_TRY(bytes);
+    for (OsdId member : pool->pgs[pool->pgOf(copy.target().id).value].osds)
+      needed[member] += bytesPerMember(*pool, *bytes);
+  }
+  const auto fits = [&](bool withReserved) {
+    return std::ranges::all_of(needed, [&](const auto& need) {
+      const OsdEntry* osd = link_.map().osd(need.first);
+      const uint64_t more = need.second + (withReserved ? reserved_[need.first] : 0);
+      return osd != nullptr && osd->bytesUsed + more <= bytesAtMark(*osd, kFullPercent);
+    });
+  };
+  while (true) {
+    CO_TRY(co_await link_.refresh());
+    for (; !showing_.empty() && showing_.front().first <= reactor_.now(); showing_.pop_front())
+      for (auto [member, bytes] : showing_.front().second) reserved_[member] -= bytes;
+    if (fits(true)) break;
+    if (!fits(false)) co_return fail(Errc::kNoSpace, fullPoolText(*pool));
+    // Reserved bytes may count twice for a moment: wait until the map shows the truth.
+    if (co_await stop_.waitFor(kBetweenTries)) co_return fail(Errc::kCanceled);
+    batch.rested = reactor_.now();
+    CO_TRY(co_await renew(batch));
+  }
+  for (auto [member, bytes] : needed) reserved_[member] += bytes;
+  batch.reserved = std::move(needed);
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Mover::renew(Batch& batch) {
+  batch.renewed = reactor_.now();
+  CO_TRY(co_await link_.ask([&](auto request) { request.setRenewMove(batch.id); }));
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Mover::step(Batch& batch) {
+  if (options_.daemon && link_.cluster().paused) co_return fail(Errc::kCanceled);
+  if (!batch.hold) {  // while clients wait for the file, the rest comes after the switch
+    CO_TRY(co_await pacer_.rest(reactor_.now() - batch.rested, moving_, batch.move.urgent));
+    batch.rested = reactor_.now();
+  }
+  if (reactor_.now() - batch.renewed >= kBetweenTries) CO_TRY(co_await renew(batch));
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::tiering

@@ -1,0 +1,33 @@
+// Keeps moves out of the clients' way. In an idle cluster moves run at full speed. Beside clients,
+// the movers together work on one file for each host of OSDs, and only for a share of the time.
+#pragma once
+
+#include "tools/tierd/link.h"
+
+namespace cairn::tiering {
+
+class Pacer {
+ public:
+  static constexpr size_t kMaxFiles = 8;
+
+  // `link` and `stop` outlive it.
+  Pacer(Link& link, Event& stop, unsigned sharePercent)
+      : link_(link), stop_(stop), sharePercent_(sharePercent) {}
+
+  [[nodiscard]] bool clientsBusy() const;
+  // How many files may be moved at once now.
+  [[nodiscard]] size_t files() const;
+  // Rests after a step that took `worked`, while `moving` files are being moved. An `urgent` move
+  // makes room for the clients, and may work half of the time. kCanceled: `stop` is set.
+  Task<Result<void>> rest(Duration worked, size_t moving, bool urgent);
+
+ private:
+  // Hosts of OSDs for each daemon.
+  [[nodiscard]] double lanes() const;
+
+  Link& link_;
+  Event& stop_;
+  const unsigned sharePercent_;
+};
+
+}  // namespace cairn::tiering

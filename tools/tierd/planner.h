@@ -1,0 +1,62 @@
+// Makes the moves of one pass from the files that a walk meets: settles hard links, and rules
+// against room (README.md). A dry run and a run use the same plan. Pure.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "tools/tierd/room.h"
+
+namespace cairn::tiering {
+
+struct Amount {
+  uint64_t files = 0, bytes = 0;
+  void add(uint64_t more) {
+    ++files;
+    bytes += more;
+  }
+};
+
+struct Plan {
+  std::vector<Move> moves;       // in the order in which they are to be made
+  std::map<PoolId, Amount> due;  // by target; also files that have to wait
+  uint64_t files = 0;            // that were looked at
+  uint64_t linkedFiles = 0;      // stay, because not all their names want the same pool
+  uint64_t waiting = 0;          // files that are due and cannot move now
+  std::set<std::string> problems;
+};
+
+class Planner {
+ public:
+  // At most `limit` moves for each reason and target are kept; the others are left to a later pass.
+  Planner(ClusterMap map, WallNs now, size_t limit = SIZE_MAX)
+      : room_(std::move(map)), now_(now), limit_(limit) {}
+
+  // For each name of a file. `pinnedItself`: the pin is the file's own, and so holds for all names.
+  // Gives the time from which the unchanged file may have to move.
+  WallNs consider(const Policy& policy, const FileInfo& file, bool pinnedItself = false);
+  Plan finish() &&;
+
+ private:
+  struct Linked {
+    PoolId to;
+    uint32_t names = 0;
+    bool taken = false;
+  };
+  Move eviction(const Rule& rule, const FileInfo& file) const;
+  bool allNamesAgree(const Move& move, bool pinnedItself);
+  const std::string& obstacle(PoolId pool, bool urgent);
+  void admit(Move move);
+
+  Room room_;
+  const WallNs now_;
+  const size_t limit_;
+  Plan plan_;
+  std::map<std::pair<Reason, PoolId>, std::vector<Move>> wanted_;
+  std::multimap<WallNs, Move> evictable_;  // by last use
+  std::map<InodeId, Linked> linked_;
+  std::map<PoolId, uint8_t> crowded_;  // with the high mark that they are above
+  std::map<std::pair<PoolId, bool>, std::string> obstacles_;
+};
+
+}  // namespace cairn::tiering

@@ -1,0 +1,73 @@
+// The work of cairn-tierd: passes over the files below all rules, and a report to the MDS each
+// second. Without rules only the report is sent. One reactor thread.
+#pragma once
+
+#include "tools/tierd/heat.h"
+#include "tools/tierd/mover.h"
+#include "tools/tierd/planner.h"
+#include "tools/tierd/walker.h"
+
+namespace cairn::tiering {
+
+class Service {
+ public:
+  struct Options {
+    std::vector<Endpoint> mds;
+    Duration interval = 10s;  // between two passes, unless a file is due earlier
+    unsigned sharePercent = 10;
+    std::string host = {};
+    uint32_t pid = 0;
+  };
+
+  // `env` and `stop` outlive it.
+  Service(Env& env, Event& stop, Options options);
+  // Until `stop`. Waits out all failures of other daemons.
+  Task<void> run();
+  // The outcome of the last report.
+  [[nodiscard]] const Result<void>& health() const { return health_; }
+
+ private:
+  // A file that could not be moved is left alone for longer each time.
+  struct Setback {
+    Duration pause{};
+    TimePoint until;
+    std::string problem;
+  };
+  Task<void> report();
+  void writeReport(schema::TierReport::Builder out) const;
+  Task<void> passes();
+  [[nodiscard]] bool outdated() const;
+  Task<Result<void>> loadPolicies();
+  Task<Result<void>> plan();
+  void moved(const Move& move, const Result<void>& outcome);
+  void publishGauges();
+  [[nodiscard]] bool mine(InodeId ino) const;
+
+  Env& env_;
+  Event& stop_;
+  const Options options_;
+  const uint64_t id_;
+  Link link_;
+  Walker walker_;
+  Heat heat_;
+  Mover mover_;
+  Result<void> health_ = fail(Errc::kUnavailable, "starting");
+  Event reported_;
+  bool crowded_ = false;  // a pool is above its high mark
+
+  // The last pass, and what it was planned for.
+  Plan plan_;
+  std::vector<PlacedPolicy> policies_;
+  Link::Cluster plannedFor_;
+  bool plannedCrowded_ = false;
+  WallNs passNs_ = 0, dueNs_ = kNever;
+  TimePoint planned_{}, fullWalkDue_{}, lastMove_{};
+  Duration walkTook_{}, fullWalkTook_{};
+
+  uint64_t passCount_ = 0, files_ = 0;
+  uint64_t& lostCopies_;
+  std::map<PoolId, Amount> moved_;
+  std::map<InodeId, Setback> setbacks_;
+};
+
+}  // namespace cairn::tiering

@@ -1,0 +1,62 @@
+// Walks the trees below rules and pins, and shows each file with the policy that applies to it.
+// It remembers directories: a later walk lists only those that have changed or hold a due file.
+// One reactor thread; one walk at a time.
+#pragma once
+
+#include <unordered_map>
+#include <unordered_set>
+
+#include "tools/tierd/decision.h"
+#include "tools/tierd/link.h"
+
+namespace cairn::tiering {
+
+class Walker {
+ public:
+  // As Planner::consider.
+  using Visit = std::function<WallNs(const Policy&, const FileInfo&, bool pinnedItself)>;
+  struct Root {
+    InodeId ino;  // a directory or a file
+    std::string path;
+    Policy policy;  // that applies to it
+  };
+
+  // `link` and `stop` outlive it.
+  Walker(Link& link, Event& stop) : link_(link), stop_(stop) {}
+
+  // The next walk lists every directory. A file whose times or size changed shows only then.
+  void forget() { known_.clear(); }
+  // These give the earliest time that `visit` has returned, also in directories that they skip.
+  Task<Result<WallNs>> walk(Root root, WallNs now, Visit visit);
+  Task<Result<WallNs>> walkAll(std::vector<PlacedPolicy> policies, WallNs now, Visit visit);
+
+ private:
+  struct Subdirectory {
+    InodeId ino;
+    std::string name;
+    Policy own;
+  };
+  struct Directory {
+    uint64_t version = 0;
+    InodeId ruledBy;  // it may be renamed to below another rule
+    Pin pin;
+    WallNs dueNs = kNever;
+    std::vector<Subdirectory> subdirectories;
+  };
+  struct Walk {
+    WallNs now;
+    Visit visit;
+    WallNs dueNs = kNever;
+    Duration worked{};
+    std::unordered_set<InodeId> met = {};  // inodes with policies of their own
+  };
+  Task<Result<void>> descend(Walk& walk, Root root);
+  Task<Result<void>> list(Walk& walk, const Root& at, Directory& directory);
+  Task<Result<FileInfo>> fileOf(schema::TierEntry::Reader entry);
+
+  Link& link_;
+  Event& stop_;
+  std::unordered_map<InodeId, Directory> known_;
+};
+
+}  // namespace cairn::tiering
