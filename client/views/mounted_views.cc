@@ -74,7 +74,8 @@ Task<Result<Attr>> MountedViews::noted(Task<Result<Attr>> task) {
   auto attr = co_await std::move(task);
   if (!attr || !S_ISDIR(attr->mode)) co_return attr;
   if (!attr->view) {
-    if (!views_.empty()) views_.erase(attr->ino);
+    if (auto view = views_.extract(attr->ino); view && view.mapped()->engine)
+      co_await view.mapped()->engine->close();
   } else if (!views_.contains(attr->ino)) {
     auto view = co_await load(*attr);
     CO_TRY(view);
@@ -89,7 +90,7 @@ Task<Result<MountedViews::ViewPtr>> MountedViews::load(const Attr& directory) {
   auto mark = co_await below_->getxattr(directory.ino, std::string(kViewMark));
   CO_TRY(mark);
   view->kind = std::move(*mark);
-  if (view->kind == kTimeSeriesKind) {
+  if (isTimeSeriesKind(view->kind)) {
     auto state = co_await stateDirectory(*below_, directory);
     CO_TRY(state);
     view->engine = makeTimeSeries(env_, *below_, directory.ino, *state, ownerOf(directory));
@@ -128,7 +129,7 @@ Task<Result<void>> MountedViews::makeView(InodeId directory, std::string kind, C
   CO_TRY(co_await below_->setxattr(kRootInode, recordOf(directory), kind, 0, false, caller));
   CO_TRY(co_await below_->setxattr(directory, std::string(kViewMark), kind, 0, false, caller));
   CO_TRY(co_await noted(below_->getattr(directory)));
-  if (viewAt(directory)) co_return Result<void>{};
+  if (const ViewPtr view = viewAt(directory)) co_return co_await view->engine->created();
   CO_TRY(co_await removeView(directory, caller));
   co_return fail(Errc::kNotSupported, "the metadata server knows no views: update it first");
 }

@@ -10,7 +10,10 @@ namespace cairn::client::views {
 
 inline constexpr const char* kStateName = ".cairn";
 // Values of kViewMark: a kind, and the version of its format.
-inline constexpr std::string_view kTimeSeriesKind = "timeseries 1";
+inline constexpr std::string_view kTimeSeriesKind = "timeseries 2";
+inline bool isTimeSeriesKind(std::string_view mark) {
+  return mark == kTimeSeriesKind || mark == "timeseries 1";
+}
 
 // The upper 16 bits of an inode number name its snapshot (mds/state/versions.h).
 inline bool inSnapshot(InodeId ino) {

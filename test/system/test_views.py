@@ -3,12 +3,14 @@
 import json
 import os
 import subprocess
+import time
 
 import prometheus_remote
 from harness import BUILD, CAIRN, Cluster, check, eventually, say, sh
 
 DAY = "2025-12-21"
 NOON = 1766318400000  # of that day
+HOUR = 3600000
 
 
 def lines(path):
@@ -21,6 +23,59 @@ def refused(command, words):
     run = subprocess.run(command, shell=True, text=True, capture_output=True, check=False)
     check(run.returncode != 0, f"{command}: should fail")
     check(words in run.stderr, f"{command}: says {run.stderr!r}, not {words!r}")
+
+
+def queries(view):
+    answers = {"max(disk_used)": "3\n",
+               'disk_used{host!="h3"}': 'disk_used{host="h2"} 2\n',
+               'count by (host) ({host=~"h.*"})': '{host="h2"} 1\n{host="h3"} 1\n',
+               f"sum(rate(cpu_load[10ms] @ {NOON + 19}))": "1000\n",
+               f"cpu_load @ {NOON + 4}": 'cpu_load{host="web1"} 4\n',
+               "absent": ""}
+    for query, answer in answers.items():
+        path = f"{view}/.query/{query}"
+        check((os.path.getsize(path), sh(["cat", path])) == (len(answer), answer), f"{query}: {sh(['cat', path])!r}")
+    refused(f"cat '{view}/.query/abs(up)'", "Invalid argument")
+    check("not a function" in sh(f"tail -1 {view}/rejected.jsonl"), "the reason is listed")
+
+
+def retention(view, there):
+    now = int(time.time()) * 1000
+    old = now - now % HOUR - 240 * HOUR
+    today, year = time.strftime("%F", time.gmtime(now // 1000)), time.gmtime(old // 1000).tm_year
+    sh(f"printf '%s\\n' 'kept 1 {now}' 'aged 2 {old}' 'aged 4 {old + 1}' 'gone 1 {old - 2400 * HOUR}' >> {view}/input.prom")
+    sh(f"sed -i s/1000000/3/ {there}/settings.json")
+    refused(f"echo 'fourth 1' | cat >> {view}/input.prom", "Invalid argument")
+    check("max_series" in sh(f"tail -1 {there}/rejected.jsonl"), "the limit is named")
+    sh(f"""echo '{{"retention": 5}}' > {there}/settings.json""")
+    check("retention must be" in sh(f"tail -1 {there}/rejected.jsonl"), "wrong settings are listed")
+    refused(f"echo 'fourth 1' | cat >> {view}/input.prom", "Invalid argument")
+    sh(f"""echo '{{"retention": "5d", "rollup_retention": "50d", "max_series": 3}}' > {there}/settings.json""")
+    sh(f"echo > {view}/.compact")
+    check(not os.path.exists(f"{there}/gone"), "a series goes with its last roll-up")
+    check(sorted(os.listdir(f"{there}/kept/{{}}")) == [today, "latest"], "recent samples stay")
+    check(sorted(os.listdir(f"{there}/aged/{{}}")) == ["1h", "latest"], "old samples are dropped")
+    check(lines(f"{there}/aged/{{}}/1h/{year}") == [(str(old), "2", "4", "6", "2")], "their roll-ups stay")
+    refused(f"echo 'aged 1 {old}' | cat >> {view}/input.prom", "Invalid argument")
+    sh(f"echo 'fourth 1' >> {view}/input.prom && rm -r {there}")
+
+
+def damage(cluster):
+    """A flipped byte or a lost file gives EIO, never other samples."""
+    raw = f"{cluster.root}/raw"
+    os.mkdir(raw)
+    sh([CAIRN, "mount", "-o", "noviews", cluster.status()["mds"][0]["addr"], raw], timeout=60)
+    try:
+        for name, harm in {"flipped": "for t in table.*; do printf '\\377' | dd of=$t conv=notrunc; done",
+                           "short": "truncate -s -1 table.*", "lost": "rm table.*", "unlisted": "rm manifest"}.items():
+            view = f"{cluster.mount}/{name}"
+            cluster.cairn("view", "create", "timeseries", view)
+            sh(f"echo 'up 1' >> {view}/input.prom && echo > {view}/.compact")
+            sh(harm, cwd=f"{raw}/{name}/.cairn")
+            refused(f"cat {cluster.root}/second/{name}/up/{{}}/latest", "Input/output error")
+            cluster.cairn("view", "rm", view, "--delete")
+    finally:
+        sh(["umount", "-l", raw])
 
 
 def gateway(cluster, there):
@@ -69,7 +124,7 @@ with Cluster("views", osds=2, replicas=2) as c:
         refused(f"{CAIRN} view create timeseries {a}/metrics", "empty")
         refused(f"{CAIRN} view create trees {a}/trees", "no views of the kind trees")
         check(not os.path.exists(f"{a}/trees"), "nothing is left of what was refused")
-        check(sorted(os.listdir(ts)) == ["input.prom"], f"a new view: {os.listdir(ts)}")
+        check(sorted(os.listdir(ts)) == ["input.prom", "rejected.jsonl", "settings.json"], f"a new view: {os.listdir(ts)}")
 
         say("one mount writes, the other one reads")
         there = f"{b}/metrics/ts"
@@ -111,6 +166,25 @@ with Cluster("views", osds=2, replicas=2) as c:
         sh(f"rm -r {there}/disk_used/host=h1")
         check(sorted(os.listdir(f"{ts}/disk_used")) == ["host=h2", "host=h3"], "rm -r of a series")
 
+        say("blocks read as the log did")
+        sh(f"rm -r {b}/copy && cp -a {there} {b}/copy && echo > {ts}/.compact")
+        check(sh(f"diff -r {there} {b}/copy") == "", "compaction changes no file")
+        sh(f"printf 'cpu_load{{host=\"web1\"}} %s\\n' '-1 {NOON - 1}' '0 {NOON}' >> {ts}/input.prom")
+        check([v for _, v in lines(f"{series}/{DAY}")] == [str(i) for i in range(-1, 20)], "a late and a repeated sample")
+        check(os.path.getsize(f"{series}/{DAY}") == 21 * 40, "the size counts each time once")
+        hours = [(str(NOON - HOUR), "-1", "-1", "-1", "1"), (str(NOON), "0", "19", "190", "20")]
+        check(lines(f"{series}/1h/2025") == hours, "the roll-ups include them")
+
+        say("queries")
+        queries(there)
+
+        say("settings, limits and retention")
+        c.cairn("view", "create", "timeseries", f"{a}/aging")
+        retention(f"{a}/aging", f"{b}/aging")
+
+        say("damage")
+        damage(c)
+
         say("the gateway")
         gateway(c, there)
 
@@ -121,7 +195,8 @@ with Cluster("views", osds=2, replicas=2) as c:
         c.up()
         for path, samples in before.items():
             check(lines(f"{ts}/{path}") == samples, f"{path} is the same")
-        check(sorted(os.listdir(ts)) == ["cpu_load", "disk_used", "input.prom", "rejected.jsonl", "up"], "the same names")
+        check(sorted(os.listdir(ts)) == ["cpu_load", "disk_used", "input.prom", "rejected.jsonl", "settings.json", "up"],
+              "the same names")
 
         say("a view goes")
         refused(f"{CAIRN} view rm {ts}", "--delete")

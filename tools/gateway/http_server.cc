@@ -133,11 +133,11 @@ class HttpServer::Connection final : Timer {
   Task<bool> more() {
     constexpr size_t kStep = 64 * kKiB;
     const size_t had = in_.size();
-    in_.resize(had + kStep);
+    in_.resize_and_overwrite(had + kStep, [had](char*, size_t) { return had + kStep; });
     const iovec part{in_.data() + had, kStep};
     auto n = co_await stream_.read({&part, 1});
     in_.resize(had + (n ? *n : 0));
-    co_return n&&* n != 0;
+    co_return n && *n != 0;
   }
 
   Task<bool> send(const HttpAnswer& answer, bool keepAlive) {

@@ -1,6 +1,5 @@
 #include "tools/gateway/remote_read.h"
 
-#include <re2/re2.h>
 #include <snappy.h>
 
 #include <algorithm>
@@ -9,110 +8,64 @@
 
 namespace cairn::gateway {
 
-using client::views::Label;
-using client::views::Point;
-using client::views::TimeSeries;
+using timeseries::Label;
+using timeseries::Matcher;
+using timeseries::Point;
 
 namespace {
 
 constexpr size_t kMaxRequestBytes = 1 << 20;
-constexpr std::string_view kMetricLabel = "__name__";
-
-struct Matcher {
-  enum Type : int32_t { kEqual = 0, kNotEqual = 1, kMatches = 2, kMatchesNot = 3 };
-  int32_t type = kEqual;
-  std::string name, value;
-  std::shared_ptr<const re2::RE2> pattern;
-
-  [[nodiscard]] bool takes(std::string_view text) const {
-    switch (type) {
-      case kEqual:
-        return text == value;
-      case kNotEqual:
-        return text != value;
-      default:
-        return re2::RE2::FullMatch({text.data(), text.size()}, *pattern) == (type == kMatches);
-    }
-  }
-};
 
 Result<Matcher> readMatcher(protozero::pbf_reader message) {
-  Matcher m;
+  int32_t type = Matcher::kEqual;
+  std::string name, value;
   while (message.next()) {
     switch (message.tag()) {
       case 1:
-        m.type = message.get_enum();
+        type = message.get_enum();
         break;
       case 2:
-        m.name = message.get_string();
+        name = message.get_string();
         break;
       case 3:
-        m.value = message.get_string();
+        value = message.get_string();
         break;
       default:
         message.skip();
     }
   }
-  if (m.type < Matcher::kEqual || m.type > Matcher::kMatchesNot)
+  if (type < Matcher::kEqual || type > Matcher::kMatchesNot)
     return fail(Errc::kInvalid, "a matcher is of no known type");
-  if (m.type >= Matcher::kMatches) {
-    re2::RE2::Options options(re2::RE2::Quiet);
-    options.set_dot_nl(true);  // as Prometheus does
-    m.pattern = std::make_shared<re2::RE2>(m.value, options);
-    if (!m.pattern->ok())
-      return fail(Errc::kInvalid, "regular expression '" + m.value + "': " + m.pattern->error());
-  }
-  return m;
-}
-
-// A label that a series does not have is like one without a value.
-bool wants(const std::vector<Matcher>& matchers, std::string_view series) {
-  std::vector<Label> labels;
-  for (const Matcher& m : matchers) {
-    std::string_view value;
-    if (m.name == kMetricLabel) {
-      value = client::views::metricOf(series);
-    } else {
-      if (labels.empty()) labels = client::views::labelsOf(series);
-      auto at = std::ranges::find(labels, m.name, &Label::name);
-      if (at != labels.end()) value = at->value;
-    }
-    if (!m.takes(value)) return false;
-  }
-  return true;
+  return Matcher::make(static_cast<Matcher::Type>(type), std::move(name), std::move(value));
 }
 
 Result<ReadQuery> readQuery(protozero::pbf_reader message) {
   ReadQuery query;
-  std::vector<Matcher> matchers;
   while (message.next()) {
     switch (message.tag()) {
       case 1:
-        query.fromMs = message.get_int64();
+        query.range.fromMs = message.get_int64();
         break;
       case 2:
-        query.toMs = message.get_int64();
+        query.range.toMs = message.get_int64();
         break;
       case 3: {
         auto matcher = readMatcher(message.get_message());
         TRY(matcher);
-        matchers.push_back(std::move(*matcher));
+        query.selector.push_back(std::move(*matcher));
         break;
       }
       default:
         message.skip();  // hints
     }
   }
-  query.wanted = [matchers = std::move(matchers)](std::string_view series) {
-    return wants(matchers, series);
-  };
   return query;
 }
 
 // The labels with that of the metric, in the order of their names.
 std::vector<Label> allLabels(std::string_view series) {
-  std::vector<Label> labels = client::views::labelsOf(series);
-  labels.push_back({kMetricLabel, client::views::metricOf(series)});
+  std::vector<Label> labels = timeseries::labelsOf(series);
+  labels.push_back({timeseries::kMetricLabel, timeseries::metricOf(series)});
   std::ranges::sort(labels, {}, &Label::name);
   return labels;
 }
@@ -158,7 +111,7 @@ Result<std::vector<ReadQuery>> readReadRequest(std::string_view body) {
   return queries;
 }
 
-std::string writeReadResponse(std::vector<std::vector<TimeSeries::Selected>> results) {
+std::string writeReadResponse(std::vector<std::vector<timeseries::Selected>> results) {
   std::string message;
   protozero::pbf_writer response(message);
   for (const auto& selected : results) {

@@ -2,19 +2,20 @@
 // samples. https://prometheus.io/docs/prometheus/latest/querying/remote_read_api/
 #pragma once
 
-#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "client/views/timeseries/engine.h"
+#include "client/views/timeseries/database.h"
 
 namespace cairn::gateway {
 
+namespace timeseries = client::views::timeseries;
+
 // Which samples are asked for.
 struct ReadQuery {
-  std::function<bool(std::string_view series)> wanted;
-  int64_t fromMs = 0, toMs = 0;  // both included
+  timeseries::Selector selector;
+  timeseries::TimeRange range{0, 0};
 };
 
 // kInvalid: no such message, or a regular expression that RE2 does not take.
@@ -22,7 +23,6 @@ Result<std::vector<ReadQuery>> readReadRequest(std::string_view body);
 
 // The answer to the queries, in their order. Series are sorted by their labels, which Prometheus
 // requires.
-std::string writeReadResponse(
-    std::vector<std::vector<client::views::TimeSeries::Selected>> results);
+std::string writeReadResponse(std::vector<std::vector<timeseries::Selected>> results);
 
 }  // namespace cairn::gateway

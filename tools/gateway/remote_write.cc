@@ -2,15 +2,18 @@
 
 #include <snappy.h>
 
+#include "client/views/timeseries/matcher.h"
+#include "client/views/timeseries/text_format.h"
 #include "tools/gateway/http_server.h"
 #include "tools/gateway/protobuf.h"
 
 namespace cairn::gateway {
 
-using client::views::Batch;
-using client::views::Label;
-using client::views::Point;
-using client::views::SeriesName;
+using timeseries::Batch;
+using timeseries::Label;
+using timeseries::Point;
+using timeseries::Refusals;
+using timeseries::SeriesName;
 
 namespace {
 
@@ -18,17 +21,6 @@ constexpr size_t kMaxMessageBytes = 4 * kMaxBodyBytes;
 
 std::string_view view(protozero::data_view data) {
   return {data.data(), data.size()};
-}
-
-std::string shown(std::string_view metric, const std::vector<Label>& labels) {
-  std::string out(metric);
-  out += "{";
-  for (const Label& l : labels) {
-    if (out.size() > 300) return out + "...}";
-    if (out.back() != '{') out += ",";
-    out.append(l.name).append("=\"").append(l.value).append("\"");
-  }
-  return out + "}";
 }
 
 Label readLabel(protozero::pbf_reader message) {
@@ -57,60 +49,73 @@ Point readSample(protozero::pbf_reader message) {
   return point;
 }
 
-class SeriesReader {
- public:
-  explicit SeriesReader(Batch& to) : to_(to) {}
+enum SeriesField : protozero::pbf_tag_type {
+  kLabelField = 1,
+  kSampleField = 2,
+  kHistogramField = 4
+};
 
-  void read(protozero::pbf_reader series) {
-    labels_.clear();
-    samples_.clear();
-    metric_ = {};
-    size_t histograms = 0;
-    while (series.next()) {
-      switch (series.tag()) {
-        case 1:
-          if (const Label label = readLabel(series.get_message()); label.name == "__name__")
-            metric_ = label.value;
-          else
-            labels_.push_back(label);
-          break;
-        case 2:
-          samples_.push_back(readSample(series.get_message()));
-          break;
-        case 4:
-          ++histograms;
-          series.skip();
-          break;
-        default:  // exemplars
-          series.skip();
+// `key`: a TimeSeries message up to the end of its last label.
+Result<SeriesName> decodeKey(std::string_view key) {
+  constexpr size_t kShownBytes = 300;
+  std::string_view metric;
+  std::vector<Label> labels;
+  try {
+    for (protozero::pbf_reader series(key.data(), key.size()); series.next(kLabelField);) {
+      const Label label = readLabel(series.get_message());
+      if (label.name != timeseries::kMetricLabel)
+        labels.push_back(label);
+      else if (!std::exchange(metric, label.value).empty())
+        return fail(Errc::kInvalid,
+                    std::string(metric.substr(0, kShownBytes)) + ": label __name__ is there twice");
+    }
+  } catch (const protozero::exception&) {
+    return fail(Errc::kInvalid, "a label is not a protobuf message");
+  }
+  SeriesName name;
+  const auto made = timeseries::makeSeriesName(metric, labels, name);
+  if (made) return name;
+  return fail(Errc::kInvalid, timeseries::formatSeries(metric, labels).substr(0, kShownBytes) +
+                                  ": " + made.error().message);
+}
+
+struct SeriesReader {
+  std::string_view message;
+  std::vector<Batch::Sample> samples = {};
+  Refusals refusals = {};
+
+  void read(std::string_view series) {
+    const auto keyAt = static_cast<uint32_t>(series.data() - message.data());
+    const size_t first = samples.size();
+    uint32_t keySize = 0;
+    std::string shown;  // for refusals
+    for (protozero::pbf_reader fields(series.data(), series.size()); fields.next();) {
+      if (fields.tag() == kLabelField) {
+        keySize = static_cast<uint32_t>(view(fields.get_view()).end() - series.begin());
+      } else if (fields.tag() == kSampleField) {
+        const Point point = readSample(fields.get_message());
+        if (auto good = timeseries::checkTime(point.timeMs))
+          samples.push_back({keyAt, 0, point.timeMs, point.value});
+        else
+          refuse(series, shown, good.error().message);
+      } else {
+        if (fields.tag() == kHistogramField)
+          refuse(series, shown, "native histograms are not stored");
+        fields.skip();  // exemplars too
       }
     }
-    if (histograms != 0) refuse(histograms, "native histograms are not stored");
-    if (samples_.empty()) return;
-    if (auto named = client::views::makeSeriesName(metric_, labels_, name_); !named)
-      return refuse(samples_.size(), named.error().message);
-    for (const Point& p : samples_) {
-      if (auto good = client::views::checkTime(p.timeMs); good)
-        to_.add(name_, p.timeMs, p.value);
-      else
-        refuse(1, good.error().message);
+    for (size_t i = first; i < samples.size(); ++i) samples[i].keySize = keySize;
+  }
+
+  void refuse(std::string_view series, std::string& shown, std::string_view reason) {
+    if (shown.empty()) {
+      const auto name = decodeKey(series);
+      shown =
+          name ? timeseries::formatSeries(timeseries::metricOf(*name), timeseries::labelsOf(*name))
+               : name.error().message;
     }
+    refusals.add(shown, reason);
   }
-
-  Refusals refusals;
-
- private:
-  void refuse(size_t samples, const std::string& why) {
-    if (refusals.samples == 0) refusals.first = shown(metric_, labels_) + ": " + why;
-    refusals.samples += samples;
-  }
-
-  Batch& to_;
-  // Of the series that is read:
-  std::string_view metric_;
-  std::vector<Label> labels_;
-  std::vector<Point> samples_;
-  SeriesName name_;
 };
 
 }  // namespace
@@ -122,23 +127,23 @@ Result<Refusals> readWriteRequest(std::string_view body, Batch& to) {
   if (length > kMaxMessageBytes)
     return fail(Errc::kInvalid, "the message has " + std::to_string(length) + " bytes, more than " +
                                     std::to_string(kMaxMessageBytes));
-  std::string message(length, '\0');
+  std::string message;
+  message.resize_and_overwrite(length, [length](char*, size_t) { return length; });
   if (!snappy::RawUncompress(body.data(), body.size(), message.data()))
     return fail(Errc::kInvalid, "the body is a damaged Snappy block");
-  Batch batch;
-  SeriesReader reader(batch);
+  SeriesReader reader{message};
   try {
     protozero::pbf_reader request(message);
     while (request.next()) {
       if (request.tag() == 1)
-        reader.read(request.get_message());
+        reader.read(view(request.get_view()));
       else
         request.skip();  // metadata
     }
   } catch (const protozero::exception&) {
     return fail(Errc::kInvalid, "the body is no WriteRequest of remote write 1.0");
   }
-  to = std::move(batch);
+  to = Batch(std::move(message), std::move(reader.samples), decodeKey);
   return std::move(reader.refusals);
 }
 

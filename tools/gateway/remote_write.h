@@ -2,21 +2,16 @@
 // https://prometheus.io/docs/specs/remote_write_spec/
 #pragma once
 
-#include <string>
 #include <string_view>
 
 #include "client/views/timeseries/batch.h"
 
 namespace cairn::gateway {
 
-// What was left out of a request, which is good otherwise.
-struct Refusals {
-  size_t samples = 0;
-  std::string first;  // which one, and why
-};
+namespace timeseries = client::views::timeseries;
 
-// Puts the samples of a request into `to`, which is empty. kInvalid: it is no such message, and
-// nothing was taken.
-Result<Refusals> readWriteRequest(std::string_view body, client::views::Batch& to);
+// Sets `to` to the samples of a request; Batch::name() checks their labels. Returns the samples
+// that are left out. Errors: kInvalid if the body is no such message; `to` is then unchanged.
+Result<timeseries::Refusals> readWriteRequest(std::string_view body, timeseries::Batch& to);
 
 }  // namespace cairn::gateway

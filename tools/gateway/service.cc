@@ -4,19 +4,23 @@
 
 #include <algorithm>
 
+#include "client/views/state_directory.h"
 #include "client/views/timeseries/text_format.h"
+#include "client/views/views.h"
 #include "common/logging/log.h"
 #include "tools/gateway/remote_read.h"
 #include "tools/gateway/token.h"
 
 namespace cairn::gateway {
 
-using client::views::Batch;
-using client::views::TimeSeries;
+using timeseries::Batch;
+using timeseries::Database;
+using timeseries::Refusals;
 
 namespace {
 
-constexpr size_t kMostReadSamples = 10'000'000;
+constexpr size_t kMostReadBytes = 10'000'000 * sizeof(timeseries::Point);
+constexpr uint64_t kMostReaders = 4;
 constexpr std::string_view kWrite = "/api/v1/write", kRead = "/api/v1/read", kText = "/input.prom";
 
 HttpAnswer says(int status, std::string why) {
@@ -27,6 +31,50 @@ HttpAnswer says(int status, std::string why) {
 HttpAnswer failure(const Error& error) {
   const bool wrong = error.code == Errc::kInvalid || error.code == Errc::kTooBig;
   return says(wrong ? 400 : 503, error.text());
+}
+
+// `path`: from the root of the filesystem.
+Task<Result<std::unique_ptr<Database>>> openDatabase(Env& env, client::Filesystem& fs,
+                                                     std::string path) {
+  auto directory = co_await fs.getattr(kRootInode);
+  CO_TRY(directory);
+  for (size_t at = 0; at < path.size();) {
+    const size_t end = std::min(path.find('/', at), path.size());
+    if (end > at) directory = co_await fs.lookup(directory->ino, path.substr(at, end - at));
+    if (!directory) co_return fail(directory.error().code, path + ": there is no such directory");
+    at = end + 1;
+  }
+  Result<std::string> mark;
+  if (directory->view) mark = co_await fs.getxattr(directory->ino, std::string(client::kViewMark));
+  CO_TRY(mark);
+  if (!client::views::isTimeSeriesKind(*mark))
+    co_return fail(
+        Errc::kInvalid,
+        path + ": it is no time series view; make one with: cairn view create timeseries DIR");
+  auto state = co_await client::views::stateDirectory(fs, *directory);
+  CO_TRY(state);
+  co_return std::make_unique<Database>(env, fs, directory->ino, *state,
+                                       client::views::ownerOf(*directory));
+}
+
+Task<Result<HttpAnswer>> storeSamples(Database& database, std::string body, bool isText) {
+  Batch batch;
+  Result<Refusals> refusals;
+  if (isText)
+    timeseries::parseText(body, database.env().reactor.wallNow() / 1'000'000, batch, *refusals);
+  else
+    refusals = readWriteRequest(body, batch);
+  CO_TRY(refusals);
+  auto more = co_await database.append(std::move(batch));
+  // A failure of the store is never the sender's fault.
+  if (!more && more.error().code != Errc::kStale) co_return says(503, more.error().text());
+  CO_TRY(more);
+  refusals->add(*more);
+  if (refusals->count == 0) co_return HttpAnswer{.status = 204};
+  const auto& [line, reason] = refusals->first.front();
+  co_return says(400, std::to_string(refusals->count) +
+                          " refused, the others are stored; the first: " +
+                          (line.empty() ? "" : "'" + line + "': ") + reason);
 }
 
 }  // namespace
@@ -72,28 +120,40 @@ Result<Endpoint> parseLoopback(const std::string& text) {
 
 Service::Service(Env& env, client::Filesystem& fs, std::map<std::string, std::string> views,
                  std::string token)
-    : env_(env), fs_(fs), token_(std::move(token)), opening_(env.reactor) {
+    : env_(env),
+      fs_(fs),
+      token_(std::move(token)),
+      opening_(env.reactor),
+      readers_(env.reactor, kMostReaders) {
   for (auto& [name, path] : views) views_.emplace(name, View{path, nullptr});
 }
 
 Task<Result<void>> Service::open() {
-  for (auto& [name, view] : views_) CO_TRY(co_await engineOf(view));
+  for (auto& [name, view] : views_) {
+    auto opened = co_await databaseOf(view);
+    if (!opened) co_await close();
+    CO_TRY(opened);
+  }
   co_return Result<void>{};
 }
 
-Task<Result<Service::Engine>> Service::engineOf(View& view) {
+Task<Result<Database*>> Service::databaseOf(View& view) {
   auto lock = co_await opening_.lock();
-  if (!view.engine) {
-    auto opened = co_await client::views::openTimeSeries(env_, fs_, view.path);
+  if (view.database == nullptr) {
+    auto opened = co_await openDatabase(env_, fs_, view.path);
     CO_TRY(opened);
-    view.engine = std::move(*opened);
+    auto started = co_await (*opened)->startMaintenance();
+    // A view in a snapshot is served for reading.
+    if (!started)
+      env_.log.warning("a view is not maintained",
+                       {{"path", view.path}, {"reason", started.error().text()}});
+    view.database = databases_.emplace_back(std::move(*opened)).get();
   }
-  co_return view.engine;
+  co_return view.database;
 }
 
 Task<void> Service::close() {
-  for (auto& [name, view] : views_)
-    if (view.engine) co_await view.engine->close();
+  for (const auto& database : databases_) co_await database->close();
 }
 
 HttpAnswer Service::admit(const HttpHead& head) const {
@@ -114,59 +174,39 @@ Task<HttpAnswer> Service::answer(HttpHead head, std::string body) {
                    "there are /NAME/api/v1/write, /NAME/api/v1/read and /NAME/input.prom for "
                    "each NAME in gateway.views");
   if (head.method != "POST") co_return says(405, "send it with POST");
-  if (path == kText) co_return co_await takeText(view->second, std::move(body));
-  if (head.field("content-encoding") != "snappy" && !head.field("content-encoding").empty())
-    co_return says(415, "the body is a protobuf message in a Snappy block");
-  if (path == kWrite) co_return co_await write(view->second, std::move(body));
-  co_return co_await read(view->second, std::move(body));
-}
-
-Task<HttpAnswer> Service::append(View& view, Batch batch, size_t refused,
-                                 std::string firstRefused) {
-  if (!batch.empty()) {
-    auto engine = co_await engineOf(view);
-    if (!engine) co_return says(503, engine.error().text());
-    auto done = co_await (*engine)->append(std::move(batch));
-    // The view was removed, and perhaps made anew.
-    if (!done && done.error().code == Errc::kStale && view.engine == *engine) {
-      view.engine.reset();
-      co_await (*engine)->close();
-    }
-    if (!done) co_return says(503, done.error().text());
+  if (const auto encoding = head.field("content-encoding");
+      !encoding.empty() && encoding != (path == kText ? "identity" : "snappy"))
+    co_return says(415, path == kText ? "send the text uncompressed"
+                                      : "the body is a protobuf message in a Snappy block");
+  auto database = co_await databaseOf(view->second);
+  if (!database) co_return says(503, database.error().text());
+  Result<HttpAnswer> done;
+  if (path == kRead) {
+    co_await readers_.acquire();
+    done = co_await read(**database, std::move(body));
+    readers_.release();
+  } else {
+    done = co_await storeSamples(**database, std::move(body), path == kText);
   }
-  if (refused == 0) co_return HttpAnswer{.status = 204};
-  co_return says(
-      400, std::to_string(refused) + " refused, the others are stored; the first: " + firstRefused);
+  if (done) co_return std::move(*done);
+  // The view was removed, and perhaps made anew.
+  if (done.error().code == Errc::kStale && view->second.database == *database) {
+    view->second.database = nullptr;
+    co_await (*database)->close();
+  }
+  co_return failure(done.error());
 }
 
-Task<HttpAnswer> Service::write(View& view, std::string body) {
-  Batch batch;
-  auto refused = readWriteRequest(body, batch);
-  if (!refused) co_return failure(refused.error());
-  body = {};
-  co_return co_await append(view, std::move(batch), refused->samples, std::move(refused->first));
-}
-
-Task<HttpAnswer> Service::takeText(View& view, std::string body) {
-  Batch batch;
-  std::vector<client::views::RefusedLine> refused;
-  client::views::parseText(body, env_.reactor.wallNow() / 1'000'000, batch, refused);
-  std::string first;
-  if (!refused.empty()) first = "'" + refused.front().line + "': " + refused.front().reason;
-  co_return co_await append(view, std::move(batch), refused.size(), std::move(first));
-}
-
-Task<HttpAnswer> Service::read(View& view, std::string body) {
+Task<Result<HttpAnswer>> Service::read(Database& database, std::string body) {
   auto queries = readReadRequest(body);
-  if (!queries) co_return failure(queries.error());
-  auto engine = co_await engineOf(view);
-  if (!engine) co_return says(503, engine.error().text());
-  std::vector<std::vector<TimeSeries::Selected>> results;
-  size_t left = kMostReadSamples;
-  for (ReadQuery& q : *queries) {
-    auto found = co_await (*engine)->select(std::move(q.wanted), q.fromMs, q.toMs, left);
-    if (!found) co_return failure(found.error());
-    for (const auto& s : *found) left -= s.points.size();
+  CO_TRY(queries);
+  std::vector<std::vector<timeseries::Selected>> results;
+  size_t left = kMostReadBytes;
+  for (ReadQuery& query : *queries) {
+    auto found = co_await database.select(std::move(query.selector), query.range, left);
+    CO_TRY(found);
+    for (const auto& one : *found)
+      left -= timeseries::Reader::kSeriesBytes + std::span(one.points).size_bytes();
     results.push_back(std::move(*found));
   }
   co_return HttpAnswer{.status = 200,

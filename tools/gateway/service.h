@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "client/views/timeseries/engine.h"
+#include "client/views/timeseries/database.h"
 #include "tools/gateway/http_server.h"
 #include "tools/gateway/remote_write.h"
 
@@ -35,21 +35,19 @@ class Service {
  private:
   struct View {
     std::string path;
-    std::shared_ptr<client::views::TimeSeries> engine;  // null: to be opened
+    timeseries::Database* database = nullptr;  // null: to be opened
   };
-  using Engine = std::shared_ptr<client::views::TimeSeries>;
-  Task<Result<Engine>> engineOf(View& view);
-  Task<HttpAnswer> write(View& view, std::string body);
-  Task<HttpAnswer> read(View& view, std::string body);
-  Task<HttpAnswer> takeText(View& view, std::string body);
-  Task<HttpAnswer> append(View& view, client::views::Batch batch, size_t refused,
-                          std::string firstRefused);
+  Task<Result<timeseries::Database*>> databaseOf(View& view);
+  Task<Result<HttpAnswer>> read(timeseries::Database& database, std::string body);
 
   Env& env_;
   client::Filesystem& fs_;
   const std::string token_;
   std::map<std::string, View, std::less<>> views_;
+  // Also those of removed views: requests may still use them.
+  std::vector<std::unique_ptr<timeseries::Database>> databases_;
   AsyncMutex opening_;
+  Semaphore readers_;
 };
 
 }  // namespace cairn::gateway

@@ -1,5 +1,6 @@
 // The files of one directory, as an engine uses them. Open files are shared, and closed after one
-// to two idle seconds: an idle mount then holds neither write leases nor the space of removed files.
+// to two idle seconds: an idle mount then holds neither write leases nor the space of removed
+// files.
 //
 // One reactor thread. Drop every FilePtr and call close() before the object is destroyed.
 #pragma once

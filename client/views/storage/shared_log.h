@@ -47,8 +47,8 @@ class SharedLog {
   // can hold the records; kStale if the view was removed.
   Task<Result<void>> append(std::string_view records, std::shared_ptr<Handle> lock = {});
 
-  // append() and follow() without reading the records back. Requires: every writer holds `lock`, and
-  // follow() has run under it.
+  // append() and follow() without reading the records back. Requires: every writer holds `lock`,
+  // and follow() has run under it.
   Task<Result<void>> appendFollowed(std::string_view records, std::shared_ptr<Handle> lock,
                                     LogFollower& follower);
 

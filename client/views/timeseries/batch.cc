@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
-namespace cairn::client::views {
+namespace cairn::client::views::timeseries {
 
 bool isText(std::string_view bytes) {
   const auto* p = reinterpret_cast<const unsigned char*>(bytes.data());
@@ -77,4 +77,16 @@ std::vector<Label> labelsOf(std::string_view series) {
   return out;
 }
 
-}  // namespace cairn::client::views
+void Refusals::add(std::string_view line, std::string_view reason) {
+  constexpr size_t kMostEntries = 100, kShownBytes = 200;
+  ++count;
+  if (first.size() < kMostEntries)
+    first.push_back({std::string(line.substr(0, kShownBytes)), std::string(reason)});
+}
+
+void Refusals::add(const Refusals& more) {
+  for (const Entry& entry : more.first) add(entry.line, entry.reason);
+  count += more.count - more.first.size();
+}
+
+}  // namespace cairn::client::views::timeseries

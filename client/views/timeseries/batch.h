@@ -9,7 +9,7 @@
 
 #include "common/base/result.h"
 
-namespace cairn::client::views {
+namespace cairn::client::views::timeseries {
 
 // The identity of a series: its metric, then the name and the value of each label in the order of
 // the names, each ended by a zero byte.
@@ -18,6 +18,7 @@ using SeriesName = std::string;
 struct Point {
   int64_t timeMs = 0;
   double value = 0;
+  bool operator==(const Point&) const = default;
 };
 
 struct Label {
@@ -38,33 +39,59 @@ Result<void> checkTime(int64_t timeMs);
 // Valid UTF-8 without zero bytes.
 bool isText(std::string_view bytes);
 
+// Each sample names its series by a key. A key is a SeriesName, or the labels as a protocol has
+// encoded them: a writer then decodes and checks only the keys that it sees for the first time.
 class Batch {
  public:
   struct Sample {
-    uint32_t nameAt = 0, nameSize = 0;
-    int64_t timeMs = 0;
+    uint32_t keyAt = 0, keySize = 0;
+    int64_t timeMs = 0;  // has passed checkTime()
     double value = 0;
   };
+  // The name is not longer than the key. Errors: kInvalid, with the series and the reason.
+  using KeyDecoder = Result<SeriesName> (*)(std::string_view key);
+
+  Batch() = default;
+  // The keys of `samples` lie in `message`.
+  Batch(std::string message, std::vector<Sample> samples, KeyDecoder decoder)
+      : keys_(std::move(message)), samples_(std::move(samples)), decoder_(decoder) {}
+
+  // Requires: not encoded().
   void add(std::string_view series, int64_t timeMs, double value) {
     // Samples of one series often come one after the other.
-    if (samples_.empty() || name(samples_.back()) != series) {
-      const auto at = static_cast<uint32_t>(names_.size());
-      names_.append(series);
-      samples_.push_back({at, static_cast<uint32_t>(series.size()), timeMs, value});
-    } else {
-      const Sample last = samples_.back();
-      samples_.push_back({last.nameAt, last.nameSize, timeMs, value});
-    }
+    if (samples_.empty() || key(samples_.back()) != series) keys_.append(series);
+    samples_.push_back({static_cast<uint32_t>(keys_.size() - series.size()),
+                        static_cast<uint32_t>(series.size()), timeMs, value});
   }
   [[nodiscard]] const std::vector<Sample>& samples() const { return samples_; }
-  [[nodiscard]] std::string_view name(const Sample& s) const {
-    return std::string_view(names_).substr(s.nameAt, s.nameSize);
-  }
   [[nodiscard]] bool empty() const { return samples_.empty(); }
+  [[nodiscard]] bool encoded() const { return decoder_ != nullptr; }
+  [[nodiscard]] std::string_view key(const Sample& s) const {
+    return {keys_.data() + s.keyAt, s.keySize};
+  }
+  [[nodiscard]] Result<SeriesName> name(const Sample& s) const {
+    return encoded() ? decoder_(key(s)) : SeriesName(key(s));
+  }
 
  private:
-  std::string names_;
+  std::string keys_;
   std::vector<Sample> samples_;
+  KeyDecoder decoder_ = nullptr;
 };
 
-}  // namespace cairn::client::views
+// The lines or samples that were left out of an input.
+struct Refusals {
+  struct Entry {
+    std::string line, reason;
+  };
+  size_t count = 0;
+  std::vector<Entry> first;  // up to 100, each with up to 200 bytes of its line
+
+  static Refusals one(std::string line, std::string reason) {
+    return {1, {{std::move(line), std::move(reason)}}};
+  }
+  void add(std::string_view line, std::string_view reason);
+  void add(const Refusals& more);
+};
+
+}  // namespace cairn::client::views::timeseries

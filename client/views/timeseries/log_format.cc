@@ -1,218 +1,130 @@
 #include "client/views/timeseries/log_format.h"
 
-#include <xxhash.h>
+#include "client/views/timeseries/names.h"
+#include "client/views/timeseries/point_coding.h"
 
-#include <bit>
-#include <cmath>
-#include <cstring>
-#include <optional>
-#include <tuple>
-
-#include "common/crc/crc32c.h"
-
-namespace cairn::client::views {
+namespace cairn::client::views::timeseries {
 
 namespace {
 
-constexpr uint32_t kMagic = 0x73545643;  // "CVTs"
-
-struct Head {
-  uint32_t magic, kind, length, bodyCrc;
-  uint64_t writer;
-  uint32_t reserved, headCrc;
-};
-static_assert(sizeof(Head) == kRecordHeadBytes);
-static_assert(std::endian::native == std::endian::little);
-
-Bytes bytesOf(std::string_view s) {
-  return {reinterpret_cast<const uint8_t*>(s.data()), s.size()};
-}
-
-void putVarint(std::string& to, uint64_t v) {
-  for (; v >= 0x80; v >>= 7) to.push_back(static_cast<char>(v | 0x80));
-  to.push_back(static_cast<char>(v));
-}
-uint64_t zigzag(int64_t v) {
-  return static_cast<uint64_t>(v) << 1 ^ static_cast<uint64_t>(v >> 63);
-}
-int64_t unzigzag(uint64_t v) {
-  return static_cast<int64_t>(v >> 1) ^ -static_cast<int64_t>(v & 1);
-}
-
-class Decoder {
- public:
-  explicit Decoder(std::string_view bytes) : rest_(bytes) {}
-  uint64_t varint() {
-    uint64_t v = 0;
-    for (unsigned shift = 0; shift < 64; shift += 7) {
-      if (rest_.empty()) break;
-      const auto b = static_cast<uint8_t>(rest_.front());
-      rest_.remove_prefix(1);
-      v |= static_cast<uint64_t>(b & 0x7f) << shift;
-      if (b < 0x80) return v;
-    }
-    good_ = false;
-    return 0;
-  }
-  std::string_view take(uint64_t n) {
-    if (n > rest_.size()) {
-      good_ = false;
-      return {};
-    }
-    const std::string_view out = rest_.substr(0, n);
-    rest_.remove_prefix(n);
-    return out;
-  }
-  [[nodiscard]] bool good() const { return good_; }
-  [[nodiscard]] bool atEnd() const { return rest_.empty(); }
-
- private:
-  std::string_view rest_;
-  bool good_ = true;
+enum RecordKind : uint32_t {
+  kVersion1Samples = 1,
+  kVersion1Removal = 2,
+  kDefinitions = 3,
+  kSamples = 4,
+  kDeletion = 5,
 };
 
-// Numbers that are whole, but for -0, take few bytes.
-std::optional<int64_t> asInteger(double v) {
-  constexpr double kMost = 1ll << 48;
-  if (!(v > -kMost && v < kMost) || (v == 0 && std::signbit(v))) return {};
-  const auto i = static_cast<int64_t>(v);
-  if (static_cast<double>(i) != v) return {};
-  return i;
+constexpr uint64_t kLastSeries = UINT32_MAX - 1;
+constexpr TimeRange kValidTimes{kMinTimeMs, kMaxTimeMs};
+
+bool applyDefinitions(Decoder in, Segment& to) {
+  while (!in.atEnd()) {
+    const auto series = static_cast<SeriesId>(in.upTo(kLastSeries));
+    if (const std::string_view name = in.string(); in.good()) to.define(series, name);
+  }
+  return in.good();
 }
 
-std::optional<Head> headAt(std::string_view bytes) {
-  Head head;
-  std::memcpy(&head, bytes.data(), sizeof head);
-  if (head.magic != kMagic || head.length > kMaxRecordBytes) return {};
-  if (crc32c(bytesOf(bytes.substr(0, offsetof(Head, headCrc)))) != head.headCrc) return {};
-  return head;
+bool applySamples(Decoder in, Segment& to) {
+  uint64_t series = 0;
+  for (int64_t lastMs = 0; !in.atEnd();) {
+    series += storage::unzigzag(in.varint());
+    const Point point = readPoint(in, lastMs);
+    if (!in.good() || series > kLastSeries || !kValidTimes.contains(point.timeMs)) return false;
+    to.add(static_cast<SeriesId>(series), point);
+  }
+  return true;
+}
+
+bool applyDeletion(Decoder in, Segment& to) {
+  const auto series = static_cast<SeriesId>(in.upTo(kLastSeries));
+  while (!in.atEnd())
+    if (const auto day = static_cast<Day>(in.upTo(kLastDay)); in.good()) to.remove(series, day);
+  return in.good();
+}
+
+void applyVersion1Removal(std::string_view path, Segment& to) {
+  const size_t slash = path.rfind('/');
+  const auto series = to.paths().find(path.substr(0, slash));
+  const auto day = parseDay(path.substr(slash + 1));
+  if (series != to.paths().end() && day) to.remove(series->second, *day);
 }
 
 }  // namespace
 
-void RecordMaker::finish(RecordKind kind, size_t headAt, std::string& to) const {
-  const std::string_view body = std::string_view(to).substr(headAt + sizeof(Head));
-  Head head{.magic = kMagic,
-            .kind = static_cast<uint32_t>(kind),
-            .length = static_cast<uint32_t>(body.size()),
-            .bodyCrc = crc32c(bytesOf(body)),
-            .writer = writer_,
-            .reserved = 0,
-            .headCrc = 0};
-  head.headCrc = crc32c({reinterpret_cast<const uint8_t*>(&head), offsetof(Head, headCrc)});
-  std::memcpy(to.data() + headAt, &head, sizeof head);
-}
-
-void RecordMaker::samples(const Batch& batch, std::string& to) {
-  constexpr size_t kSplitAt = kMaxRecordBytes / 2;
-  const auto& samples = batch.samples();
-  size_t next = 0;
-  while (next < samples.size()) {
-    const size_t head = to.size();
-    to.append(sizeof(Head), '\0');
-    uint32_t series = 0, lastAt = UINT32_MAX;
-    int64_t time = 0;
-    for (; next < samples.size() && to.size() - head < kSplitAt; ++next) {
-      const Batch::Sample& s = samples[next];
-      uint32_t number = series;
-      bool isNew = false;
-      if (s.nameAt != lastAt) {
-        const std::string_view name = batch.name(s);
-        const XXH128_hash_t h = XXH3_128bits(name.data(), name.size());
-        std::tie(number, isNew) = [&] {
-          auto [at, fresh] = numbers_.try_emplace(Hash128{h.low64, h.high64},
-                                                  static_cast<uint32_t>(numbers_.size()));
-          return std::pair(at->second, fresh);
-        }();
-        lastAt = s.nameAt;
-      }
-      const auto whole = asInteger(s.value);
-      const uint64_t kind = isNew ? 2 : 0;
-      putVarint(to, zigzag(int64_t{number} - int64_t{series}) << 2 | kind | (whole ? 1 : 0));
-      if (isNew) {
-        putVarint(to, s.nameSize);
-        to.append(batch.name(s));
-      }
-      putVarint(to, zigzag(s.timeMs - time));
-      if (whole)
-        putVarint(to, zigzag(*whole));
-      else
-        to.append(reinterpret_cast<const char*>(&s.value), sizeof s.value);
-      series = number;
-      time = s.timeMs;
-    }
-    finish(RecordKind::kSamples, head, to);
+void putDefinitions(std::string& to, const std::map<SeriesName, SeriesId>& series) {
+  std::string body;
+  for (const auto& [name, number] : series) {
+    storage::putVarint(body, number);
+    storage::putString(body, name);
   }
+  storage::putRecord(to, {.kind = kDefinitions, .body = body});
 }
 
-void RecordMaker::removal(std::string_view path, std::string& to) const {
-  const size_t head = to.size();
-  to.append(sizeof(Head), '\0');
-  to.append(path);
-  finish(RecordKind::kRemoval, head, to);
+void putSamples(std::string& to, std::span<const Sample> samples) {
+  const auto body = std::make_unique_for_overwrite<char[]>(samples.size() * kMaxLoggedSampleBytes);
+  char* end = body.get();
+  uint64_t lastSeries = 0;
+  int64_t lastMs = 0;
+  for (const Sample& sample : samples) {
+    end = storage::putVarint(end, storage::zigzag(sample.series - lastSeries));
+    end = putPoint(end, sample.point, lastMs);
+    lastSeries = sample.series;
+  }
+  storage::putRecord(to, {.kind = kSamples, .body = {body.get(), end}});
 }
 
-bool RecordReader::readSamples(uint64_t writer, std::string_view body) {
-  std::vector<uint32_t>& known = series_[writer];
-  Decoder in(body);
-  int64_t number = 0, time = 0;
-  bool whole = true;
-  while (!in.atEnd()) {
-    const uint64_t first = in.varint();
-    number += unzigzag(first >> 2);
-    if ((first & 2) != 0) {
-      const std::string_view name = in.take(in.varint());
-      // The numbers of a writer are consecutive, unless a record is damaged.
-      if (!in.good() || number < 0 || number > UINT32_MAX) return false;
-      const auto at = static_cast<size_t>(number);
-      constexpr size_t kMostMissing = 1u << 20;
-      if (at > known.size() + kMostMissing) return false;
-      if (at >= known.size()) known.resize(at + 1, UINT32_MAX);
-      known[at] = sink_.define(name);
+void putDeletion(std::string& to, SeriesId series, std::span<const Day> days) {
+  std::string body;
+  storage::putVarint(body, series);
+  for (const Day day : days) storage::putVarint(body, day);
+  storage::putRecord(to, {.kind = kDeletion, .body = body});
+}
+
+// Version 1 has only the first log. Every reader numbers its series in the order of their names'
+// first appearance, so all readers agree.
+bool RecordReader::applyVersion1Samples(const storage::Record& record, Segment& to) {
+  uint64_t number = 0, timeMs = 0;
+  bool complete = true;
+  for (Decoder in(record.body); !in.atEnd();) {
+    const uint64_t head = in.varint();
+    number += storage::unzigzag(head >> 2);
+    const std::string_view name = (head & 2) != 0 ? in.string() : "";
+    timeMs += storage::unzigzag(in.varint());
+    const Point point{static_cast<int64_t>(timeMs), readValue(in, (head & 1) != 0)};
+    if (!in.good() || !kValidTimes.contains(point.timeMs)) return false;
+    if (!name.empty()) {
+      const auto known = to.paths().find(seriesPath(name));
+      const SeriesId series = known != to.paths().end() ? known->second : to.nextSeries();
+      to.define(series, name);
+      writersNumbers_[{record.tag, number}] = series;
     }
-    time += unzigzag(in.varint());
-    double value = 0;
-    if ((first & 1) != 0) {
-      value = static_cast<double>(unzigzag(in.varint()));
-    } else {
-      const std::string_view raw = in.take(sizeof value);
-      if (raw.size() == sizeof value) std::memcpy(&value, raw.data(), sizeof value);
-    }
-    if (!in.good()) return false;
-    const auto at = static_cast<size_t>(number);
-    if (number >= 0 && at < known.size() && known[at] != UINT32_MAX)
-      sink_.sample(known[at], time, value);
+    if (const auto series = writersNumbers_.find({record.tag, number});
+        series != writersNumbers_.end())
+      to.add(series->second, point);
     else
-      whole = false;  // its definition was damaged
+      complete = false;  // its definition is damaged
   }
-  return whole;
+  return complete;
 }
 
-size_t RecordReader::read(std::string_view bytes) {
-  size_t at = 0;
-  bool searching = false;
-  while (bytes.size() - at >= sizeof(Head)) {
-    const auto head = headAt(bytes.substr(at));
-    if (!head) {
-      if (!std::exchange(searching, true)) ++damaged_;
-      ++at;
-      continue;
-    }
-    if (bytes.size() - at - sizeof(Head) < head->length) break;
-    const std::string_view body = bytes.substr(at + sizeof(Head), head->length);
-    searching = false;
-    at += sizeof(Head) + head->length;
-    if (crc32c(bytesOf(body)) != head->bodyCrc) {
-      ++damaged_;
-    } else if (head->kind == static_cast<uint32_t>(RecordKind::kSamples)) {
-      if (!readSamples(head->writer, body)) ++damaged_;
-    } else if (head->kind == static_cast<uint32_t>(RecordKind::kRemoval)) {
-      sink_.remove(body);
-    } else {
-      ++damaged_;
-    }
+bool RecordReader::apply(const storage::Record& record, Segment& to) {
+  switch (record.kind) {
+    case kVersion1Samples:
+      return applyVersion1Samples(record, to);
+    case kVersion1Removal:
+      applyVersion1Removal(record.body, to);
+      return true;
+    case kDefinitions:
+      return applyDefinitions(Decoder(record.body), to);
+    case kSamples:
+      return applySamples(Decoder(record.body), to);
+    case kDeletion:
+      return applyDeletion(Decoder(record.body), to);
+    default:
+      return false;
   }
-  return at;
 }
 
-}  // namespace cairn::client::views
+}  // namespace cairn::client::views::timeseries

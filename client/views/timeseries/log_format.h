@@ -1,65 +1,30 @@
-// The records of a time series view's log. FORMAT.md describes every byte.
+// The records of a time series view's logs. FORMAT.md describes every byte.
 #pragma once
 
-#include <functional>
-#include <string>
-#include <unordered_map>
+#include "client/views/storage/record.h"
+#include "client/views/timeseries/segment.h"
 
-#include "client/views/timeseries/batch.h"
-#include "common/base/buffer.h"
+namespace cairn::client::views::timeseries {
 
-namespace cairn::client::views {
+// An upper bound of the bytes of a sample and of its series' definition, without the name.
+inline constexpr size_t kMaxLoggedSampleBytes = 32;
 
-enum class RecordKind : uint8_t { kSamples = 1, kRemoval = 2 };
+// Each appends one record to `to`.
+void putDefinitions(std::string& to, const std::map<SeriesName, SeriesId>& series);
+void putSamples(std::string& to, std::span<const Sample> samples);
+void putDeletion(std::string& to, SeriesId series, std::span<const Day> days);
 
-inline constexpr size_t kRecordHeadBytes = 32;
-inline constexpr size_t kMaxRecordBytes = 16u << 20;  // the body
-
-// Makes records. A series is defined once by its name, and has a number from then on: so what was
-// made is to be appended to the log in that order. If an append fails, start over with a new
-// writer number: it is not known whether the definitions are there.
-class RecordMaker {
- public:
-  explicit RecordMaker(uint64_t writer) : writer_(writer) {}
-  // Adds records to `to`.
-  void samples(const Batch& batch, std::string& to);
-  void removal(std::string_view path, std::string& to) const;
-  [[nodiscard]] size_t knownSeries() const { return numbers_.size(); }
-
- private:
-  struct Hash128 {
-    uint64_t low = 0, high = 0;
-    bool operator==(const Hash128&) const = default;
-  };
-  struct Hasher {
-    size_t operator()(const Hash128& h) const { return h.low; }
-  };
-  void finish(RecordKind kind, size_t headAt, std::string& to) const;
-  const uint64_t writer_;
-  std::unordered_map<Hash128, uint32_t, Hasher> numbers_;
-};
-
-// Reads records in the order of the log.
+// Applies records in the order of the log.
 class RecordReader {
  public:
-  struct Sink {
-    // The series has this number until the next define() of it.
-    std::function<uint32_t(std::string_view series)> define;
-    std::function<void(uint32_t series, int64_t timeMs, double value)> sample;
-    std::function<void(std::string_view path)> remove;
-  };
-  explicit RecordReader(Sink sink) : sink_(std::move(sink)) {}
-  // Takes the whole records at the start of `bytes`, and tells how many bytes they have. A record
-  // that is damaged costs itself: what follows it is read.
-  size_t read(std::string_view bytes);
-  [[nodiscard]] uint64_t damaged() const { return damaged_; }
+  // Returns false if the record is malformed.
+  bool apply(const storage::Record& record, Segment& to);
 
  private:
-  bool readSamples(uint64_t writer, std::string_view body);
-  const Sink sink_;
-  // By writer: what define() returned for each number.
-  std::unordered_map<uint64_t, std::vector<uint32_t>> series_;
-  uint64_t damaged_ = 0;
+  bool applyVersion1Samples(const storage::Record& record, Segment& to);
+
+  // In version 1 each writer numbers the series itself: (writer, its number) -> series.
+  std::map<std::pair<uint64_t, uint64_t>, SeriesId> writersNumbers_;
 };
 
-}  // namespace cairn::client::views
+}  // namespace cairn::client::views::timeseries

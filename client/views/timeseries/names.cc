@@ -8,15 +8,16 @@
 #include "client/views/timeseries/batch.h"
 #include "common/base/units.h"
 
-namespace cairn::client::views {
+namespace cairn::client::views::timeseries {
 
 namespace {
 
+// Requires: no character of `special` is above '='.
 void escape(std::string_view text, std::string_view special, std::string& to) {
   constexpr char kDigits[] = "0123456789ABCDEF";
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
-    if (byte >= 0x20 && byte != 0x7f && special.find(c) == std::string_view::npos) {
+    if (byte >= 0x20 && byte != 0x7f && (byte > '=' || !special.contains(c))) {
       to.push_back(c);
     } else {
       to.push_back('%');
@@ -56,6 +57,10 @@ std::string seriesDirectory(std::string_view series) {
   return shortened(std::move(out), series);
 }
 
+std::string seriesPath(std::string_view series) {
+  return metricDirectory(metricOf(series)) + '/' + seriesDirectory(series);
+}
+
 std::string dayName(int32_t day) {
   const std::chrono::year_month_day date{std::chrono::sys_days{std::chrono::days{day}}};
   char text[32];
@@ -78,4 +83,4 @@ std::optional<int32_t> parseDay(std::string_view name) {
   return number;
 }
 
-}  // namespace cairn::client::views
+}  // namespace cairn::client::views::timeseries

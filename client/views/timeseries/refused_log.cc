@@ -6,11 +6,10 @@
 
 #include "client/views/timeseries/names.h"
 
-namespace cairn::client::views {
+namespace cairn::client::views::timeseries {
 
 namespace {
 
-constexpr size_t kMostTold = 100;
 constexpr uint64_t kMostBytes = 16 * kMiB;
 
 // Bytes that are no text are shown as U+FFFD.
@@ -51,13 +50,13 @@ std::string timeText(WallNs now) {
 
 }  // namespace
 
-std::string describeRefused(const std::vector<RefusedLine>& lines, WallNs now) {
+std::string describeRefused(const Refusals& refusals, WallNs now) {
   std::string out;
   const std::string begin = "{\"time\": \"" + timeText(now) + "\", \"line\": ";
-  for (size_t i = 0; i < lines.size() && i < kMostTold; ++i)
-    out += begin + inQuotes(lines[i].line) + ", \"reason\": " + inQuotes(lines[i].reason) + "}\n";
-  if (lines.size() > kMostTold)
-    out += begin + "\"\", \"reason\": \"" + std::to_string(lines.size() - kMostTold) +
+  for (const auto& [line, reason] : refusals.first)
+    out += begin + inQuotes(line) + ", \"reason\": " + inQuotes(reason) + "}\n";
+  if (const size_t more = refusals.count - refusals.first.size(); more != 0)
+    out += begin + "\"\", \"reason\": \"" + std::to_string(more) +
            " more lines of the same write were refused\"}\n";
   return out;
 }
@@ -83,4 +82,4 @@ Task<Result<void>> noteRefused(Env& env, Filesystem& fs, InodeId directory, Make
   co_return written;
 }
 
-}  // namespace cairn::client::views
+}  // namespace cairn::client::views::timeseries

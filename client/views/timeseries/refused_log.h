@@ -8,15 +8,15 @@
 #include "client/core/filesystem.h"
 #include "client/views/timeseries/text_format.h"
 
-namespace cairn::client::views {
+namespace cairn::client::views::timeseries {
 
 inline constexpr const char* kRefusedName = "rejected.jsonl";
 
 // One JSON object a line: time, line, reason. Of many lines the first ones, and how many more.
-std::string describeRefused(const std::vector<RefusedLine>& lines, WallNs now);
+std::string describeRefused(const Refusals& refusals, WallNs now);
 
 // Appends to the file in `directory`. Above 16 MiB it begins anew.
 Task<Result<void>> noteRefused(Env& env, Filesystem& fs, InodeId directory, Maker owner,
                                std::string text);
 
-}  // namespace cairn::client::views
+}  // namespace cairn::client::views::timeseries

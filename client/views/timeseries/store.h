@@ -1,56 +1,61 @@
-// The samples of a time series view, as its log has them so far: by metric, series and day. Not
-// thread-safe; no waiting.
+// The state of a time series view in one process: the catalog, and the logs behind it in memory.
+// One reactor thread; close() before it is destroyed.
 #pragma once
 
-#include <cstdint>
-#include <map>
-#include <string>
-#include <string_view>
-#include <vector>
+#include "client/views/storage/shared_log.h"
+#include "client/views/timeseries/log_format.h"
+#include "client/views/timeseries/reader.h"
 
-#include "client/views/timeseries/batch.h"
+namespace cairn::client::views::timeseries {
 
-namespace cairn::client::views {
-
-class Store {
- public:
-  // Of one series and day: each time once, in order. Samples come in any order, and are put into
-  // theirs when they are asked for.
-  class Day {
-   public:
-    void add(Point point) { points_.push_back(point); }
-    const std::vector<Point>& points();
-
-   private:
-    std::vector<Point> points_;
-    size_t sorted_ = 0;  // so many at the start
-  };
-  struct Series {
-    SeriesName name;
-    std::string metric, directory;  // as the tree names them
-    std::map<int32_t, Day> days;    // none is empty
-  };
-  using SeriesMap = std::map<std::string, uint32_t, std::less<>>;  // directory -> number
-
-  // The number of the series, which is made if need be.
-  uint32_t define(std::string_view name);
-  // Of two samples of one time the later one stays.
-  void add(uint32_t series, int64_t timeMs, double value);
-  // "metric/series/day" with its samples; "metric/series" or "metric" if nothing is below it.
-  void remove(std::string_view path);
-
-  [[nodiscard]] Series& series(uint32_t number) { return series_[number]; }
-  [[nodiscard]] const std::map<std::string, SeriesMap, std::less<>>& metrics() const {
-    return metrics_;
-  }
-  // Null: there is none.
-  [[nodiscard]] const SeriesMap* metric(std::string_view directory) const;
-  [[nodiscard]] Series* find(std::string_view metric, std::string_view directory);
-
- private:
-  std::vector<Series> series_;  // by number; a removed one is empty, and comes back with a sample
-  std::map<std::string, uint32_t, std::less<>> numbers_;   // by name
-  std::map<std::string, SeriesMap, std::less<>> metrics_;  // by directory
+// Only tests use other values.
+struct Geometry {
+  storage::LogLimits logs;
+  uint64_t blockBytes = 64 * kMiB;
 };
 
-}  // namespace cairn::client::views
+class Store final : storage::LogFollower {
+ public:
+  // `state`: the directory `.cairn`.
+  Store(Env& env, Filesystem& fs, InodeId state, Maker owner, Geometry geometry);
+
+  const Geometry geometry;
+  storage::Files files;
+  storage::ManifestFile manifest;
+  storage::SharedLog log;
+  storage::Tables tables;
+  Event closing;  // ends long work
+
+  // Catches up with all changes that were durable before the call.
+  Task<Result<void>> refresh() { return log.follow(*this); }
+  // Both as of the last refresh. Do not keep the references across a wait.
+  [[nodiscard]] const Catalog& catalog() const { return *catalog_; }
+  [[nodiscard]] const Segments& segments() const { return segments_; }
+
+  // Refreshes, and awaits `question(Reader&)`. Repeats both if a compactor removes a table
+  // meanwhile.
+  template <class Question>
+  std::invoke_result_t<Question, Reader&> read(Question question,
+                                               TimePoint deadline = TimePoint::max()) {
+    CO_TRY(co_await refresh());
+    while (true) {
+      Reader reader(tables, catalog_, segments_, Pacer(files.env.reactor, closing, deadline));
+      auto answer = co_await question(reader);
+      if (answer) co_return answer;
+      CO_TRY(co_await prepareRetry(reader, answer.error()));
+    }
+  }
+
+  Task<void> close() { return files.close(); }
+
+ private:
+  Result<void> onManifest(const storage::ManifestPtr& next) override;
+  bool onRecord(storage::LogPosition at, const storage::Record& record) override;
+  Task<Result<void>> prepareRetry(const Reader& failed, Error error);
+
+  std::shared_ptr<const Catalog> catalog_ = std::make_shared<Catalog>();
+  Segments segments_;
+  RecordReader records_;
+};
+
+}  // namespace cairn::client::views::timeseries

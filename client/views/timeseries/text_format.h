@@ -6,11 +6,7 @@
 
 #include "client/views/timeseries/batch.h"
 
-namespace cairn::client::views {
-
-struct RefusedLine {
-  std::string line, reason;
-};
+namespace cairn::client::views::timeseries {
 
 inline constexpr size_t kMaxLineBytes = 64 * 1024;
 
@@ -19,10 +15,16 @@ Result<void> parseLine(std::string_view line, int64_t nowMs, Batch& to);
 
 // Takes every line of `text`, which ends where a line ends. Those that are wrong are put into
 // `refused`, the others into `to`.
-void parseText(std::string_view text, int64_t nowMs, Batch& to, std::vector<RefusedLine>& refused);
+void parseText(std::string_view text, int64_t nowMs, Batch& to, Refusals& refused);
 
 // As the format writes them: +Inf, -Inf, NaN, otherwise the shortest text that reads back as the
 // same number. At most 24 bytes.
 size_t writeValue(double value, char* to);
+std::string formatValue(double value);
 
-}  // namespace cairn::client::views
+// `metric{label="value"}`; either part may be missing.
+std::string formatSeries(std::string_view metric, const std::vector<Label>& labels);
+// A line that parseLine() takes, without its end.
+std::string formatSample(std::string_view series, Point point);
+
+}  // namespace cairn::client::views::timeseries

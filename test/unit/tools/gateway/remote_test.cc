@@ -11,9 +11,8 @@
 
 using namespace cairn;
 using namespace cairn::gateway;
-using client::views::Batch;
-using client::views::Point;
-using client::views::TimeSeries;
+using timeseries::Batch;
+using timeseries::Point;
 
 namespace {
 
@@ -41,9 +40,9 @@ void addSeries(protozero::pbf_writer& request, const Labels& labels,
   }
 }
 
-std::string seriesOf(std::string_view metric, std::vector<client::views::Label> labels) {
+std::string seriesOf(std::string_view metric, std::vector<timeseries::Label> labels) {
   std::string name;
-  REQUIRE(client::views::makeSeriesName(metric, labels, name));
+  REQUIRE(timeseries::makeSeriesName(metric, labels, name));
   return name;
 }
 
@@ -66,7 +65,7 @@ bool takes(int32_t type, const std::string& name, const std::string& value) {
   auto queries = readReadRequest(query(type, name, value));
   REQUIRE_MESSAGE(queries, queries.error().message);
   REQUIRE(queries->size() == 1);
-  return queries->front().wanted(seriesOf("cpu", {{"host", "web1"}}));
+  return selects(queries->front().selector, seriesOf("cpu", {{"host", "web1"}}));
 }
 
 }  // namespace
@@ -80,12 +79,14 @@ TEST_CASE("remote write: samples are taken, and bad ones are named") {
   Batch batch;
   auto refused = readWriteRequest(packed(message), batch);
   REQUIRE_MESSAGE(refused, refused.error().message);
-  CHECK(refused->samples == 2);
-  CHECK(refused->first == "{host=\"web1\"}: the metric has no name");
-  REQUIRE(batch.samples().size() == 3);
-  CHECK(batch.name(batch.samples()[0]) == seriesOf("cpu", {{"host", "web1"}}));
+  REQUIRE(refused->count == 1);
+  CHECK(refused->first[0].line == "up");
+  REQUIRE(batch.samples().size() == 4);
+  CHECK(batch.name(batch.samples()[2]).error().message ==
+        "{host=\"web1\"}: the metric has no name");
+  CHECK(batch.name(batch.samples()[0]).value() == seriesOf("cpu", {{"host", "web1"}}));
   CHECK(batch.samples()[1].value == 2);
-  CHECK(batch.samples()[2].timeMs == kTime);
+  CHECK(batch.samples()[3].timeMs == kTime);
 }
 
 TEST_CASE("remote write: what is no message is refused as a whole") {
@@ -120,9 +121,9 @@ TEST_CASE("remote: messages with flipped bits are refused, or are others") {
       damaged[bit / 8] = static_cast<char>(damaged[bit / 8] ^ (1 << (bit % 8)));
       Batch batch;
       if (readWriteRequest(packed(damaged), batch))
-        for (const auto& s : batch.samples()) CHECK_FALSE(batch.name(s).empty());
+        for (const auto& s : batch.samples()) CHECK(batch.name(s).value_or("").size() <= s.keySize);
       if (auto queries = readReadRequest(packed(damaged)))
-        for (const auto& q : *queries) (void)q.wanted(seriesOf("cpu", {}));
+        for (const auto& q : *queries) (void)selects(q.selector, seriesOf("cpu", {}));
     }
 }
 
@@ -142,7 +143,7 @@ TEST_CASE("remote read: matchers, where a missing label is an empty one") {
 
 TEST_CASE("remote read: series come in the order of all their labels") {
   // "Z" is before "__name__", which is before "a".
-  std::vector<TimeSeries::Selected> found = {
+  std::vector<timeseries::Selected> found = {
       {seriesOf("b", {}), {{kTime, 1}}},
       {seriesOf("a", {{"a", "2"}}), {{kTime, 2}}},
       {seriesOf("a", {}), {{kTime, 3}}},

@@ -4,7 +4,7 @@
 
 #include "client/views/timeseries/batch.h"
 
-using namespace cairn::client::views;
+using namespace cairn::client::views::timeseries;
 
 namespace {
 std::string directoryOf(std::vector<Label> labels) {

@@ -8,7 +8,7 @@
 #include <limits>
 
 using namespace cairn;
-using namespace cairn::client::views;
+using namespace cairn::client::views::timeseries;
 
 namespace {
 
@@ -26,7 +26,7 @@ Parsed good(std::string_view line) {
   REQUIRE_MESSAGE(taken, (taken ? "" : taken.error().message));
   REQUIRE(batch.samples().size() == 1);
   const auto& s = batch.samples().front();
-  std::string name(batch.name(s));
+  std::string name(batch.key(s));
   for (char& c : name)
     if (c == '\0') c = '|';
   return {name, s.timeMs, s.value};
@@ -105,11 +105,11 @@ TEST_CASE("text: what is wrong is named") {
 
 TEST_CASE("text: good lines are taken from among bad ones") {
   Batch batch;
-  std::vector<RefusedLine> refused;
+  Refusals refused;
   parseText("a 1\nb x\n\nc 3\n", kNow, batch, refused);
   CHECK(batch.samples().size() == 2);
-  REQUIRE(refused.size() == 1);
-  CHECK(refused[0].line == "b x");
+  REQUIRE(refused.count == 1);
+  CHECK(refused.first[0].line == "b x");
 }
 
 TEST_CASE("text: values are written so that they read back as the same bits") {
@@ -120,5 +120,23 @@ TEST_CASE("text: values are written so that they read back as the same bits") {
     CHECK(n <= 24);
     const double back = good("a " + std::string(text, n)).value;
     CHECK(std::memcmp(&back, &v, sizeof v) == 0);
+  }
+}
+
+TEST_CASE("text: a byte-order mark is skipped, and a comment does not hide lines that end in CR") {
+  Batch batch;
+  Refusals refused;
+  parseText("\xEF\xBB\xBFup 1\n# HELP up\rup 2\r", kNow, batch, refused);
+  CHECK(batch.samples().size() == 1);
+  CHECK(refused.count == 1);
+}
+
+TEST_CASE("text: a formatted sample is the line that it was read from") {
+  for (const std::string line :
+       {"up 1 1766318400000", R"({"a.b","c d"="\"\\\n",e="f"} -Inf 1766318400000)"}) {
+    Batch batch;
+    REQUIRE(parseLine(line, kNow, batch));
+    const Batch::Sample& sample = batch.samples().front();
+    CHECK(formatSample(batch.key(sample), {sample.timeMs, sample.value}) == line);
   }
 }

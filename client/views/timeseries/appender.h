@@ -1,0 +1,60 @@
+// Writes samples and deletions to the log. Batches that arrive during an append go out together
+// with the next one. One reactor thread.
+#pragma once
+
+#include <deque>
+
+#include "client/views/timeseries/maintenance.h"
+#include "client/views/timeseries/number_cache.h"
+
+namespace cairn::client::views::timeseries {
+
+class Appender {
+ public:
+  Appender(Store& store, OwnFiles& own, Maintenance& maintenance);
+
+  // All samples but the refused ones are durable when it completes. After an error some may be
+  // stored; repeating the batch is harmless.
+  Task<Result<Refusals>> append(Batch batch);
+  // Durable when it completes.
+  Task<Result<void>> remove(SeriesId series, std::vector<Day> days);
+
+ private:
+  // A stretch of a batch that fits into one append.
+  struct Part {
+    const Batch& batch;
+    std::span<const Batch::Sample> samples;
+    size_t mostBytes = 0;  // in the log
+    std::vector<NumberCache::Hash> hashes = {};
+    Refusals refusals = {};
+    std::optional<Result<void>> outcome = {};
+  };
+  using Turn = std::vector<Part*>;
+  struct Encoded {
+    std::string records;
+    std::vector<std::pair<NumberCache::Hash, SeriesId>>
+        learned;  // valid once the records are durable
+  };
+
+  [[nodiscard]] size_t turnBytes() const { return store_.geometry.logs.logBytes / 8; }
+  [[nodiscard]] Part firstPart(const Batch& batch, std::span<const Batch::Sample> samples) const;
+  Turn takeTurn();
+  Task<Result<void>> write(const Turn& turn);
+  Task<Result<void>> enterLog(uint64_t log);
+  // Empty if a series is not cached or a sample is refused.
+  [[nodiscard]] std::string encodeFromCache(const Turn& turn);
+  Task<Result<bool>> writeWithLookups(uint64_t log, const Turn& turn);
+  Task<Result<Encoded>> encodeWithLookups(Reader& reader, const Turn& turn);
+
+  Store& store_;
+  OwnFiles& own_;
+  Maintenance& maintenance_;
+  std::deque<Part*> waiting_;
+
+  AsyncMutex writing_;
+  NumberCache numbers_;
+  uint64_t log_ = 0, retirements_ = 0;  // numbers_ was checked for this log, at this count
+  std::vector<Sample> samples_;
+};
+
+}  // namespace cairn::client::views::timeseries

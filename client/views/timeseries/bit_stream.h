@@ -1,0 +1,80 @@
+// Bits in a string, the least significant bit of each byte first.
+#pragma once
+
+#include <algorithm>
+
+#include "client/views/storage/coding.h"
+
+namespace cairn::client::views::timeseries {
+
+constexpr uint64_t lowBits(uint64_t value, unsigned count) {
+  return count >= 64 ? value : value & ((uint64_t{1} << count) - 1);
+}
+
+class BitWriter {
+ public:
+  explicit BitWriter(std::string& to) : to_(to) {}
+
+  // The lowest `count` bits of `value`; at most 64.
+  void put(uint64_t value, unsigned count) {
+    value = lowBits(value, count);
+    word_ |= value << used_;
+    if (used_ + count >= 64) {
+      storage::putFixed(to_, word_);
+      word_ = used_ == 0 ? 0 : value >> (64 - used_);
+    }
+    used_ = (used_ + count) % 64;
+  }
+  // Fills the last byte with zeros.
+  void finish() { to_.append(reinterpret_cast<const char*>(&word_), (used_ + 7) / 8); }
+
+ private:
+  std::string& to_;
+  uint64_t word_ = 0;
+  unsigned used_ = 0;
+};
+
+// Reads zeros behind the end; finish() then fails the decoder.
+class BitReader {
+ public:
+  explicit BitReader(storage::Decoder& in) : in_(in), bytes_(in.rest()) {}
+
+  uint64_t take(unsigned count) {
+    if (count > kPeekBits) {
+      const uint64_t low = take(32);
+      return low | take(count - 32) << 32;
+    }
+    const uint64_t value = lowBits(peek(), count);
+    at_ += count;
+    return value;
+  }
+  // Skips zeros and the one behind them. Returns the number of zeros, or more than 64.
+  unsigned unary() {
+    unsigned zeros = 0;
+    for (; zeros <= 64; zeros += kPeekBits, at_ += kPeekBits)
+      if (const uint64_t word = lowBits(peek(), kPeekBits); word != 0) {
+        at_ += std::countr_zero(word) + 1;
+        return zeros + std::countr_zero(word);
+      }
+    return zeros;
+  }
+  void reject() { in_.reject(); }
+  void finish() { in_.take((at_ + 7) / 8); }
+
+ private:
+  static constexpr unsigned kPeekBits = 56;
+  [[nodiscard]] uint64_t peek() const {
+    uint64_t word = 0;
+    if (const size_t byte = at_ / 8; byte + sizeof word <= bytes_.size())
+      std::memcpy(&word, bytes_.data() + byte, sizeof word);
+    else if (byte < bytes_.size())
+      std::memcpy(&word, bytes_.data() + byte, bytes_.size() - byte);
+    return word >> at_ % 8;
+  }
+
+  storage::Decoder& in_;
+  const std::string_view bytes_;
+  size_t at_ = 0;
+};
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,54 @@
+// The compacted part of a view, as its manifest describes it. Plain values.
+#pragma once
+
+#include "client/views/storage/manifest.h"
+#include "client/views/timeseries/series.h"
+
+namespace cairn::client::views::timeseries {
+
+using storage::TableId;
+
+struct Block {
+  TableId table = 0;
+  uint64_t sizeBytes = 0;
+  uint64_t lastColumn = 0;
+};
+
+// The output of one compaction for one window, or the roll-ups of one day.
+struct Run {
+  std::vector<Block> blocks;  // in the order of their columns
+  uint64_t level = 0;         // how often its samples were merged
+  uint64_t lastLog = 0;       // the newest log that it has samples from
+  uint64_t columns = 0;
+  SeriesSet deleted;  // still in the blocks, but hidden
+
+  [[nodiscard]] uint64_t sizeBytes() const;
+};
+
+struct StoredDay {
+  std::map<Window, std::vector<Run>> windows;  // the oldest run first; no list is empty
+  Run rollups;
+  bool rolledUp = false;  // `rollups` covers all samples of `windows`
+};
+
+struct Catalog {
+  uint64_t firstLog = 1;
+  std::map<Day, StoredDay> days;
+  Day firstRawDay = 0;  // retention has dropped the samples of all days before it
+
+  std::vector<TableId> index;  // the oldest table first
+  std::vector<uint64_t> indexBytes;
+  SeriesId nextSeries = 0;
+  SeriesSet live;  // series with samples or roll-ups in `days`
+  // Series that have left `live`, by the first log in which no writer can use their numbers without
+  // a new definition. The index keeps their names until `firstLog` reaches that log.
+  std::map<uint64_t, SeriesSet> retired;
+  uint64_t retirements = 0;  // tells writers when to check their cached numbers
+
+  [[nodiscard]] uint64_t sizeBytes() const;
+  [[nodiscard]] storage::Manifest toManifest() const;
+  // Errors: kCorrupt.
+  static Result<Catalog> fromManifest(const storage::Manifest& manifest);
+};
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,53 @@
+// A page of a block: the chunks of consecutive columns. A column is a series, or one figure of a
+// series' roll-up. Series of one scrape have the same times, which a page stores once.
+#pragma once
+
+#include <unordered_map>
+
+#include "client/views/timeseries/series.h"
+
+namespace cairn::client::views::timeseries {
+
+using Column = uint64_t;
+inline constexpr size_t kMaxChunkPoints = 8192;
+
+class ChunkPageBuilder {
+ public:
+  // Requires: columns do not descend; 1 to kMaxChunkPoints points.
+  void add(Column column, std::span<const Point> points);
+  [[nodiscard]] bool empty() const { return chunks_ == 0; }
+  [[nodiscard]] bool full() const;
+  [[nodiscard]] Column lastColumn() const { return lastColumn_; }
+  // Leaves the builder empty.
+  std::string take();
+
+ private:
+  std::string directory_, times_, values_;
+  std::unordered_map<std::string, size_t> timeLists_;  // encoded list -> its number
+  std::vector<uint64_t> scratch_, lastTimes_;
+  size_t chunks_ = 0, lastTimeList_ = 0;
+  Column lastColumn_ = 0;
+};
+
+class ChunkPageReader {
+ public:
+  // `page` outlives the reader.
+  explicit ChunkPageReader(std::string_view page);
+
+  // Appends the points of the column. Requires: columns ascend from call to call.
+  // Errors: kCorrupt.
+  Result<void> read(Column column, Points& to);
+  // True if no chunk is left. The column that was read last may continue on the next page.
+  [[nodiscard]] bool exhausted() const { return directory_.atEnd(); }
+
+ private:
+  bool decode(size_t timeList, std::string_view values, Points& to);
+
+  Decoder directory_, values_;
+  std::vector<std::string_view> timeLists_;
+  std::vector<uint64_t> scratch_, times_;
+  size_t decodedTimeList_ = SIZE_MAX;
+  Column column_ = 0;  // of the last chunk that was passed
+};
+
+}  // namespace cairn::client::views::timeseries

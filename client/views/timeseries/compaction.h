@@ -1,0 +1,46 @@
+// One change of a view's catalog: writes new tables, then publishes them in one step.
+// Requires: the compaction lock is held, and the store was refreshed under it. A job that fails
+// changes nothing; after a failed flushLog(), drop the object. One reactor thread.
+#pragma once
+
+#include "client/views/timeseries/compaction_plan.h"
+#include "client/views/timeseries/store.h"
+
+namespace cairn::client::views::timeseries {
+
+class Compaction {
+ public:
+  Compaction(Store& store, std::shared_ptr<Handle> lock);
+
+  // With all changes so far.
+  [[nodiscard]] const Catalog& catalog() const { return catalog_; }
+  // Turns the first log into blocks and an index table. Requires: that log is sealed.
+  Task<Result<void>> flushLog();
+  Task<Result<void>> run(Job job);
+  // Durable when it completes.
+  Task<Result<void>> publish();
+
+ private:
+  using DaySets = std::map<Day, SeriesSet>;
+  [[nodiscard]] SeriesIndex index() const { return {store_.tables, catalog_.index}; }
+
+  // compaction_flush.cc
+  DaySets hideDeleted(const Segment& segment);
+  Task<Result<DaySets>> writeRuns(Segment& segment);
+  Task<Result<void>> extendIndex(const Segment& segment, DaySets added, DaySets deleted);
+
+  Task<Result<void>> mergeWindow(Job job);
+  Task<Result<void>> rollUpDay(Day day);
+  Task<Result<void>> mergeIndex(size_t first);
+  void drop(Day day, bool withRollups);
+  Task<Result<void>> retireSeries();
+
+  Store& store_;
+  const std::shared_ptr<Handle> lock_;
+  Pacer pacer_;
+  Catalog catalog_;
+  bool mayHaveEmptySeries_ = false;  // in catalog_.live
+  std::vector<Block> expired_;
+};
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,43 @@
+// Decides what a compactor does next with the blocks and the index. Pure functions.
+#pragma once
+
+#include <set>
+
+#include "client/views/timeseries/catalog.h"
+#include "client/views/timeseries/settings.h"
+
+namespace cairn::client::views::timeseries {
+
+struct Job {
+  enum Kind : uint8_t {
+    kDropDay,      // with its roll-ups
+    kDropSamples,  // of a day; its roll-ups stay
+    kMergeIndex,
+    kMergeWindow,
+    kRollUp,
+  };
+  Kind kind;
+  Day day = 0;
+  Window window = 0;
+  size_t first = 0;  // merges take the runs or tables from this one to the newest
+
+  bool operator==(const Job&) const = default;
+};
+
+struct Circumstances {
+  Settings settings;
+  int64_t nowMs = 0;
+  bool thorough = false;           // compact as far as possible, whatever it costs
+  std::set<Day> damagedDays = {};  // are not merged or rolled up
+};
+
+// The part of the size limit that is set aside for the open log.
+uint64_t logAllowance(const Settings& settings);
+// True if the whole day is older than `ageMs`.
+bool expired(Day day, uint64_t ageMs, int64_t nowMs);
+
+std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now);
+// Retention comes first.
+std::optional<Job> nextJob(const Catalog& catalog, const Circumstances& now);
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,49 @@
+// A time series view as a database: the interface of the gateway, and of the files in a mount.
+// README.md explains the parts. One reactor thread; close() after the last call has completed.
+#pragma once
+
+#include "client/views/timeseries/appender.h"
+
+namespace cairn::client::views::timeseries {
+
+struct Selected {
+  SeriesName series;
+  Points points;
+};
+
+class Database {
+ public:
+  // `directory`: the view's; `state`: `.cairn` in it; `owner`: of new files.
+  Database(Env& env, Filesystem& fs, InodeId directory, InodeId state, Maker owner,
+           Geometry geometry = {});
+
+  // See Appender and Maintenance. Errors: kStale if the view was removed.
+  Task<Result<Refusals>> append(Batch batch);
+  Task<Result<void>> remove(SeriesId series, std::vector<Day> days);
+  Task<Result<void>> compact();
+  // Takes part in compaction and retention without having written.
+  Task<Result<void>> startMaintenance();
+
+  // The series that have samples in the range. Errors: kTooBig above `mostBytes` of memory.
+  Task<Result<std::vector<Selected>>> select(Selector selector, TimeRange range, size_t mostBytes);
+  // The text of `.query/NAME`. Errors: kInvalid; kTooBig above the limits of the settings.
+  Task<Result<std::string>> query(std::string name);
+
+  [[nodiscard]] Env& env() { return store_.files.env; }
+  [[nodiscard]] Store& store() { return store_; }
+  [[nodiscard]] OwnFiles& ownFiles() { return own_; }
+  // Can be repeated.
+  Task<void> close();
+
+ private:
+  Task<Result<void>> prepareChange();
+
+  const InodeId directory_;
+  Store store_;
+  OwnFiles own_;
+  Maintenance maintenance_;
+  Appender appender_;
+  bool markChecked_ = false;
+};
+
+}  // namespace cairn::client::views::timeseries

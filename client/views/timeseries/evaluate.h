@@ -1,0 +1,12 @@
+// Computes the text of a file in `.query/`.
+#pragma once
+
+#include "client/views/timeseries/query.h"
+#include "client/views/timeseries/reader.h"
+
+namespace cairn::client::views::timeseries {
+
+// One line for each series or group, sorted. Errors: kTooBig above `mostBytes` of memory.
+Task<Result<std::string>> evaluate(Reader& reader, Query query, int64_t nowMs, size_t mostBytes);
+
+}  // namespace cairn::client::views::timeseries

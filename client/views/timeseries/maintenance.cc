@@ -1,0 +1,186 @@
+#include "client/views/timeseries/maintenance.h"
+
+#include "client/views/timeseries/compaction.h"
+#include "client/views/timeseries/names.h"
+#include "common/logging/log.h"
+
+namespace cairn::client::views::timeseries {
+
+namespace {
+
+constexpr const char* kCompactionLock = "lock";
+constexpr Duration kPollInterval = 5s, kIdleInterval = 1h, kLockRetry = 50ms;
+constexpr Duration kMaxLogAge = 2h;
+constexpr Duration kPublishInterval = 1s;  // many small jobs share a manifest
+
+bool failedWith(const Result<void>& result, Errc code) {
+  return !result && result.error().code == code;
+}
+
+bool isDrop(const std::optional<Job>& job) {
+  return job && (job->kind == Job::kDropDay || job->kind == Job::kDropSamples);
+}
+
+}  // namespace
+
+Maintenance::Maintenance(Store& store, OwnFiles& own)
+    : store_(store),
+      own_(own),
+      env_(store.files.env),
+      task_(env_.reactor),
+      woken_(env_.reactor),
+      working_(env_.reactor) {}
+
+void Maintenance::schedule() {
+  scheduled_ = true;
+  if (task_.size() == 0 && !store_.closing.isSet()) task_.spawn(loop());
+}
+
+void Maintenance::wake() {
+  schedule();
+  woken_.set();
+}
+
+Task<void> Maintenance::stop() {
+  woken_.set();
+  co_await task_.join();
+}
+
+Task<void> Maintenance::loop() {
+  Settings applied;
+  TimePoint lastPass = env_.reactor.now();
+  while (true) {
+    co_await woken_.waitFor(kPollInterval);
+    if (store_.closing.isSet()) co_return;
+    woken_.reset();
+    auto done = co_await own_.reloadSettings();
+    if (done && (scheduled_ || applied != own_.settings() ||
+                 env_.reactor.now() > lastPass + kIdleInterval)) {
+      scheduled_ = false;
+      applied = own_.settings();
+      lastPass = env_.reactor.now();
+      done = co_await pass(false);
+    }
+    if (done) continue;
+    scheduled_ = true;
+    if (failedWith(done, Errc::kWouldBlock)) continue;
+    ++failures_;
+    const Error former = std::exchange(lastFailure_, done.error());
+    // The mount has ended, or the view was removed.
+    if (failedWith(done, Errc::kCanceled) || failedWith(done, Errc::kStale)) co_return;
+    if (former.text() != lastFailure_.text())
+      env_.log.warning("a time series view cannot be compacted",
+                       {{"inode", store_.files.directory.value}, {"reason", lastFailure_.text()}});
+  }
+}
+
+Task<Result<uint64_t>> Maintenance::openLog() {
+  const uint64_t failuresBefore = failures_;
+  while (true) {
+    auto log = co_await store_.log.openLog();
+    if (log || log.error().code != Errc::kBusyTryLater) co_return log;
+    if (failures_ != failuresBefore) co_return fail(lastFailure_);
+    wake();
+    if (co_await store_.closing.waitFor(kLockRetry)) co_return fail(Errc::kCanceled);
+  }
+}
+
+Task<Result<void>> Maintenance::compact() {
+  while (true) {
+    CO_TRY(co_await own_.reloadSettings());
+    auto done = co_await pass(true);
+    if (!failedWith(done, Errc::kWouldBlock)) co_return done;
+    if (co_await store_.closing.waitFor(kLockRetry)) co_return fail(Errc::kCanceled);
+  }
+}
+
+Circumstances Maintenance::circumstances(bool thorough) const {
+  return {.settings = own_.settings(),
+          .nowMs = env_.reactor.wallNow() / 1'000'000,
+          .thorough = thorough,
+          .damagedDays = damagedDays_};
+}
+
+bool Maintenance::hasSealedLog() const {
+  return store_.catalog().firstLog < store_.log.position().log;
+}
+
+bool Maintenance::shouldSeal(const Circumstances& now) const {
+  const storage::LogPosition end = store_.log.position();
+  const auto open = store_.segments().find(end.log);
+  if (open == store_.segments().end()) return false;
+  const Day oldest = dayOf(std::min(open->second->times().fromMs, kMaxTimeMs));
+  return now.thorough || Duration(env_.reactor.wallNow() - store_.log.createdAt()) > kMaxLogAge ||
+         expired(oldest, now.settings.retentionMs, now.nowMs) ||
+         end.offset > logAllowance(now.settings) ||
+         nextRetentionJob(store_.catalog(),
+                          now);  // late samples in the log belong into the roll-ups
+}
+
+Task<Result<void>> Maintenance::pass(bool thorough) {
+  auto guard = co_await working_.lock();
+  CO_TRY(co_await store_.refresh());
+  const Circumstances now = circumstances(thorough);
+  if (!thorough && !hasSealedLog() && !shouldSeal(now) && !nextJob(store_.catalog(), now))
+    co_return Result<void>{};
+  auto lock = co_await store_.files.lock(kCompactionLock);
+  CO_TRY(lock);
+  auto done = co_await workUnder((*lock)->handle, thorough);
+  auto cleaned = co_await store_.manifest.removeLeftovers((*lock)->handle);
+  co_return done ? cleaned : done;
+}
+
+Task<Result<void>> Maintenance::workUnder(std::shared_ptr<Handle> lock, bool thorough) {
+  CO_TRY(co_await store_.refresh());
+  Result<void> flushed;
+  if (shouldSeal(circumstances(thorough)))
+    flushed = co_await store_.log.seal(store_.log.position().log);
+  for (bool firstRound = true;; firstRound = false) {
+    CO_TRY(co_await store_.refresh());
+    // Logs that fill up meanwhile wait for the next round, so that merges get their turn.
+    const uint64_t openLog = store_.log.position().log;
+    if (!firstRound && hasSealedLog() && thorough) {
+      wake();  // a thorough pass would never end beside a busy writer
+      co_return flushed;
+    }
+    while (flushed && store_.catalog().firstLog < openLog) flushed = co_await flushLog(lock);
+    // In a full pool, retention makes the room for the next flush.
+    if (!failedWith(flushed, Errc::kNoSpace)) CO_TRY(flushed);
+    CO_TRY(co_await own_.reloadSettings());
+    const Circumstances now = circumstances(thorough);
+    const auto job = nextJob(store_.catalog(), now);
+    if (!job || (!flushed && !isDrop(job))) co_return flushed;
+    CO_TRY(co_await runJobs(lock, now));
+  }
+}
+
+Task<Result<void>> Maintenance::flushLog(std::shared_ptr<Handle> lock) {
+  Compaction compaction(store_, std::move(lock));
+  CO_TRY(co_await compaction.flushLog());
+  CO_TRY(co_await compaction.publish());
+  co_return co_await store_.refresh();
+}
+
+Task<Result<void>> Maintenance::runJobs(std::shared_ptr<Handle> lock, Circumstances now) {
+  Compaction compaction(store_, std::move(lock));
+  const TimePoint deadline = env_.reactor.now() + kPublishInterval;
+  auto job = nextJob(compaction.catalog(), now);
+  // Drops get a manifest of their own: they need no room, and the roll-ups must be published first.
+  for (const bool drops = isDrop(job); job && isDrop(job) == drops && env_.reactor.now() < deadline;
+       job = nextJob(compaction.catalog(), now)) {
+    auto done = co_await compaction.run(*job);
+    if (job->kind != Job::kMergeIndex &&
+        (failedWith(done, Errc::kCorrupt) || failedWith(done, Errc::kStale))) {
+      // This fails if the lock is lost. Then a missing table is the work of the next compactor.
+      CO_TRY(co_await compaction.publish());
+      env_.log.error("a day of a time series view is damaged, and is not compacted",
+                     {{"day", dayName(job->day)}, {"reason", done.error().text()}});
+      damagedDays_.insert(job->day);
+      co_return Result<void>{};
+    }
+    CO_TRY(done);
+  }
+  co_return co_await compaction.publish();
+}
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,48 @@
+// Compaction and retention in the background. Every process that writes to a view takes part; the
+// lock `.cairn/lock` admits one at a time. One reactor thread.
+#pragma once
+
+#include "client/views/timeseries/compaction_plan.h"
+#include "client/views/timeseries/own_files.h"
+
+namespace cairn::client::views::timeseries {
+
+class Maintenance {
+ public:
+  Maintenance(Store& store, OwnFiles& own);
+
+  // Looks for work within 5 seconds, and from then on when the settings change and once an hour.
+  void schedule();
+  // The same, at once.
+  void wake();
+  // SharedLog::openLog(), but waits for compaction if all logs are full. Fails if compaction does.
+  Task<Result<uint64_t>> openLog();
+  // Compacts everything that was written before the call, as far as possible.
+  Task<Result<void>> compact();
+  // Requires: `Store::closing` is set.
+  Task<void> stop();
+
+ private:
+  Task<void> loop();
+  // Errors: kWouldBlock if another process has the lock.
+  Task<Result<void>> pass(bool thorough);
+  Task<Result<void>> workUnder(std::shared_ptr<Handle> lock, bool thorough);
+  Task<Result<void>> flushLog(std::shared_ptr<Handle> lock);
+  Task<Result<void>> runJobs(std::shared_ptr<Handle> lock, Circumstances now);
+  [[nodiscard]] Circumstances circumstances(bool thorough) const;
+  [[nodiscard]] bool hasSealedLog() const;
+  [[nodiscard]] bool shouldSeal(const Circumstances& now) const;
+
+  Store& store_;
+  OwnFiles& own_;
+  Env& env_;
+  TaskScope task_;
+  Event woken_;
+  AsyncMutex working_;
+  bool scheduled_ = false;
+  std::set<Day> damagedDays_;
+  uint64_t failures_ = 0;  // of background passes
+  Error lastFailure_;
+};
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,35 @@
+// Conditions on labels, with the meaning that they have in Prometheus.
+#pragma once
+
+#include <memory>
+
+#include "client/views/timeseries/batch.h"
+
+namespace re2 {
+class RE2;
+}
+
+namespace cairn::client::views::timeseries {
+
+inline constexpr std::string_view kMetricLabel = "__name__";
+
+struct Matcher {
+  // The numbers are those of remote read.
+  enum Type : uint8_t { kEqual, kNotEqual, kMatches, kMatchesNot };
+
+  // Errors: kInvalid if RE2 does not take the pattern.
+  static Result<Matcher> make(Type type, std::string label, std::string value);
+  // A missing label has the value "". Patterns are anchored at both ends.
+  [[nodiscard]] bool accepts(std::string_view text) const;
+
+  Type type = kEqual;
+  std::string label, value;
+  std::shared_ptr<const re2::RE2> pattern;
+};
+
+// All of the conditions.
+using Selector = std::vector<Matcher>;
+
+bool selects(const Selector& selector, std::string_view series);
+
+}  // namespace cairn::client::views::timeseries

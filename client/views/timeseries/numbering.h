@@ -1,0 +1,31 @@
+// Gives series their numbers for one append, and enforces the limits on series.
+// Requires: the lock `.cairn/series-lock` is held from before the reader was made until the
+// definitions are appended. So no two writers give out the same number.
+#pragma once
+
+#include "client/views/timeseries/reader.h"
+#include "client/views/timeseries/settings.h"
+
+namespace cairn::client::views::timeseries {
+
+class Numbering {
+ public:
+  Numbering(Reader& reader, Settings settings);
+
+  // Errors: kInvalid if a limit refuses the series; those of Reader.
+  Task<Result<SeriesId>> numberOf(SeriesName name);
+  // The series that the append must define.
+  [[nodiscard]] const std::map<SeriesName, SeriesId>& definitions() const { return definitions_; }
+
+ private:
+  [[nodiscard]] bool isDefined(SeriesId series) const;
+  [[nodiscard]] Result<void> checkLimits(const SeriesName& name) const;
+
+  Reader& reader_;
+  const Settings settings_;
+  std::map<SeriesName, SeriesId> definitions_;
+  uint64_t existing_;
+  SeriesId next_;
+};
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,133 @@
+#include "client/views/timeseries/open_files.h"
+
+#include "common/logging/log.h"
+
+namespace cairn::client::views::timeseries {
+
+namespace {
+
+class InputFile final : public OpenItem {
+ public:
+  explicit InputFile(Database& database) : database_(database), writing_(database.env().reactor) {}
+
+  Task<Result<std::string>> read(uint64_t, uint32_t) override { co_return ""; }
+
+  // An unfinished line waits for its rest.
+  Task<Result<void>> write(Buffer data) override {
+    auto guard = co_await writing_.lock();
+    std::string text = rest_;
+    text.append(reinterpret_cast<const char*>(data.data()), data.size());
+    const size_t end = text.rfind('\n') + 1;
+    // Of a line that is too long, only enough is kept to refuse it.
+    rest_ = text.substr(end, kMaxLineBytes + 2);
+    text.resize(end);
+    auto taken = co_await take(std::move(text));
+    failed_ = !taken;
+    co_return taken;
+  }
+
+  Result<void> closeError() override {
+    if (const size_t n = std::exchange(refused_, 0); n != 0)
+      return fail(Errc::kInvalid, std::to_string(n) + " lines were refused: see rejected.jsonl");
+    return {};
+  }
+
+  [[nodiscard]] bool unsaved() const override { return !rest_.empty(); }
+
+  // A program stops at a failed write. Its last line is then cut, and `up 12` may be `up 1234`.
+  Task<void> released() override {
+    auto guard = co_await writing_.lock();
+    if (rest_.empty() || failed_) co_return;
+    if (auto taken = co_await take(rest_); !taken && taken.error().code != Errc::kInvalid)
+      database_.env().log.warning("the last line of an input.prom is lost",
+                                  {{"reason", taken.error().text()}});
+    rest_.clear();
+  }
+
+ private:
+  Task<Result<void>> take(std::string text) {
+    Batch batch;
+    Refusals refusals;
+    parseText(text, database_.env().reactor.wallNow() / 1'000'000, batch, refusals);
+    const size_t lines = batch.samples().size() + refusals.count;
+    auto more = co_await database_.append(std::move(batch));
+    CO_TRY(more);
+    refusals.add(*more);
+    if (refusals.count == 0) co_return Result<void>{};
+    co_await database_.ownFiles().report(refusals);
+    // curl stops at a failed write, and the good lines behind it would be lost.
+    if (refusals.count == lines) co_return fail(Errc::kInvalid, refusals.first.front().reason);
+    refused_ += refusals.count;
+    co_return Result<void>{};
+  }
+
+  Database& database_;
+  AsyncMutex writing_;
+  std::string rest_;
+  size_t refused_ = 0;
+  bool failed_ = false;  // the last write
+};
+
+class CompactFile final : public OpenItem {
+ public:
+  explicit CompactFile(Database& database) : database_(database) {}
+  Task<Result<std::string>> read(uint64_t, uint32_t) override { co_return ""; }
+  Task<Result<void>> write(Buffer) override { return database_.compact(); }
+
+ private:
+  Database& database_;
+};
+
+// Sequential reads go on in the part that they have loaded, so a late sample never doubles or tears
+// a line for them. Any other read, and the read after the end of the file, starts from fresh data.
+class LinesFile final : public ReadOnlyItem {
+ public:
+  LinesFile(Database& database, TreePath path)
+      : store_(database.store()), path_(std::move(path)), reading_(database.env().reactor) {}
+
+  Task<Result<std::string>> read(uint64_t offset, uint32_t length) override {
+    auto guard = co_await reading_.lock();
+    if (std::exchange(continuesAt_, {}) != offset) {
+      lines_ = {};
+      nextPart_ = linesAt_ = 0;
+    }
+    std::string text;
+    while (true) {
+      text += lines_.render(offset + text.size() - linesAt_, length - text.size());
+      if (text.size() == length || nextPart_ == path_.parts()) break;
+      auto next = co_await store_.read(
+          [this](Reader& reader) { return linesOf(reader, path_, nextPart_); });
+      if (!next && next.error().code == Errc::kNotFound) break;  // the series was removed
+      CO_TRY(next);
+      linesAt_ += std::exchange(lines_, std::move(*next)).sizeBytes();
+      ++nextPart_;
+    }
+    if (offset + text.size() < linesAt_ + lines_.sizeBytes()) continuesAt_ = offset + text.size();
+    co_return text;
+  }
+
+ private:
+  Store& store_;
+  const TreePath path_;
+  AsyncMutex reading_;
+  Lines lines_;
+  uint64_t linesAt_ = 0;  // in the file
+  size_t nextPart_ = 0;
+  std::optional<uint64_t> continuesAt_;
+};
+
+}  // namespace
+
+std::shared_ptr<OpenItem> openInput(Database& database) {
+  return std::make_shared<InputFile>(database);
+}
+
+std::shared_ptr<OpenItem> openCompact(Database& database) {
+  return std::make_shared<CompactFile>(database);
+}
+
+std::shared_ptr<OpenItem> openLines(Database& database, TreePath path) {
+  return std::make_shared<LinesFile>(database, std::move(path));
+}
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,37 @@
+// The two ordinary files of a time series view: settings.json and rejected.jsonl.
+// One reactor thread; close() before the object is destroyed.
+#pragma once
+
+#include "client/views/timeseries/refused_log.h"
+#include "client/views/timeseries/settings.h"
+#include "client/views/timeseries/store.h"
+
+namespace cairn::client::views::timeseries {
+
+inline constexpr const char* kSettingsName = "settings.json";
+
+class OwnFiles {
+ public:
+  // `directory`: the view's.
+  OwnFiles(Store& store, InodeId directory);
+
+  // Makes the files that are missing.
+  Task<Result<void>> create();
+  // Reads settings.json. If it is missing, empty or wrong, the last good settings stay in force,
+  // also after a restart. Wrong settings are listed in rejected.jsonl.
+  Task<Result<void>> reloadSettings();
+  [[nodiscard]] const Settings& settings() const { return settings_; }
+  // Appends to rejected.jsonl. A failure is logged.
+  Task<void> report(Refusals refusals);
+  Task<void> close() { return files_.close(); }
+
+ private:
+  Store& store_;
+  storage::Files files_;
+  AsyncMutex reloading_;
+  Settings settings_;
+  std::optional<std::string> text_;  // of settings.json at the last reload
+  bool textIsGood_ = false;
+};
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,38 @@
+// Cuts long work on the reactor's thread into steps of a few milliseconds, and ends it on demand.
+#pragma once
+
+#include "common/reactor/sync.h"
+
+namespace cairn::client::views::timeseries {
+
+class Pacer {
+ public:
+  // The cost of handling a series or an index entry, in samples.
+  static constexpr size_t kEntryCost = 16;
+
+  Pacer(Reactor& reactor, const Event& closing, TimePoint deadline = TimePoint::max())
+      : reactor_(reactor), closing_(closing), deadline_(deadline) {}
+
+  // Counts one entry with its samples. Returns true if it is time for pause().
+  bool spent(size_t samples = 0) { return (work_ += kEntryCost + samples) >= kStepSamples; }
+
+  // Lets other requests run. Errors: kCanceled; kTooBig after the deadline.
+  Task<Result<void>> pause() {
+    work_ = 0;
+    co_await sleepFor(reactor_, 1ns);
+    if (closing_.isSet()) co_return fail(Errc::kCanceled, "the view is closing");
+    if (reactor_.now() > deadline_)
+      co_return fail(Errc::kTooBig, "the query takes longer than query_timeout in settings.json");
+    co_return Result<void>{};
+  }
+
+ private:
+  static constexpr size_t kStepSamples = 64 * 1024;
+
+  Reactor& reactor_;
+  const Event& closing_;
+  const TimePoint deadline_;
+  size_t work_ = 0;
+};
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,63 @@
+// Answers questions from one catalog and the logs behind it. Store::read() makes readers.
+// Errors of every call: those of storage::Tables and of Pacer. One reactor thread.
+#pragma once
+
+#include <set>
+
+#include "client/views/timeseries/rollup.h"
+#include "client/views/timeseries/series_index.h"
+
+namespace cairn::client::views::timeseries {
+
+using Segments = std::map<uint64_t, std::shared_ptr<Segment>>;  // by the number of their log
+
+class Reader {
+ public:
+  Reader(storage::Tables& tables, std::shared_ptr<const Catalog> catalog, Segments segments,
+         Pacer pacer);
+
+  [[nodiscard]] const Catalog& catalog() const { return *catalog_; }
+  [[nodiscard]] const Segments& segments() const { return segments_; }
+
+  // ---- Series (reader_series.cc) ----
+
+  // The number for METRIC/SERIES. The series may have no data.
+  Task<Result<std::optional<SeriesId>>> find(std::string path);
+  // Empty if the definition was damaged.
+  Task<Result<SeriesName>> nameOf(SeriesId series);
+  Task<Result<bool>> hasData(SeriesId series);
+  // The directories of metrics with data, and of up to `most` series with data.
+  Task<Result<std::set<std::string>>> metrics();
+  Task<Result<std::set<std::string>>> seriesOf(std::string metric, size_t most);
+  // May include series without data.
+  Task<Result<SeriesSet>> select(const Selector& selector);
+
+  // ---- Samples (reader_samples.cc) ----
+
+  // The days with samples, or before `firstRawDay` with roll-ups.
+  Task<Result<std::set<Day>>> days(SeriesId series);
+  // Normalized points; series without any are left out. Errors: kTooBig above `mostBytes`.
+  Task<Result<std::map<SeriesId, Points>>> samples(SeriesSet series, TimeRange range,
+                                                   size_t mostBytes);
+  Task<Result<Points>> samples(SeriesId series, TimeRange range);
+  // The last point of each series that has one in the range.
+  Task<Result<std::map<SeriesId, Point>>> latest(SeriesSet series, TimeRange range);
+  Task<Result<Rollups>> rollups(SeriesId series, Day first, Day last);
+
+  // What a series takes in memory beside its points, with its name.
+  static constexpr size_t kSeriesBytes = 256;
+
+ private:
+  [[nodiscard]] bool deletedInLogs(SeriesId series, Day day) const;
+  // Applies all segments to points from blocks, and normalizes the result.
+  void applyLogs(SeriesId series, TimeRange range, Points& points) const;
+  [[nodiscard]] std::set<Day> daysInLogs(SeriesId series) const;
+  Task<Result<void>> addWithData(SeriesIndex::Paths paths, size_t most, std::set<std::string>& to);
+
+  const std::shared_ptr<const Catalog> catalog_;
+  const Segments segments_;
+  const SeriesIndex index_;
+  Pacer pacer_;
+};
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,65 @@
+// Writes and reads runs. A block is a sorted table whose values are pages of chunks.
+// One reactor thread, one call at a time.
+#pragma once
+
+#include "client/views/storage/table.h"
+#include "client/views/storage/table_builder.h"
+#include "client/views/timeseries/catalog.h"
+#include "client/views/timeseries/chunk_page.h"
+
+namespace cairn::client::views::timeseries {
+
+class RunWriter {
+ public:
+  RunWriter(storage::Files& files, uint64_t blockBytes) : files_(files), blockBytes_(blockBytes) {}
+
+  // Requires: columns ascend, and the points are normalized.
+  Task<Result<void>> add(Column column, std::span<const Point> points);
+  // The blocks are durable when it completes. A run without points has no blocks.
+  Task<Result<Run>> finish();
+
+ private:
+  Task<Result<void>> endPage();
+  Task<Result<void>> endBlock();
+
+  storage::Files& files_;
+  const uint64_t blockBytes_;
+  ChunkPageBuilder page_;
+  std::optional<storage::TableBuilder> block_;
+  uint32_t pages_ = 0;  // in block_
+  Run run_;
+};
+
+class RunReader {
+ public:
+  // `run` outlives the reader.
+  RunReader(storage::Tables& tables, const Run& run) : tables_(tables), run_(run) {}
+
+  // Appends the points of the column. Requires: columns ascend from call to call.
+  Task<Result<void>> read(Column column, Points& to);
+  [[nodiscard]] bool hides(SeriesId series) const { return run_.deleted.contains(series); }
+
+ private:
+  // Moves to the next page that ends at or behind the column. Leaves page_ empty at the end.
+  Task<Result<void>> advance(Column column);
+
+  storage::Tables& tables_;
+  const Run& run_;
+  size_t block_ = 0;
+  std::optional<storage::TableCursor> cursor_;
+  std::optional<ChunkPageReader> page_;
+};
+
+// The runs of one window as one.
+class WindowReader {
+ public:
+  WindowReader(storage::Tables& tables, std::span<const Run> runs);
+
+  // Sets `to` to the normalized points. Requires: series ascend from call to call.
+  Task<Result<void>> read(SeriesId series, Points& to);
+
+ private:
+  std::vector<RunReader> runs_;
+};
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,37 @@
+// Samples in memory, grouped by series, in about as many bytes as they take in a log. Immutable.
+#pragma once
+
+#include "client/views/timeseries/series.h"
+
+namespace cairn::client::views::timeseries {
+
+struct Sample {
+  SeriesId series = 0;
+  Point point;
+};
+
+class SamplePack {
+ public:
+  // Keeps the order of the samples of each series. Reorders `samples`; adds their series to `seen`.
+  SamplePack(std::vector<Sample>& samples, SeriesSet& seen);
+
+  // Where a reader of ascending series continues.
+  struct Position {
+    size_t offset = 0;
+    SeriesId series = 0;  // of the group at `offset`
+  };
+  [[nodiscard]] Position begin() const { return marks_.empty() ? Position{} : marks_.front(); }
+  // A position at most 32 groups before that of the series.
+  [[nodiscard]] Position near(SeriesId series) const;
+  // Appends the points of the series, and moves `at` behind them.
+  void read(SeriesId series, Position& at, Points& to) const;
+  [[nodiscard]] TimeRange times() const { return times_; }
+
+ private:
+  // For each series: the length of its points, the points, and the distance to the next series.
+  std::string bytes_;
+  std::vector<Position> marks_;
+  TimeRange times_ = TimeRange::none();
+};
+
+}  // namespace cairn::client::views::timeseries

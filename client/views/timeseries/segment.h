@@ -1,0 +1,82 @@
+// The content of one log, in memory. Not thread-safe; no call waits. The maps only grow, so their
+// iterators stay valid while a reader waits.
+#pragma once
+
+#include <map>
+#include <unordered_map>
+
+#include "client/views/timeseries/sample_pack.h"
+
+namespace cairn::client::views::timeseries {
+
+class Segment {
+ public:
+  void define(SeriesId series, std::string_view name);
+  void add(SeriesId series, Point point) {
+    recent_.push_back({series, point});
+    times_.include(point.timeMs);
+    if (series >= nextSeries_) nextSeries_ = series + 1;
+    if (recent_.size() == kPackSamples) pack();
+  }
+  // Hides the samples of that day that were added before, here and in older logs and blocks.
+  void remove(SeriesId series, Day day);
+
+  // Applies the segment to `points`, which are older: removes deleted days, then appends the
+  // samples in `range` in the order of their arrival.
+  void apply(SeriesId series, TimeRange range, Points& points);
+  // The series that have samples, deleted ones included.
+  const SeriesSet& sampled();
+
+  // For each deleted day, the number of samples that the segment had at the last deletion.
+  using DeletedDays = std::map<Day, uint64_t>;
+  [[nodiscard]] const std::map<SeriesId, DeletedDays>& deletions() const { return deletions_; }
+  [[nodiscard]] bool deletes(SeriesId series, Day day) const { return hidden(series, day, 0); }
+  [[nodiscard]] const std::map<SeriesId, SeriesName>& names() const { return names_; }
+  [[nodiscard]] const std::map<std::string, SeriesId, std::less<>>& paths() const { return paths_; }
+  // Above every number in the segment, even one whose definition was damaged.
+  [[nodiscard]] SeriesId nextSeries() const { return nextSeries_; }
+  [[nodiscard]] TimeRange times() const { return times_; }
+
+  // Reads many series faster than apply(). Requires: the log is sealed.
+  class Scan {
+   public:
+    explicit Scan(Segment& segment);
+    // Sets `to` to the normalized points. Requires: series ascend from call to call.
+    void read(SeriesId series, Points& to);
+
+   private:
+    const Segment& segment_;
+    std::vector<SamplePack::Position> positions_;
+  };
+
+  static constexpr size_t kPackSamples = 128 * 1024;
+
+ private:
+  struct Packed {
+    SamplePack samples;
+    uint64_t lastOrdinal;
+  };
+  void pack();
+  void linkRecent();
+  void readPacked(const Packed& packed, SeriesId series, SamplePack::Position& at,
+                  Points& to) const;
+  // Samples are counted from 1 in the order of their arrival; older logs and blocks count as 0.
+  [[nodiscard]] bool hidden(SeriesId series, Day day, uint64_t ordinal) const;
+
+  std::map<SeriesId, SeriesName> names_;
+  std::map<std::string, SeriesId, std::less<>> paths_;
+  std::map<SeriesId, DeletedDays> deletions_;
+  SeriesId nextSeries_ = 0;
+  TimeRange times_ = TimeRange::none();
+  SeriesSet sampled_;
+
+  std::vector<Packed> packs_;
+  uint64_t packedSamples_ = 0;
+  std::vector<Sample> recent_;
+  // A list through recent_ for each series, the newest sample first; places count from 1. Readers
+  // extend the lists, so a process that only writes does not pay for them.
+  std::unordered_map<SeriesId, uint32_t> newest_;
+  std::vector<uint32_t> previous_;
+};
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,38 @@
+// The index of a view, in sorted tables: series by path, number and label, and the series of each
+// day. It may name series that have no samples any more. One reactor thread.
+#pragma once
+
+#include "client/views/storage/table.h"
+#include "client/views/storage/table_builder.h"
+#include "client/views/timeseries/matcher.h"
+#include "client/views/timeseries/pacer.h"
+#include "client/views/timeseries/segment.h"
+
+namespace cairn::client::views::timeseries {
+
+// Both members, and all arguments that are references, outlive the calls.
+struct SeriesIndex {
+  storage::Tables& tables;
+  std::span<const storage::TableId> ids;  // the oldest table first
+
+  Task<Result<std::optional<SeriesId>>> find(std::string path) const;
+  // Empty if the series is unknown.
+  Task<Result<SeriesName>> nameOf(SeriesId series) const;
+  Task<Result<SeriesSet>> seriesOfDay(Day day) const;
+  // Removes the series that the selector does not select. A series that the index does not know
+  // counts as one without labels.
+  Task<Result<void>> filter(const Selector& selector, SeriesSet& series, Pacer& pacer) const;
+  // Up to `most` paths that begin with `prefix` and are not below `from`, in order.
+  using Paths = std::vector<std::pair<std::string, SeriesId>>;
+  Task<Result<Paths>> paths(std::string prefix, std::string from, size_t most) const;
+
+  // Writes all tables as one, with only the series in `keep` and the days from `firstDay`.
+  Task<Result<void>> mergeInto(storage::TableBuilder& table, const SeriesSet& keep, Day firstDay,
+                               Pacer& pacer) const;
+};
+
+// Writes the definitions of a segment, and the new sets of the days that it has changed.
+Task<Result<void>> writeIndex(storage::TableBuilder& table, const Segment& segment,
+                              const std::map<Day, SeriesSet>& days, Pacer& pacer);
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,52 @@
+// The directories of metrics and series, and the files in them, as a Reader shows them.
+// References outlive the calls. Errors of every call: kNotFound, and those of Reader.
+#pragma once
+
+#include "client/views/engine.h"
+#include "client/views/timeseries/reader.h"
+
+namespace cairn::client::views::timeseries {
+
+struct TreePath {
+  enum Kind : uint8_t {
+    kRoot,
+    kMetric,   // METRIC
+    kSeries,   // METRIC/SERIES
+    kRollups,  // METRIC/SERIES/1h
+    kLatest,   // METRIC/SERIES/latest
+    kDay,      // METRIC/SERIES/2026-12-21
+    kYear,     // METRIC/SERIES/1h/2026
+  };
+  static Result<TreePath> parse(std::string_view text);
+
+  [[nodiscard]] bool isDirectory() const { return kind <= kRollups; }
+  // A file is rendered in parts, which bounds the memory for a day of many samples.
+  [[nodiscard]] size_t parts() const { return kind == kDay ? kWindowsPerDay : 1; }
+
+  Kind kind = kRoot;
+  std::string owner;  // METRIC, or METRIC/SERIES
+  Day firstDay = 0, lastDay = 0;
+};
+
+// One part of a file. All lines have one length, so its size is known without its text.
+struct Lines {
+  Points points;
+  Rollups rollups;  // one of the two lists is empty
+
+  [[nodiscard]] uint64_t sizeBytes() const;
+  // Fewer bytes than `length` only at the end.
+  [[nodiscard]] std::string render(uint64_t offset, uint64_t length) const;
+};
+
+Task<Result<Lines>> linesOf(Reader& reader, const TreePath& file, size_t part);
+Task<Result<Item>> itemOf(Reader& reader, const TreePath& path);
+Task<Result<std::vector<Listed>>> entriesOf(Reader& reader, const TreePath& directory);
+
+struct Deletion {
+  SeriesId series = 0;
+  std::vector<Day> days;
+};
+// The data that unlink(2) deletes. Errors for a directory: kNotEmpty.
+Task<Result<Deletion>> deletionOf(Reader& reader, const TreePath& path);
+
+}  // namespace cairn::client::views::timeseries

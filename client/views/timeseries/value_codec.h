@@ -1,0 +1,18 @@
+// Lossless compression of the values of one series, given as the bits of IEEE 754 doubles. The
+// encoder tries the codecs that can fit, and keeps the smallest result. See FORMAT.md.
+#pragma once
+
+#include <span>
+
+#include "client/views/storage/coding.h"
+
+namespace cairn::client::views::timeseries {
+
+// The first byte of the result.
+enum class ValueCodec : uint8_t { kRaw, kConstant, kDecimal, kNearDecimal, kDictionary, kXor };
+
+// Requires: at least one value. The length of the list is not stored.
+void putValues(std::string& to, std::span<const uint64_t> values);
+void readValues(storage::Decoder& in, std::span<uint64_t> values);
+
+}  // namespace cairn::client::views::timeseries

@@ -1,0 +1,61 @@
+#include "client/views/timeseries/compaction_plan.h"
+
+#include <doctest/doctest.h>
+
+namespace cairn::client::views::timeseries {
+
+namespace {
+
+constexpr Day kToday = 20'000;
+constexpr Window kFirstWindow = kToday * kWindowsPerDay;
+
+void addRun(Catalog& catalog, Day day, uint64_t bytes, uint64_t level = 0) {
+  catalog.days[day].windows[day * kWindowsPerDay].push_back(
+      {{{1, bytes, 0}}, level, catalog.firstLog++, 100, {}});
+}
+
+}  // namespace
+
+TEST_CASE("plan: eight runs of a level are merged, and all runs when the window closes") {
+  Circumstances now{.settings = {}, .nowMs = kToday * kDayMs};
+  Catalog catalog;
+  addRun(catalog, kToday, 8 * kMiB, 1);
+  for (int i = 0; i < 8; ++i) {
+    CHECK_FALSE(nextJob(catalog, now));
+    addRun(catalog, kToday, kMiB);
+  }
+  CHECK(nextJob(catalog, now) == Job{Job::kMergeWindow, kToday, kFirstWindow, 1});
+  now.nowMs += kWindowMs;
+  ++catalog.firstLog;
+  CHECK(nextJob(catalog, now) == Job{Job::kMergeWindow, kToday, kFirstWindow, 0});
+}
+
+TEST_CASE("plan: a day is dropped when all of it has expired, after its roll-up") {
+  Circumstances now{.settings = {.retentionMs = kDayMs}, .nowMs = kToday * kDayMs - 1};
+  Catalog catalog;
+  addRun(catalog, kToday - 2, kMiB);
+  CHECK_FALSE(nextRetentionJob(catalog, now));
+  ++now.nowMs;
+  CHECK(nextRetentionJob(catalog, now) == Job{Job::kRollUp, kToday - 2});
+  catalog.days[kToday - 2].rolledUp = true;
+  CHECK(nextRetentionJob(catalog, now) == Job{Job::kDropSamples, kToday - 2});
+  now.settings.rollupRetentionMs = kHourMs;
+  CHECK(nextRetentionJob(catalog, now) == Job{Job::kDropDay, kToday - 2});
+  now.settings.retentionMs = kUnlimited;
+  CHECK_FALSE(nextRetentionJob(catalog, now));
+}
+
+TEST_CASE("plan: the size limit takes old samples, then roll-ups, and never the current day") {
+  const Circumstances now{.settings = {.maxBytes = kMiB}, .nowMs = kToday * kDayMs};
+  Catalog catalog;
+  addRun(catalog, kToday, 2 * kMiB);
+  CHECK_FALSE(nextRetentionJob(catalog, now));
+  catalog.days[kToday - 9].rolledUp = true;
+  catalog.firstRawDay = kToday - 8;
+  CHECK(nextRetentionJob(catalog, now) == Job{Job::kDropDay, kToday - 9});
+  addRun(catalog, kToday - 1, kKiB);
+  catalog.days[kToday - 1].rolledUp = true;
+  CHECK(nextRetentionJob(catalog, now) == Job{Job::kDropSamples, kToday - 1});
+}
+
+}  // namespace cairn::client::views::timeseries
