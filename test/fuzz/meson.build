@@ -5,3 +5,5 @@ foreach name : ['frame_fuzz', 'header_fuzz']
 endforeach
 executable('nbd_fuzz', 'nbd_fuzz.cc', include_directories: root_inc, dependencies: dep_nbd,
   cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)
+executable('timeseries_fuzz', 'timeseries_fuzz.cc', include_directories: root_inc, dependencies: dep_gateway,
+  cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)

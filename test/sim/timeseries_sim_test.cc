@@ -1,0 +1,229 @@
+// A time series view against a model. Its logs and blocks are tiny, so that failures meet rotation
+// and compaction.
+#include "client/views/timeseries/names.h"
+#include "client/views/timeseries/tree.h"
+#include "test/sim/seeds.h"
+#include "test/sim/timeseries_view.h"
+
+namespace cairn::sim::test {
+namespace {
+
+using timeseries::Database;
+using timeseries::dayOf;
+using timeseries::kDayMs;
+using timeseries::kHourMs;
+using Content = SeriesView::Content;
+
+constexpr int64_t kMidnightMs = kWorldWallStart / 1'000'000;
+constexpr size_t kSeriesWriters = 3;
+constexpr timeseries::Geometry kTinyLogs{.logs = {.logBytes = 4 * kKiB}};
+
+std::string seriesNamed(const std::string& metric, uint64_t host) {
+  return metric + '\0' + "host" + '\0' + std::to_string(host) + '\0';
+}
+
+Task<Result<void>> removeDay(Database& database, std::string name, timeseries::Day day) {
+  auto series = co_await database.store().read(
+      [&](auto& reader) { return reader.find(timeseries::seriesPath(name)); });
+  CO_TRY(series);
+  if (*series) CO_TRY(co_await database.remove(**series, {day}));
+  co_return Result<void>{};
+}
+
+// Writes to series of its own, and at times of its own to series that all writers share. So the
+// model does not depend on the order of the writers. A step that has failed is repeated.
+struct SeriesWriter {
+  size_t number;
+  uint64_t seed;
+  Content own = {}, shared = {};
+  uint64_t steps = 0;
+  bool running = false;
+
+  Task<Result<void>> step(Database& database) {
+    SeededRandom random(seed + steps);
+    const std::string metric = "own" + std::to_string(number);
+    const auto someTime = [&] {
+      return kMidnightMs + static_cast<int64_t>(random.below(40) * 60'000 + number) - 1'200'000;
+    };
+    if (random.chance(1, 4)) {
+      const std::string name = seriesNamed(metric, random.below(4));
+      const timeseries::Day day = dayOf(someTime());
+      CO_TRY(co_await removeDay(database, name, day));
+      std::erase_if(own[name], [day](const auto& sample) { return dayOf(sample.first) == day; });
+      if (own[name].empty()) own.erase(name);
+    } else if (random.chance(1, 5)) {
+      auto found = co_await database.select({{.label = "__name__", .value = metric, .pattern = {}}},
+                                            {}, SIZE_MAX);
+      CO_TRY(found);
+      CHECK(SeriesView::contentOf(*found) == own);
+    } else if (random.chance(1, 12)) {
+      CO_TRY(co_await database.compact());
+    } else {
+      Content fresh;
+      fresh[seriesNamed(metric, random.below(4))][someTime()] = static_cast<double>(steps);
+      auto& samples = fresh[seriesNamed("shared", steps / 8 + random.below(2))];
+      for (int i = 0; i < 14; ++i)
+        samples[someTime()] = static_cast<double>(random.below(1000)) / 7;
+      CO_TRY(co_await database.append(SeriesView::batchOf(fresh)));
+      for (const auto& [name, written] : fresh)
+        for (const auto& [timeMs, value] : written)
+          (name.starts_with(metric) ? own : shared)[name][timeMs] = value;
+    }
+    ++steps;
+    co_return Result<void>{};
+  }
+
+  Task<void> run(Database& database, uint64_t until) {
+    for (bool good = true; good && steps < until;) {
+      const auto done = co_await step(database);
+      good = done.has_value();
+      if (!good) CHECK_MESSAGE(done.error().code != Errc::kCorrupt, done.error().text());
+    }
+    running = false;
+  }
+};
+
+void checkSeriesFiles(SeriesView& view, size_t mount, const Content& model) {
+  CHECK(view.content(mount) == model);
+  timeseries::Store& store = view.database(mount).store();
+  for (const auto& [name, samples] : model) {
+    const auto lines = [&](const std::string& leaf) {
+      const auto path = timeseries::TreePath::parse(timeseries::seriesPath(name) + leaf).value();
+      return view.must(mount, store.read([&](auto& reader) { return linesOf(reader, path, 0); }));
+    };
+    CHECK(lines("/latest").points ==
+          timeseries::Points{{samples.rbegin()->first, samples.rbegin()->second}});
+    double expected = 0, rolledUp = 0;  // the last hour of 2024
+    for (const auto& [timeMs, value] : samples) expected += timeMs < kMidnightMs ? value : 0;
+    for (const auto& hour : lines("/1h/2024").rollups)
+      rolledUp += hour.figures[timeseries::Rollup::kSum];
+    CHECK(rolledUp == expected);
+  }
+}
+
+TEST_CASE("time series: acknowledged changes survive kills, stops and power cuts") {
+  forSeeds(2, [](uint64_t seed) {
+    constexpr uint64_t kSteps = 60;
+    std::vector<SeriesWriter> writers;
+    for (size_t i = 0; i < kSeriesWriters; ++i)
+      writers.push_back({i, (seed * kSeriesWriters + i) << 16});
+    SeriesView view(seed, {.osds = 2, .replicas = 2, .clients = kSeriesWriters}, kTinyLogs);
+    SimWorld& world = view.cluster.world;
+    const auto runUpTo = [&](uint64_t steps) {
+      for (SeriesWriter& writer : writers)
+        if (!std::exchange(writer.running, true))
+          view.cluster.clientNode(writer.number)
+              .spawn(writer.run(view.database(writer.number), steps));
+    };
+    const auto idle = [&] { return std::ranges::none_of(writers, &SeriesWriter::running); };
+    for (uint64_t round = 1; round <= 6; ++round) {
+      runUpTo(kSteps * round / 6);
+      const SeriesWriter& victim = writers[world.random().below(kSeriesWriters)];
+      const uint64_t at = victim.steps + 1 + world.random().below(8);
+      REQUIRE(world.runUntil([&] { return victim.steps >= at || !victim.running; }, 5min));
+      world.run(std::chrono::microseconds(world.random().below(20'000)));
+      if (round % 3 == 0) {
+        view.losePower();
+      } else if (round % 3 == 1) {
+        view.killMount(victim.number);
+      } else {
+        world.pause(view.cluster.clientNode(victim.number));
+        world.run(10s);
+        world.resume(view.cluster.clientNode(victim.number));
+        REQUIRE(world.runUntil(idle, 5min));
+      }
+    }
+    runUpTo(kSteps);
+    REQUIRE(world.runUntil(idle, 5min));
+    Content model;
+    for (SeriesWriter& writer : writers) {
+      REQUIRE(writer.steps == kSteps);
+      model.merge(writer.own);
+      for (auto& [name, samples] : writer.shared) model[name].merge(samples);
+    }
+    checkSeriesFiles(view, 0, model);
+    view.must(1, view.database(1).compact());
+    checkSeriesFiles(view, 2, model);
+  });
+}
+
+TEST_CASE("time series: a compactor that was stopped does not undo the work of the next one") {
+  SeriesView view(1, {.osds = 1, .replicas = 1}, kTinyLogs);
+  SimWorld& world = view.cluster.world;
+  Content model;
+  const auto write = [&](size_t mount) {
+    Content fresh{{seriesNamed("up", model.size()), {{kMidnightMs, 1}}}};
+    view.must(mount, view.database(mount).append(SeriesView::batchOf(fresh)));
+    model.merge(fresh);
+  };
+  write(0);
+  const TimePoint start = world.now();
+  view.must(0, view.database(0).compact());
+  const Duration whole = world.now() - start;
+  const auto stops = static_cast<int>(numberOf("CAIRN_SEEDS").value_or(6));
+  for (int stop = 1; stop <= stops; ++stop) {
+    write(0);
+    const auto late = view.cluster.clientNode(0).start(view.database(0).compact());
+    world.run(whole * stop / stops);
+    world.pause(view.cluster.clientNode(0));
+    write(1);
+    view.must(1, view.database(1).compact());
+    world.resume(view.cluster.clientNode(0));
+    REQUIRE(world.runUntil([&] { return late->has_value(); }, 1min));
+    CHECK(view.content(0) == model);
+  }
+}
+
+TEST_CASE("time series: a writer revives a series whose name has left the index") {
+  SeriesView view(1, {.osds = 1, .replicas = 1}, kTinyLogs);
+  const Content lone{{seriesNamed("lone", 0), {{kMidnightMs, 1}}}};
+  Content model = lone;
+  view.must(0, view.database(0).append(SeriesView::batchOf(lone)));
+  view.must(1, removeDay(view.database(1), lone.begin()->first, dayOf(kMidnightMs)));
+  for (uint64_t log = 0; log <= kTinyLogs.logs.maxLogs; ++log) {
+    Content fresh{{seriesNamed("up", log), {{kMidnightMs, 1}}}};
+    view.must(1, view.database(1).append(SeriesView::batchOf(fresh)));
+    view.must(1, view.database(1).compact());
+    model.merge(fresh);
+  }
+  CHECK_FALSE(view.must(
+      1, view.database(1).store().read([](auto& reader) { return reader.find("lone/host=0"); })));
+  view.must(0, view.database(0).append(SeriesView::batchOf(lone)));
+  CHECK(view.content(1) == model);
+}
+
+TEST_CASE("time series: blocks stay below their limit, and retention works in a full pool") {
+  constexpr uint64_t kBlockLimit = 150 * kKiB;
+  SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},
+                  {.logs = {.logBytes = kMiB}, .blockBytes = kBlockLimit});
+  Database& database = view.database(0);
+  Content model;
+  for (int64_t i = 0; i < 40'000; ++i)
+    model[seriesNamed("noise", i / 30'000)][kMidnightMs - kHourMs + i] =
+        std::bit_cast<double>(view.cluster.world.random().next() >> 2);
+  view.setSettings(R"({"retention": "1h"})");
+  view.must(0, database.append(SeriesView::batchOf(model)));
+  view.must(0, database.compact());
+  CHECK(view.content(0) == model);
+  const auto blocks =
+      database.store().catalog().days.begin()->second.windows.begin()->second.front().blocks;
+  CHECK(blocks.size() > 1);
+  for (const auto& block : blocks) CHECK(block.sizeBytes <= kBlockLimit);
+
+  size_t fillers = 0;
+  for (const size_t size : {kMiB, 64 * kKiB, 4 * kKiB})
+    while (view.attempt(0, database.store().files.replace("filler" + std::to_string(fillers),
+                                                          std::string(size, 'x'))))
+      ++fillers;
+  Content fresh{{seriesNamed("up", 0), {{kMidnightMs + kDayMs, 1}}}};
+  const auto refused = view.attempt(0, database.append(SeriesView::batchOf(fresh)));
+  REQUIRE_FALSE(refused);
+  CHECK(refused.error().code == Errc::kNoSpace);
+  static_cast<SimClock&>(view.cluster.clientNode(0).reactor().clock()).setWallOffset(24h);
+  view.cluster.world.run(30s);
+  view.must(0, database.append(SeriesView::batchOf(fresh)));
+  CHECK(view.content(0) == fresh);
+}
+
+}  // namespace
+}  // namespace cairn::sim::test
