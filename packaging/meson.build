@@ -1,13 +1,14 @@
 # What a machine needs beside the binaries (which their own folders install) and the man pages.
 unit_values = {'bindir': get_option('prefix') / get_option('bindir')}
 unit_dir = get_option('prefix') / 'lib/systemd/system'
-foreach unit : ['cairn-mds.service', 'cairn-osd@.service', 'cairn-nbd@.service', 'cairn-nbd@.socket',
+foreach unit : ['cairn-gateway.service',
+  'cairn-mds.service', 'cairn-osd@.service', 'cairn-nbd@.service', 'cairn-nbd@.socket',
                 'cairn-tierd.service']
   configure_file(input: 'systemd' / unit + '.in', output: unit, configuration: unit_values,
     install: true, install_dir: unit_dir)
 endforeach
 # A user and directories for each daemon's package: the same lines, each package its own file.
-foreach daemon : ['cairn-mds', 'cairn-osd', 'cairn-nbd', 'cairn-tierd']
+foreach daemon : ['cairn-gateway', 'cairn-mds', 'cairn-osd', 'cairn-nbd', 'cairn-tierd']
   install_data('systemd/sysusers.conf', rename: daemon + '.conf',
     install_dir: get_option('prefix') / 'lib/sysusers.d')
   install_data('systemd/tmpfiles.conf', rename: daemon + '.conf',
