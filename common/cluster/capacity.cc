@@ -1,6 +1,7 @@
 #include "common/cluster/capacity.h"
 
 #include <algorithm>
+#include <map>
 
 #include "common/cluster/health.h"
 
@@ -9,21 +10,22 @@ namespace {
 
 // Below that, chunks that happen to lie on few OSDs even out before one of these is full.
 constexpr uint64_t kCrowdedPercent = 80;
+// An OSD that is full before the pool is this full has more groups than its size warrants: its
+// weight was set by hand, or failure domains leave no choice.
+constexpr uint64_t kEvenPercent = 97;
 
 uint64_t usable(const OsdEntry& osd) {
   return osd.bytesTotal - std::min(osd.bytesReserved, osd.bytesTotal);
 }
 
-// How much data the pool can take before the OSD is full.
-uint64_t untilFull(const OsdEntry& osd, const Pool& pool) {
-  const auto groups = std::ranges::count_if(pool.pgs, [&osd](const PlacementGroup& g) {
-    return std::ranges::find(g.osds, osd.id) != g.osds.end() ||
-           std::ranges::find(g.joining, osd.id) != g.joining.end();
-  });
-  if (groups == 0) return UINT64_MAX;
-  const double share = static_cast<double>(groups) / static_cast<double>(pool.pgs.size()) /
-                       static_cast<double>(pool.needed());
-  return static_cast<uint64_t>(static_cast<double>(roomOn(osd)) / share);
+// For each OSD, the bytes that it stores of one byte of the pool's data.
+std::map<OsdId, double> loadsOf(const Pool& pool) {
+  const double each = 1 / static_cast<double>(std::max<size_t>(pool.pgs.size() * pool.needed(), 1));
+  std::map<OsdId, double> loads;
+  for (const PlacementGroup& group : pool.pgs)
+    for (const auto* members : {&group.osds, &group.joining})
+      for (OsdId id : *members) loads[id] += each;
+  return loads;
 }
 
 }  // namespace
@@ -43,15 +45,25 @@ bool isFull(const OsdEntry& osd) {
 }
 
 Capacity capacity(const ClusterMap& map, const Pool& pool) {
-  uint64_t total = 0, free = 0, bound = UINT64_MAX;
+  uint64_t total = 0, free = 0;
   for (const auto& [id, osd] : map.osds) {
     if (!serves(osd, pool)) continue;
     total += usable(osd);
     free += roomOn(osd);
-    if (osd.up && roomOn(osd) < usable(osd) / 100 * (100 - kCrowdedPercent))
-      bound = std::min(bound, untilFull(osd, pool));
   }
-  return {dataBytes(total, pool), std::min(dataBytes(free, pool), bound)};
+  Capacity space{dataBytes(total, pool), dataBytes(free, pool)};
+  // The pool is full when its first OSD is.
+  for (const auto& [id, load] : loadsOf(pool)) {
+    const OsdEntry* osd = map.osd(id);
+    if (osd == nullptr || !osd->up || !serves(*osd, pool) || osd->bytesTotal == 0) continue;
+    auto fitting = [load](uint64_t raw) {
+      return static_cast<uint64_t>(static_cast<double>(raw) / load);
+    };
+    const bool crowded = roomOn(*osd) < usable(*osd) / 100 * (100 - kCrowdedPercent);
+    const bool overloaded = fitting(usable(*osd)) < space.bytesTotal / 100 * kEvenPercent;
+    if (crowded || overloaded) space.bytesFree = std::min(space.bytesFree, fitting(roomOn(*osd)));
+  }
+  return space;
 }
 
 }  // namespace cairn

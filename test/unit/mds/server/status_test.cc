@@ -148,6 +148,9 @@ TEST_CASE("capacity is what users can store") {
   ClusterMap map = cluster();
   Pool& pool = map.pools[PoolId{1}];
   CHECK(capacity(map, pool).bytesTotal == 200 * kGiB);
+  // osd.1 is in both groups, as with a weight that was set by hand: it is full first.
+  CHECK(capacity(map, pool).bytesFree == 70 * kGiB);
+  pool.pgs[1].osds = {OsdId{3}, OsdId{4}};
   CHECK(capacity(map, pool).bytesFree == 140 * kGiB);
   map.osds[OsdId{4}].in = false;
   CHECK(capacity(map, pool).bytesTotal == 150 * kGiB);
@@ -183,6 +186,7 @@ TEST_CASE("used bytes are shared out by the pools' chunks") {
 TEST_CASE("the first OSD that is full ends what users can store, and is named") {
   ClusterMap map = cluster();
   Pool& pool = map.pools[PoolId{1}];
+  pool.pgs[1].osds = {OsdId{3}, OsdId{4}};
   // What new data may not take is no capacity.
   for (auto& [id, osd] : map.osds) osd.bytesReserved = 10 * kGiB;
   CHECK(capacity(map, pool).bytesTotal == 180 * kGiB);
