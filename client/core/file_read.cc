@@ -60,6 +60,7 @@ Task<Result<std::vector<Buffer>>> File::readHeld(Handle& handle, uint64_t offset
     }
     at = next;
   }
+  core_.cache.invalidate(ino_, plan.spentFrom, plan.spentTo);
   if (plan.aheadTo > end) readAhead(end, plan.aheadTo, session);
   auto parts = co_await collect(std::move(reads));
   if (!parts || dirty.empty()) co_return parts;

@@ -13,6 +13,7 @@ constexpr uint64_t kSlack = 2 * kMiB;
 constexpr uint64_t kSmallFile = 256 * kKiB;
 // A reader is taken for sequential after so many bytes.
 constexpr uint64_t kConvinced = 128 * kKiB;
+constexpr uint64_t kLongStream = 16 * kMiB, kBehind = 2 * kSlack;
 }  // namespace
 
 ReadPattern::Plan ReadPattern::next(uint64_t offset, uint64_t length, uint64_t size,
@@ -31,6 +32,10 @@ ReadPattern::Plan ReadPattern::next(uint64_t offset, uint64_t length, uint64_t s
   } else if (continues && run_ >= kConvinced) {
     plan.wholePieces = true;
     plan.aheadTo = std::min(size, frontier_ + std::min(maxAhead, 2 * run_));
+    if (run_ > kLongStream && offset > kBehind) {
+      plan.spentFrom = offset - kBehind;
+      plan.spentTo = std::min(plan.spentFrom + length, offset - kSlack);
+    }
   }
   return plan;
 }

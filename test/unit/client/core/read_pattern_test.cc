@@ -52,3 +52,12 @@ TEST_CASE("read pattern: a small file is read whole at once, a large one is not 
   CHECK(small.next(8192, 4096, 200 * kKiB, 16 * kMiB).wholePieces);
   CHECK_FALSE(large.next(0, 4096, kGiB, 16 * kMiB).wholePieces);
 }
+
+TEST_CASE("read pattern: only a long stream gives up the pieces behind it") {
+  cairn::client::ReadPattern pattern;
+  for (uint64_t at = 0; at < 64 * kMiB; at += kMiB) {
+    const auto plan = pattern.next(at, kMiB, kGiB, 16 * kMiB);
+    CHECK(plan.spentTo - plan.spentFrom == (at < 16 * kMiB ? 0 : kMiB));
+    CHECK(plan.spentTo <= at);
+  }
+}
