@@ -13,6 +13,7 @@ client_tests += files(
   'inode_state_test.cc',
   'lapse_test.cc',
   'lease_test.cc',
+  'name_cache_test.cc',
   'pages_test.cc',
   'random_file_test.cc',
   'read_pattern_test.cc',

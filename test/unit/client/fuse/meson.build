@@ -1,4 +1,5 @@
 client_tests += files(
   'failed_writes_test.cc',
+  'kernel_names_test.cc',
   'page_drops_test.cc',
 )

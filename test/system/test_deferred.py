@@ -1,0 +1,114 @@
+#!/usr/bin/env python3
+"""A mount answers from memory and closes early without showing anything wrong, and waits for a cluster that starts later."""
+import contextlib
+import os
+import signal
+import subprocess
+
+from harness import CAIRN, Cluster, alive, check, eventually, say, sh, write
+
+OLD_NS = 1_000_000_000_123_456_789
+
+
+@contextlib.contextmanager
+def mounted(c, address, options="rw"):
+    """A further mount: its directory and its process."""
+    directory = f"{c.root}/second"
+    os.makedirs(directory, exist_ok=True)
+    with subprocess.Popen([CAIRN, "mount", "-f", "--ready-fd", "1", "-o", options, address, directory], stdout=subprocess.PIPE) as p:
+        try:
+            check(p.stdout.readline().startswith(b"ready"), f"it mounts with {options}")
+            yield directory, p
+        finally:
+            subprocess.run(["umount", "-l", directory], capture_output=True, check=False)
+            p.terminate()
+
+
+@contextlib.contextmanager
+def stopped(c, name):
+    c.kill(name, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        c.kill(name, signal.SIGCONT)
+
+
+def restore(path, data):
+    """As a backup program writes a file."""
+    with open(path, "wb", buffering=0) as f:
+        f.write(data)
+        os.utime(f.fileno(), ns=(OLD_NS, OLD_NS))
+        os.fchmod(f.fileno(), 0o604)
+
+
+def shown(path):
+    st = os.stat(path)
+    return st.st_mode & 0o7777, st.st_size, st.st_mtime_ns, st.st_ctime_ns
+
+
+def early_close(c, address):
+    say("attributes and close do not wait for the OSD, and are stored as they were shown")
+    with mounted(c, address) as (other, _):
+        with stopped(c, "osd1"):
+            restore(f"{c.mount}/a", b"abc")
+            here = shown(f"{c.mount}/a")
+        check(here[:3] == (0o604, 3, OLD_NS) and shown(f"{other}/a") == here, f"{here} became {shown(f'{other}/a')}")
+        for name, later in (("written", lambda f: f.write(b"y")), ("cut", lambda f: f.truncate(0))):
+            with open(f"{c.mount}/{name}", "wb", buffering=0) as f:
+                f.write(b"x")
+                os.utime(f.fileno(), ns=(OLD_NS, OLD_NS))
+                later(f)
+            check(os.stat(f"{other}/{name}").st_mtime_ns > OLD_NS, f"a file that is {name} afterwards has a new time")
+
+
+def durable(c, address):
+    say("fsync, a rename over a file and the option syncclose survive a kill of the mount")
+    write(f"{c.mount}/replaced", b"old")
+    for name, options, then in (("synced", "rw", "sync new && mv new synced"), ("replaced", "rw", "mv new replaced"),
+                                ("closed", "syncclose", "mv new closed")):
+        with mounted(c, address, options) as (other, process):
+            with stopped(c, "osd1"):
+                saving = subprocess.Popen(f"echo -n whole >new && touch -d @5 new && {then}", shell=True, cwd=other)
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    saving.wait(0.5)
+                check(saving.poll() is None, f"{name}: it waits for the OSD")
+            check(saving.wait(60) == 0, f"{name}: it ends")
+            process.kill()
+        check(shown(f"{c.mount}/{name}")[1:3] == (5, 5 * 10**9) and sh(["cat", f"{c.mount}/{name}"]) == "whole", f"{name} is whole")
+
+
+def kept_names(c, address):
+    say("a name that the kernel keeps is gone when another mount has removed it")
+    for target in ("from/g", "to/g"):
+        sh("mkdir -p from to && ln a from/f", cwd=c.mount)
+        with mounted(c, address) as (other, _):
+            os.rename(f"{other}/from/f", f"{other}/{target}")
+            os.unlink(f"{c.mount}/{target}")
+            check(not os.path.exists(f"{other}/{target}"), f"{target} is still there")
+
+
+def late_cluster(c, address):
+    say("with bg, programs wait for a metadata server that starts later")
+    c.kill("mds")
+    with mounted(c, address, "bg,retry=0") as (other, process):
+        process.wait(30)
+        check(not os.path.ismount(other), "the mount ends after the time of retry")
+    with mounted(c, address, "bg") as (other, process):
+        with subprocess.Popen(f"echo early >{other}/early", shell=True) as writer:
+            c.up()
+            check(writer.wait(60) == 0 and sh(["cat", f"{c.mount}/early"]) == "early\n", "the file is in the cluster")
+        say("SIGTERM ends the process of an unmounted mount whose cluster is away")
+        with stopped(c, "osd1"):
+            restore(f"{other}/lost", b"abc")
+            sh(["umount", other])
+            process.terminate()
+            eventually(lambda: not alive(process.pid), "it ends", 20)
+        check(process.wait() == 1, "and its exit code tells of the loss")
+
+
+with Cluster("deferred", osds=1, replicas=1) as cluster:
+    cluster.set_mds("mds.client_lease=2s")  # killed mounts are waited for
+    mds = cluster.status()["mds"][0]["addr"]
+    for part in (early_close, durable, kept_names, late_cluster):
+        part(cluster, mds)
+say("ok")
