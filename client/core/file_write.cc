@@ -85,10 +85,12 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     request.misplaced();
     ++foreignGrowth_;
   }
-  const bool scarce = !through && !how.fromMapping && core_.io.nearlyFull(pool());
+  // A chunk that was moved lies in another pool than new ones.
+  const PoolId target = chunks_.poolAt(static_cast<uint32_t>(offset / kChunkSize), pool());
+  const bool scarce = !through && !how.fromMapping && core_.io.nearlyFull(target);
   if (scarce) {
     // What was buffered when there was room is not to find that others have taken it since.
-    core_.onScarceRoom(pool());
+    core_.onScarceRoom(target);
     co_await drain(0, UINT64_MAX);
     if (auto e = errors_.atWrite(handle.seen)) co_return fail(std::move(*e));
   }

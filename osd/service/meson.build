@@ -30,6 +30,7 @@ osd_sources += files(
   'peering.cc',
   'peers.cc',
   'recent_changes.cc',
+  'recent_reads.cc',
   'recovery.cc',
   'replicated/replicated_pool.cc',
   'replicated/requests.cc',

@@ -24,6 +24,7 @@ struct Probe {
         staged(m.op("staged")),
         places(m.op("places")),
         forward(m.op("forward")),
+        move(m.op("move")),
         bytesRead(m.counter("osd_read_bytes", "Bytes of data that reads were answered with.")),
         bytesWritten(m.counter("osd_written_bytes", "Bytes of data that clients wrote.")),
         bytesCloned(
@@ -45,6 +46,7 @@ struct Probe {
   OpMetrics &remove, &replicate, &extents, &stat, &list, &ping, &changes, &digest, &fetch, &staged;
   OpMetrics& places;
   OpMetrics& forward;  // one mutation sent to one replica
+  OpMetrics& move;     // a read or write for a move between pools
   uint64_t &bytesRead, &bytesWritten, &bytesCloned, &bytesReplicated;
   uint64_t &refusedBusy, &refusedStale, &refusedFenced, &unhealed, &disputed, &healed;
 };

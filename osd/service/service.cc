@@ -175,13 +175,13 @@ Task<Result<void>> Service::onHello(const Identity& peer) {
   co_return Result<void>{};
 }
 
-Result<Service::Admission> Service::take(size_t bytes) {
+Result<Service::Admission> Service::take(size_t bytes, bool background) {
   if (ops_ >= options_.maxOps || (bytes_ != 0 && bytes_ + bytes > options_.maxBytes)) {
     ++probe_.refusedBusy;
     return fail(Errc::kBusyTryLater, "osd." + std::to_string(map_.self().value) +
                                          ": too many requests at once; try again");
   }
-  throttle_.noteClient();
+  if (!background) throttle_.noteClient();
   return Admission(*this, bytes);
 }
 
@@ -235,20 +235,22 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
   // The pool's kind decides how data is stored, so a new pool must be known before it is chosen.
   if (gate_.isBehind(ctx) && groups_.pool({ctx.target.pool, ctx.target.pg}) == nullptr)
     CO_TRY(co_await gate_.catchUp(ctx));
+  const bool background = body.getBackground();
   switch (body.which()) {
     case schema::OsdRequest::READ: {
       auto r = body.getRead();
-      auto admission = take(std::min<size_t>(r.getLength(), kMaxIoBytes));
+      auto admission = take(std::min<size_t>(r.getLength(), kMaxIoBytes), background);
       CO_TRY(admission);
+      recentReads_.note(ChunkId{r.getChunk()}, InodeId{r.getIno()}, clock.now());
       co_return co_await timed(
-          probe_.read, clock,
+          background ? probe_.move : probe_.read, clock,
           fromStore(read(ctx, ChunkId{r.getChunk()}, r.getOffset(), r.getLength())));
     }
     case schema::OsdRequest::WRITE: {
       auto w = body.getWrite();
-      auto admission = take(request.payload().size());
+      auto admission = take(request.payload().size(), background);
       CO_TRY(admission);
-      co_return co_await timed(probe_.write, clock,
+      co_return co_await timed(background ? probe_.move : probe_.write, clock,
                                write(ctx, ChunkId{w.getChunk()}, w.getOffset(), w.getLength(),
                                      request.payload(), asBytes(w.getCrcs())));
     }
@@ -275,7 +277,7 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
     }
     case schema::OsdRequest::EXTENTS: {
       auto e = body.getExtents();
-      auto admission = take(0);
+      auto admission = take(0, background);
       CO_TRY(admission);
       if (peer.identity().role == schema::Hello::Role::OSD)
         co_return co_await timed(
@@ -335,13 +337,17 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
       co_return out;
     }
     case schema::OsdRequest::SEALS:
-    case schema::OsdRequest::RECENT_READS:
       break;
     case schema::OsdRequest::PLACES:
       co_return co_await timed(probe_.places, clock,
                                fromStore(places(ctx, body.getPlaces(), peer.identity())));
     case schema::OsdRequest::AWAITED:
       co_return awaited(ctx);
+    case schema::OsdRequest::RECENT_READS: {
+      OutMessage out;
+      recentReads_.write(clock.now(), body.getRecentReads(), out.body<schema::OsdReply>());
+      co_return out;
+    }
     case schema::OsdRequest::INCARNATION: {
       OutMessage out;
       out.body<schema::OsdReply>().setIncarnation(options_.incarnation);

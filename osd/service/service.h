@@ -33,6 +33,7 @@
 #include "osd/service/peering.h"
 #include "osd/service/peers.h"
 #include "osd/service/probe.h"
+#include "osd/service/recent_reads.h"
 #include "osd/service/recovery.h"
 #include "osd/service/replicated/replicated_pool.h"
 #include "osd/service/replicator.h"
@@ -132,7 +133,7 @@ class Service final : public RpcHandler {
   Result<OutMessage> awaited(const Context& ctx);
 
   Task<Result<OutMessage>> fromStore(Task<Result<OutMessage>> task);
-  Result<Admission> take(size_t bytes);
+  Result<Admission> take(size_t bytes, bool background = false);
   PoolParts poolParts();
   void mapChanged();
 
@@ -147,6 +148,7 @@ class Service final : public RpcHandler {
   Peers peers_;
   RequestGate gate_;
   Throttle throttle_;
+  RecentReads recentReads_;
   MemberCalls members_;
   Membership membership_;
   DamageList damage_;

@@ -1,0 +1,33 @@
+// The chunks that clients have read last from this OSD. cairn-tierd collects them to find hot files
+// (tools/tierd/heat.h). In memory only; one reactor thread.
+#pragma once
+
+#include <list>
+#include <unordered_map>
+
+#include "common/base/ids.h"
+#include "common/base/units.h"
+#include "common/schema/osd.capnp.h"
+
+namespace cairn::osd {
+
+class RecentReads {
+ public:
+  // All fit into one answer. Beyond, the chunk that was read longest ago is forgotten.
+  static constexpr size_t kMaxChunks = 32768;
+
+  void note(ChunkId chunk, InodeId file, TimePoint now);
+  // The chunks that were read in the last `withinMs`, the newest first.
+  void write(TimePoint now, uint64_t withinMs, schema::OsdReply::Builder reply) const;
+
+ private:
+  struct Read {
+    ChunkId chunk;
+    InodeId file;
+    TimePoint at;
+  };
+  std::list<Read> reads_;  // the newest first
+  std::unordered_map<ChunkId, std::list<Read>::iterator> byChunk_;
+};
+
+}  // namespace cairn::osd
