@@ -212,6 +212,17 @@ struct DirectoryStep {
 
 using Paths = std::unordered_map<uint64_t, std::string>;  // by inode; empty: none is found yet
 
+// Inodes in snapshots have numbers of their own: the upper bits, the view, say the snapshot.
+constexpr unsigned kViewShift = 48;
+constexpr uint64_t kListView = 0x7fff;  // of the directories `.snap`
+
+// Whether an inode of the findings may lie below the directory.
+bool mayHoldSome(uint64_t directory, const Paths& paths) {
+  const uint64_t view = directory >> kViewShift;
+  return view == kListView ||
+         std::ranges::any_of(paths, [&](const auto& p) { return p.first >> kViewShift == view; });
+}
+
 // Reads one page; directories of it are left in `step.below`.
 Task<Result<void>> readPage(MdsConnection& connection, DirectoryStep& step, Paths& paths,
                             size_t& missing) {
@@ -233,7 +244,8 @@ Task<Result<void>> readPage(MdsConnection& connection, DirectoryStep& step, Path
     step.cookie = e.getCookie();
     const std::string name(e.getName().asChars().begin(), e.getName().size());
     if (name == "." || name == "..") continue;
-    if (e.getType() == kDirectory) step.below.emplace_back(InodeId(e.getIno()), name);
+    if (e.getType() == kDirectory && mayHoldSome(e.getIno(), paths))
+      step.below.emplace_back(InodeId(e.getIno()), name);
     if (auto it = paths.find(e.getIno()); it != paths.end() && it->second.empty()) {
       it->second = step.path + "/" + name;
       --missing;
@@ -251,6 +263,16 @@ Task<Result<Paths>> pathsOf(MdsConnection& connection, const std::vector<Finding
     if (f.file) paths[f.file->ino.value];
   size_t missing = paths.size();
   std::vector<DirectoryStep> way;
+  if (std::ranges::any_of(paths, [](const auto& p) { return p.first >> kViewShift != 0; })) {
+    auto all = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setSnapshots(0); });
+    CO_TRY(all);
+    for (auto s : all->body<schema::MdsReply>().getSnapshots()) {
+      const InodeId list(kListView << kViewShift | s.getDir());
+      const std::string dir(s.getPath().asChars().begin(), s.getPath().size());
+      if (std::ranges::count(way, list, &DirectoryStep::ino) == 0)
+        way.push_back({list, (dir == "/" ? "" : dir) + "/.snap", 0, false, {}});
+    }
+  }
   if (missing > 0) way.push_back({InodeId(kRootDirectory), "", 0, false, {}});
   while (!way.empty() && missing > 0) {
     DirectoryStep& step = way.back();
@@ -271,8 +293,7 @@ std::string pathText(const Finding& f, const Paths& paths) {
   if (!f.file) return "no file";
   const std::string& path = paths.at(f.file->ino.value);
   if (!path.empty()) return shownName(path);
-  // Files in snapshots have numbers of their own: the upper bits say the snapshot.
-  constexpr uint64_t kLive = (uint64_t{1} << 48) - 1;
+  constexpr uint64_t kLive = (uint64_t{1} << kViewShift) - 1;
   const uint64_t ino = f.file->ino.value;
   if (ino > kLive) return "inode " + std::to_string(ino & kLive) + " in a snapshot";
   return "inode " + std::to_string(ino) + ", which has no name";
