@@ -1,8 +1,11 @@
-// A snapshot of a directory and all below it, as it is at this command: one record. The server has
-// made sure that all that clients had written is known here (mds/server/snapshots.cc).
+// A snapshot of a directory and all below it, or of one file, as it is at this command: one record.
+// The server has made sure that all writes of clients are known here (mds/server/snapshots.cc).
 //
 // Errors: kStale, kNotDirectory, kNotFound (the directory was removed; a scheduled one has no
-// schedule), kExists, kNoSpace (too many snapshots), and those of a name (make.cc).
+// schedule; the name does not lead to the file), kExists, kNoSpace (too many snapshots), and those
+// of a name (make.cc).
+#include "mds/ops/snapshot_create.h"
+
 #include <set>
 
 #include "mds/ops/limits.h"
@@ -11,17 +14,24 @@
 
 namespace cairn::mds::ops {
 
+Result<void> checkNameFree(const Snapshot& there, InodeId dir, std::string_view file,
+                           std::string_view name) {
+  if (!there.isAt(dir, name) || (there.isOfFile() && !file.empty() && there.file != file))
+    return {};
+  const std::string of = there.isOfFile() ? "the file '" + there.file + "'" : "the directory";
+  return fail(Errc::kExists,
+              of + " has a snapshot '" + there.name + "' already; choose another name");
+}
+
 Result<void> snapshotCreate(OpContext& ctx, schema::SnapshotCreate::Reader args) {
-  const auto name = nameOf(args.getName());
+  const auto name = nameOf(args.getName()), file = nameOf(args.getFile());
   TRY(checkName(name));
   const InodeId dir(args.getDir());
   TRY(ctx.directory(dir));
   const Snapshots& there = ctx.state().snapshots;
   std::set<uint32_t> views;
   for (const auto& [number, snapshot] : there.all) {
-    if (snapshot.source == dir && snapshot.name == name && !snapshot.removed)
-      return fail(Errc::kExists,
-                  "there is a snapshot '" + std::string(name) + "' of this directory already");
+    TRY(checkNameFree(snapshot, dir, file, name));
     views.insert(snapshot.view);
   }
   if (views.size() >= kMaxSnapshots)
@@ -33,6 +43,16 @@ Result<void> snapshotCreate(OpContext& ctx, schema::SnapshotCreate::Reader args)
                 .bound = ctx.counters().nextChunk,
                 .scheduled = args.getScheduled(),
                 .name = std::string(name)};
+  if (!file.empty()) {
+    auto entry = ctx.state().dentry(dir, file);
+    TRY(entry);
+    if (!*entry || (*entry)->ino.value != args.getFileIno())
+      return fail(Errc::kNotFound, "the file was removed or replaced meanwhile; try again");
+    TRY(ctx.regularFile((*entry)->ino));
+    made.source = (*entry)->ino;
+    made.fileDir = dir;
+    made.file = file;
+  }
   // The view that was free for the longest time: clients may still know the inodes of an older one.
   made.view = static_cast<uint32_t>((made.number - 1) % (kListView - 1)) + 1;
   while (views.contains(made.view)) made.view = made.view % (kListView - 1) + 1;

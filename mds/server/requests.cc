@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "common/cluster/capacity.h"
+#include "common/logging/log.h"
 #include "common/wire/cluster_key.h"
 #include "mds/server/admission.h"
 #include "mds/server/server.h"

@@ -148,9 +148,11 @@ class Server final : public RpcHandler {
     InodeId dir;
     std::string name;  // empty: the time
     bool scheduled = false;
+    std::string file = {};  // not empty: only this file of `dir`
   };
-  Task<Result<void>> takeSnapshot(Wanted wanted, Caller& caller,
-                                  schema::MdsRequest::Reader request = {});
+  Result<InodeId> checkSnapshot(const Wanted& wanted, bool repeated);
+  Task<Result<uint64_t>> takeSnapshot(Wanted wanted, Caller& caller,
+                                      schema::MdsRequest::Reader request = {});
   Answer schedules();
   Task<void> keepSchedules();
   Task<void> fillParents();

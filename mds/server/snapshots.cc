@@ -2,9 +2,11 @@
 #include <algorithm>
 #include <ctime>
 
+#include "common/cluster/capacity.h"
 #include "common/logging/log.h"
 #include "common/reactor/pulse.h"
 #include "mds/ops/context.h"
+#include "mds/ops/snapshot_create.h"
 #include "mds/server/admission.h"
 #include "mds/server/retention.h"
 #include "mds/server/server.h"
@@ -16,6 +18,8 @@ namespace {
 // For so long at most writers are held up.
 constexpr Duration kWritersWait = 5s;
 constexpr uint32_t kVersionsAtOnce = 1024;
+// A listing counts the work that removed snapshots have left up to here: other requests wait.
+constexpr uint64_t kVersionsCounted = 100'000;
 
 // What Samba and Windows take for a previous version, in UTC.
 std::string nameAt(WallNs ns) {
@@ -42,27 +46,48 @@ kj::ArrayPtr<const kj::byte> bytesOf(std::string_view text) {
 
 }  // namespace
 
+// Refuses a wrong request before writers are held up. Returns the directory or file to be kept.
+Result<InodeId> Server::checkSnapshot(const Wanted& wanted, bool repeated) {
+  if (viewOf(wanted.dir) != 0)
+    return fail(Errc::kReadOnly, "the path lies in a snapshot; name a live directory or file");
+  if (!wanted.name.empty() && !checkName(std::string_view(wanted.name)))
+    return fail(Errc::kInvalid,
+                "'" + wanted.name + "' cannot be the name of a snapshot; choose another");
+  auto source =
+      wanted.file.empty() ? state_.inode(wanted.dir) : state_.lookup(wanted.dir, wanted.file);
+  TRY(source);
+  if (wanted.file.empty() ? !source->isDirectory() : !source->isRegular())
+    return fail(Errc::kInvalid, "a snapshot is of a directory or a regular file");
+  if (repeated) return source->ino;
+  for (const Snapshot& s : state_.snapshots())
+    TRY(ops::checkNameFree(s, wanted.dir, wanted.file, wanted.name));
+  if (!space_.problem().empty()) return fail(Errc::kNoSpace, space_.problem());
+  // After a snapshot, overwriting a file needs space and deleting it frees none.
+  const ClusterMap map = osds_.currentMap();
+  if (const Pool* pool = map.pool(source->pool); pool != nullptr)
+    if (const Capacity room = capacity(map, *pool); room.bytesFree < room.bytesTotal / 100)
+      return fail(
+          Errc::kNoSpace,
+          "pool '" + pool->name +
+              "' is full, so no snapshot was taken; remove files or snapshots, or add an OSD");
+  return source->ino;
+}
+
 // Everything that was written before the request came is in the snapshot: clients have written it
 // back and given up their write leases, and an expired one is fenced at every OSD, before the
 // command is ordered. If write B began after write A had completed and B is in it, so is A.
-Task<Result<void>> Server::takeSnapshot(Wanted wanted, Caller& caller,
-                                        schema::MdsRequest::Reader request) {
+// Returns the number of the snapshot.
+Task<Result<uint64_t>> Server::takeSnapshot(Wanted wanted, Caller& caller,
+                                            schema::MdsRequest::Reader request) {
   const InodeId dir = wanted.dir;
   std::string& name = wanted.name;
-  if (viewOf(dir) != 0) co_return fail(Errc::kReadOnly, "a snapshot is of a live directory");
-  // A request that is wrong already is refused before others are held up.
-  auto inode = state_.inode(dir);
-  CO_TRY(inode);
-  if (!inode->isDirectory()) co_return fail(Errc::kNotDirectory, "a snapshot is of a directory");
   const bool repeated =
       request.getSeq() != 0 && state_.remembers(SessionId{request.getSession()}, request.getSeq());
-  if (!repeated && !space_.problem().empty()) co_return fail(Errc::kNoSpace, space_.problem());
-  for (const Snapshot& s : state_.snapshots())
-    if (s.source == dir && s.name == name && !s.removed && !repeated)
-      co_return fail(Errc::kExists, "there is a snapshot '" + name + "' of this directory already");
+  const auto source = checkSnapshot(wanted, repeated);
+  CO_TRY(source);
 
-  Leases::Freeze freeze(leases_, caller, [this, dir](InodeId ino) {
-    return state_.maybeBelow(ino, dir).value_or(true);
+  Leases::Freeze freeze(leases_, caller, [&](InodeId ino) {
+    return wanted.file.empty() ? state_.maybeBelow(ino, dir).value_or(true) : ino == *source;
   });
   CO_TRY(co_await freeze.flush());
   auto closed = co_await freeze.close(kWritersWait);
@@ -85,22 +110,41 @@ Task<Result<void>> Server::takeSnapshot(Wanted wanted, Caller& caller,
                    "try again");
 
   if (name.empty()) name = nameAt(env_.reactor.wallNow());
-  Draft draft(64 + name.size() / 8 + 2 * request.getAnswered().size());
+  Draft draft(64 + (name.size() + wanted.file.size()) / 8 + 2 * request.getAnswered().size());
   numberLike(request, draft.command());
   auto create = draft.mutation().initSnapshotCreate();
   create.setDir(dir.value);
   create.setName(bytesOf(name));
   create.setScheduled(wanted.scheduled);
-  CO_TRY(co_await proposer_.propose(std::move(draft)));
-  co_return Result<void>{};
+  if (!wanted.file.empty()) {
+    create.setFile(bytesOf(wanted.file));
+    create.setFileIno(source->value);
+  }
+  auto done = co_await proposer_.propose(std::move(draft));
+  CO_TRY(done);
+  FlatReader reader({reinterpret_cast<const uint8_t*>(done->data()), done->size()});
+  co_return reader.root<schema::MdsReply>().getId();
 }
 
 Task<Result<OutMessage>> Server::snapshotCreate(schema::MdsRequest::Reader request, RpcPeer& peer) {
   auto args = request.getMutate().getSnapshotCreate();
   const InodeId dir{args.getDir()};
-  CO_TRY(
-      co_await takeSnapshot({dir, std::string(nameOf(args.getName()))}, callerOf(peer), request));
-  co_return snapshots(snapshotsOfSource(dir));
+  const Wanted wanted{dir, std::string(nameOf(args.getName())), false,
+                      std::string(nameOf(args.getFile()))};
+  std::vector<SessionInfo> expired = state_.sessions();
+  const auto number = co_await takeSnapshot(wanted, callerOf(peer), request);
+  CO_TRY(number);
+  std::erase_if(expired, [&](const SessionInfo& s) { return !state_.map().fenced(s.id); });
+  auto made = state_.snapshots();
+  std::erase_if(made, [&](const Snapshot& s) { return s.number != *number; });
+  auto out = snapshots(std::move(made));
+  CO_TRY(out);
+  for (auto info : out->body<schema::MdsReply>().getSnapshots()) {
+    auto names = info.initExpired(static_cast<uint32_t>(expired.size()));
+    for (uint32_t i = 0; i < names.size(); ++i)
+      names.set(i, expired[i].mount + " on " + expired[i].host);
+  }
+  co_return out;
 }
 
 // mkdir and rmdir in `.snap`.
@@ -108,6 +152,8 @@ Task<Result<OutMessage>> Server::changeSnapshots(schema::MdsRequest::Reader requ
                                                  RpcPeer& peer) {
   auto m = request.getMutate();
   const SessionId session{request.getSession()};
+  if (isFilesDirectory(InodeId{m.isMake() ? m.getMake().getParent() : m.getRemove().getParent()}))
+    co_return fail(Errc::kReadOnly, "a snapshot is never changed");
   if (m.isMake()) {
     const InodeId list{m.getMake().getParent()};
     const std::string name(nameOf(m.getMake().getName()));
@@ -120,10 +166,10 @@ Task<Result<OutMessage>> Server::changeSnapshots(schema::MdsRequest::Reader requ
   const InodeId dir = liveOf(InodeId{m.getRemove().getParent()});
   const auto name = nameOf(m.getRemove().getName());
   const auto all = state_.snapshots();
-  const bool above = std::ranges::any_of(all, [&](const Snapshot& s) { return s.name == name; }) &&
-                     std::ranges::none_of(
-                         all, [&](const Snapshot& s) { return s.name == name && s.source == dir; });
-  if (above && state_.lookup(InodeId{m.getRemove().getParent()}, name))
+  const bool above =
+      std::ranges::none_of(all, [&](const Snapshot& s) { return s.isAt(dir, name); });
+  if (above && !state_.remembers(session, request.getSeq()) &&
+      state_.lookup(InodeId{m.getRemove().getParent()}, name))
     co_return fail(Errc::kPermission, "it is a snapshot of a directory above: remove it there");
   Draft draft(64 + name.size() / 8 + 2 * request.getAnswered().size());
   numberLike(request, draft.command());
@@ -136,7 +182,7 @@ Task<Result<OutMessage>> Server::changeSnapshots(schema::MdsRequest::Reader requ
 
 std::vector<Snapshot> Server::snapshotsOfSource(InodeId dir) {
   auto all = state_.snapshots();
-  if (dir) std::erase_if(all, [dir](const Snapshot& s) { return s.source != dir; });
+  if (dir) std::erase_if(all, [dir](const Snapshot& s) { return s.home() != dir; });
   return all;
 }
 
@@ -162,21 +208,29 @@ Result<OutMessage> Server::snapshotChunks(schema::SnapshotPlace::Reader after) {
 Result<OutMessage> Server::snapshots(std::vector<Snapshot> all) {
   std::map<InodeId, std::string> paths;
   for (const Snapshot& s : all) {
-    if (paths.contains(s.source)) continue;
-    auto path = pathOf(s.source);
+    if (paths.contains(s.home())) continue;
+    auto path = pathOf(s.home());
     TRY(path);
-    paths[s.source] = std::move(*path);
+    paths[s.home()] = std::move(*path);
   }
   OutMessage out;
   auto list = out.body<schema::MdsReply>().initSnapshots(static_cast<uint32_t>(all.size()));
+  uint64_t countable = kVersionsCounted;
   for (uint32_t i = 0; i < list.size(); ++i) {
     const Snapshot& s = all[i];
     list[i].setNumber(s.number);
-    list[i].setDir(s.source.value);
+    list[i].setDir(s.home().value);
     list[i].setName(bytesOf(s.name));
     list[i].setTimeNs(s.timeNs);
     list[i].setRemoved(s.removed);
-    list[i].setPath(bytesOf(paths.at(s.source)));
+    list[i].setPath(bytesOf(paths.at(s.home())));
+    if (s.isOfFile()) list[i].setFile(bytesOf(s.file));
+    if (!s.removed) continue;
+    auto left = state_.versionsKept(s.number, countable);
+    TRY(left);
+    list[i].setVersionsLeft(*left);
+    list[i].setMoreLeft(*left >= countable);
+    countable -= std::min(countable, *left);
   }
   return out;
 }

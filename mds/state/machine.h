@@ -33,6 +33,7 @@ class Machine final : public StateMachine {
   }
   [[nodiscard]] bool parentsFilled() const override { return state_.parentsFilled; }
   Result<std::vector<Chunk>> onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) override;
+  Result<uint64_t> versionsKept(uint64_t number, uint64_t limit) override;
   Result<std::vector<Snapshot>> snapshotsOf(InodeId ino) override;
   Result<bool> maybeBelow(InodeId ino, InodeId dir) override;
   Result<bool> holdsFrozen(InodeId file) override;
@@ -61,6 +62,8 @@ class Machine final : public StateMachine {
   Result<const Snapshot*> snapshotIn(InodeId ino) const;
   Result<bool> shows(const Snapshot& snapshot, InodeId dir);
   Result<Inode> viewed(InodeId ino);
+  Result<std::vector<const Snapshot*>> filesIn(InodeId ino) const;
+  Result<Inode> viewedFiles(InodeId ino);
   Result<Inode> viewedLookup(InodeId parent, std::string_view name);
   Result<std::vector<Dentry>> viewedReaddir(const Inode& dir, uint64_t cookie, size_t limit);
   Result<Applied> applyOne(schema::Command::Reader command);

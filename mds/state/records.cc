@@ -4,11 +4,11 @@
 
 #include "mds/state/codec.h"
 #include "mds/state/keys.h"
+#include "mds/state/record_version.h"
 
 namespace cairn::mds {
 namespace {
 
-constexpr uint8_t kRecordVersion = 1;
 constexpr uint8_t kEmptiedGroup = 2;  // of a placement group
 constexpr uint8_t kWithSince = 2;     // of a dentry or xattr that was written after a snapshot
 constexpr uint8_t kWithSpare = 2;     // of a chunk
@@ -47,20 +47,6 @@ enum InodeFlag : uint64_t {
   kView = 2048,
   kKnownInodeFlags = 127 | kSparse | kHasBlocks | kView,
 };
-
-Decoder open(std::string_view value, uint8_t& version) {
-  Decoder in(value);
-  version = in.u8();
-  return in;
-}
-
-Error damaged(std::string_view key, uint8_t version, uint8_t newest = kRecordVersion) {
-  if (version > newest)
-    return Error(Errc::kVersion, "record " + keys::text(key) + " has version " +
-                                     std::to_string(version) +
-                                     ", newer than this program knows; use a newer cairn-mds");
-  return Error(Errc::kCorrupt, "record " + keys::text(key) + " is damaged");
-}
 
 bool hasDevice(uint32_t mode) {
   return S_ISCHR(mode) || S_ISBLK(mode);
@@ -231,87 +217,6 @@ Result<XattrRecord> decodeXattr(std::string_view key, std::string_view value) {
     return fail(damaged(key, version, kWithSince));
   x.value = in.rest();
   return x;
-}
-
-std::string encodeSnapshot(const Snapshot& s) {
-  return Encoder()
-      .u8(kRecordVersion)
-      .u8((s.removed ? 1 : 0) | (s.scheduled ? 2 : 0))
-      .varint(s.view)
-      .varint(s.source.value)
-      .fixed64(static_cast<uint64_t>(s.timeNs))
-      .varint(s.bound)
-      .bytes(s.name)
-      .take();
-}
-
-Result<Snapshot> decodeSnapshot(std::string_view key, std::string_view value) {
-  uint8_t version;
-  Decoder in = open(value, version);
-  Snapshot s;
-  s.number = keys::be64(key, 2);
-  const uint8_t flags = in.u8();
-  s.removed = (flags & 1) != 0;
-  s.scheduled = (flags & 2) != 0;
-  s.view = in.varint32();
-  s.source = InodeId(in.varint());
-  s.timeNs = static_cast<int64_t>(in.fixed64());
-  s.bound = in.varint();
-  s.name = in.bytes();
-  if (version != kRecordVersion || flags > 3 || !in.done()) return fail(damaged(key, version));
-  return s;
-}
-
-std::string encodeMark() {
-  return Encoder().u8(kRecordVersion).take();
-}
-
-std::string encodeSchedule(const Schedule& s) {
-  return Encoder()
-      .u8(kRecordVersion)
-      .varint(s.everySec)
-      .bytes(s.keep)
-      .fixed64(static_cast<uint64_t>(s.lastNs))
-      .take();
-}
-
-Result<Schedule> decodeSchedule(std::string_view key, std::string_view value) {
-  uint8_t version;
-  Decoder in = open(value, version);
-  Schedule s;
-  s.everySec = in.varint32();
-  s.keep = in.bytes();
-  s.lastNs = static_cast<int64_t>(in.fixed64());
-  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
-  return s;
-}
-
-std::string encodeSnapshotHeader(uint64_t last) {
-  return Encoder().u8(kRecordVersion).varint(last).take();
-}
-
-Result<uint64_t> decodeSnapshotHeader(std::string_view key, std::string_view value) {
-  uint8_t version;
-  Decoder in = open(value, version);
-  const uint64_t last = in.varint();
-  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
-  return last;
-}
-
-std::string encodeKept(const std::vector<std::string>& versions) {
-  Encoder out;
-  out.u8(kRecordVersion).varint(versions.size());
-  for (const auto& version : versions) out.bytes(version);
-  return out.take();
-}
-
-Result<std::vector<std::string>> decodeKept(std::string_view key, std::string_view value) {
-  uint8_t version;
-  Decoder in = open(value, version);
-  std::vector<std::string> out;
-  for (uint64_t n = in.varint(); n > 0 && !in.failed(); --n) out.emplace_back(in.bytes());
-  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
-  return out;
 }
 
 std::string encodeOrphan(const std::vector<SessionId>& holders) {

@@ -41,18 +41,20 @@ struct ClusterState {
 struct Snapshots {
   uint64_t last = 0;  // number of the last that was taken
   std::map<uint64_t, Snapshot> all;
-  std::set<std::pair<InodeId, uint64_t>> bySource;
+  std::set<std::pair<InodeId, uint64_t>> bySource, byHome;
 
   void put(Snapshot s) {
     bySource.emplace(s.source, s.number);
+    byHome.emplace(s.home(), s.number);
     all[s.number] = std::move(s);
   }
   void erase(uint64_t number) {
     bySource.erase({all.at(number).source, number});
+    byHome.erase({all.at(number).home(), number});
     all.erase(number);
   }
-  // Whether some of the directory are shown.
-  [[nodiscard]] bool shownOf(InodeId source) const;
+  // Whether some of the directory, or of single files in it, are shown.
+  [[nodiscard]] bool shownOf(InodeId dir) const;
   // The newest below `below`, of all or of one source; 0: none.
   [[nodiscard]] uint64_t newest(uint64_t below = UINT64_MAX) const;
   [[nodiscard]] uint64_t newestOf(InodeId source, uint64_t below = UINT64_MAX) const;

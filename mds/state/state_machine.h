@@ -125,7 +125,7 @@ struct Garbage {
   PoolId pool;
 };
 
-// One directory as it was at one moment, with all below it. Number 1 is the first that there was.
+// A directory with all below it, or one file, as it was at one moment. Numbers begin at 1.
 struct Snapshot {
   uint64_t number = 0;
   InodeId source;
@@ -135,6 +135,17 @@ struct Snapshot {
   bool removed = false;    // only its versions are left, to be purged
   bool scheduled = false;  // taken by the directory's schedule, which removes it in time
   std::string name;
+  // Of one file: its directory and its name at that moment.
+  InodeId fileDir = {};
+  std::string file = {};
+
+  [[nodiscard]] bool isOfFile() const { return !file.empty(); }
+  // The directory in whose `.snap` it is made and removed.
+  [[nodiscard]] InodeId home() const { return isOfFile() ? fileDir : source; }
+  // Whether it is, or is a part of, DIR/.snap/NAME.
+  [[nodiscard]] bool isAt(InodeId dir, std::string_view as) const {
+    return !removed && home() == dir && name == as;
+  }
 };
 
 // Snapshots of one directory that are taken by themselves.
@@ -232,6 +243,8 @@ class StateMachine {
   // Chunks that would be freed if the snapshot was removed, by the commands that gave them to it:
   // those behind `after`, which becomes the last that was looked at. It ends when there are none.
   virtual Result<std::vector<Chunk>> onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) = 0;
+  // How many versions of records the snapshot keeps. Stops counting when it reaches `limit`.
+  virtual Result<uint64_t> versionsKept(uint64_t number, uint64_t limit) = 0;
   // Those that are shown and hold the inode.
   virtual Result<std::vector<Snapshot>> snapshotsOf(InodeId ino) = 0;
   // Whether the inode is `dir` or lies below it. Also true where that is not known: of files with

@@ -20,9 +20,8 @@ uint64_t Snapshots::newest(uint64_t below) const {
   return it == all.begin() ? 0 : std::prev(it)->first;
 }
 
-bool Snapshots::shownOf(InodeId source) const {
-  for (auto it = bySource.lower_bound({source, 0}); it != bySource.end() && it->first == source;
-       ++it)
+bool Snapshots::shownOf(InodeId dir) const {
+  for (auto it = byHome.lower_bound({dir, 0}); it != byHome.end() && it->first == dir; ++it)
     if (!all.at(it->second).removed) return true;
   return false;
 }

@@ -32,4 +32,15 @@ inline InodeId liveOf(InodeId ino) {
   return InodeId(ino.value & ((uint64_t{1} << kViewShift) - 1));
 }
 
+// Snapshots of single files of DIR that have the same name appear together in DIR/.snap/NAME. That
+// directory changes, as `.snap` does, so it lies in kListView too: under this bit and the number of
+// the oldest of these snapshots.
+inline constexpr uint64_t kFilesBit = uint64_t{1} << (kViewShift - 1);
+inline InodeId filesDirectory(uint64_t number) {
+  return inView(kListView, InodeId(kFilesBit | number));
+}
+inline bool isFilesDirectory(InodeId ino) {
+  return viewOf(ino) == kListView && (ino.value & kFilesBit) != 0;
+}
+
 }  // namespace cairn::mds

@@ -1,6 +1,6 @@
 // Snapshots as directories: DIR/.snap lists those that show DIR, and DIR/.snap/NAME is DIR as it
-// was. Clients see inodes like others, whose numbers say the view (versions.h); nothing of them
-// ever changes.
+// was, or holds the single files of DIR that have a snapshot NAME. Clients see inodes like others,
+// whose numbers say the view (versions.h).
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -13,7 +13,8 @@
 namespace cairn::mds {
 namespace {
 
-constexpr uint8_t kSnapshotType = 4;  // DT_DIR
+constexpr uint8_t kSnapshotType = 4;      // DT_DIR
+constexpr uint8_t kSnapshotFileType = 8;  // DT_REG
 constexpr int kDeepest = 1 << 16;
 
 }  // namespace
@@ -30,8 +31,9 @@ Result<const Snapshot*> Machine::snapshotIn(InodeId ino) const {
   return fail(Errc::kStale);
 }
 
-// Whether the directory is there in the snapshot: below its source, or that itself.
+// Whether the directory's `.snap` lists the snapshot.
 Result<bool> Machine::shows(const Snapshot& snapshot, InodeId dir) {
+  if (snapshot.isOfFile()) return dir == snapshot.fileDir;
   for (int depth = 0; depth < kDeepest; ++depth) {
     if (dir == snapshot.source) return true;
     if (dir == kRootInode) return false;
@@ -43,7 +45,34 @@ Result<bool> Machine::shows(const Snapshot& snapshot, InodeId dir) {
   return false;
 }
 
+// The snapshots in a filesDirectory(), oldest first; at least one.
+Result<std::vector<const Snapshot*>> Machine::filesIn(InodeId ino) const {
+  const auto& all = state_.snapshots.all;
+  const auto oldest = all.find(ino.value & (kFilesBit - 1));
+  if (oldest == all.end() || oldest->second.removed || !oldest->second.isOfFile())
+    return fail(Errc::kStale);
+  std::vector<const Snapshot*> out;
+  for (auto it = oldest; it != all.end(); ++it)
+    if (it->second.isAt(oldest->second.fileDir, oldest->second.name)) out.push_back(&it->second);
+  return out;
+}
+
+Result<Inode> Machine::viewedFiles(InodeId ino) {
+  auto files = filesIn(ino);
+  TRY(files);
+  auto dir = inode(files->front()->fileDir);
+  TRY(dir);
+  auto out = viewed(inView(kListView, dir->ino));
+  TRY(out);
+  out->parent = std::exchange(out->ino, ino);
+  out->mode = S_IFDIR | 0111 | (dir->mode & 0444);  // the names are as secret as in the directory
+  out->size = files->size();
+  out->mtimeNs = files->back()->timeNs;
+  return out;
+}
+
 Result<Inode> Machine::viewed(InodeId ino) {
+  if (isFilesDirectory(ino)) return viewedFiles(ino);
   const InodeId live = liveOf(ino);
   if (viewOf(ino) == kListView) {
     auto dir = inode(live);
@@ -81,6 +110,13 @@ Result<Inode> Machine::viewed(InodeId ino) {
 }
 
 Result<Inode> Machine::viewedLookup(InodeId parent, std::string_view name) {
+  if (isFilesDirectory(parent)) {
+    auto files = filesIn(parent);
+    TRY(files);
+    for (const Snapshot* s : *files)
+      if (s->file == name) return viewed(inView(s->view, s->source));
+    return fail(Errc::kNotFound);
+  }
   const InodeId dir = liveOf(parent);
   if (viewOf(parent) == kListView) {
     // Of equal names the one of the nearest directory above.
@@ -90,6 +126,7 @@ Result<Inode> Machine::viewedLookup(InodeId parent, std::string_view name) {
       auto shown = shows(snapshot, dir);
       TRY(shown);
       if (!*shown) continue;
+      if (snapshot.isOfFile()) return viewed(filesDirectory(number));
       if (best == nullptr) {
         best = &snapshot;
         continue;
@@ -123,6 +160,14 @@ Result<std::vector<Dentry>> Machine::viewedReaddir(const Inode& dir, uint64_t co
     return out;
   }
   std::vector<Dentry> out;
+  if (isFilesDirectory(dir.ino)) {
+    auto files = filesIn(dir.ino);
+    TRY(files);
+    for (const Snapshot* s : *files)
+      if (const uint64_t at = s->number + kCookieDotDot; at > cookie && out.size() < limit)
+        out.push_back({s->file, inView(s->view, s->source), kSnapshotFileType, at});
+    return out;
+  }
   std::set<std::string_view> names;
   const auto& all = state_.snapshots.all;
   for (const auto& [number, snapshot] : all) {
@@ -181,11 +226,28 @@ Result<std::vector<Chunk>> Machine::onlyHeldBy(uint64_t number, LogIndex& after,
   return out;
 }
 
+Result<uint64_t> Machine::versionsKept(uint64_t number, uint64_t limit) {
+  Result<uint64_t> count = 0;
+  const std::string prefix = keys::versionsKept(number);
+  TRY(state_.txn.scan(prefix, prefix, [&](std::string_view key, std::string_view value) {
+    if (auto kept = decodeKept(key, value))
+      *count += kept->size();
+    else
+      count = fail(std::move(kept).error());
+    return count && *count < limit;
+  }));
+  return count;
+}
+
 Result<std::vector<Snapshot>> Machine::snapshotsOf(InodeId ino) {
   std::vector<Snapshot> out;
   const InodeId live = liveOf(ino);
   for (const auto& [number, snapshot] : state_.snapshots.all) {
     if (snapshot.removed) continue;
+    if (snapshot.isOfFile()) {
+      if (snapshot.source == live) out.push_back(snapshot);
+      continue;
+    }
     auto then = state_.inodeAt(live, number);
     TRY(then);
     if (!*then || (*then)->nlink == 0) continue;

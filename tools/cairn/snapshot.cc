@@ -1,8 +1,10 @@
-// `cairn snapshot`: directories as they were, from the administrator's side. Users find them in
-// DIR/.snap.
+// `cairn snapshot`: directories and files as they were, from the administrator's side. Users find
+// them in DIR/.snap.
 #include <CLI/CLI.hpp>
+#include <filesystem>
 #include <iostream>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "common/config/config.h"
 #include "tools/cairn/cluster_view.h"
@@ -20,6 +22,8 @@ constexpr Duration kSnapshotPatience = 90s;
 struct SnapshotOptions {
   Target target;
   std::string path;
+  std::string dir, file;         // `path` taken apart; no file if it is a directory
+  std::optional<Error> missing;  // `path` does not exist, but a file there may have snapshots
   std::vector<std::string> names;
   std::string every, keep = "24h7d4w";
   uint32_t everySec = 0;
@@ -41,11 +45,35 @@ Error explained(Error error) {
   return error;
 }
 
+std::string pathIn(const std::string& dir, const std::string& name) {
+  return name.empty() ? dir : (std::filesystem::path(dir) / name).string();
+}
+
+// Of the snapshots in a directory's `.snap`, whether the command's path means this one.
+bool isMeant(const SnapshotOptions& o, schema::SnapshotInfo::Reader s) {
+  return o.file.empty() || nameText(s.getFile()) == o.file;
+}
+
+Task<Result<InMessage>> askForSnapshots(MdsConnection& mds, const SnapshotOptions& o, InodeId dir) {
+  auto reply =
+      co_await mds.ask([&](schema::MdsRequest::Builder b) { b.setSnapshots(dir.value); }, 30s);
+  if (!reply) co_return fail(explained(std::move(reply).error()));
+  bool any = false;
+  for (auto s : reply->body<schema::MdsReply>().getSnapshots()) any |= isMeant(o, s);
+  if (o.missing && !any) co_return fail(*o.missing);
+  co_return reply;
+}
+
 Task<Result<void>> createSnapshot(Env&, MdsConnection& mds, const SnapshotOptions& o, InodeId dir) {
+  if (o.missing) co_return fail(*o.missing);
+  if (!o.names.empty() && o.names.front().empty())
+    co_return fail(Errc::kInvalid,
+                   "the name of the snapshot is empty; give one, or leave it out to use the time");
   auto reply = co_await mds.ask(
       [&](schema::MdsRequest::Builder b) {
         auto s = b.initMutate().initSnapshotCreate();
         s.setDir(dir.value);
+        s.setFile(nameData(o.file));
         if (!o.names.empty()) s.setName(nameData(o.names.front()));
       },
       kSnapshotPatience);
@@ -55,7 +83,11 @@ Task<Result<void>> createSnapshot(Env&, MdsConnection& mds, const SnapshotOption
     if (list[i].getRemoved() ||
         (!o.names.empty() && nameText(list[i].getName()) != o.names.front()))
       continue;
-    std::cout << shownName(o.path + "/.snap/" + nameText(list[i].getName())) << "\n";
+    const std::string made = pathIn(o.dir, ".snap/" + nameText(list[i].getName()));
+    std::cout << shownName(pathIn(made, o.file)) << "\n";
+    for (auto mount : list[i].getExpired())
+      std::cerr << "cairn: the mount " << shownName(mount.cStr())
+                << " was silent and is expired; the snapshot lacks its unsynced writes\n";
     break;
   }
   co_return Result<void>{};
@@ -63,21 +95,27 @@ Task<Result<void>> createSnapshot(Env&, MdsConnection& mds, const SnapshotOption
 
 Task<Result<void>> removeSnapshots(Env&, MdsConnection& mds, const SnapshotOptions& o,
                                    InodeId dir) {
-  Result<void> outcome;
-  for (const std::string& name : o.names) {
+  auto listed = co_await askForSnapshots(mds, o, dir);
+  CO_TRY(listed);
+  std::set<std::string> unknown(o.names.begin(), o.names.end());
+  std::vector<std::string> names;  // oldest first, which moves the fewest versions
+  for (auto s : listed->body<schema::MdsReply>().getSnapshots())
+    if (!s.getRemoved() && isMeant(o, s) && unknown.erase(nameText(s.getName())) != 0)
+      names.push_back(nameText(s.getName()));
+  if (!unknown.empty())
+    co_return fail(Errc::kNotFound, o.path + " has no snapshot '" + *unknown.begin() +
+                                        "', so none was removed; see: cairn snapshot ls");
+  for (const std::string& name : names) {
     auto reply = co_await mds.ask([&](schema::MdsRequest::Builder b) {
       auto s = b.initMutate().initSnapshotRemove();
       s.setDir(dir.value);
       s.setName(nameData(name));
+      s.setFile(nameData(o.file));
     });
-    if (reply) continue;
-    Error error = explained(std::move(reply).error());
-    if (error.code == Errc::kNotFound)
-      error.message = o.path + " has no snapshot '" + name + "'; see: cairn snapshot ls";
-    if (!outcome) printError(outcome.error());
-    outcome = fail(std::move(error));
+    // Its schedule may have removed it meanwhile.
+    if (!reply && reply.error().code != Errc::kNotFound) co_return fail(reply.error());
   }
-  co_return outcome;
+  co_return Result<void>{};
 }
 
 // What the removal of one snapshot alone would give back, as users count: each byte once.
@@ -154,29 +192,33 @@ Task<Result<std::map<uint64_t, uint64_t>>> sizes(Env& env, MdsConnection& mds,
 
 Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOptions& o,
                                  InodeId dir) {
-  auto reply =
-      co_await mds.ask([&](schema::MdsRequest::Builder b) { b.setSnapshots(dir.value); }, 30s);
-  if (!reply) co_return fail(explained(std::move(reply).error()));
+  auto reply = co_await askForSnapshots(mds, o, dir);
+  CO_TRY(reply);
   nlohmann::json all = nlohmann::json::array();
   std::vector<std::vector<std::string>> rows{{"TIME", "NAME", "DIRECTORY"}};
   if (o.size) rows[0].insert(rows[0].begin() + 1, "ONLY HERE");
   std::vector<uint64_t> numbers;
   for (auto s : reply->body<schema::MdsReply>().getSnapshots())
-    if (!s.getRemoved()) numbers.push_back(s.getNumber());
+    if (!s.getRemoved() && isMeant(o, s)) numbers.push_back(s.getNumber());
   std::map<uint64_t, uint64_t> bytes;
   if (o.size) {
     auto asked = co_await sizes(env, mds, numbers);
     CO_TRY(asked);
     bytes = std::move(*asked);
   }
-  size_t removed = 0;
+  uint64_t removed = 0, left = 0;
+  bool moreLeft = false;
   for (auto s : reply->body<schema::MdsReply>().getSnapshots()) {
+    if (!isMeant(o, s)) continue;
     if (s.getRemoved()) {
       ++removed;
+      left += s.getVersionsLeft();
+      moreLeft |= s.getMoreLeft();
       continue;
     }
-    const std::string path = o.path.empty() ? nameText(s.getPath()) : o.path;
-    all.push_back(nlohmann::json::object());
+    const std::string path =
+        pathIn(o.path.empty() ? nameText(s.getPath()) : o.dir, nameText(s.getFile()));
+    all.push_back({{"is_file", s.hasFile()}, {"bytes_unique", nullptr}});
     all.back()["time"] = timeText(s.getTimeNs());
     setName(all.back(), "dir", path);
     setName(all.back(), "name", nameText(s.getName()));
@@ -192,11 +234,16 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
   if (rows.size() > 1) printTable(rows);
   if (removed != 0)
     std::cout << removed << " removed " << (removed == 1 ? "one is" : "ones are")
-              << " still being freed\n";
+              << " still being freed: " << (moreLeft ? "at least " : "") << left
+              << " records are left\n";
   co_return Result<void>{};
 }
 
 Task<Result<void>> setSchedule(Env&, MdsConnection& mds, const SnapshotOptions& o, InodeId dir) {
+  if (o.missing) co_return fail(*o.missing);
+  if (!o.file.empty())
+    co_return fail(Errc::kNotDirectory,
+                   o.path + " is no directory; schedule snapshots of " + o.dir);
   auto reply = co_await mds.ask([&](schema::MdsRequest::Builder b) {
     auto s = b.initMutate().initSnapshotSchedule();
     s.setDir(dir.value);
@@ -246,19 +293,28 @@ Task<Result<void>> askSnapshots(Env& env, std::vector<Endpoint> servers, const S
   co_return done;
 }
 
+// Fills in `dir`, `file` and `missing`. Returns the directory.
+Result<MountedPath> locateSource(SnapshotOptions& o) {
+  if (o.path.empty()) return fail(Errc::kInvalid, "the path is empty; name a directory or file");
+  while (o.path.size() > 1 && o.path.ends_with('/')) o.path.pop_back();
+  o.dir = o.path;
+  auto at = mountedPath(o.path);
+  if (at ? at->isDirectory : at.error().code != Errc::kNotFound) return at;
+  if (!at) o.missing = at.error();
+  const std::filesystem::path file = resolved(o.path);
+  o.dir = file.has_parent_path() ? file.parent_path().string() : ".";
+  o.file = file.filename().string();
+  auto dir = mountedPath(o.dir);
+  return !dir && o.missing ? at : dir;
+}
+
 int runSnapshot(SnapshotOptions& o, SnapshotAction action) {
   InodeId dir;
   Result<std::vector<Endpoint>> servers;
-  if (!o.path.empty()) {
-    while (o.path.size() > 1 && o.path.ends_with('/')) o.path.pop_back();
-    auto at = mountedPath(o.path);
+  if (!o.path.empty() || (action != listSnapshots && action != listSchedules)) {
+    auto at = locateSource(o);
     if (!at) {
       printError(at.error());
-      return 1;
-    }
-    if (!at->isDirectory) {
-      printError(
-          Error(Errc::kNotDirectory, o.path + " is no directory: snapshots are of directories"));
       return 1;
     }
     dir = at->ino;
@@ -275,8 +331,19 @@ int runSnapshot(SnapshotOptions& o, SnapshotAction action) {
       o.target.keyFile());
 }
 
+// Beside the units of settings, those of --keep: minutes, days and weeks.
+Result<Duration> parseInterval(const std::string& text) {
+  for (auto [letter, minutes] : {std::pair('m', 1), {'d', 24 * 60}, {'w', 7 * 24 * 60}}) {
+    if (!text.ends_with(letter)) continue;
+    auto count = parseDuration(text.substr(0, text.size() - 1) + "min");
+    TRY(count);
+    return std::min(*count, Duration::max() / minutes) * minutes;
+  }
+  return parseDuration(text);
+}
+
 int runSetSchedule(SnapshotOptions& o) {
-  auto every = parseDuration(o.every);
+  auto every = parseInterval(o.every);
   if (!every || *every < 1s || *every > 366 * 24h || *every % 1s != 0s) {
     printError(Error(
         Errc::kInvalid,
@@ -334,21 +401,22 @@ void addSnapshotCommand(CLI::App& app, int& exitCode) {
     return std::pair(c, o);
   };
   {
-    auto [c, o] = add("create", "Keep a directory and all below it as it is now", createSnapshot);
-    c->add_option("DIR", o->path, "Directory on a mount")->required();
+    auto [c, o] = add("create", "Keep a directory and all below it, or one file, as it is now",
+                      createSnapshot);
+    c->add_option("DIR", o->path, "Directory or file on a mount")->required();
     c->add_option("NAME", o->names, "Its name (default: the time, as @GMT-2026.12.21-22.46.01)")
         ->expected(0, 1);
   }
   {
     auto [c, o] = add("ls", "List the snapshots of a directory, or all", listSnapshots);
-    c->add_option("DIR", o->path, "Directory on a mount");
+    c->add_option("DIR", o->path, "Directory or file on a mount");
     c->add_flag("--json", o->json, "Print JSON");
     c->add_flag("--size", o->size, "And how much space the removal of each alone would give back");
   }
   {
     auto [c, o] =
         add("rm", "Remove snapshots; their space comes back in the background", removeSnapshots);
-    c->add_option("DIR", o->path, "Directory on a mount")->required();
+    c->add_option("DIR", o->path, "Directory or file on a mount")->required();
     c->add_option("NAME", o->names, "Names of its snapshots")->required();
   }
   addScheduleCommands(*snapshot, exitCode);

@@ -61,7 +61,29 @@ TEST_CASE("who is heard and writes nothing back holds up a snapshot, not the oth
   taken = w.start(w.dir, "t");
   REQUIRE(w.answered(taken, 10s));
   CHECK((*taken)->code() == Errc::kOk);
+  CHECK((*taken)->reply().getSnapshots()[0].getExpired().size() == 1);
   CHECK(w.rig.state().snapshots().size() == 2);
+}
+
+TEST_CASE("a snapshot of one file leaves the other files of its directory alone") {
+  World w;
+  const InodeId beside = inoOf(w.b.create(w.dir, "beside"));
+  REQUIRE(w.b.lease(beside, true).code() == Errc::kOk);
+  REQUIRE(w.b.mutate(changes::allocate(beside, 1)).code() == Errc::kOk);
+  REQUIRE(w.a.lease(w.file, true).code() == Errc::kOk);
+  REQUIRE(w.a.mutate(changes::allocate(w.file, 1)).code() == Errc::kOk);
+  const auto taken = w.admin.call([&](auto r) {
+    World::snapshot(w.dir, "s")(r);
+    r.getMutate().getSnapshotCreate().setFile({reinterpret_cast<const kj::byte*>("file"), 4});
+  });
+  REQUIRE(taken.code() == Errc::kOk);
+  CHECK(w.held(w.a, w.file) == kRead);
+  CHECK(w.held(w.b, beside) == kWrite);
+  CHECK(w.rig.state().holdsFrozen(w.file).value());
+  CHECK_FALSE(w.rig.state().holdsFrozen(beside).value());
+  REQUIRE(w.a.mutate(changes::chmod(w.file, 0600)).code() == Errc::kOk);
+  REQUIRE(w.b.mutate(changes::chmod(beside, 0600)).code() == Errc::kOk);
+  CHECK(w.rig.state().versionsKept(1, 100).value() == 1);
 }
 
 TEST_CASE("a client from before there were snapshots cannot write what one holds") {

@@ -58,8 +58,10 @@ class World {
       const Snapshot s = find(number);
       const InodeId root = inView(s.view, s.source);
       REQUIRE(tree(root, number) == copy);
-      auto named = mds_->lookup(inView(kListView, s.source), s.name);
+      auto named = mds_->lookup(inView(kListView, s.home()), s.name);
       REQUIRE(named.has_value());
+      if (s.isOfFile()) named = mds_->lookup(named->ino, s.file);
+      REQUIRE(named.value().ino == root);
     }
   }
 
@@ -363,11 +365,15 @@ class World {
   void snapshot() {
     if (copies_.size() >= 8) return removeSnapshot();
     collect();
-    const InodeId dir = any(dirs_);
-    std::string before = tree(dir, 0);
+    std::erase_if(entries_, [](const auto& e) { return e.second.type != S_IFREG >> 12; });
+    const bool ofFile = !entries_.empty() && random_.chance(1, 3);
+    const auto [dir, file] = ofFile ? any(entries_) : std::pair(any(dirs_), Dentry{});
+    std::string before = tree(ofFile ? file.ino : dir, 0);
     const auto made = run([&](auto m) {
       auto s = m.initSnapshotCreate();
       s.setDir(dir.value);
+      s.setFile(asData(file.name));
+      s.setFileIno(file.ino.value);
       s.setName(asData("s" + std::to_string(taken_)));
     });
     copies_[made.id()] = std::move(before);
@@ -381,7 +387,8 @@ class World {
       const Snapshot s = find(gone->first);
       const auto removed = run([&](auto m) {
         auto r = m.initSnapshotRemove();
-        r.setDir(s.source.value);
+        r.setDir(s.home().value);
+        r.setFile(asData(s.file));
         r.setName(asData(s.name));
       });
       REQUIRE(removed.ok());

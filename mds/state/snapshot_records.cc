@@ -1,0 +1,97 @@
+// The records of snapshots and their schedules: records.h.
+#include "mds/state/record_version.h"
+#include "mds/state/records.h"
+
+namespace cairn::mds {
+namespace {
+constexpr uint8_t kSnapshotOfFile = 2;  // record version
+}  // namespace
+
+std::string encodeSnapshot(const Snapshot& s) {
+  Encoder out;
+  out.u8(s.isOfFile() ? kSnapshotOfFile : kRecordVersion)
+      .u8((s.removed ? 1 : 0) | (s.scheduled ? 2 : 0))
+      .varint(s.view)
+      .varint(s.source.value)
+      .fixed64(static_cast<uint64_t>(s.timeNs))
+      .varint(s.bound)
+      .bytes(s.name);
+  if (s.isOfFile()) out.varint(s.fileDir.value).bytes(s.file);
+  return out.take();
+}
+
+Result<Snapshot> decodeSnapshot(std::string_view key, std::string_view value) {
+  uint8_t version;
+  Decoder in = open(value, version);
+  Snapshot s;
+  s.number = keys::be64(key, 2);
+  const uint8_t flags = in.u8();
+  s.removed = (flags & 1) != 0;
+  s.scheduled = (flags & 2) != 0;
+  s.view = in.varint32();
+  s.source = InodeId(in.varint());
+  s.timeNs = static_cast<int64_t>(in.fixed64());
+  s.bound = in.varint();
+  s.name = in.bytes();
+  if (version == kSnapshotOfFile) {
+    s.fileDir = InodeId(in.varint());
+    s.file = in.bytes();
+  }
+  if (version != (s.isOfFile() ? kSnapshotOfFile : kRecordVersion) || flags > 3 || !in.done())
+    return fail(damaged(key, version, kSnapshotOfFile));
+  return s;
+}
+
+std::string encodeMark() {
+  return Encoder().u8(kRecordVersion).take();
+}
+
+std::string encodeSchedule(const Schedule& s) {
+  return Encoder()
+      .u8(kRecordVersion)
+      .varint(s.everySec)
+      .bytes(s.keep)
+      .fixed64(static_cast<uint64_t>(s.lastNs))
+      .take();
+}
+
+Result<Schedule> decodeSchedule(std::string_view key, std::string_view value) {
+  uint8_t version;
+  Decoder in = open(value, version);
+  Schedule s;
+  s.everySec = in.varint32();
+  s.keep = in.bytes();
+  s.lastNs = static_cast<int64_t>(in.fixed64());
+  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
+  return s;
+}
+
+std::string encodeSnapshotHeader(uint64_t last) {
+  return Encoder().u8(kRecordVersion).varint(last).take();
+}
+
+Result<uint64_t> decodeSnapshotHeader(std::string_view key, std::string_view value) {
+  uint8_t version;
+  Decoder in = open(value, version);
+  const uint64_t last = in.varint();
+  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
+  return last;
+}
+
+std::string encodeKept(const std::vector<std::string>& versions) {
+  Encoder out;
+  out.u8(kRecordVersion).varint(versions.size());
+  for (const auto& version : versions) out.bytes(version);
+  return out.take();
+}
+
+Result<std::vector<std::string>> decodeKept(std::string_view key, std::string_view value) {
+  uint8_t version;
+  Decoder in = open(value, version);
+  std::vector<std::string> out;
+  for (uint64_t n = in.varint(); n > 0 && !in.failed(); --n) out.emplace_back(in.bytes());
+  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
+  return out;
+}
+
+}  // namespace cairn::mds
