@@ -1,0 +1,89 @@
+// A JSON text (RFC 8259), checked and parsed. A value takes 8 bytes plus its text, and a number
+// keeps all its digits. Immutable, so any thread may read it.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <expected>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace cairn::client::views::documents {
+
+inline constexpr size_t kMaxDocumentBytes = size_t{64} << 20;
+inline constexpr size_t kMaxJsonDepth = 100;
+
+struct JsonError {
+  std::string reason;
+  bool incomplete = false;  // more bytes can make the text valid
+};
+
+class Json {
+ public:
+  enum class Type : uint8_t { kNull, kBoolean, kNumber, kString, kArray, kObject };
+  class Value;
+
+  // Also refuses a byte-order mark, other encodings than UTF-8, a key that occurs twice in one
+  // object, and a text beyond the limits above.
+  static std::expected<Json, JsonError> parse(std::string_view text);
+
+  // Values are valid until the Json is moved or destroyed.
+  [[nodiscard]] Value root() const;
+  [[nodiscard]] size_t valueCount() const { return nodes_.size(); }
+
+ private:
+  class Builder;
+  // In the order of the text. In an object, a string node with the key precedes each value.
+  struct Node {
+    uint32_t type : 3;
+    uint32_t size : 29;  // scalar: bytes of text; container: children
+    uint32_t place;      // scalar: offset in texts_; container: index behind its last descendant
+  };
+  std::deque<Node> nodes_;
+  std::string texts_;
+};
+
+class Json::Value {
+ public:
+  Value(const Json& json, uint32_t index) : json_(&json), index_(index) {}
+
+  [[nodiscard]] Type type() const { return static_cast<Type>(node().type); }
+  [[nodiscard]] bool is(Type wanted) const { return type() == wanted; }
+  [[nodiscard]] bool isContainer() const { return type() >= Type::kArray; }
+  [[nodiscard]] bool isTrue() const { return is(Type::kBoolean) && text() == "true"; }
+  // The content of a string, the literal of another scalar, nothing for a container.
+  [[nodiscard]] std::string_view text() const;
+  // The number of children.
+  [[nodiscard]] size_t size() const { return isContainer() ? node().size : 0; }
+  // Requires: the value is a child of an object.
+  [[nodiscard]] Value keyValue() const { return {*json_, index_ - 1}; }
+  [[nodiscard]] std::string_view key() const { return keyValue().text(); }
+  // Linear. Null also if the value is no object.
+  [[nodiscard]] std::optional<Value> find(std::string_view wanted) const;
+  // Unique in one Json.
+  [[nodiscard]] uint32_t id() const { return index_; }
+
+  // Over the children.
+  struct Iterator {
+    const Json* json;
+    uint32_t index, keyNodes;
+    Value operator*() const { return {*json, index + keyNodes}; }
+    void operator++() { index = (**this).behind(); }
+    bool operator==(const Iterator& other) const { return index == other.index; }
+  };
+  [[nodiscard]] Iterator begin() const { return {json_, index_ + 1, is(Type::kObject) ? 1u : 0u}; }
+  [[nodiscard]] Iterator end() const { return {json_, behind(), 0}; }
+
+ private:
+  [[nodiscard]] const Node& node() const { return json_->nodes_[index_]; }
+  [[nodiscard]] uint32_t behind() const { return isContainer() ? node().place : index_ + 1; }
+  const Json* json_;
+  uint32_t index_;
+};
+
+inline Json::Value Json::root() const {
+  return {*this, 0};
+}
+
+}  // namespace cairn::client::views::documents

@@ -1,0 +1,29 @@
+// A JSON Schema of draft 7. cairn-documents(7) lists the parts that are not supported. The time and
+// the stack of a check are bounded for every schema. Immutable, so any thread may use it.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "client/views/documents/json.h"
+#include "common/base/result.h"
+
+namespace cairn::client::views::documents {
+
+struct SchemaRule;
+
+class Schema {
+ public:
+  // kInvalid names the keyword that is wrong or not supported.
+  static Result<Schema> compile(const Json& source);
+
+  // The first violation, as "at /total: ...". Null if the document fits.
+  [[nodiscard]] std::optional<std::string> violation(const Json& document) const;
+
+ private:
+  explicit Schema(std::shared_ptr<const SchemaRule> root) : root_(std::move(root)) {}
+  std::shared_ptr<const SchemaRule> root_;  // keeps all rules alive
+};
+
+}  // namespace cairn::client::views::documents

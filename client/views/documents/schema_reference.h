@@ -1,0 +1,18 @@
+// The two parts of a "$ref": a URI and a JSON pointer. Pure; nothing is fetched.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "client/views/documents/json.h"
+
+namespace cairn::client::views::documents {
+
+// `reference` relative to `base` (RFC 3986, section 5.2), without an empty fragment.
+std::string resolveUri(std::string_view base, std::string_view reference);
+
+// The value that a pointer in a URI's fragment names (RFC 6901, section 6), such as "/a~1b/0".
+std::optional<Json::Value> followPointer(Json::Value from, std::string_view fragment);
+
+}  // namespace cairn::client::views::documents

@@ -1,0 +1,55 @@
+// One compiled subschema. The fields have the names of their keywords in draft 7. Null or empty:
+// the keyword is absent.
+#pragma once
+
+#include <re2/re2.h>
+
+#include <array>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "client/views/documents/decimal.h"
+
+namespace cairn::client::views::documents {
+
+// By Json::Type.
+inline constexpr std::array<std::string_view, 6> kTypeNames = {"null",   "boolean", "number",
+                                                               "string", "array",   "object"};
+
+struct SchemaRule {
+  using Ptr = const SchemaRule*;
+  using Names = std::set<std::string, std::less<>>;
+  struct Count {
+    uint64_t min = 0, max = UINT64_MAX;
+  };
+
+  bool refusesAll = false;  // the schema `false`
+  Ptr ref = nullptr;
+  Names type;
+  std::vector<Names> choices;  // `enum` and `const`, as canonical texts
+
+  std::optional<Decimal> minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf;
+
+  Count length;
+  std::unique_ptr<RE2> pattern;
+
+  Count itemCount;
+  std::optional<std::vector<Ptr>> tuple;  // `items` as an array
+  Ptr items = nullptr, additionalItems = nullptr, contains = nullptr;
+  bool uniqueItems = false;
+
+  Count propertyCount;
+  Names required;
+  std::map<std::string, Ptr, std::less<>> properties, dependencies;
+  std::vector<std::pair<std::unique_ptr<RE2>, Ptr>> patternProperties;
+  Ptr additionalProperties = nullptr, propertyNames = nullptr;
+
+  std::vector<Ptr> allOf, anyOf, oneOf;
+  Ptr notRule = nullptr, ifRule = nullptr, thenRule = nullptr, elseRule = nullptr;
+};
+
+}  // namespace cairn::client::views::documents
