@@ -1,4 +1,4 @@
-// Directories: which of them are views, and what is in those.
+// The items that engines show: their inodes, attributes and listings.
 #include "client/views/mounted_views.h"
 
 #include <xxhash.h>
@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "client/views/state_directory.h"
-#include "client/views/timeseries/engine.h"
 
 namespace cairn::client {
 
@@ -30,14 +29,10 @@ uint64_t cookieOf(std::string_view name) {
   return cookie > 2 ? cookie : cookie + 3;
 }
 
-std::string recordOf(InodeId view) {
-  return std::string(kViewRecord) + std::to_string(view.value);
-}
-
 }  // namespace
 
 MountedViews::MountedViews(Env& env, std::unique_ptr<Filesystem> below)
-    : env_(env), below_(std::move(below)) {
+    : env_(env), below_(std::move(below)), closing_(env.reactor) {
   below_->onForget = [this](InodeId ino, Cached what) {
     return onForget ? onForget(ino, what) : nothing();
   };
@@ -56,154 +51,102 @@ MountedViews::MountedViews(Env& env, std::unique_ptr<Filesystem> below)
   below_->describeCaller = [this](Caller c) {
     return describeCaller ? describeCaller(std::move(c)) : c;
   };
-  below_->hasInode = [this](InodeId ino) { return hasInode && hasInode(ino); };
+  // The kernel does not hear that a commit has replaced a stored file, and would keep it alive.
+  below_->hasInode = [this](InodeId ino) { return hasInode && hasInode(ino) && !isShown(ino); };
   below_->onDataChanged = [this](InodeId ino) {
     if (onDataChanged) onDataChanged(ino);
   };
 }
 
-Task<Result<void>> MountedViews::unmount() {
-  for (auto& [ino, view] : views_)
-    if (view->engine) co_await view->engine->close();
-  co_return co_await below_->unmount();
+std::optional<MountedViews::Place> MountedViews::pathAt(InodeId parent,
+                                                        const std::string& name) const {
+  if (ViewPtr view = viewAt(parent)) return Place{std::move(view), name};
+  const auto at = places_.find(parent);
+  if (at == places_.end()) return std::nullopt;
+  return Place{at->second.view, at->second.path + "/" + name};
 }
 
-// ---- Which directories are views ----
+std::optional<MountedViews::Place> MountedViews::managedAt(InodeId parent,
+                                                           const std::string& name) const {
+  auto place = pathAt(parent, name);
+  if (place && place->view->engine && place->view->engine->manages(place->path)) return place;
+  return std::nullopt;
+}
 
-Task<Result<Attr>> MountedViews::noted(Task<Result<Attr>> task) {
-  auto attr = co_await std::move(task);
-  if (!attr || !S_ISDIR(attr->mode)) co_return attr;
-  if (!attr->view) {
-    if (auto view = views_.extract(attr->ino); view && view.mapped()->engine)
-      co_await view.mapped()->engine->close();
-  } else if (!views_.contains(attr->ino)) {
-    auto view = co_await load(*attr);
-    CO_TRY(view);
-    views_.try_emplace(attr->ino, std::move(*view));
+bool MountedViews::nests(InodeId parent, const std::string& name) const {
+  const ViewPtr view = viewAt(parent);
+  return view && view->engine && view->engine->nests(name);
+}
+
+Task<Result<std::optional<MountedViews::Place>>> MountedViews::find(InodeId parent,
+                                                                    std::string name) {
+  auto place = pathAt(parent, name);
+  if (!place) co_return fail(Errc::kStale);
+  if (place->path == kStateName) co_return fail(Errc::kNotFound);
+  View& view = *place->view;
+  if (!view.engine)
+    co_return fail(Errc::kNotSupported,
+                   "a view of the kind '" + view.kind + "' needs a later release of Cairn");
+  co_await view.releasing.lock();
+  auto item = co_await view.engine->find(place->path);
+  if (!item && item.error().code == Errc::kNotFound && !isDerived(parent) &&
+      !view.engine->manages(name))
+    co_return std::nullopt;
+  CO_TRY(item);
+  place->item = std::move(*item);
+  co_return place;
+}
+
+InodeId MountedViews::numberOf(const View& view, const std::string& path, uint64_t version) {
+  const std::string key = std::to_string(view.directory.value) + "/" + path;
+  return InodeId(XXH3_64bits_withSeed(key.data(), key.size(), version) | kDerivedBit);
+}
+
+Task<Result<Attr>> MountedViews::remember(Place place) {
+  if (const std::optional<Attr> file = place.item.file) {
+    place.path.erase(0, place.path.rfind('/') + 1);
+    places_[file->ino] = std::move(place);
+    co_return *file;
   }
-  co_return attr;
+  auto directory = co_await directoryOf(*place.view);
+  CO_TRY(directory);
+  const InodeId ino = numberOf(*place.view, place.path, place.item.version);
+  Place& known = places_[ino];
+  if (known.view && place.item.version != 0 && open_.contains(ino)) place.item = known.item;
+  known = std::move(place);
+  co_return describe(ino, known.item, *directory);
 }
 
-Task<Result<MountedViews::ViewPtr>> MountedViews::load(const Attr& directory) {
-  auto view = std::make_shared<View>();
-  view->directory = directory.ino;
-  auto mark = co_await below_->getxattr(directory.ino, std::string(kViewMark));
-  CO_TRY(mark);
-  view->kind = std::move(*mark);
-  if (isTimeSeriesKind(view->kind)) {
-    auto state = co_await stateDirectory(*below_, directory);
-    CO_TRY(state);
-    view->engine = makeTimeSeries(env_, *below_, directory.ino, *state, ownerOf(directory));
-  }
-  co_return view;
-}
-
-Task<Result<std::vector<DirEntry>>> MountedViews::namesIn(InodeId directory) {
-  constexpr uint32_t kPageEntries = 1024;
-  std::vector<DirEntry> out;
-  uint64_t cookie = 0;
-  while (true) {
-    auto page = co_await below_->readdir(directory, cookie, kPageEntries, false, true);
-    CO_TRY(page);
-    for (DirEntry& e : page->entries) {
-      cookie = e.cookie;
-      if (e.name != "." && e.name != "..") out.push_back(std::move(e));
-    }
-    if (page->end || page->entries.empty()) co_return out;
-  }
-}
-
-Task<Result<void>> MountedViews::makeView(InodeId directory, std::string kind, Caller caller) {
-  if (kind == "timeseries") kind = kTimeSeriesKind;
-  if (kind != kTimeSeriesKind)
-    co_return fail(Errc::kNotSupported, "views are of the kind timeseries, not '" + kind + "'");
-  auto attr = co_await below_->getattr(directory);
-  CO_TRY(attr);
-  if (!S_ISDIR(attr->mode)) co_return fail(Errc::kNotDirectory);
-  if (directory == kRootInode) co_return fail(Errc::kInvalid, "the root cannot be a view");
-  if (attr->view) co_return fail(Errc::kExists, "it is a view already");
-  auto names = co_await namesIn(directory);
-  CO_TRY(names);
-  if (!names->empty()) co_return fail(Errc::kNotEmpty);
-  // The record first: `cairn view ls` passes over one without a view.
-  CO_TRY(co_await below_->setxattr(kRootInode, recordOf(directory), kind, 0, false, caller));
-  CO_TRY(co_await below_->setxattr(directory, std::string(kViewMark), kind, 0, false, caller));
-  CO_TRY(co_await noted(below_->getattr(directory)));
-  if (const ViewPtr view = viewAt(directory)) co_return co_await view->engine->created();
-  CO_TRY(co_await removeView(directory, caller));
-  co_return fail(Errc::kNotSupported, "the metadata server knows no views: update it first");
-}
-
-Task<Result<void>> MountedViews::removeView(InodeId directory, Caller caller) {
-  std::vector<std::string> own;
-  if (auto view = views_.extract(directory); view && view.mapped()->engine) {
-    own = view.mapped()->engine->ownFiles();
-    co_await view.mapped()->engine->close();
-  }
-  auto state = co_await below_->lookup(directory, kStateName);
-  if (state) {
-    auto files = co_await namesIn(state->ino);
-    CO_TRY(files);
-    for (const DirEntry& f : *files) CO_TRY(co_await below_->unlink(state->ino, f.name, caller));
-    CO_TRY(co_await below_->rmdir(directory, kStateName, caller));
-  }
-  for (const std::string& name : own) {
-    auto removed = co_await below_->unlink(directory, name, caller);
-    if (!removed && removed.error().code != Errc::kNotFound) co_return removed;
-  }
-  CO_TRY(co_await below_->removexattr(directory, std::string(kViewMark), caller));
-  auto record = co_await below_->removexattr(kRootInode, recordOf(directory), caller);
-  if (!record && record.error().code != Errc::kNoAttribute) co_return record;
-  co_return Result<void>{};
-}
-
-Task<Result<void>> MountedViews::removeIfEmpty(InodeId parent, std::string name, Caller caller) {
-  auto attr = co_await noted(below_->lookup(parent, name));
-  CO_TRY(attr);
-  const ViewPtr view = viewAt(attr->ino);
-  if (!view || !view->engine) co_return fail(Errc::kNotEmpty);
-  auto holds = co_await view->engine->holdsData();
-  CO_TRY(holds);
-  auto files = co_await namesIn(attr->ino);
-  CO_TRY(files);
-  const auto own = view->engine->ownFiles();
-  const bool others = std::ranges::any_of(*files, [&own](const DirEntry& e) {
-    return e.name != kStateName && std::ranges::find(own, e.name) == own.end();
-  });
-  if (*holds || others) co_return fail(Errc::kNotEmpty);
-  CO_TRY(co_await removeView(attr->ino, caller));
-  co_return co_await below_->rmdir(parent, std::move(name), caller);
-}
-
-// ---- What is derived ----
-
-Result<MountedViews::Place> MountedViews::placeOf(InodeId derived) const {
-  auto at = places_.find(derived);
+Result<MountedViews::Place> MountedViews::placeOf(InodeId ino) const {
+  auto at = places_.find(ino);
   if (at == places_.end()) return fail(Errc::kStale);
   return at->second;
 }
 
-Task<Result<MountedViews::Place>> MountedViews::derivedAt(InodeId parent, std::string name,
-                                                          bool& below) {
-  below = false;
-  if (isDerived(parent)) {
-    auto place = placeOf(parent);
-    CO_TRY(place);
-    co_return Place{place->view, place->path + "/" + name};
-  }
-  ViewPtr view = viewAt(parent);
-  if (!view) {
-    below = true;
-    co_return fail(Errc::kNotFound);
-  }
-  if (name == kStateName) co_return fail(Errc::kNotFound);
-  if (!view->engine)
-    co_return fail(Errc::kNotSupported,
-                   "a view of the kind '" + view->kind + "' needs a later release of Cairn");
-  auto item = co_await view->engine->find(name);
-  if (item) co_return Place{std::move(view), std::move(name)};
-  below = item.error().code == Errc::kNotFound;
-  co_return fail(item.error());
+Task<Result<MountedViews::Place>> MountedViews::currentPlace(InodeId ino) {
+  auto place = placeOf(ino);
+  if (!place || place->item.file || place->item.version != 0 || place->created) co_return place;
+  auto item = co_await place->view->engine->find(place->path);
+  CO_TRY(item);
+  place->item = std::move(*item);
+  co_return place;
+}
+
+std::optional<Attr> MountedViews::storedFileOf(InodeId ino) const {
+  const auto at = places_.find(ino);
+  return at == places_.end() ? std::nullopt : at->second.item.file;
+}
+
+Task<Result<void>> MountedViews::followCommit(InodeId ino, Attr gone) {
+  auto place = placeOf(ino);
+  CO_TRY(place);
+  auto item = co_await place->view->engine->find(place->path);
+  // The kernel has checked the caller's rights against the file that is gone.
+  if (!item || !item->file || item->file->ino == gone.ino || item->file->mode != gone.mode ||
+      item->file->uid != gone.uid || item->file->gid != gone.gid)
+    co_return fail(Errc::kStale);
+  if (const auto now = storedFileOf(ino); now && now->ino == gone.ino) places_[ino].item = *item;
+  co_return {};
 }
 
 Task<Result<Attr>> MountedViews::directoryOf(View& view) {
@@ -217,15 +160,15 @@ Task<Result<Attr>> MountedViews::directoryOf(View& view) {
   co_return attr;
 }
 
-Attr MountedViews::describe(const Place& place, const Item& item, const Attr& directory) {
-  const std::string key = std::to_string(place.view->directory.value) + "/" + place.path;
-  Attr attr;
-  attr.ino = InodeId(XXH3_64bits(key.data(), key.size()) | kDerivedBit);
+Attr MountedViews::describe(InodeId ino, const Item& item, const Attr& directory) {
+  Attr attr = item.file.value_or(Attr{});
+  attr.ino = ino;
+  if (item.file) return attr;
   attr.generation = 1;
   attr.nlink = 1;
   attr.uid = directory.uid;
   attr.gid = directory.gid;
-  // Users that may make files in the directory may give input. Samples change by input only.
+  // Users that may make files in the directory may give input.
   if (item.directory)
     attr.mode = S_IFDIR | (directory.mode & 0777);
   else
@@ -235,38 +178,19 @@ Attr MountedViews::describe(const Place& place, const Item& item, const Attr& di
   attr.btimeNs = directory.btimeNs;
   attr.mtimeNs = attr.ctimeNs = attr.atimeNs = item.mtimeNs != 0 ? item.mtimeNs : directory.mtimeNs;
   attr.parent = directory.ino;
-  places_.try_emplace(attr.ino, place);
   return attr;
 }
 
-Task<Result<Attr>> MountedViews::attrOf(Place place) {
-  auto directory = co_await directoryOf(*place.view);
-  CO_TRY(directory);
-  auto item = co_await place.view->engine->find(place.path);
-  CO_TRY(item);
-  co_return describe(place, *item, *directory);
-}
-
-Task<Result<void>> MountedViews::mayMake(InodeId parent, std::string name, bool directory) {
-  bool below = true;
-  auto place = co_await derivedAt(parent, name, below);
-  if (place) co_return fail(isDerived(parent) ? Errc::kPermission : Errc::kExists);
-  const ViewPtr view = viewAt(parent);
-  if (!below ||
-      (view && (name == kStateName || (directory && !view->engine->mayMakeDirectory(name)))))
-    co_return fail(Errc::kPermission, name + " cannot be made in a view");
-  co_return Result<void>{};
-}
-
 Task<Result<std::vector<DirEntry>>> MountedViews::listing(Place place, InodeId dir) {
+  co_await place.view->releasing.lock();
   auto derived = co_await place.view->engine->list(place.path);
   CO_TRY(derived);
   std::vector<DirEntry> out;
   if (place.path.empty()) {
-    auto files = co_await namesIn(dir);
+    auto files = co_await namesIn(*below_, dir);
     CO_TRY(files);
     std::erase_if(*files, [&](const DirEntry& e) {
-      return e.name == kStateName ||
+      return e.name == kStateName || place.view->engine->hides(e.name) ||
              std::ranges::any_of(*derived, [&](const Listed& l) { return l.name == e.name; });
     });
     out = std::move(*files);
@@ -274,10 +198,9 @@ Task<Result<std::vector<DirEntry>>> MountedViews::listing(Place place, InodeId d
   out.reserve(out.size() + derived->size() + 2);
   for (Listed& l : *derived) {
     const std::string path = place.path.empty() ? l.name : place.path + "/" + l.name;
-    const std::string key = std::to_string(place.view->directory.value) + "/" + path;
     const uint64_t cookie = cookieOf(l.name);
     out.push_back({.name = std::move(l.name),
-                   .ino = InodeId(XXH3_64bits(key.data(), key.size()) | kDerivedBit),
+                   .ino = numberOf(*place.view, path, 0),
                    .type = l.directory ? kDirectoryType : kFileType,
                    .cookie = cookie,
                    .attr = {}});
@@ -323,10 +246,10 @@ Task<Result<DirPage>> MountedViews::readdir(InodeId dir, uint64_t cookie, uint32
 }
 
 void MountedViews::forgotten(InodeId ino) {
-  if (isDerived(ino))
-    places_.erase(ino);
-  else
-    below_->forgotten(ino);
+  places_.erase(ino);
+  if (isDerived(ino)) return;
+  retire(ino);
+  below_->forgotten(ino);
 }
 
 }  // namespace views

@@ -1,6 +1,7 @@
 // A Filesystem in front of another one, with the views of that one. See views.h.
 #pragma once
 
+#include <list>
 #include <unordered_map>
 
 #include "client/views/engine.h"
@@ -13,10 +14,11 @@ class MountedViews final : public Filesystem {
   MountedViews(Env& env, std::unique_ptr<Filesystem> below);
 
   Task<Result<void>> unmount() override;
-  Task<void> abandon() override { return below_->abandon(); }
+  Task<void> abandon() override;
 
   Task<Result<Attr>> lookup(InodeId parent, std::string name) override;
   Task<Result<Attr>> getattr(InodeId ino, bool toRead) override;
+  std::optional<uint64_t> ownSize(const std::shared_ptr<Handle>& h) const override;
   Task<Result<Attr>> setattr(InodeId ino, AttrChange change) override;
   Task<Result<std::string>> readlink(InodeId ino) override;
   Task<Result<Attr>> mknod(InodeId parent, std::string name, uint32_t mode, uint64_t rdev,
@@ -70,14 +72,14 @@ class MountedViews final : public Filesystem {
   Task<Result<LockPiece>> testLock(std::shared_ptr<Handle> h, LockRequest what) override;
   Task<void> unlockRanges(std::shared_ptr<Handle> h, uint64_t owner) override;
 
-  // The kernel keeps nothing of derived files: they change without a lease of their own.
+  // The kernel keeps nothing of the files that an engine shows: they change without a lease.
   Stamp stamp(InodeId ino) const override { return isDerived(ino) ? Stamp{} : below_->stamp(ino); }
   Duration mayCache(InodeId ino) override {
-    return isDerived(ino) ? Duration{} : below_->mayCache(ino);
+    return isShown(ino) ? Duration{} : below_->mayCache(ino);
   }
   // An engine changes names in its view without the kernel.
   Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) override {
-    return viewAt(dir) ? Duration{} : below_->mayCacheName(dir, name, ino);
+    return viewAt(dir) || isShown(dir) ? Duration{} : below_->mayCacheName(dir, name, ino);
   }
   SizeDoubt sizeDoubt(InodeId ino) const override { return below_->sizeDoubt(ino); }
   void sizeRaised(InodeId ino, SizeDoubt doubt) override { below_->sizeRaised(ino, doubt); }
@@ -88,67 +90,122 @@ class MountedViews final : public Filesystem {
 
  private:
   struct View {
-    InodeId directory;
-    std::string kind;
+    View(Reactor& reactor, InodeId ino, std::string mark)
+        : directory(ino), kind(std::move(mark)), releasing(reactor) {}
+    const InodeId directory;
+    const std::string kind;
     std::unique_ptr<Engine> engine;  // null: of a kind or version that this release does not know
     Attr attr;                       // of the directory, true as long as its lease has this stamp
     uint64_t attrUnder = 0;
+    // close(2) does not wait for the release of a draft, so lookups and listings do.
+    AsyncMutex releasing;
   };
   using ViewPtr = std::shared_ptr<View>;
-  // What a derived inode number stands for.
+  // An item that an engine shows: derived from its data, or a stored file.
   struct Place {
     ViewPtr view;
     std::string path;
+    Item item = {};
+    bool created = false;  // the inode is that of one open file, and its path may not exist yet
   };
-  struct OpenDerived {
+  struct OpenShown {
+    InodeId ino;
     Place place;
     std::shared_ptr<OpenItem> item;
+    bool readOnly = false;
   };
-  // Handles of derived files point to nothing; this deleter says whose they are.
+  using OpenPtr = std::shared_ptr<OpenShown>;
+  // The handle of a shown file points to nothing; its deleter has the open file.
   struct HandleOf {
-    std::shared_ptr<OpenDerived> open;
+    OpenPtr open;
     void operator()(Handle*) const {}
   };
-  static constexpr uint64_t kDerivedBit = 1ull << 63;
-  static bool isDerived(InodeId ino) { return (ino.value & kDerivedBit) != 0; }
-  static std::shared_ptr<OpenDerived> derived(const std::shared_ptr<Handle>& h) {
+  static OpenPtr shown(const std::shared_ptr<Handle>& h) {
     const HandleOf* of = std::get_deleter<HandleOf>(h);
     return of == nullptr ? nullptr : of->open;
   }
-
+  static constexpr uint64_t kDerivedBit = 1ull << 63;
+  static bool isDerived(InodeId ino) { return (ino.value & kDerivedBit) != 0; }
+  [[nodiscard]] bool isShown(InodeId ino) const { return isDerived(ino) || places_.contains(ino); }
   // The view that `directory` is, or null. Every directory that the kernel names was looked up
   // before, and noted.
   [[nodiscard]] ViewPtr viewAt(InodeId directory) const {
     auto at = views_.find(directory);
     return at == views_.end() ? nullptr : at->second;
   }
-  // Of attributes that were just learned of a directory: whether it is a view.
-  Task<Result<Attr>> noted(Task<Result<Attr>> task);
-  Task<Result<ViewPtr>> load(const Attr& directory);
+  [[nodiscard]] bool inView(InodeId parent) const { return isDerived(parent) || viewAt(parent); }
 
-  // What the kernel names by `parent` and `name`, if it is derived; kNotFound: it is not, and
-  // `below` tells whether it may be an ordinary file.
-  Task<Result<Place>> derivedAt(InodeId parent, std::string name, bool& below);
-  Result<Place> placeOf(InodeId derived) const;
-  Task<Result<Attr>> attrOf(Place place);
-  Task<Result<Attr>> directoryOf(View& view);
-  Attr describe(const Place& place, const Item& item, const Attr& directory);
-  // Whether something ordinary may be made there.
-  Task<Result<void>> mayMake(InodeId parent, std::string name, bool directory);
-  Task<Result<std::vector<DirEntry>>> listing(Place place, InodeId dir);
-  Task<Result<void>> removeDerived(Place place, bool directory, Caller caller);
+  // view_lifecycle.cc
+  // Loads or retires the view of a directory whose attributes were just learned.
+  Task<Result<Attr>> noted(Task<Result<Attr>> task);
+  Task<Result<void>> load(Attr directory);
+  void retire(InodeId directory);
+  Task<void> closeRetired(ViewPtr view);
+  Task<void> closeEngines();
   Task<Result<void>> makeView(InodeId directory, std::string kind, Caller caller);
+  Task<Result<Attr>> makeNested(ViewPtr parent, std::string name, uint32_t mode, Maker maker);
   Task<Result<void>> removeView(InodeId directory, Caller caller);
-  // An empty view goes like an empty directory.
   Task<Result<void>> removeIfEmpty(InodeId parent, std::string name, Caller caller);
-  // The names in a directory below, without "." and "..".
-  Task<Result<std::vector<DirEntry>>> namesIn(InodeId directory);
+
+  // mounted_views.cc
+  // Without an item. Null outside views.
+  [[nodiscard]] std::optional<Place> pathAt(InodeId parent, const std::string& name) const;
+  [[nodiscard]] std::optional<Place> managedAt(InodeId parent, const std::string& name) const;
+  [[nodiscard]] bool nests(InodeId parent, const std::string& name) const;
+  // Null: the name is that of an ordinary file, if there is one. Requires: inView(parent).
+  Task<Result<std::optional<Place>>> find(InodeId parent, std::string name);
+  Task<Result<Attr>> remember(Place place);
+  [[nodiscard]] Result<Place> placeOf(InodeId ino) const;
+  // With the item of now, if the inode follows the changes of its path.
+  Task<Result<Place>> currentPlace(InodeId ino);
+  Task<Result<Attr>> directoryOf(View& view);
+  static InodeId numberOf(const View& view, const std::string& path, uint64_t version);
+  static Attr describe(InodeId ino, const Item& item, const Attr& directory);
+  Task<Result<std::vector<DirEntry>>> listing(Place place, InodeId dir);
+
+  // A commit can remove a stored file between the kernel's lookup and its next request, and the
+  // kernel repeats a call only once after ESTALE. So the inode then stands for the next version.
+  [[nodiscard]] std::optional<Attr> storedFileOf(InodeId ino) const;
+  Task<Result<void>> followCommit(InodeId ino, Attr gone);
+  template <class T, class Operation>
+  Task<Result<T>> onStored(InodeId ino, Operation operation) {
+    while (true) {
+      const std::optional<Attr> file = storedFileOf(ino);
+      auto result = co_await operation(file ? file->ino : ino);
+      if (result || !file || result.error().code != Errc::kStale) co_return result;
+      CO_TRY(co_await followCommit(ino, *file));
+    }
+  }
+
+  // name_operations.cc
+  Task<Result<void>> mayMake(InodeId parent, std::string name, bool directory);
+  Task<Result<void>> checkOrdinary(InodeId parent, std::string name);
+  Task<Result<void>> removeShown(Place place, bool directory, Caller caller);
+
+  // attribute_operations.cc
+  Task<Result<void>> truncate(InodeId ino, AttrChange change);
+  Task<Result<void>> setDerivedAttribute(InodeId ino, std::string name,
+                                         std::optional<std::string> value);
+
+  // file_operations.cc
+  [[nodiscard]] std::vector<OpenPtr> openFilesOf(InodeId ino) const;
+  Opened handOut(Attr attr, OpenShown file);
+  Task<Result<OpenedItem>> openItem(InodeId ino, OpenRequest request);
+  void pinVersion(InodeId ino, OpenedItem& opened, bool writes);
+  Task<Result<Opened>> createManaged(Place place, uint32_t mode, Maker maker, int flags);
+  Task<Result<void>> save(OpenPtr open, bool sync);
+  Task<Result<void>> flushDrafts(Place place);
 
   Env& env_;
   const std::unique_ptr<Filesystem> below_;
   std::unordered_map<InodeId, ViewPtr> views_;
+  std::list<ViewPtr> retired_;                 // removed or forgotten, and still in use
   std::unordered_map<InodeId, Place> places_;  // that the kernel may ask for
+  std::unordered_multimap<InodeId, OpenPtr> open_;
   std::unordered_map<InodeId, std::shared_ptr<std::vector<DirEntry>>> listings_;  // being read
+  const std::shared_ptr<uint64_t> draftBytes_ = std::make_shared<uint64_t>();
+  TaskScope closing_;
+  bool ended_ = false;
 };
 
 }  // namespace cairn::client::views

@@ -64,6 +64,7 @@ class FixedText final : public ReadOnlyItem {
   Task<Result<std::string>> read(uint64_t offset, uint32_t length) override {
     co_return text_.substr(std::min<uint64_t>(offset, text_.size()), length);
   }
+  [[nodiscard]] std::optional<uint64_t> ownSize() const override { return text_.size(); }
 
  private:
   const std::string text_;

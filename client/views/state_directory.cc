@@ -3,14 +3,35 @@
 namespace cairn::client::views {
 
 Task<Result<InodeId>> stateDirectory(Filesystem& fs, Attr directory) {
-  auto there = co_await fs.lookup(directory.ino, kStateName);
+  auto state =
+      co_await findOrMakeDirectory(fs, directory.ino, kStateName, 0700, ownerOf(directory));
+  CO_TRY(state);
+  co_return state->ino;
+}
+
+Task<Result<Attr>> findOrMakeDirectory(Filesystem& fs, InodeId parent, std::string name,
+                                       uint32_t mode, Maker owner) {
+  auto there = co_await fs.lookup(parent, name);
   if (!there && there.error().code == Errc::kNotFound) {
-    there = co_await fs.mkdir(directory.ino, kStateName, 0700, ownerOf(directory));
+    there = co_await fs.mkdir(parent, name, mode, std::move(owner));
     if (!there && there.error().code == Errc::kExists)  // another mount was first
-      there = co_await fs.lookup(directory.ino, kStateName);
+      there = co_await fs.lookup(parent, name);
   }
-  CO_TRY(there);
-  co_return there->ino;
+  co_return there;
+}
+
+Task<Result<std::vector<DirEntry>>> namesIn(Filesystem& fs, InodeId directory) {
+  constexpr uint32_t kPageEntries = 1024;
+  std::vector<DirEntry> out;
+  for (uint64_t cookie = 0;;) {
+    auto page = co_await fs.readdir(directory, cookie, kPageEntries, false, true);
+    CO_TRY(page);
+    for (DirEntry& e : page->entries) {
+      cookie = e.cookie;
+      if (e.name != "." && e.name != "..") out.push_back(std::move(e));
+    }
+    if (page->end || page->entries.empty()) co_return out;
+  }
 }
 
 }  // namespace cairn::client::views

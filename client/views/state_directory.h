@@ -11,6 +11,9 @@ namespace cairn::client::views {
 inline constexpr const char* kStateName = ".cairn";
 // Values of kViewMark: a kind, and the version of its format.
 inline constexpr std::string_view kTimeSeriesKind = "timeseries 2";
+inline constexpr std::string_view kDocumentsKind = "documents 1";
+inline constexpr std::string_view kKeyValueKind = "kv 1";
+
 inline bool isTimeSeriesKind(std::string_view mark) {
   return mark == kTimeSeriesKind || mark == "timeseries 1";
 }
@@ -27,5 +30,11 @@ inline Maker ownerOf(const Attr& directory) {
 
 // The hidden directory of a view, which is made if it is not there.
 Task<Result<InodeId>> stateDirectory(Filesystem& fs, Attr directory);
+
+Task<Result<Attr>> findOrMakeDirectory(Filesystem& fs, InodeId parent, std::string name,
+                                       uint32_t mode, Maker owner);
+
+// All entries of a directory but "." and "..".
+Task<Result<std::vector<DirEntry>>> namesIn(Filesystem& fs, InodeId directory);
 
 }  // namespace cairn::client::views

@@ -1,4 +1,5 @@
 // `cairn view`: directories that show data as files.
+#include <linux/limits.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -6,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <cerrno>
 #include <charconv>
+#include <filesystem>
 #include <iostream>
 #include <nlohmann/json.hpp>
 
@@ -29,6 +31,29 @@ bool isView(const std::string& directory) {
   return ::getxattr(directory.c_str(), kMark, nullptr, 0) > 0;
 }
 
+// A mount with views does not list the mark. Any other mount keeps it like every attribute.
+bool listsMark(const std::string& directory) {
+  std::string names(XATTR_LIST_MAX, '\0');
+  return ::listxattr(directory.c_str(), names.data(), names.size()) > 0 && names.contains(kMark);
+}
+
+// Each collection is a view of its own, so the kernel checks the right to delete each.
+Result<void> deleteData(const std::string& directory) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end;
+       at.increment(error)) {
+    const std::string path = at->path();
+    std::error_code gone;
+    if (at->is_symlink(gone) || !at->is_directory(gone) || !isView(path)) continue;
+    TRY(deleteData(path));
+    if (::rmdir(path.c_str()) != 0 && errno != ENOTEMPTY) return fail(errnoError(errno, path));
+  }
+  // A view that is too damaged for a listing can still be deleted.
+  if (::setxattr(directory.c_str(), kMark, "", 0, 0) != 0)
+    return fail(errnoError(errno, directory));
+  return {};
+}
+
 Result<void> create(const ViewOptions& o) {
   const std::string& dir = o.directory;
   const bool made = ::mkdir(dir.c_str(), 0777) == 0;
@@ -43,12 +68,12 @@ Result<void> create(const ViewOptions& o) {
                                          ": only an empty directory can become a view; name a "
                                          "new one");
       if (err == EOPNOTSUPP)
-        return fail(Errc::kNotSupported, dir + ": this release has no views of the kind " + o.kind +
-                                             "; there is: timeseries");
+        return fail(Errc::kNotSupported,
+                    dir + ": this mount has no views of the kind " + o.kind +
+                        "; the current release has timeseries, documents and kv");
       return fail(errnoError(err, dir));
     }
-    // An older mount keeps the attribute like any other.
-    if (::access((dir + "/input.prom").c_str(), F_OK) == 0) return {};
+    if (!listsMark(dir)) return {};
     ::removexattr(dir.c_str(), kMark);
     return fail(Errc::kNotSupported, dir +
                                          ": the mount or the metadata server is of a release "
@@ -61,12 +86,11 @@ Result<void> create(const ViewOptions& o) {
 
 Result<void> remove(const ViewOptions& o) {
   const std::string& dir = o.directory;
-  struct stat st {};
+  struct stat st{};
   if (::stat(dir.c_str(), &st) != 0) return fail(errnoError(errno, dir));
   if (!isView(dir))
     return fail(Errc::kInvalid, dir + ": it is no view; `cairn view ls` lists them");
-  if (o.deleteData && ::setxattr(dir.c_str(), kMark, "", 0, 0) != 0)
-    return fail(errnoError(errno, dir));
+  if (o.deleteData) TRY(deleteData(dir));
   if (::rmdir(dir.c_str()) == 0) return {};
   const int err = errno;
   if (err != ENOTEMPTY) return fail(errnoError(err, dir));
@@ -200,7 +224,7 @@ void addViewCommand(CLI::App& app, int& exitCode) {
   view->require_subcommand(1);
 
   auto* add = view->add_subcommand("create", "Make a directory that is a view");
-  add->add_option("KIND", o->kind, "timeseries: metrics, see cairn-timeseries(7)")->required();
+  add->add_option("KIND", o->kind, "timeseries, documents or kv: see cairn-KIND(7)")->required();
   add->add_option("DIR", o->directory, "A new or empty directory on a mount")->required();
   add->callback([o, &exitCode] { exitCode = report(create(*o)); });
 

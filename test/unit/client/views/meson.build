@@ -1,1 +1,2 @@
 subdir('timeseries')
+subdir('documents')

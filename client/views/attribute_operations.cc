@@ -1,0 +1,105 @@
+// Attributes and extended attributes. Those of ordinary files are handed on.
+#include "client/views/mounted_views.h"
+
+namespace cairn::client::views {
+
+Task<Result<Attr>> MountedViews::getattr(InodeId ino, bool toRead) {
+  if (!isShown(ino)) co_return co_await noted(below_->getattr(ino, toRead));
+  if (!isDerived(ino)) {
+    auto attr = co_await onStored<Attr>(ino, [this](InodeId i) { return below_->getattr(i); });
+    if (attr) attr->ino = ino;
+    co_return attr;
+  }
+  auto place = co_await currentPlace(ino);
+  CO_TRY(place);
+  auto directory = co_await directoryOf(*place->view);
+  CO_TRY(directory);
+  co_return describe(ino, place->item, *directory);
+}
+
+Task<Result<Attr>> MountedViews::setattr(InodeId ino, AttrChange change) {
+  if (!isShown(ino)) co_return co_await below_->setattr(ino, std::move(change));
+  auto place = placeOf(ino);
+  CO_TRY(place);
+  auto attr = co_await getattr(ino, false);
+  CO_TRY(attr);
+  // Tools repeat the owner and the mode that a file has. A derived file keeps no times.
+  if (isDerived(ino) &&
+      (!place->item.takesInput ||
+       change.mode.value_or(attr->mode & 07777) != (attr->mode & 07777) ||
+       change.uid.value_or(attr->uid) != attr->uid || change.gid.value_or(attr->gid) != attr->gid))
+    co_return fail(Errc::kPermission, "a derived file has the owner and the mode of its view");
+  if (change.size) {
+    CO_TRY(co_await truncate(ino, change));
+  } else if (!isDerived(ino)) {
+    attr = co_await onStored<Attr>(ino, [&](InodeId i) { return below_->setattr(i, change); });
+    CO_TRY(attr);
+    attr->ino = ino;
+    for (const auto& open : openFilesOf(ino))
+      CO_TRY(co_await open->item->attributesChanged(change));
+  }
+  co_return attr;
+}
+
+Task<Result<void>> MountedViews::truncate(InodeId ino, AttrChange change) {
+  if (const auto through = shown(change.through))
+    co_return co_await through->item->resize(*change.size);
+  auto opened = co_await open(ino, O_WRONLY, false, change.caller);
+  CO_TRY(opened);
+  auto done = co_await shown(opened->handle)->item->resize(*change.size);
+  if (done) done = co_await fsync(opened->handle);
+  co_await release(opened->handle);
+  co_return done;
+}
+
+Task<Result<std::string>> MountedViews::getxattr(InodeId ino, std::string name) {
+  if (!isShown(ino)) co_return co_await below_->getxattr(ino, std::move(name));
+  if (!isDerived(ino))
+    co_return co_await onStored<std::string>(ino,
+                                             [&](InodeId i) { return below_->getxattr(i, name); });
+  auto place = placeOf(ino);
+  CO_TRY(place);
+  co_return co_await place->view->engine->attribute(place->path, place->item, std::move(name));
+}
+
+// The mark is not listed: a copy with all attributes would become a view, and hide its files.
+Task<Result<std::vector<std::string>>> MountedViews::listxattr(InodeId ino) {
+  using Names = std::vector<std::string>;
+  if (isDerived(ino)) co_return Names{};
+  auto names = co_await onStored<Names>(ino, [this](InodeId i) { return below_->listxattr(i); });
+  if (names)
+    std::erase_if(*names, [](const std::string& name) {
+      return name == kViewMark || name.starts_with(kViewRecord);
+    });
+  co_return names;
+}
+
+Task<Result<void>> MountedViews::setDerivedAttribute(InodeId ino, std::string name,
+                                                     std::optional<std::string> value) {
+  auto place = placeOf(ino);
+  CO_TRY(place);
+  co_return co_await place->view->engine->setAttribute(place->path, std::move(name),
+                                                       std::move(value));
+}
+
+Task<Result<void>> MountedViews::setxattr(InodeId ino, std::string name, std::string value,
+                                          uint32_t flags, bool dropSgid, Caller caller) {
+  if (isDerived(ino))
+    co_return co_await setDerivedAttribute(ino, std::move(name), std::move(value));
+  if (name != kViewMark)
+    co_return co_await onStored<void>(
+        ino, [&](InodeId i) { return below_->setxattr(i, name, value, flags, dropSgid, caller); });
+  if (!value.empty()) co_return co_await makeView(ino, std::move(value), caller);
+  if (!viewAt(ino)) co_return fail(Errc::kInvalid, "it is no view");
+  co_return co_await removeView(ino, caller);
+}
+
+Task<Result<void>> MountedViews::removexattr(InodeId ino, std::string name, Caller caller) {
+  if (isDerived(ino)) co_return co_await setDerivedAttribute(ino, std::move(name), std::nullopt);
+  if (name == kViewMark && viewAt(ino))
+    co_return fail(Errc::kPermission, "a view goes with its directory: cairn view rm");
+  co_return co_await onStored<void>(
+      ino, [&](InodeId i) { return below_->removexattr(i, name, caller); });
+}
+
+}  // namespace cairn::client::views

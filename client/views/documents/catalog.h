@@ -1,0 +1,68 @@
+// The records of a collection inside one transaction: its documents, their index entries and their
+// ages. FORMAT.md lists the keys. One reactor thread.
+#pragma once
+
+#include "client/views/documents/rules.h"
+#include "client/views/kv/transaction.h"
+
+namespace cairn::client::views::documents {
+
+struct Record {
+  uint64_t sequence = 0;  // of its last line in the feed; 0: the document has no record
+  uint64_t savedMs = 0, fileBytes = 0, lineBytes = 0;
+  bool misfit = false;
+  Strings terms = {};
+  bool operator==(const Record&) const = default;
+};
+using Records = std::vector<std::pair<std::string, Record>>;  // by name
+
+// The pass over all documents after a change of the schema or of the indexed fields.
+struct Survey {
+  bool running = false;
+  bool listsMisfits = false;
+  uint64_t checked = 0;
+  std::string after = {};  // the name of the last checked document
+  bool operator==(const Survey&) const = default;
+};
+
+struct Totals {
+  uint64_t rulesId = 0, documents = 0, lineBytes = 0, misfits = 0;
+  uint64_t oldestMs = 0;  // a lower bound of savedMs
+  Survey survey;
+  Strings completeFields;  // their index has every document
+};
+
+class Catalog {
+ public:
+  static Task<Result<Catalog>> of(kv::Transaction& transaction);
+
+  kv::Transaction& transaction;
+  Totals totals;
+  // Must follow the last change of a step.
+  void saveTotals();
+
+  Task<Result<Record>> find(std::string name);
+  // The documents behind `after`: up to `limit`, and as many as have about 8 MiB.
+  Task<Result<Records>> page(std::string after, size_t limit = 256);
+  // `before` is the current record. A default `after` removes it.
+  void replace(const std::string& name, const Record& before, const Record& after);
+
+  // Up to `limit` documents that were saved until `timeMs`. Makes `oldestMs` exact.
+  Task<Result<std::vector<std::string>>> savedUntil(uint64_t timeMs, size_t limit);
+
+  // The index is a tree of the paths ".by/FIELD/VALUE/NAME" and ".misfits/NAME". Returns the
+  // sequence of the document at such a path, or 0.
+  Task<Result<uint64_t>> sequenceAt(std::string path);
+  // Some of the names in a directory behind `after`, out of `limit` entries. Empty at the end.
+  Task<Result<std::vector<std::string>>> children(std::string path, std::string after,
+                                                  size_t limit);
+
+  Task<Result<Rules>> loadRules();
+  // Stores the text of one file of the rules, and starts a survey if the change needs one.
+  void changeRules(const std::string& name, std::string_view text, const Rules& rules);
+
+ private:
+  explicit Catalog(kv::Transaction& t) : transaction(t) {}
+};
+
+}  // namespace cairn::client::views::documents

@@ -1,0 +1,112 @@
+// One directory of documents: commits their changes, and keeps the catalog true. A committed file
+// is never written again, so a reader keeps the version that it has opened.
+//
+// One reactor thread. Call close() before the object is destroyed.
+#pragma once
+
+#include "client/views/documents/catalog.h"
+#include "client/views/documents/document_file.h"
+#include "client/views/documents/stage.h"
+
+namespace cairn::client::views::documents {
+
+inline constexpr size_t kMaxChangesAtOnce = 10'000;
+
+// A new version of a document or of a file of the rules, or its removal.
+struct Change {
+  std::string name;
+  std::optional<std::string_view> text = {};  // null: a removal
+  Metadata metadata = {};
+  std::optional<InodeId> expected = {};  // the file that must have the name; 0: none
+  bool renamed = false;                  // the text is in the collection, so it need not fit
+  std::string label = {};                // precedes the reason of a refusal
+  // An empty unnamed file to use. commit() makes one if there is none, and releases the handle,
+  // unless the text is refused before it is written.
+  Filesystem::Opened file = {};
+
+  // Set by commit().
+  bool incomplete = false;  // more bytes can make the text valid
+  std::optional<uint64_t> examinedUnder = {};
+  Findings findings = {};
+};
+
+class Collection {
+ public:
+  Collection(Env& env, Filesystem& fs, InodeId directory, InodeId state, Maker owner);
+
+  Env& env;
+  Filesystem& fs;
+  const InodeId directory;
+
+  // Makes all changes or none. Requires: each name occurs once. Errors: kInvalid with the reason;
+  // kExists or kStale if `expected` is not met; kNotFound for the removal of an absent document.
+  Task<Result<void>> commit(std::span<Change> changes, Caller caller);
+  // A commit of one removal that also works in a full pool.
+  Task<Result<void>> remove(std::string name, Caller caller);
+  // Applies a merge patch to the version that is current under the lock. `ifNew`: for a document
+  // that does not exist.
+  Task<Result<void>> merge(std::string name, const Json& patch, Metadata ifNew, Caller caller);
+
+  // When it completes, the names show all commits that preceded the call, each of them whole.
+  // Also removes expired documents, and resumes a survey.
+  Task<Result<Totals>> settle();
+  template <class T>
+  Task<Result<T>> query(std::function<Task<Result<T>>(Catalog&)> step) {
+    T result{};
+    const Step assign = [&](Catalog& c) { return kv::Store::assign(step(c), result); };
+    CO_TRY(co_await store_.read([&](kv::Transaction& t) { return runStep(t, assign); }));
+    co_return result;
+  }
+
+  // As of the last step.
+  [[nodiscard]] const Rules& rules() const { return *rules_; }
+  // The text of .status.json.
+  Task<Result<std::string>> status();
+  // Runs work on `bytes` of JSON; on a pool thread if it is long.
+  Task<void> compute(size_t bytes, std::function<void()> work);
+
+  kv::Store& store() { return store_; }
+  Task<void> close();
+
+ private:
+  using Step = std::function<Task<Result<void>>(Catalog&)>;
+  using RulesPtr = std::shared_ptr<const Rules>;
+
+  Task<Result<void>> runStep(kv::Transaction& t, const Step& step);
+  Task<Result<void>> write(Step step);
+  Task<Result<void>> examine(Change& change, RulesPtr rules);
+  Task<Result<void>> writeFile(Change& change, Caller caller);
+  Task<Result<void>> enter(Catalog& catalog, std::span<Change> changes, Caller caller);
+  Task<Result<void>> checkExpected(const Change& change);
+  Task<Result<void>> enterRules(Catalog& catalog, const Change& change);
+  Task<Result<void>> enterDocument(Catalog& catalog, Change& change);
+  Task<Result<void>> enterRemoval(Catalog& catalog, std::string name, const char* operation);
+  Task<Result<bool>> mayMisfit(const Change& change);
+  Task<Result<void>> listMisfit(Catalog& catalog, const Change& change);
+  Task<Result<void>> enterMerged(Catalog& catalog, const Json& patch, Change& change,
+                                 Caller caller);
+
+  // upkeep.cc
+  struct SurveyPage;
+  Task<Result<Totals>> totals();
+  [[nodiscard]] bool expiryDue(const Totals& totals) const;
+  Task<Result<void>> expire();
+  Task<Result<void>> enterExpired(Catalog& catalog, bool logged);
+  Task<Result<void>> enterNoted(Catalog& catalog);
+  Task<Result<bool>> surveyOnePage();
+  Task<Result<SurveyPage>> nextPage(Catalog& catalog);
+  Task<Result<void>> examineStored(Change& change, RulesPtr rules);
+  Task<Result<void>> enterPage(Catalog& catalog, const SurveyPage& page, bool& entered);
+  Task<Result<void>> workOffBacklog();
+  Task<void> upkeep();
+
+  Stage stage_;
+  kv::Store store_;
+  RulesPtr rules_ = std::make_shared<Rules>();
+  AsyncMutex computing_;  // a parsed document takes up to 5 times its size
+  Event closing_;
+  TaskScope upkeep_;
+  std::string upkeepError_;
+};
+
+}  // namespace cairn::client::views::documents

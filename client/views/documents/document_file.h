@@ -1,0 +1,49 @@
+// Whole files in the filesystem below a collection. One reactor thread.
+#pragma once
+
+#include <map>
+
+#include "client/core/filesystem.h"
+
+namespace cairn::client::views::documents {
+
+// The attributes that a new version of a document gets.
+struct Metadata {
+  uint32_t mode = 0, uid = 0, gid = 0, umask = 0;
+  // True: as given. False: as for a new file, with the directory's group and default ACL.
+  bool exact = false;
+  std::map<std::string, std::string> xattrs = {};
+  std::optional<int64_t> mtimeNs = {};
+};
+
+struct Content {
+  Attr attr;
+  std::string text;
+  Metadata metadata;  // exact, without a time
+};
+
+// Exact, without a time and without privileges (set-user-ID, capabilities).
+Task<Result<Metadata>> metadataOf(Filesystem& fs, InodeId ino);
+
+Task<Result<std::string>> readRange(Filesystem& fs, std::shared_ptr<Handle> file, uint64_t offset,
+                                    uint64_t length, Reading how = {.quiet = true});
+// Errors: kStale if the file is gone, kTooBig if it is too large for a document.
+Task<Result<Content>> readFile(Filesystem& fs, InodeId ino, Caller caller = {});
+// Null if the name is absent. Errors: kInvalid if it is no regular file, kTooBig.
+Task<Result<std::optional<Content>>> readNamed(Filesystem& fs, InodeId directory, std::string name,
+                                               Caller caller = {});
+
+// Writes `text` into an unnamed file, which is made if `file` has no handle. Durable when it
+// completes. The caller releases the handle, also after an error.
+Task<Result<void>> writeUnnamed(Env& env, Filesystem& fs, InodeId directory, std::string_view text,
+                                const Metadata& metadata, Caller caller, Filesystem::Opened& file);
+
+// Whether a caller with `right` (R_OK or W_OK) to `directory` has it to `file` too. The engine acts
+// with the rights of the mount, so it asks this where the kernel has checked only the directory.
+bool mayAccess(const Caller& caller, const Attr& file, const Attr& directory, uint32_t right);
+
+// Runs `job` for 0 to count - 1, several at a time. Stops at the first error, and returns it.
+Task<Result<void>> forEach(Reactor& reactor, size_t count,
+                           std::function<Task<Result<void>>(size_t)> job);
+
+}  // namespace cairn::client::views::documents

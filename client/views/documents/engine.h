@@ -1,0 +1,12 @@
+// A collection of JSON documents as a view. See cairn-documents(7).
+#pragma once
+
+#include "client/views/engine.h"
+
+namespace cairn::client::views::documents {
+
+// `state`: the hidden directory in `directory`. `env` and `fs` outlive the engine.
+std::unique_ptr<Engine> makeEngine(Env& env, Filesystem& fs, InodeId directory, InodeId state,
+                                   Maker owner);
+
+}  // namespace cairn::client::views::documents

@@ -1,0 +1,152 @@
+// Open documents, and open merge patches.
+#include "client/views/documents/json_text.h"
+#include "client/views/documents/operations.h"
+#include "client/views/draft.h"
+#include "client/views/kv/feed.h"
+
+namespace cairn::client::views::documents {
+
+namespace {
+
+class DocumentReader final : public ReadOnlyItem {
+ public:
+  DocumentReader(Filesystem& fs, std::shared_ptr<Handle> file, bool quiet)
+      : fs_(fs), file_(std::move(file)), quiet_(quiet) {}
+
+  Task<Result<std::string>> read(uint64_t offset, uint32_t length) override {
+    return readRange(fs_, file_, offset, length, {.quiet = quiet_});
+  }
+  Task<void> released() override { return fs_.release(file_); }
+
+ private:
+  Filesystem& fs_;
+  const std::shared_ptr<Handle> file_;
+  const bool quiet_;
+};
+
+class DocumentDraft final : public Draft {
+ public:
+  // `base`: the inode that the kernel has for this open file. It is the old version, or an unnamed
+  // file that becomes the first version.
+  DocumentDraft(Collection& collection, const OpenRequest& request, Filesystem::Opened base,
+                std::string text)
+      : Draft(collection.env.reactor, request, Kind::kFile, kMaxDocumentBytes, std::move(text)),
+        collection_(collection),
+        name_(request.path),
+        caller_(request.maker.caller),
+        base_(std::move(base)),
+        baseUnused_(!request.item),
+        exclusive_(!request.item && (request.flags & O_EXCL) != 0) {}
+
+  // cp -p sets the times before the close, vim sets the mode after its fsync.
+  Task<Result<void>> attributesChanged(AttrChange change) override {
+    if (change.mtime) {
+      mtimeNs_ = change.mtime->now ? std::nullopt : std::optional(change.mtime->ns);
+      mtimeSetAt_ = changes();
+    }
+    if (!committed_ || committed_ == base_.attr.ino) co_return {};
+    auto changed = co_await collection_.fs.setattr(committed_, std::move(change));
+    if (!changed && changed.error().code != Errc::kStale) co_return fail(changed.error());
+    co_return {};
+  }
+
+  Task<void> released() override {
+    co_await Draft::released();
+    co_await collection_.fs.release(base_.handle);
+  }
+
+ private:
+  Task<Result<bool>> commit(std::string_view bytes, bool final) override {
+    Change change{.name = name_, .text = bytes};
+    if (exclusive_ && !committed_) change.expected = InodeId{};
+    // A second handle, because the commit releases it.
+    if (baseUnused_)
+      CO_TRY(co_await kv::Store::assign(
+          collection_.fs.open(base_.attr.ino, O_WRONLY, false, caller_), change.file));
+    else
+      CO_TRY(
+          co_await kv::Store::assign(metadataOf(collection_.fs, base_.attr.ino), change.metadata));
+    if (mtimeSetAt_ == changes()) change.metadata.mtimeNs = mtimeNs_;
+    auto done = co_await collection_.commit({&change, 1}, caller_);
+    baseUnused_ = change.file.handle != nullptr;
+    if (baseUnused_) co_await collection_.fs.release(change.file.handle);
+    if (change.incomplete && !final) co_return false;
+    CO_TRY(done);
+    committed_ = change.file.attr.ino;
+    co_return true;
+  }
+
+  Task<void> refused(Error why) override {
+    return kv::listRefusal(collection_.env, collection_.store(), name_, std::move(why));
+  }
+
+  Collection& collection_;
+  const std::string name_;
+  const Caller caller_;
+  const Filesystem::Opened base_;
+  bool baseUnused_;
+  const bool exclusive_;
+  InodeId committed_;
+  std::optional<int64_t> mtimeNs_;
+  uint64_t mtimeSetAt_ = 0;  // a later write ends that time
+};
+
+class MergeDraft final : public Draft {
+ public:
+  MergeDraft(Collection& collection, const OpenRequest& request)
+      : Draft(collection.env.reactor, request, Kind::kFile, kMaxDocumentBytes),
+        collection_(collection),
+        request_(request) {}
+
+ private:
+  Task<Result<bool>> commit(std::string_view bytes, bool final) override {
+    // White space behind a patch must not apply it a second time.
+    if (applied_ && bytes.starts_with(*applied_) && isBlank(bytes.substr(applied_->size())))
+      co_return true;
+    std::expected<Json, JsonError> patch;
+    co_await collection_.compute(bytes.size(), [&] { patch = Json::parse(bytes); });
+    if (!patch && patch.error().incomplete && !final) co_return false;
+    if (!patch) co_return fail(Errc::kInvalid, patch.error().reason);
+    const Maker& maker = request_.maker;
+    CO_TRY(co_await collection_.merge(request_.path.substr(request_.path.find('/') + 1), *patch,
+                                      {request_.mode & 0777, maker.uid, maker.gid, maker.umask},
+                                      maker.caller));
+    applied_ = bytes;
+    co_return true;
+  }
+
+  Task<void> refused(Error why) override {
+    return kv::listRefusal(collection_.env, collection_.store(), request_.path, std::move(why));
+  }
+
+  Collection& collection_;
+  const OpenRequest request_;
+  std::optional<std::string> applied_;
+};
+
+}  // namespace
+
+Task<Result<OpenedItem>> openDocument(Collection& collection, OpenRequest request) {
+  Filesystem& fs = collection.fs;
+  auto base = co_await (
+      request.item ? fs.open(request.item->file->ino, O_RDONLY, false, request.maker.caller)
+                   : fs.tmpfile(collection.directory, request.mode, request.maker, O_WRONLY));
+  CO_TRY(base);
+  const Item item{.takesInput = true, .size = base->attr.size, .file = base->attr};
+  if (!request.writes())
+    co_return OpenedItem{
+        item, std::make_shared<DocumentReader>(fs, base->handle, (request.flags & O_NOATIME) != 0)};
+  Result<std::string> text;
+  if ((request.flags & O_TRUNC) == 0)
+    text = co_await readRange(fs, base->handle, 0, std::min(item.size, kMaxDocumentBytes + 1));
+  if (!text) co_await fs.release(base->handle);
+  CO_TRY(text);
+  co_return OpenedItem{item, std::make_shared<DocumentDraft>(collection, request, std::move(*base),
+                                                             std::move(*text))};
+}
+
+std::shared_ptr<OpenItem> openMerge(Collection& collection, const OpenRequest& request) {
+  return std::make_shared<MergeDraft>(collection, request);
+}
+
+}  // namespace cairn::client::views::documents

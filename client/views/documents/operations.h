@@ -1,0 +1,24 @@
+// The system calls that a collection answers itself. One reactor thread; the collection outlives
+// the open files.
+#pragma once
+
+#include "client/views/documents/collection.h"
+#include "client/views/engine.h"
+
+namespace cairn::client::views::documents {
+
+inline constexpr const char* kAllName = ".all.jsonl";
+inline constexpr const char* kBatchName = ".batch";
+
+// A document or a file of the rules.
+Task<Result<OpenedItem>> openDocument(Collection& collection, OpenRequest request);
+// .merge/NAME
+std::shared_ptr<OpenItem> openMerge(Collection& collection, const OpenRequest& request);
+std::shared_ptr<OpenItem> openAllLines(Collection& collection, const OpenRequest& request);
+
+// The source, the target or both are documents or files of the rules.
+Task<Result<void>> renameDocument(Collection& collection, RenameRequest request);
+// Commits the files in the directory `request.from`, then removes it.
+Task<Result<void>> commitBatch(Collection& collection, RenameRequest request);
+
+}  // namespace cairn::client::views::documents

@@ -1,0 +1,54 @@
+// The schema and the settings of a collection, and their verdict on a document. Pure.
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "client/views/documents/schema.h"
+
+namespace cairn::client::views::documents {
+
+inline constexpr const char* kSchemaName = ".schema.json";
+inline constexpr const char* kSettingsName = ".settings.json";
+
+inline bool isRulesName(std::string_view name) {
+  return name == kSchemaName || name == kSettingsName;
+}
+// Editors begin the names of their lock files and automatic saves with '.' or '#'.
+inline bool isDocumentName(std::string_view name) {
+  return name.ends_with(".json") && !name.starts_with('.') && !name.starts_with('#') &&
+         !name.contains('/');
+}
+
+using Strings = std::set<std::string, std::less<>>;
+
+// The keys of .settings.json, see cairn-documents(7).
+struct Settings {
+  Strings index;
+  std::string key = "id";
+  uint64_t ttlMs = 0;  // 0: documents stay
+  bool strict = false;
+};
+
+struct Findings {
+  uint64_t fileBytes = 0, lineBytes = 0;  // as saved, and in .all.jsonl
+  Strings terms;                          // "FIELD/VALUE", as in .by
+  std::string misfit;                     // the first broken rule; empty if the document fits
+};
+
+struct Rules {
+  uint64_t id = 0;  // changes with either file; 0: the collection never had one
+  std::optional<Schema> schema;
+  Settings settings;
+
+  // Takes the text of kSchemaName or kSettingsName; empty if the file is absent. kInvalid says what
+  // is wrong with it.
+  Result<void> load(std::string_view name, std::string_view text);
+
+  [[nodiscard]] std::expected<Findings, JsonError> examine(std::string_view text) const;
+};
+
+// The name of a scalar in .by/FIELD.
+std::string valueName(Json::Value scalar);
+
+}  // namespace cairn::client::views::documents

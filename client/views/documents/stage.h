@@ -1,0 +1,58 @@
+// Makes the names in a collection follow its log. A turn links its new files into
+// `.cairn/staged`, appends its record with the list of names, and then renames and unlinks. The
+// append is the commit: after a crash, the next holder of the lock completes the listed changes and
+// removes all other staged files. One reactor thread.
+#pragma once
+
+#include <set>
+
+#include "client/views/kv/store.h"
+
+namespace cairn::client::views::documents {
+
+class Stage final : public kv::SideEffects {
+ public:
+  Stage(Reactor& reactor, Filesystem& fs, InodeId collection, InodeId state, Maker owner)
+      : reactor_(reactor),
+        fs_(fs),
+        collection_(collection),
+        state_(state),
+        owner_(std::move(owner)) {}
+
+  // Gives `name` to an unnamed file when the turn commits; inode 0 removes the name. Requires: the
+  // calling step has changed the transaction and succeeds.
+  void add(const std::string& name, InodeId file, Caller caller);
+  [[nodiscard]] bool changes(const std::string& name) const { return added_.contains(name); }
+  // The file that has the name after the earlier steps of the turn, or 0.
+  Task<Result<InodeId>> current(std::string name);
+
+  // A full pool can refuse the append, so a removal must work without it. An empty staged file with
+  // the document's name then notes that the catalog is behind.
+  Task<Result<void>> removeUnlogged(std::string name, Caller caller, std::shared_ptr<Handle> lock);
+  [[nodiscard]] const std::set<std::string>& notes() const { return notes_; }
+  Task<Result<void>> dropNote(std::string name, std::shared_ptr<Handle> lock);
+
+ private:
+  struct Move {
+    std::string name;
+    InodeId file;
+    Caller caller;
+  };
+  Task<Result<void>> prepare(kv::Transaction& turn, std::shared_ptr<Handle> lock) override;
+  Task<Result<void>> apply(std::shared_ptr<Handle> lock) override;
+  Task<Result<void>> recover(kv::Transaction& stored, std::shared_ptr<Handle> lock) override;
+  Task<Result<void>> findDirectory();
+  Task<Result<void>> link(const Move& move, std::shared_ptr<Handle> lock);
+  Task<Result<void>> finish(const Move& move, std::shared_ptr<Handle> lock);
+
+  Reactor& reactor_;
+  Filesystem& fs_;
+  const InodeId collection_, state_;
+  const Maker owner_;
+  InodeId staged_;
+  std::map<std::string, Move> added_;
+  std::vector<Move> prepared_;
+  std::set<std::string> notes_;
+};
+
+}  // namespace cairn::client::views::documents

@@ -1,0 +1,63 @@
+// An open file whose writes stay in memory until a close or an fsync commits them together.
+//
+// close(2) comes several times for one open file: a shell closes a duplicate before the command
+// writes, and each child process closes its copy. So a close commits only after a write, and bytes
+// that are not complete may wait. The last close is final, but cannot return an error.
+//
+// One reactor thread.
+#pragma once
+
+#include "client/views/engine.h"
+
+namespace cairn::client::views {
+
+class Draft : public OpenItem {
+ public:
+  ~Draft() override;
+
+  Task<Result<std::string>> read(uint64_t offset, uint32_t length) final;
+  Task<Result<void>> write(Buffer data) final { return change(std::nullopt, std::move(data)); }
+  Task<Result<void>> writeAt(uint64_t offset, Buffer data) final;
+  Task<Result<void>> resize(uint64_t size) final;
+  Task<Result<void>> flush() final { return save(false); }
+  Task<Result<void>> sync() final { return save(true); }
+  Task<void> released() override;
+  [[nodiscard]] std::optional<uint64_t> ownSize() const final;
+  [[nodiscard]] bool unsaved() const final { return unsaved_; }
+
+ protected:
+  enum class Kind : uint8_t {
+    kFile,    // each commit takes the whole file
+    kStream,  // each commit takes the bytes that were written since the last one
+  };
+  // `bytes`: the content at the open. A draft that truncates or creates is unsaved from the start.
+  Draft(Reactor& reactor, const OpenRequest& request, Kind kind, uint64_t limitBytes,
+        std::string bytes = {});
+
+  // Returns false, unless `final`, if the bytes are not complete yet.
+  virtual Task<Result<bool>> commit(std::string_view bytes, bool final) = 0;
+  // Shells ignore the errors of close(2), so the engine also lists them.
+  virtual Task<void> refused(Error why) = 0;
+
+  // The number of writes and truncations.
+  [[nodiscard]] uint64_t changes() const { return changes_; }
+
+ private:
+  Task<Result<void>> change(std::optional<uint64_t> offset, Buffer data);
+  Task<Result<void>> setSize(uint64_t size);
+  Task<Result<void>> save(bool final);
+  void dropBytes();
+
+  const Kind kind_;
+  const uint64_t limitBytes_;
+  const bool synchronous_;
+  const std::shared_ptr<uint64_t> mountBytes_;
+  AsyncMutex busy_;
+  std::string bytes_;
+  uint64_t changes_ = 0, changesTried_ = 0;
+  bool unsaved_;
+  bool broken_ = false;   // bytes were lost, so nothing more is committed
+  Result<void> outcome_;  // of the last commit
+};
+
+}  // namespace cairn::client::views

@@ -1,0 +1,41 @@
+// The data of one key-value view, for the mount and for the gateway.
+//
+// A key is gone when its expiry is in the log. The first reader or writer whose clock has passed
+// the time stores the expiry, so clocks decide when a key goes, and all mounts see the same keys.
+//
+// One reactor thread. Call close() before the object is destroyed.
+#pragma once
+
+#include "client/views/kv/keys.h"
+#include "client/views/kv/store.h"
+
+namespace cairn::client::views::kv {
+
+class Database {
+ public:
+  using Step = std::function<Task<Result<void>>(Keys&)>;
+
+  // `state`: the hidden directory of the view.
+  Database(Env& env, Filesystem& fs, InodeId state, Maker owner)
+      : store_(env, fs, state, std::move(owner)) {}
+  // `path`: of the view, from the root of a filesystem without views.
+  static Task<Result<std::shared_ptr<Database>>> open(Env& env, Filesystem& fs, std::string path);
+
+  // As in Store.
+  Task<Result<void>> read(Step step);
+  Task<Result<void>> write(Step step);
+  template <class T>
+  Task<Result<T>> query(std::function<Task<Result<T>>(Keys&)> step) {
+    T result{};
+    CO_TRY(co_await read([&](Keys& keys) { return Store::assign(step(keys), result); }));
+    co_return result;
+  }
+
+  Store& store() { return store_; }
+  Task<void> close() { return store_.close(); }
+
+ private:
+  Store store_;
+};
+
+}  // namespace cairn::client::views::kv

@@ -1,0 +1,30 @@
+// A file of JSON lines that grows at its end, kept in a Store. A line is stored in the transaction
+// that it describes. When the file passes its limit, its older half goes.
+#pragma once
+
+#include "client/views/engine.h"
+#include "client/views/kv/store.h"
+
+namespace cairn::client::views::kv {
+
+struct Feed {
+  std::string_view fileName;
+  char prefix;  // of its keys
+  uint64_t limitBytes;
+
+  // Appends {"seq":N,"time":T,FIELDS} and returns N, which counts from 1 without gaps.
+  Task<Result<uint64_t>> append(Transaction& t, std::string fields) const;
+  Task<Result<Item>> describe(Transaction& t) const;
+  [[nodiscard]] std::shared_ptr<OpenItem> open(Store& store) const;
+};
+
+inline constexpr Feed kChanges{".changes.jsonl", 'f', 256 * kMiB};
+inline constexpr Feed kRejected{".rejected.jsonl", 'r', 64 * kMiB};
+
+// One of these two, or null.
+const Feed* feedNamed(std::string_view fileName);
+
+// Lists a refused write in kRejected, or in the mount's log if that fails.
+Task<void> listRefusal(Env& env, Store& store, std::string name, Error why);
+
+}  // namespace cairn::client::views::kv

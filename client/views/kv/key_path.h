@@ -1,0 +1,27 @@
+// A path in a key-value view. Directories in front of the key modify a write:
+//   path := (".if/" KEY "=" VERSION "/" | ".ttl/" TIME "/")* KEY
+#pragma once
+
+#include "client/views/kv/keys.h"
+
+namespace cairn::client::views::kv {
+
+struct KeyPath {
+  struct Condition {
+    std::string key;
+    uint64_t version;  // 0: the key is absent
+  };
+  std::vector<Condition> conditions;
+  std::optional<uint64_t> ttlMs;
+  std::optional<std::string> key;  // null: the path is a directory
+
+  // kNotFound: the path has another dot file. kInvalid: a wrong name, condition or time.
+  static Result<KeyPath> parse(std::string_view path);
+
+  // kStale names a condition that does not hold.
+  Task<Result<void>> check(Keys& keys) const;
+  // For Keys::put().
+  [[nodiscard]] std::optional<uint64_t> expiry(const Keys& keys) const;
+};
+
+}  // namespace cairn::client::views::kv

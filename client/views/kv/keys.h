@@ -1,0 +1,68 @@
+// The keys of a key-value view inside one transaction. Each change adds a line to the feed. One
+// reactor thread.
+#pragma once
+
+#include "client/views/kv/transaction.h"
+
+namespace cairn::client::views::kv {
+
+inline constexpr size_t kMaxValueBytes = 1 * kMiB;
+
+struct KeyInfo {
+  uint64_t version = 0;  // the feed's sequence number of the last write; 0: the key is absent
+  uint64_t sizeBytes = 0, writtenMs = 0;
+  uint64_t expiresMs = 0;  // 0: never
+  [[nodiscard]] bool exists() const { return version != 0; }
+  bool operator==(const KeyInfo&) const = default;
+};
+
+struct KeyPage {
+  std::vector<std::string> keys;
+  uint64_t cursor = 0;  // of the next page; 0 after the last page
+};
+
+// kInvalid or kTooBig unless a view can hold the pair.
+Result<void> checkKeyValue(std::string_view key, std::string_view value);
+
+class Keys {
+ public:
+  static Task<Result<Keys>> of(Transaction& transaction);
+
+  Transaction& transaction;
+
+  [[nodiscard]] uint64_t count() const { return count_; }
+  Task<Result<KeyInfo>> find(std::string key);
+  Task<Result<std::optional<std::string>>> value(std::string key);
+  // About `limit` keys. The pages from cursor 0 on have each key once that exists all the time.
+  Task<Result<KeyPage>> page(uint64_t cursor, size_t limit);
+
+  // Returns the new version. Without `expiresMs`, the key keeps its expiry.
+  Task<Result<uint64_t>> put(std::string key, std::string value, std::optional<uint64_t> expiresMs);
+  // These two return false if the key is absent. setExpiry() keeps the version.
+  Task<Result<bool>> setExpiry(std::string key, uint64_t expiresMs);
+  Task<Result<bool>> remove(std::string key) { return drop(std::move(key), "delete"); }
+
+  // False if no key expires until `timeMs`.
+  [[nodiscard]] bool mayExpire(uint64_t timeMs) const {
+    return nextExpiryMs_ != 0 && nextExpiryMs_ <= timeMs;
+  }
+  // Removes a bounded number of expired keys.
+  Task<Result<void>> expire();
+  // For reads while expire() cannot be stored: find() and value() pass over expired keys.
+  void hideExpired() { hiddenUntilMs_ = transaction.nowMs(); }
+
+ private:
+  Keys(Transaction& t, uint64_t count, uint64_t nextExpiryMs)
+      : transaction(t), count_(count), nextExpiryMs_(nextExpiryMs) {}
+  Task<Result<bool>> drop(std::string key, const char* operation);
+  Task<Result<uint64_t>> announce(const char* operation, const std::string& key,
+                                  uint64_t expiresMs);
+  void replace(const std::string& key, const KeyInfo& before, const KeyInfo& after);
+  void saveTotals();
+
+  uint64_t count_;
+  uint64_t nextExpiryMs_;  // a lower bound; 0: no key expires
+  uint64_t hiddenUntilMs_ = 0;
+};
+
+}  // namespace cairn::client::views::kv

@@ -1,0 +1,29 @@
+// Keys as file names, and numbers in names and attributes. Pure.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace cairn::client::views::kv {
+
+// A slash becomes %2F, a zero byte %00 and a leading dot %2E. A percent sign becomes %25 only
+// before 2F, 00, 2E or 25.
+std::string fileNameOf(std::string_view key);
+// The inverse. Null if no key has this file name.
+std::optional<std::string> keyOf(std::string_view fileName);
+
+std::optional<uint64_t> parseUnsigned(std::string_view text);
+
+inline constexpr uint64_t kMaxTtlMs = 1000ull * 365 * 86'400'000;
+// Seconds, or a number with ms, s, min, h or d. Null unless it is from 1 ms to kMaxTtlMs.
+std::optional<uint64_t> parseTtlMs(std::string_view text);
+
+// Removes the first name from `path`, and returns it.
+std::string_view takeName(std::string_view& path);
+
+// True if an editor would use `name` for the backup of `original`.
+bool isBackupName(std::string_view name, std::string_view original);
+
+}  // namespace cairn::client::views::kv

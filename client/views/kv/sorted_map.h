@@ -1,0 +1,80 @@
+// A durable sorted map that all mounts share: a log-structured merge tree in the files of
+// storage/. The logs are in memory, the tables are read on demand. FORMAT.md describes the bytes.
+//
+// Values are never empty: an empty value stands for an absent key. One reactor thread.
+#pragma once
+
+#include <map>
+
+#include "client/views/storage/shared_log.h"
+#include "client/views/storage/table.h"
+
+namespace cairn::client::views::kv {
+
+using Entries = std::map<std::string, std::string, std::less<>>;
+
+inline constexpr size_t kMaxAppendBytes = 15 * kMiB;
+// The value of the key "!f" is a key that begins with 'f'. Compaction drops all smaller keys that
+// begin with 'f', so a long range needs no erasure of each key.
+inline constexpr char kFloorPrefix = '!';
+
+// Part of the format; tests use smaller sizes.
+struct LogSizes {
+  uint64_t sealBytes = 4 * kMiB;  // a log that has reached this is sealed and compacted
+  uint64_t maxBytes = 16 * kMiB;  // leaves room for one large record
+};
+
+class SortedMap final : private storage::LogFollower {
+ public:
+  SortedMap(storage::Files& files, LogSizes sizes);
+
+  // Catches up with the other mounts. Errors: kCorrupt if a record is damaged or missing, because
+  // going on would show old values and give out versions twice.
+  Task<Result<void>> refresh();
+  // The number of appends that this object has seen. get(), scan() and compact() can advance it.
+  [[nodiscard]] uint64_t sequence() const { return sequence_; }
+
+  Task<Result<std::string>> get(std::string key);
+  // The first `limit` entries in [from, to). `overlays`, the oldest first, hide the stored entries.
+  Task<Result<Entries>> scan(std::string from, std::string to, size_t limit,
+                             std::vector<const Entries*> overlays = {});
+
+  // Stores all changes or none. Durable when it completes. Requires: `lock` excludes other writers,
+  // and refresh() ran under it.
+  Task<Result<void>> append(const Entries& changes, std::shared_ptr<Handle> lock);
+
+  [[nodiscard]] bool needsCompaction() const;
+  // Merges the sealed logs and the newest tables into one table. Without `wait`, kWouldBlock means
+  // that another compaction runs.
+  Task<Result<void>> compact(std::shared_ptr<LockWait> wait = {});
+  // Compactions fail from now on.
+  void stop();
+
+ private:
+  struct Log {
+    Entries entries;
+    uint64_t bytes = 0, lastSequence = 0;
+  };
+  Result<void> onManifest(const storage::ManifestPtr& manifest) override;
+  bool onRecord(storage::LogPosition at, const storage::Record& record) override;
+  // Succeeds if a read of the tables in `used` failed because a compaction has replaced them.
+  Task<Result<void>> mayRepeat(Error error, storage::ManifestPtr used);
+  Task<Result<Entries>> scanOnce(std::string from, std::string to, size_t limit,
+                                 std::vector<const Entries*> layers);
+  Task<Result<void>> mergeSealed(std::shared_ptr<Handle> lock);
+
+  storage::Files& files_;
+  const uint64_t sealBytes_;
+  storage::ManifestFile manifestFile_;
+  storage::SharedLog log_;
+  storage::Tables tables_;
+  storage::ManifestPtr manifest_;
+  std::vector<uint64_t> tableBytes_;               // of keys and values, for each table
+  std::map<uint64_t, std::shared_ptr<Log>> logs_;  // by number
+  uint64_t sequence_ = 0;
+  storage::LogPosition recordsEnd_;
+  const std::shared_ptr<LockWait> compactionWait_;
+  bool damaged_ = false, stopped_ = false;
+};
+
+}  // namespace cairn::client::views::kv

@@ -1,0 +1,105 @@
+// Serializable transactions on a SortedMap, across all mounts. Key-value views keep their data in
+// it, document views their index and their feeds.
+//
+// One worker runs all steps of this mount, one at a time. A *turn* takes the view's file lock, runs
+// the writing steps that have gathered, and stores their changes with one append. The lock's handle
+// fences the append, so a mount that has lost the lock changes nothing.
+//
+// One reactor thread. Call close() before the object is destroyed.
+#pragma once
+
+#include <deque>
+
+#include "client/views/kv/transaction.h"
+
+namespace cairn::client::views::kv {
+
+// Changes outside the map that must happen if and only if a turn is stored. Each function runs
+// under `lock`. No step of any mount runs between an append and its apply() or recover().
+class SideEffects {
+ public:
+  // Before the append: puts the intent into `turn`.
+  virtual Task<Result<void>> prepare(Transaction& turn, std::shared_ptr<Handle> lock) = 0;
+  virtual Task<Result<void>> apply(std::shared_ptr<Handle> lock) = 0;
+  // Completes the stored intent, and undoes a prepare() whose append did not follow.
+  virtual Task<Result<void>> recover(Transaction& stored, std::shared_ptr<Handle> lock) = 0;
+
+ protected:
+  ~SideEffects() = default;
+};
+
+class Store {
+ public:
+  // A step must not call read() or write().
+  using Step = std::function<Task<Result<void>>(Transaction&)>;
+
+  // `directory` holds the files. `effects` may be null, and outlives the store.
+  Store(Env& env, Filesystem& fs, InodeId directory, Maker owner, SideEffects* effects = nullptr,
+        LogSizes sizes = {});
+
+  // The step sees one state, with every write that has completed on any mount. It can run again.
+  Task<Result<void>> read(Step step) { return submit(reads_, std::move(step)); }
+  // The step runs at most once. If it fails, its changes are dropped. Durable when it completes.
+  // After kIo or kLeaseLost the outcome is unknown.
+  Task<Result<void>> write(Step step);
+
+  // read() for a step that has a result.
+  template <class T>
+  Task<Result<T>> query(std::function<Task<Result<T>>(Transaction&)> step) {
+    T result{};
+    CO_TRY(co_await read([&](Transaction& t) { return assign(step(t), result); }));
+    co_return result;
+  }
+
+  // The handle of the lock. Requires: a writing step is running.
+  [[nodiscard]] std::shared_ptr<Handle> fence() const { return locked_->handle; }
+  // True in a snapshot.
+  [[nodiscard]] bool readOnly() const;
+  // Later steps fail with kStale.
+  Task<void> close();
+
+  template <class T>
+  static Task<Result<void>> assign(Task<Result<T>> task, T& to) {
+    auto result = co_await std::move(task);
+    CO_TRY(result);
+    to = std::move(*result);
+    co_return {};
+  }
+
+ private:
+  struct Request {
+    Step step;
+    Event done;
+    Result<void> outcome = {};
+  };
+  using Requests = std::deque<Request*>;
+
+  Task<Result<void>> submit(Requests& queue, Step step);
+  Task<void> work();
+  Task<void> serveReads();
+  Task<void> serveWrites();
+  Task<Result<void>> commit(Transaction& turn);
+  Task<Result<void>> catchUp();
+  Task<Result<void>> lock();
+  Task<void> unlock();
+  Task<void> compact();
+  Transaction begin();
+
+  Env& env_;
+  storage::Files files_;
+  SortedMap map_;
+  SideEffects* const effects_;
+  Requests reads_, writes_;
+  std::optional<uint64_t> applied_;  // the sequence up to which the side effects are complete
+
+  uint64_t lockOwner_;
+  const std::shared_ptr<LockWait> lockWait_;
+  InodeId lockFile_;
+  storage::FilePtr locked_;  // null without the lock
+  TimePoint lockedAt_{}, nextCompaction_{};
+
+  TaskScope tasks_;
+  bool working_ = false, compacting_ = false, closed_ = false;
+};
+
+}  // namespace cairn::client::views::kv

@@ -1,0 +1,32 @@
+// A key that is open for writing. One reactor thread; the database outlives it.
+#pragma once
+
+#include "client/views/draft.h"
+#include "client/views/kv/database.h"
+#include "client/views/kv/key_path.h"
+
+namespace cairn::client::views::kv {
+
+Item itemOf(const KeyInfo& info);
+
+class ValueDraft final : public Draft {
+ public:
+  // Requires: `path` has a key.
+  ValueDraft(Env& env, Database& database, const OpenRequest& request, KeyPath path,
+             std::string value);
+
+  [[nodiscard]] std::optional<Item> saved() const override { return saved_; }
+
+ private:
+  Task<Result<bool>> commit(std::string_view bytes, bool final) override;
+  Task<void> refused(Error why) override;
+  Task<Result<void>> store(Keys& keys, std::string_view bytes, KeyInfo& stored);
+
+  Env& env_;
+  Database& database_;
+  KeyPath path_;
+  const bool appends_;  // to the value that the key has at the commit
+  std::optional<Item> saved_;
+};
+
+}  // namespace cairn::client::views::kv

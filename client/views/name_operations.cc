@@ -1,0 +1,125 @@
+// Operations on names. Names outside views, and ordinary names in them, are handed on.
+#include "client/views/mounted_views.h"
+#include "client/views/state_directory.h"
+
+namespace cairn::client::views {
+
+Task<Result<Attr>> MountedViews::lookup(InodeId parent, std::string name) {
+  if (inView(parent)) {
+    auto place = co_await find(parent, name);
+    CO_TRY(place);
+    if (*place) co_return co_await remember(std::move(**place));
+  }
+  co_return co_await noted(below_->lookup(parent, std::move(name)));
+}
+
+Task<Result<std::string>> MountedViews::readlink(InodeId ino) {
+  if (isDerived(ino)) co_return fail(Errc::kInvalid);
+  co_return co_await below_->readlink(ino);
+}
+
+Task<Result<void>> MountedViews::mayMake(InodeId parent, std::string name, bool directory) {
+  const ViewPtr view = viewAt(parent);
+  auto place = co_await find(parent, name);
+  if (place && *place) co_return fail(Errc::kExists);
+  if (!place && place.error().code != Errc::kNotFound) co_return fail(place.error());
+  if (!place || (directory && view && !view->engine->mayMakeDirectory(name)))
+    co_return fail(Errc::kPermission, name + " cannot be made in a view");
+  co_return {};
+}
+
+Task<Result<Attr>> MountedViews::mknod(InodeId parent, std::string name, uint32_t mode,
+                                       uint64_t rdev, Maker maker) {
+  if (inView(parent)) CO_TRY(co_await mayMake(parent, name, S_ISDIR(mode)));
+  if (S_ISDIR(mode) && nests(parent, name))
+    co_return co_await makeNested(viewAt(parent), std::move(name), mode, std::move(maker));
+  co_return co_await below_->mknod(parent, std::move(name), mode, rdev, std::move(maker));
+}
+
+Task<Result<Attr>> MountedViews::mkdir(InodeId parent, std::string name, uint32_t mode,
+                                       Maker maker) {
+  return mknod(parent, std::move(name), S_IFDIR | (mode & 07777), 0, std::move(maker));
+}
+
+Task<Result<Attr>> MountedViews::symlink(InodeId parent, std::string name, std::string target,
+                                         Maker maker) {
+  if (inView(parent)) CO_TRY(co_await mayMake(parent, name, false));
+  co_return co_await below_->symlink(parent, std::move(name), std::move(target), std::move(maker));
+}
+
+// A second name would let writes pass the engine.
+Task<Result<Attr>> MountedViews::link(InodeId ino, InodeId newParent, std::string newName,
+                                      Caller caller, std::shared_ptr<Handle> lock) {
+  if (isShown(ino)) co_return fail(Errc::kCrossDevice);
+  if (inView(newParent)) CO_TRY(co_await mayMake(newParent, newName, false));
+  co_return co_await below_->link(ino, newParent, std::move(newName), std::move(caller),
+                                  std::move(lock));
+}
+
+Task<Result<void>> MountedViews::removeShown(Place place, bool directory, Caller caller) {
+  Engine& engine = *place.view->engine;
+  if (inSnapshot(place.view->directory)) co_return fail(Errc::kReadOnly);
+  if (place.item.file) co_return co_await engine.removeStored(place.path, std::move(caller));
+  CO_TRY(co_await engine.remove(place.path, directory));
+  co_return co_await audit(Audited::kUnlinked, place.view->directory, place.path, caller);
+}
+
+Task<Result<void>> MountedViews::unlink(InodeId parent, std::string name, Caller caller,
+                                        std::shared_ptr<Handle> lock) {
+  if (inView(parent)) {
+    auto place = co_await find(parent, name);
+    CO_TRY(place);
+    if (*place) co_return co_await removeShown(std::move(**place), false, std::move(caller));
+  }
+  co_return co_await below_->unlink(parent, std::move(name), std::move(caller), std::move(lock));
+}
+
+Task<Result<void>> MountedViews::rmdir(InodeId parent, std::string name, Caller caller) {
+  if (inView(parent)) {
+    auto place = co_await find(parent, name);
+    CO_TRY(place);
+    if (*place) co_return co_await removeShown(std::move(**place), true, std::move(caller));
+  }
+  auto removed = co_await below_->rmdir(parent, name, caller);
+  if (removed || removed.error().code != Errc::kNotEmpty) co_return removed;
+  co_return co_await removeIfEmpty(parent, std::move(name), caller);
+}
+
+// After EXDEV, mv(1) copies.
+Task<Result<void>> MountedViews::rename(InodeId parent, std::string name, InodeId newParent,
+                                        std::string newName, uint32_t flags, Caller caller,
+                                        std::shared_ptr<Handle> lock) {
+  const auto from = managedAt(parent, name), to = managedAt(newParent, newName);
+  if (!from && inView(parent)) CO_TRY(co_await checkOrdinary(parent, name));
+  if (!to && inView(newParent)) CO_TRY(co_await checkOrdinary(newParent, newName));
+  if (!from && !to) {
+    if (nests(parent, name) != nests(newParent, newName)) {
+      auto source = co_await below_->lookup(parent, name);
+      CO_TRY(source);
+      if (S_ISDIR(source->mode) || (flags & RENAME_EXCHANGE) != 0)
+        co_return fail(Errc::kCrossDevice);
+    }
+    co_return co_await below_->rename(parent, std::move(name), newParent, std::move(newName), flags,
+                                      std::move(caller), std::move(lock));
+  }
+  if ((flags & ~RENAME_NOREPLACE) != 0) co_return fail(Errc::kInvalid);
+  const ViewPtr view = to ? to->view : viewAt(newParent);
+  if (from && from->view != view) co_return fail(Errc::kCrossDevice);
+  if (inSnapshot(view->directory) || (!from && inSnapshot(parent))) co_return fail(Errc::kReadOnly);
+  if (from) CO_TRY(co_await flushDrafts(*from));
+  co_return co_await view->engine->rename({.fromDirectory = from ? InodeId{} : parent,
+                                           .from = from ? from->path : name,
+                                           .to = to ? to->path : newName,
+                                           .noReplace = flags != 0,
+                                           .caller = std::move(caller)});
+}
+
+Task<Result<void>> MountedViews::checkOrdinary(InodeId parent, std::string name) {
+  if (isDerived(parent)) co_return fail(Errc::kCrossDevice);
+  auto place = co_await find(parent, std::move(name));
+  CO_TRY(place);
+  if (*place) co_return fail(Errc::kCrossDevice);
+  co_return {};
+}
+
+}  // namespace cairn::client::views

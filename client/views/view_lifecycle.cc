@@ -1,0 +1,208 @@
+// Which directories are views: making, loading, closing and removing them.
+#include <algorithm>
+
+#include "client/views/documents/engine.h"
+#include "client/views/kv/engine.h"
+#include "client/views/mounted_views.h"
+#include "client/views/state_directory.h"
+#include "client/views/timeseries/engine.h"
+
+namespace cairn::client::views {
+
+namespace {
+
+std::string recordOf(InodeId view) {
+  return std::string(kViewRecord) + std::to_string(view.value);
+}
+
+// The mark of a new view. `kind` can leave out the version.
+Result<std::string> markOf(const std::string& kind) {
+  for (const std::string_view mark : {kTimeSeriesKind, kDocumentsKind, kKeyValueKind})
+    if (kind == mark || kind == mark.substr(0, mark.find(' '))) return std::string(mark);
+  return fail(Errc::kNotSupported, "the kinds are timeseries, documents and kv, not " + kind);
+}
+
+// A missing name is no error. `levels`: of directories that are emptied.
+Task<Result<void>> removeTree(Filesystem& fs, InodeId parent, std::string name, int levels,
+                              Caller caller) {
+  auto attr = co_await fs.lookup(parent, name);
+  if (!attr && attr.error().code == Errc::kNotFound) co_return {};
+  CO_TRY(attr);
+  if (!S_ISDIR(attr->mode)) co_return co_await fs.unlink(parent, name, caller);
+  if (levels > 0) {
+    auto entries = co_await namesIn(fs, attr->ino);
+    CO_TRY(entries);
+    for (const DirEntry& e : *entries)
+      CO_TRY(co_await removeTree(fs, attr->ino, e.name, levels - 1, caller));
+  }
+  co_return co_await fs.rmdir(parent, name, caller);
+}
+
+// kNotEmpty if a snapshot was taken of this directory itself.
+Task<Result<void>> checkNoSnapshots(Filesystem& fs, InodeId directory) {
+  auto list = co_await fs.lookup(directory, ".snap");
+  if (!list && list.error().code == Errc::kNotFound) co_return {};
+  CO_TRY(list);
+  auto snapshots = co_await namesIn(fs, list->ino);
+  CO_TRY(snapshots);
+  for (const DirEntry& snapshot : *snapshots)
+    if (auto top = co_await fs.getattr(snapshot.ino); top && top->parent == list->ino)
+      co_return fail(Errc::kNotEmpty, "the view has snapshots");
+  co_return {};
+}
+
+}  // namespace
+
+Task<Result<Attr>> MountedViews::noted(Task<Result<Attr>> task) {
+  auto attr = co_await std::move(task);
+  if (!attr || !S_ISDIR(attr->mode)) co_return attr;
+  if (!attr->view) {
+    if (!views_.empty()) retire(attr->ino);
+  } else if (!views_.contains(attr->ino)) {
+    CO_TRY(co_await load(*attr));
+  }
+  co_return attr;
+}
+
+Task<Result<void>> MountedViews::load(Attr directory) {
+  auto kind = co_await below_->getxattr(directory.ino, std::string(kViewMark));
+  CO_TRY(kind);
+  const bool series = isTimeSeriesKind(*kind);
+  Result<InodeId> state;
+  if (series || *kind == kDocumentsKind || *kind == kKeyValueKind)
+    state = co_await stateDirectory(*below_, directory);
+  CO_TRY(state);
+  ViewPtr& view = views_[directory.ino];
+  if (view) co_return {};  // another request was first
+  view = std::make_shared<View>(env_.reactor, directory.ino, *kind);
+  const Maker owner = ownerOf(directory);
+  if (series)
+    view->engine = makeTimeSeries(env_, *below_, directory.ino, *state, owner);
+  else if (*kind == kDocumentsKind)
+    view->engine = documents::makeEngine(env_, *below_, directory.ino, *state, owner);
+  else if (*kind == kKeyValueKind)
+    view->engine = kv::makeEngine(env_, *below_, *state, owner);
+  co_return {};
+}
+
+void MountedViews::retire(InodeId directory) {
+  const auto node = views_.extract(directory);
+  if (!node || !node.mapped()->engine) return;
+  retired_.push_back(node.mapped());
+  if (!ended_) closing_.spawn(closeRetired(node.mapped()));
+}
+
+// Requests and open files can use a retired view, and start work in its engine. So the engine is
+// closed once more when its last user has gone.
+Task<void> MountedViews::closeRetired(ViewPtr view) {
+  co_await view->engine->close();
+  view.reset();
+  while (true) {
+    const auto unused = std::ranges::find(retired_, 1, [](auto& v) { return v.use_count(); });
+    if (unused == retired_.end()) co_return;
+    const ViewPtr last = std::move(*unused);
+    retired_.erase(unused);
+    co_await last->engine->close();
+  }
+}
+
+Task<void> MountedViews::closeEngines() {
+  ended_ = true;
+  std::vector<ViewPtr> all(retired_.begin(), retired_.end());
+  for (const auto& [ino, view] : views_)
+    if (view->engine) all.push_back(view);
+  for (const ViewPtr& view : all) co_await view->engine->close();
+  co_await closing_.join();
+}
+
+Task<Result<void>> MountedViews::unmount() {
+  co_await closeEngines();
+  co_return co_await below_->unmount();
+}
+
+Task<void> MountedViews::abandon() {
+  co_await below_->abandon();
+  co_await closeEngines();
+}
+
+Task<Result<void>> MountedViews::makeView(InodeId directory, std::string kind, Caller caller) {
+  auto mark = markOf(kind);
+  CO_TRY(mark);
+  auto attr = co_await below_->getattr(directory);
+  CO_TRY(attr);
+  if (!S_ISDIR(attr->mode)) co_return fail(Errc::kNotDirectory);
+  if (directory == kRootInode) co_return fail(Errc::kInvalid, "the root cannot be a view");
+  if (attr->view) co_return fail(Errc::kExists, "it is a view already");
+  auto names = co_await namesIn(*below_, directory);
+  CO_TRY(names);
+  if (!names->empty()) co_return fail(Errc::kNotEmpty);
+  // The record first: `cairn view ls` passes over one without a view.
+  CO_TRY(co_await below_->setxattr(kRootInode, recordOf(directory), *mark, 0, false, caller));
+  CO_TRY(co_await below_->setxattr(directory, std::string(kViewMark), *mark, 0, false, caller));
+  CO_TRY(co_await noted(below_->getattr(directory)));
+  if (const ViewPtr view = viewAt(directory)) co_return co_await view->engine->created();
+  CO_TRY(co_await removeView(directory, caller));
+  co_return fail(Errc::kNotSupported, "the metadata server knows no views: update it first");
+}
+
+// The directory gets its name last, so no mount can use it as an ordinary directory.
+Task<Result<Attr>> MountedViews::makeNested(ViewPtr parent, std::string name, uint32_t mode,
+                                            Maker maker) {
+  const InodeId in = parent->directory;
+  const std::string temporary = std::string(kStateName) + "." + std::to_string(env_.random.next());
+  auto made = co_await below_->mkdir(in, temporary, mode, maker);
+  CO_TRY(made);
+  auto done = co_await below_->setxattr(made->ino, std::string(kViewMark), parent->kind, 0, false,
+                                        maker.caller);
+  if (done) done = co_await below_->rename(in, temporary, in, name, RENAME_NOREPLACE, maker.caller);
+  if (!done) (void)co_await removeTree(*below_, in, temporary, 1, maker.caller);
+  CO_TRY(done);
+  co_return co_await noted(below_->getattr(made->ino));
+}
+
+Task<Result<void>> MountedViews::removeView(InodeId directory, Caller caller) {
+  std::vector<std::string> own;
+  if (const ViewPtr view = viewAt(directory); view && view->engine) {
+    auto entries = co_await namesIn(*below_, directory);
+    CO_TRY(entries);
+    own = view->engine->ownFiles();
+    for (DirEntry& e : *entries)
+      if (e.type == S_IFREG >> 12 && view->engine->manages(e.name))
+        own.push_back(std::move(e.name));
+    co_await view->engine->close();
+  }
+  own.emplace_back(kStateName);
+  Result<void> done;
+  for (size_t i = 0; done && i < own.size(); ++i)
+    done = co_await removeTree(*below_, directory, own[i], 2, caller);
+  if (done) done = co_await below_->removexattr(directory, std::string(kViewMark), caller);
+  // Only now, because a lookup in between would load the view again and make its hidden directory.
+  retire(directory);
+  if (!done) (void)co_await noted(below_->getattr(directory));
+  CO_TRY(done);
+  auto record = co_await below_->removexattr(kRootInode, recordOf(directory), caller);
+  if (!record && record.error().code != Errc::kNoAttribute) co_return record;
+  co_return {};
+}
+
+Task<Result<void>> MountedViews::removeIfEmpty(InodeId parent, std::string name, Caller caller) {
+  auto attr = co_await noted(below_->lookup(parent, name));
+  CO_TRY(attr);
+  const ViewPtr view = viewAt(attr->ino);
+  if (!view || !view->engine) co_return fail(Errc::kNotEmpty);
+  auto holds = co_await view->engine->holdsData();
+  CO_TRY(holds);
+  auto files = co_await namesIn(*below_, attr->ino);
+  CO_TRY(files);
+  const auto own = view->engine->ownFiles();
+  const bool others = std::ranges::any_of(*files, [&own](const DirEntry& e) {
+    return e.name != kStateName && std::ranges::find(own, e.name) == own.end();
+  });
+  if (*holds || others) co_return fail(Errc::kNotEmpty);
+  // The rmdir would fail, and leave an ordinary directory.
+  CO_TRY(co_await checkNoSnapshots(*below_, attr->ino));
+  CO_TRY(co_await removeView(attr->ino, caller));
+  co_return co_await below_->rmdir(parent, std::move(name), caller);
+}
+
+}  // namespace cairn::client::views
