@@ -269,6 +269,13 @@ constexpr Setting kGateway[] = {
      "The views that are served, as NAME=PATH[,NAME=PATH...]: the name in the URL, and the path "
      "from the root of the filesystem.",
      Unit::kText, ""},
+    {"gateway.redis_views",
+     "The key-value views that Redis clients get as databases 0, 1 and so on, as PATH[,PATH...] "
+     "from the root of the filesystem. Unset: the Redis protocol is not served.",
+     Unit::kText, ""},
+    {"gateway.redis_listen",
+     "Address and port for Redis clients. Only an address of the machine itself is taken.",
+     Unit::kEndpoint, "127.0.0.1:6379"},
     {"gateway.token",
      "File with the token that every request has to carry. The first start makes it, readable for "
      "the user of the gateway alone.",

@@ -1,0 +1,36 @@
+// Serves key-value views to Redis clients. One reactor thread. Call close() before the object is
+// destroyed.
+#pragma once
+
+#include <set>
+
+#include "common/net/network.h"
+#include "tools/gateway/redis_views.h"
+
+namespace cairn::gateway {
+
+class RedisServer {
+ public:
+  // `token`: the password of AUTH. `env` and `fs` outlive the server.
+  RedisServer(Env& env, client::Filesystem& fs, std::string token);
+
+  // `paths`: see RedisViews. Returns the address with its port. kBusy names a port in use.
+  Task<Result<Endpoint>> start(Endpoint at, std::string paths);
+  // Requests that are running are answered.
+  Task<void> close();
+
+ private:
+  class Connection;
+  Task<void> acceptLoop();
+  Task<void> serve(std::unique_ptr<Stream> stream);
+
+  Env& env_;
+  const std::string token_;
+  RedisViews views_;
+  std::unique_ptr<Listener> listener_;
+  std::set<Connection*> connections_;
+  Event stopped_;
+  TaskScope tasks_;
+};
+
+}  // namespace cairn::gateway

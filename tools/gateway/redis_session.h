@@ -1,0 +1,55 @@
+// The state of one Redis connection: authentication, database, MULTI and WATCH. One reactor thread.
+#pragma once
+
+#include "tools/gateway/redis_commands.h"
+#include "tools/gateway/redis_views.h"
+
+namespace cairn::gateway {
+
+class RedisSession {
+ public:
+  // Both outlive the session.
+  RedisSession(RedisViews& views, std::string_view token) : views_(views), token_(token) {}
+
+  // Removes complete requests from the front of `in`, up to a limit, and returns their replies.
+  // Their changes are durable by then. Requests that arrive together share one transaction.
+  Task<std::string> answer(std::string_view& in);
+
+  [[nodiscard]] bool authenticated() const { return authenticated_; }
+  // True after QUIT or a protocol error.
+  [[nodiscard]] bool ended() const { return ended_; }
+
+ private:
+  using Keys = client::views::kv::Keys;
+  struct Call {
+    const RedisCommand* command;
+    RedisWords words;
+  };
+  struct Multi {
+    std::vector<Call> calls;
+    size_t bytes;
+    bool refused;
+  };
+
+  Task<void> runPending();
+  Task<Result<void>> runCalls(std::span<const Call> calls, bool exec);
+  Task<Result<void>> step(Keys& keys, std::span<const Call> calls, bool exec, RedisReplies& out);
+  // These return the text of an error reply, or nothing if they have replied.
+  Task<std::string> control(RedisWords words);
+  Task<std::string> inMulti(RedisWords words);
+  std::string authenticate(std::string_view user, const std::string& password);
+  std::string hello(const RedisWords& words);
+  std::string describeServer(const RedisWords& words);
+  Task<Result<void>> watch(Keys& keys, const RedisWords& words);
+
+  RedisViews& views_;
+  const std::string_view token_;
+  bool authenticated_ = false, ended_ = false;
+  size_t database_ = 0;
+  RedisReplies out_;
+  std::vector<Call> pending_;
+  std::optional<Multi> multi_;
+  std::map<std::string, client::views::kv::KeyInfo> watched_;
+};
+
+}  // namespace cairn::gateway

@@ -1,0 +1,31 @@
+// The key-value views that the gateway serves, by the number of a Redis database. One reactor
+// thread. Call close() before the object is destroyed.
+#pragma once
+
+#include "client/views/kv/database.h"
+
+namespace cairn::gateway {
+
+class RedisViews {
+ public:
+  // `env` and `fs` outlive it.
+  RedisViews(Env& env, client::Filesystem& fs) : env_(env), fs_(fs) {}
+
+  // `paths`: "PATH[,PATH...]", from the root of the filesystem.
+  Task<Result<void>> open(std::string paths);
+  [[nodiscard]] size_t size() const { return views_.size(); }
+  // After kStale the next call finds a view that was removed and made again.
+  Task<Result<void>> run(size_t number, bool writes, client::views::kv::Database::Step step);
+  Task<void> close();
+
+ private:
+  struct View {
+    std::string path;
+    std::shared_ptr<client::views::kv::Database> database;  // null: to be opened
+  };
+  Env& env_;
+  client::Filesystem& fs_;
+  std::vector<View> views_;
+};
+
+}  // namespace cairn::gateway

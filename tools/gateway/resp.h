@@ -1,0 +1,44 @@
+// The wire format of Redis: requests in, replies out (RESP2 and RESP3). Pure.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/base/result.h"
+
+namespace cairn::gateway {
+
+// The name of a command in upper case, then its arguments.
+using RedisWords = std::vector<std::string>;
+
+inline constexpr size_t kMaxRedisWords = 10'001;
+
+// Removes one request from the front of `in`: an array of bulk strings, or a line of words. Null if
+// it is not complete. A blank request has no words. After kInvalid the connection must end.
+Result<std::optional<RedisWords>> takeRedisRequest(std::string_view& in, size_t maxBytes);
+
+// Only the form that Redis prints: no plus sign, no leading zeros.
+std::optional<int64_t> parseRedisInteger(std::string_view text);
+std::string upperCase(std::string_view text);
+
+struct RedisReplies {
+  bool resp3 = false;
+  std::string bytes = {};
+
+  void status(std::string_view text) { line('+', text); }
+  // `text` begins with the kind, such as "ERR".
+  void error(std::string_view text);
+  void integer(int64_t number) { line(':', std::to_string(number)); }
+  void bulk(std::optional<std::string_view> value);
+  // The elements follow.
+  void array(size_t count) { line('*', std::to_string(count)); }
+  void map(size_t pairs) { resp3 ? line('%', std::to_string(pairs)) : array(2 * pairs); }
+  void nullArray() { resp3 ? line('_', "") : line('*', "-1"); }
+
+ private:
+  void line(char type, std::string_view text) { (bytes += type).append(text).append("\r\n"); }
+};
+
+}  // namespace cairn::gateway
