@@ -7,3 +7,5 @@ executable('nbd_fuzz', 'nbd_fuzz.cc', include_directories: root_inc, dependencie
   cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)
 executable('timeseries_fuzz', 'timeseries_fuzz.cc', include_directories: root_inc, dependencies: dep_gateway,
   cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)
+executable('document_fuzz', 'document_fuzz.cc', include_directories: root_inc, dependencies: dep_redis,
+  cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)

@@ -1,0 +1,46 @@
+#!/usr/bin/env python3
+"""Document views and key-value views, with ordinary tools on two mounts and with Redis clients."""
+import json
+import os
+
+import view_documents
+import view_kv
+from harness import Cluster, need, say, sh
+from view_tools import another_mount, equal, fails, load, read, save
+
+need("jq", "vim", "rsync", "setfattr", "redis-cli", "redis-benchmark")
+with Cluster("data_views", osds=1, replicas=1) as c:
+    a = c.mount
+    for kind, name in (("documents", "docs"), ("kv", "kv"), ("kv", "redis")):
+        c.cairn("view", "create", kind, f"{a}/{name}")
+    with another_mount(c, "second") as b:
+        for case in view_documents.CASES:
+            say(case.__name__.replace("_", " "))
+            os.mkdir(f"{a}/docs/{case.__name__}")
+            case(f"{a}/docs/{case.__name__}", f"{b}/docs/{case.__name__}")
+        for case in view_kv.CASES:
+            say(case.__name__.replace("_", " "))
+            case(f"{a}/kv", f"{b}/kv")
+        say("Redis clients")
+        view_kv.redis_clients(c, "/redis", f"{b}/redis")
+    equal([v["kind"] for v in json.loads(c.admin("view", "ls", "--json"))], ["documents", "kv", "kv"])
+
+    say("a damaged log gives errors, never older data; documents stay readable")
+    save(f"{a}/docs/d.json", {})
+    with another_mount(c, "raw", "-o", "noviews") as raw:
+        for view in ("docs", "kv"):
+            log = bytearray(read(f"{raw}/{view}/.cairn/log.1"))
+            log[-1] ^= 1
+            save(f"{raw}/{view}/.cairn/log.1", bytes(log))
+    c.down()
+    c.up()
+    fails("EIO", read, f"{a}/kv/n")
+    fails("EIO", read, f"{a}/docs/.changes.jsonl")
+    equal((load(f"{a}/docs/d.json"), read(f"{a}/redis/counter")), ({}, b"200"))
+
+    say("views go")
+    fails("ENOTEMPTY", os.rmdir, f"{a}/redis")
+    sh(f"rm -r {a}/redis {a}/docs/ordinary_tools_save_documents")
+    for name in ("docs", "kv"):
+        c.cairn("view", "rm", "--delete", f"{a}/{name}")
+    equal((os.listdir(a), json.loads(c.admin("view", "ls", "--json"))), ([], []))

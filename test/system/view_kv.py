@@ -1,0 +1,105 @@
+"""Cases for a key-value view, through two mounts and through the gateway."""
+import concurrent.futures
+import errno
+import os
+import socket
+import subprocess
+
+from harness import check, eventually, sh
+from view_tools import bash, equal, fails, gateway_command, last_refusal, lines, read, redis_gateway, save
+
+
+def version(file):
+    return int(os.getxattr(file, "user.cairn.version"))
+
+
+def each_file_is_a_key(a, b):
+    bash(a, "echo one > k; echo two >> k; sed -i s/one/1/ k; vim -Nes -u NONE -i NONE -c '%s/two/2/' -c wq k")
+    bash(a, "touch empty; test -e empty; cp k copy; mv copy moved")
+    equal({name: read(f"{b}/{name}") for name in os.listdir(b)}, {"k": b"1\n2\n", "empty": b"", "moved": b"1\n2\n"})
+    large = os.urandom(1 << 20)
+    with open(f"{b}/k", "rb") as old:
+        save(f"{a}/k", large)
+        equal((old.read(), os.fstat(old.fileno()).st_size), (b"1\n2\n", 4))
+        check(version(old.fileno()) < version(f"{b}/k"), "an open file keeps its version")
+    fails("EFBIG", save, f"{a}/k", large + b"!")
+    last_refusal(b, "1 MiB")
+    equal(read(f"{b}/k"), large)
+    equal(lines(f"{b}/.changes.jsonl")[-1]["seq"], version(f"{b}/k"))
+    fails("EPERM", os.mkdir, f"{a}/directory")
+    fails("EPERM", os.chmod, f"{a}/k", 0o600)
+
+
+def a_version_fences_the_former_holder_of_a_lock(a, b):
+    with open(f"{a}/.ttl/1h/lock", "xb", buffering=0) as lock:
+        fails("EEXIST", save, f"{b}/lock", b"b", "xb")
+        lock.write(b"a")
+        os.fsync(lock.fileno())
+        token = version(lock.fileno())
+    check(3000 < int(os.getxattr(f"{b}/lock", "user.cairn.ttl")) <= 3600, "the lock has its time to live")
+    save(f"{a}/.if/lock={token}/work", b"first")
+    late = os.open(f"{a}/.if/lock={token}/work", os.O_WRONLY | os.O_TRUNC)
+    os.write(late, b"late")
+    os.setxattr(f"{a}/lock", "user.cairn.ttl", b"1ms")
+    eventually(lambda: not os.path.exists(f"{b}/lock"), "the lock expires")
+    equal(lines(f"{a}/.changes.jsonl")[-1]["op"], "expire")
+    save(f"{b}/.if/lock=0/lock", b"b")
+    check(version(f"{a}/lock") > token, "the next token is larger")
+    fails("ESTALE", os.close, late)
+    fails("ESTALE", os.remove, f"{a}/.if/lock={token}/lock")
+    equal((read(f"{b}/work"), read(f"{a}/lock")), (b"first", b"b"))
+
+
+def conditional_writes_lose_no_update(a, b):
+    def count(mount):
+        done = 0
+        while done < 8:
+            with open(f"{mount}/n", "rb") as f:
+                value, seen = int(f.read()), version(f.fileno())
+            try:
+                save(f"{mount}/.if/n={seen}/n", value + 1)
+                done += 1
+            except OSError as error:
+                equal(error.errno, errno.ESTALE)
+    save(f"{a}/n", 0)
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        list(pool.map(count, [a, b, a, b]))
+    equal(read(f"{a}/n"), b"32")
+
+
+CASES = [each_file_is_a_key, a_version_fences_the_former_holder_of_a_lock, conditional_writes_lose_no_update]
+
+# Requests, and the lines of their replies. Of an error only the beginning counts.
+DIALOGUE = [
+    ("SET s 1 XX", "$-1"), ("SET s 1 NX EX 1000", "+OK"), ("set s 2 nx", "$-1"), ("SET s 2 NX XX", "-ERR syntax"),
+    ("INCR s", ":2"), ("PERSIST s", ":1"), ("TTL s", ":-1"), ("TTL none", ":-2"), ("SET s 1 PX 0", "-ERR invalid"),
+    ("MSET a/b x .c 9223372036854775807", "+OK"), ("INCR a/b", "-ERR value"), ("INCR .c", "-ERR increment"),
+    ("MGET s none", "*2|$1|2|$-1"), ("EXISTS s s none", ":2"), (f"MSET s 5 {'k' * 256} 1", "-ERR a key"),
+    ("SET s 3 IFEQ 9", "$-1"), ("DELIFEQ s 9", ":0"), ("GETDEL s", "$1|2"), ("DEL s", ":0"), ("GET", "-ERR wrong"),
+    ("MULTI", "+OK"), ("SETEX t 50 v", "+QUEUED"), ("TTL t", "+QUEUED"), ("EXEC", "*2|+OK|:50"),
+    ("WATCH t", "+OK"), ("EXPIRE t 0", ":1"), ("MULTI", "+OK"), ("SET t w", "+QUEUED"), ("EXEC", "*-1"),
+    ("KEYS [a-b]?b*", "*1|$3|a/b"), ("GET from-file", "$1|f"), ("SELECT 1", "-ERR DB"), ("LPUSH l 1", "-ERR unknown"),
+]
+
+
+def redis_clients(cluster, path, files):
+    wrong = subprocess.run(gateway_command(cluster, "/"), capture_output=True, text=True, check=False)
+    check(wrong.returncode == 1 and "no key-value view" in wrong.stderr, wrong.stderr)
+    save(f"{files}/from-file", b"f")
+    with redis_gateway(cluster, path) as (daemon, port, token), socket.create_connection(("127.0.0.1", port)) as peer:
+        dialogue = [("PING", "-NOAUTH"), ("AUTH wrong", "-WRONGPASS"), ("SET s 1", "-NOAUTH"), ("MULTI", "-NOAUTH"),
+                    ("HELLO 3", "-NOAUTH"), (f"AUTH {token}", "+OK"), *DIALOGUE]
+        peer.sendall("".join(f"{request}\r\n" for request, _ in dialogue).encode())
+        replies = peer.makefile()
+        for request, reply in dialogue:
+            for wanted in reply.split("|"):
+                line = replies.readline().strip()
+                equal((request, line[:len(wanted)] if wanted[0] == "-" else line), (request, wanted))
+        equal(sorted(os.listdir(files)), ["%2Ec", "a%2Fb", "from-file"])
+        target = f"-h 127.0.0.1 -p {port} -a {token}"
+        sh(f"redis-benchmark {target} -q -c 10 -n 200 -r 50 -t set,get")
+        sh(f"redis-benchmark {target} -q -c 10 -n 200 incr counter")
+        equal((read(f"{files}/counter"), sh(f"redis-cli -3 {target} get counter")), (b"200", "200\n"))
+        equal(sorted(sh(f"redis-cli {target} --scan --pattern 'key:*'").split()), sorted(bash(files, "ls key:*").split()))
+        daemon.terminate()
+        equal(daemon.wait(60), 0)
