@@ -27,6 +27,7 @@ struct RpcClient::Connection {
   uint64_t nextId = 1;
   TimePoint lastHeard, waitingSince;  // waitingSince: when `pending` became non-empty
   bool pinged = false;
+  bool trusted = false;  // the server has proved the key, or does not have to
 
   void send(OutMessage message) {
     out.push_back(std::move(message));
@@ -148,12 +149,17 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
   const Duration timeout = options_.connectTimeout;
   Handshake h;
   h.client = options_.self;
+  conn->trusted = keys == nullptr || secret || !keys->required();
   if (keys == nullptr || secret)
     co_return co_await exchange(conn, helloMessage(h.client, nullptr, {}), timeout);
 
   h.clientRandom = keys->random();
   h.reached = conn->stream->peer();
   auto reply = co_await exchange(conn, helloMessage(h.client, &h, {}), timeout);
+  // Any program at that address may have chosen this code, such as one that ends the session.
+  if (!reply && !closed_ && keys->hasMet() && reply.error().code != Errc::kUnavailable &&
+      reply.error().code != Errc::kTimeout)
+    co_return distrust(reply.error().text());
   CO_TRY(reply);
   auto challenge = reply->body<schema::Hello>();
   if (!challenge.hasRandom()) {
@@ -185,6 +191,7 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
                        "cluster's machines (there: " +
                        file + "), and check the address");
   keys->met(h.required);
+  conn->trusted = !h.encrypt;
   if (h.encrypt) {
     secret = matching;
     co_return reply;
@@ -289,7 +296,7 @@ Task<void> RpcClient::readLoop(std::shared_ptr<Connection> conn) {
     conn->pinged = false;
     auto header = in->header();
     if (header.getKind() == schema::RpcHeader::Kind::PUSH) {
-      if (!options_.onPush) continue;
+      if (!options_.onPush || !conn->trusted) continue;
       try {
         options_.onPush(*in);
       } catch (const kj::Exception&) {

@@ -308,6 +308,8 @@ Task<void> RpcServer::serve(std::unique_ptr<Stream> stream) {
       handler_.onConnected(*conn);
       continue;
     }
+    // An OSD without a key file of its own learns from the MDS that a key is required.
+    if (!conn->proven && env_.keys != nullptr && env_.keys->required()) break;
     const auto kind = in->header().getKind();
     if (kind != schema::RpcHeader::Kind::REQUEST && kind != schema::RpcHeader::Kind::PING) break;
     ++conn->requests;

@@ -25,6 +25,13 @@ class Echo final : public RpcHandler {
     answer.body<schema::OsdReply>();
     co_return answer;
   }
+  Task<Result<void>> onHello(const Identity&) override { co_return greeting; }
+  void onConnected(RpcPeer& peer) override {
+    OutMessage news;
+    news.body<schema::OsdReply>();
+    peer.push(std::move(news));
+  }
+  Result<void> greeting;
   int handled = 0;
 };
 
@@ -53,12 +60,14 @@ struct End {
   Env env;
   SeededRandom random;
   ClusterKeys keys;
+  int pushes = 0;
 };
 
 Result<void> callOnce(SimWorld& world, End& from, Endpoint to, uint64_t session = 0) {
   RpcClient::Options options;
   options.to = std::move(to);
   options.self = {schema::Hello::Role::CLIENT, {}, session};
+  options.onPush = [&from](const InMessage&) { ++from.pushes; };
   RpcClient client(from.env, options);
   OutMessage m;
   m.body<schema::OsdRequest>().setPing();
@@ -213,7 +222,10 @@ TEST_CASE("both ends prove the key, and nobody gets in without it") {
   REQUIRE(falseRpc.start({"0.0.0.0", 7000}));
   refused(callOnce(world, finds, {"false", 7000}), Errc::kPermission, "does not have");
   refused(callOnce(world, finds, {"false", 7000}, 5), Errc::kUnavailable, "does not have");
+  stranger.greeting = fail(Errc::kSessionExpired, "made up");
+  refused(callOnce(world, finds, {"false", 7000}, 5), Errc::kUnavailable, "made up");
   CHECK(stranger.handled == 0);
+  CHECK(finds.pushes == 1);  // of the true server
   world.await(server.node, rpc.close());
   world.await(falseServer.node, falseRpc.close());
 }
@@ -300,5 +312,29 @@ TEST_CASE("an old proof is refused") {
   const auto statuses = world.await(thief.node, replay(thief.env, {"server", 7000}, tapped.sent));
   CHECK(*statuses == std::vector<uint16_t>{0, static_cast<uint16_t>(Errc::kPermission)});
   CHECK(echo.handled == 1);
+  world.await(server.node, rpc.close());
+}
+
+TEST_CASE("a connection without a proof ends when the server learns that a key is required") {
+  ScratchDir dir;
+  SimWorld world(1);
+  End server(world, "server", ""), stranger(world, "stranger", "");
+  stranger.env.keys = nullptr;
+  Echo echo;
+  RpcServer rpc(server.env, echo);
+  REQUIRE(rpc.start({"0.0.0.0", 7000}));
+  RpcClient::Options options;
+  options.to = {"server", 7000};
+  RpcClient client(stranger.env, options);
+  auto served = [&] {
+    OutMessage m;
+    m.body<schema::OsdRequest>().setPing();
+    return world.await(stranger.node, client.call(std::move(m), 5s))->has_value();
+  };
+  CHECK(served());
+  REQUIRE(server.keys.adopt(keyFile(dir, "a", keyLine('a'))));
+  server.keys.met(true);
+  CHECK_FALSE(served());
+  world.await(stranger.node, client.close());
   world.await(server.node, rpc.close());
 }
