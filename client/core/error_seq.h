@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "common/base/result.h"
 
@@ -22,7 +23,7 @@ class ErrorSeq {
   void record(Error error) {
     error_ = std::move(error);
     ++count_;
-    unseen_ = true;
+    unseen_ = unsynced_ = true;
   }
   // Where a new handle starts: after what others have seen, before what nobody was told yet.
   [[nodiscard]] Seen sample() const {
@@ -47,11 +48,16 @@ class ErrorSeq {
   std::optional<Error> atSync(Seen& seen) {
     auto error = atClose(seen);
     seen = {count_, count_};
+    if (error) unsynced_ = false;
     return error;
   }
   // What no close or sync has told.
   [[nodiscard]] std::optional<Error> untold() const {
     return unseen_ ? std::optional<Error>(error_) : std::nullopt;
+  }
+  // For a rename over another file: once, unless a sync of this file has told it.
+  std::optional<Error> atReplace() {
+    return std::exchange(unsynced_, false) ? std::optional<Error>(error_) : std::nullopt;
   }
   // A sync of the whole mount has told it.
   void told() { unseen_ = false; }
@@ -59,7 +65,7 @@ class ErrorSeq {
  private:
   Error error_;
   uint64_t count_ = 0;
-  bool unseen_ = false;
+  bool unseen_ = false, unsynced_ = false;
 };
 
 }  // namespace cairn::client

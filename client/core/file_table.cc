@@ -220,11 +220,10 @@ Task<void> FileTable::finishClosed(std::shared_ptr<File> file) {
     co_await file->settle();
   }
   closing_.erase(file->ino());
-  if (file->opens != 0) co_return;
   if (auto lost = file->errors().untold())
     core_.env.log.error("a closed file was not stored",
                         {{"inode", file->ino().value}, {"reason", lost->text()}});
-  queueRelease(file->ino());
+  if (file->opens == 0) queueRelease(file->ino());
 }
 
 void FileTable::queueRelease(InodeId ino) {
@@ -346,11 +345,13 @@ void FileTable::sessionLost(const std::vector<InodeId>& written) {
 Task<Result<void>> FileTable::flushAll() {
   std::vector<Task<void>> settling;
   for (auto& [ino, file] : pending_) settling.push_back(settle(file));
+  ++syncs_;
   co_await whenAll(core_.env.reactor, std::move(settling));
+  --syncs_;
   Result<void> outcome;
   for (auto& [ino, file] : files_) {
     if (auto e = file->errors().untold(); e && outcome) outcome = fail(std::move(*e));
-    if (file->opens == 0) file->errors().told();
+    if (file->opens == 0 && syncs_ == 0) file->errors().told();
   }
   co_return outcome;
 }

@@ -91,6 +91,7 @@ class FileTable {
     bool again = false;  // closed once more meanwhile
   };
   std::map<InodeId, Closing> closing_;  // finishClosed() runs
+  uint32_t syncs_ = 0;  // flushAll() runs; each reports an error that comes meanwhile
   TimePoint pushOutFrom_{};
   std::map<InodeId, std::shared_ptr<File>> pending_;  // something to flush or to commit, perhaps
   std::set<InodeId> kept_;                            // see keep()

@@ -144,6 +144,7 @@ struct Options {
   bool closeWaits = true;
   Duration connectTimeout = 10s;
   bool connectsLater = false;  // mount() succeeds after connectTimeout, and operations wait
+  std::function<void()> onSession = {};  // a session was opened
 };
 
 // How bytes are read.

@@ -45,6 +45,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                   [this](SessionId id) {
                     links_.identify(session_.cluster(), id.value);
                     io_.sessionOpened(id);
+                    if (options_.onSession) options_.onSession();
                   },
               .onMapChanged = [this](MapEpoch epoch) { maps_.announced(epoch); },
               .onRecall = [this](InodeId ino, uint64_t serial,
@@ -255,6 +256,9 @@ Duration Mount::mayCache(InodeId ino) {
 }
 
 Duration Mount::mayCacheName(InodeId dir, const std::string& name, InodeId ino) {
+  // In a sticky directory the kernel needs the file's true owner, which only a lookup brings.
+  const ServerAttr* attr = mds_.names().attr(dir);
+  if (attr == nullptr || (attr->mode & S_ISVTX) != 0) return {};
   const InodeId named = mds_.names().name(dir, name).value_or(InodeId{});
   return named && (!ino || named == ino) ? leases_.handOut(dir) : Duration{};
 }

@@ -259,6 +259,7 @@ Task<Result<uint64_t>> Mount::copyRange(std::shared_ptr<Handle> in, uint64_t inO
     co_return fail(Errc::kInvalid, "the ranges overlap");
   access_.read(in->file->attr());
   const InodeId target = out->file->ino();
+  CO_TRY(co_await sendHeld(out->file->ino()));
   out->file->noteWriter(*out);
   auto copied =
       co_await client::copyRange(std::move(in), inOffset, std::move(out), outOffset, length);

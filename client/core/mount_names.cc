@@ -218,10 +218,16 @@ Task<Result<void>> Mount::rmdir(InodeId parent, std::string name, Caller caller)
 // error. The kernel has just looked both names up, so they are cached.
 Task<Result<void>> Mount::storeReplacement(InodeId parent, std::string name, InodeId newParent,
                                            std::string newName) {
-  if (!co_await mds_.lookup(newParent, std::move(newName))) co_return Result<void>{};
+  auto target = co_await mds_.lookup(newParent, std::move(newName));
+  if (!target && target.error().code == Errc::kNotFound) co_return Result<void>{};
+  CO_TRY(target);
   auto source = co_await mds_.lookup(parent, std::move(name));
-  if (!source) co_return Result<void>{};  // the rename says why
-  co_return co_await fsyncInode(source->ino);
+  CO_TRY(source);
+  auto file = files_.find(source->ino);
+  if (!file) co_return Result<void>{};
+  auto synced = co_await file->sync(false);
+  if (auto lost = file->errors().atReplace()) co_return fail(std::move(*lost));
+  co_return synced;
 }
 
 Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newParent,

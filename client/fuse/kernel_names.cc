@@ -11,6 +11,9 @@ constexpr Duration kSweepPeriod = 20ms;
 // On its way out of a lookup a thread may wait for a lock or for memory. A longer uninterruptible
 // sleep belongs to a later system call, and must not hold the lease for ever.
 constexpr Duration kLongestBlock = 1s;
+// A thread that is starved for longer must not cost the mount its session. It may then keep one
+// stale name for kTimeout.
+constexpr Duration kLongestStarving = 10s;
 // Far more CPU time than the kernel needs for the longest answer.
 constexpr Duration kTakeUpTime = 5ms;
 constexpr Duration kMountPause = 2s, kFirstNamePause = 10s, kLongestNamePause = 600s;
@@ -64,6 +67,7 @@ bool KernelNames::hasRun(uint32_t thread, Untaken& answer) const {
   if (!now || (now->state != 'R' && now->state != 'D')) return true;
   if ((now->state == 'D' || !now->cpuTime) && reactor_.now() - answer.givenAt > kLongestBlock)
     return true;
+  if (reactor_.now() - answer.givenAt > kLongestStarving) return true;
   if (!answer.cpuTime) answer.cpuTime = now->cpuTime;
   return now->cpuTime && *now->cpuTime > *answer.cpuTime + kTakeUpTime;
 }

@@ -86,20 +86,21 @@ Task<void> takeDown(Reactor& reactor, std::string directory) {
 
 // How long an unmount waits for servers that are away, and for processes that use the mount.
 constexpr Duration kPatience = 30s;
-// How long a process that serves no mount any more waits for servers after a signal.
-constexpr Duration kLastPatience = 3s;
+// How long a process that serves no mount any more waits for servers after a signal. The
+// replacement of a failed OSD fits into it.
+constexpr Duration kLastPatience = 8s;
 // With the option bg, or retry=0: how long the command waits for the first answer.
 constexpr Duration kFirstTry = 2s;
 
 // Ends a mount in time: after a signal, after an unmount, or if the cluster never answers.
 class Ending {
  public:
-  Ending(Env& env, Filesystem& fs, std::string directory, Event& stop)
+  Ending(Env& env, Filesystem& fs, std::string directory, Event& stop, const bool& connected)
       : env_(env),
         fs_(fs),
         directory_(std::move(directory)),
         stop_(stop),
-        connected_(env.reactor),
+        connected_(connected),
         ended_(env.reactor),
         scope_(env.reactor) {}
 
@@ -108,9 +109,8 @@ class Ending {
     edge_ = &edge;
     device_ = deviceOf(directory_);
     scope_.spawn(onStop());
-    if (!given.background || !given.retry) return;
-    scope_.spawn(awaitCluster());
-    scope_.spawn(giveUpAfter(std::max(*given.retry, kFirstTry)));
+    if (given.background && given.retry)
+      scope_.spawn(giveUpAfter(std::max(*given.retry, kFirstTry)));
   }
 
   // Writes buffered data back and ends the session.
@@ -118,18 +118,15 @@ class Ending {
     edge_ = nullptr;
     scope_.spawn(abandonAfter(kPatience));
     Result<void> flushed = co_await fs_.unmount();
-    for (Event* event : {&ended_, &connected_, &stop_}) event->set();
+    ended_.set();
+    stop_.set();
     co_await scope_.join();
     co_return flushed;
   }
 
  private:
-  Task<void> awaitCluster() {
-    if (co_await fs_.statfs()) connected_.set();
-  }
-
   Task<void> giveUpAfter(Duration retry) {
-    if (co_await connected_.waitFor(retry)) co_return;
+    if (co_await ended_.waitFor(retry) || connected_) co_return;
     env_.log.error("no metadata server has answered in the time of the option retry: unmounting",
                    {{"mount", directory_}});
     stop_.set();
@@ -164,7 +161,8 @@ class Ending {
   Event& stop_;
   FuseEdge* edge_ = nullptr;
   std::string device_;
-  Event connected_, ended_;
+  const bool& connected_;
+  Event ended_;
   TaskScope scope_;
 };
 
@@ -173,7 +171,7 @@ Options filesystemOptions(const MountOptions& options) {
   Options o = options.filesystem;
   o.access = accessPolicyOf(given.flags);
   if ((given.flags & MS_RDONLY) != 0) o.access.when = AccessPolicy::When::kNever;
-  o.closeWaits = given.syncClose;
+  o.closeWaits = given.syncClose || (given.flags & MS_SYNCHRONOUS) != 0;
   o.connectsLater = given.background;
   if (given.retry) o.connectTimeout = std::max(*given.retry, kFirstTry);
   if (given.background) o.connectTimeout = kFirstTry;
@@ -224,14 +222,16 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
   CO_TRY(checkMountPoint(options.directory));
   char host[256] = "";
   ::gethostname(host, sizeof host - 1);
-  auto fs =
-      co_await Filesystem::mount(env, filesystemOptions(options),
-                                 {options.directory, host, static_cast<uint32_t>(::getpid())});
+  bool connected = false;
+  Options wanted = filesystemOptions(options);
+  wanted.onSession = [&connected] { connected = true; };
+  auto fs = co_await Filesystem::mount(
+      env, std::move(wanted), {options.directory, host, static_cast<uint32_t>(::getpid())});
   CO_TRY(fs);
   const GivenOptions& given = options.given;
   if (options.inFront) *fs = options.inFront(env, std::move(*fs));
 
-  Ending ending(env, **fs, options.directory, stop);
+  Ending ending(env, **fs, options.directory, stop, connected);
   Result<void> outcome;
   {
     FuseEdge edge(env, reactor, **fs);

@@ -223,7 +223,12 @@ Task<Result<DirPage>> MountedViews::readdir(InodeId dir, uint64_t cookie, uint32
     CO_TRY(found);
     place = std::move(*found);
   } else if (place.view = viewAt(dir); !place.view) {
-    co_return co_await below_->readdir(dir, cookie, limit, plus, quiet);
+    auto page = co_await below_->readdir(dir, cookie, limit, plus, quiet);
+    CO_TRY(page);
+    // Without attributes the kernel looks the directory up, and noted() learns what it is.
+    for (DirEntry& entry : page->entries)
+      if (entry.attr && entry.attr->view != (viewAt(entry.ino) != nullptr)) entry.attr.reset();
+    co_return page;
   }
   if (!place.view->engine) co_return fail(Errc::kNotSupported);
   // A long listing is read in many pages. It is made anew where one begins.

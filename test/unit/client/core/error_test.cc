@@ -304,3 +304,20 @@ TEST_CASE("errors: an inode that is gone is reported, not retried") {
   CHECK(c.run(c.fs->fsync(h)).error().code == Errc::kStale);
   CHECK(c.run(c.fs->fsync(h)));
 }
+
+TEST_CASE("an error after an early close is reported by sync, and stops a rename over a file") {
+  Options options;
+  options.closeWaits = false;
+  FakeCluster c(1, options);
+  c.create("good");
+  auto h = c.create("new");
+  c.eachOsd([](FakeOsd& osd) { osd.refuse = [](auto) { return Errc::kIo; }; });
+  REQUIRE(c.write(h, 0, "data"));
+  CHECK(c.run(c.fs->flush(h)));
+  c.run(c.fs->release(h));
+  CHECK_FALSE(c.run(c.fs->sync()));
+  CHECK(c.run(c.fs->sync()));
+  auto renamed = c.run(c.fs->rename(kRootInode, "new", kRootInode, "good", 0));
+  REQUIRE_FALSE(renamed);
+  CHECK(renamed.error().code == Errc::kIo);
+}
