@@ -48,6 +48,8 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   CO_TRY(use);
   const SessionId accepted = core_.io.session();
   if (how.clearSuid || how.dropCapability) CO_TRY(co_await clearPrivileges(how, accepted));
+  // A chmod that protects these bytes must be durable before them.
+  if (!how.fromMapping && holds()) CO_TRY(co_await sync(false));
   CO_TRY(co_await uncount(accepted));
   // What comes from a mapping is of a page that was there before, and that may just be dropped.
   if (!how.fromMapping) shown_ += data.size();
