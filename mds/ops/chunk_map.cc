@@ -4,7 +4,6 @@
 #include <optional>
 
 #include "common/cluster/health.h"
-#include "mds/state/keys.h"
 
 namespace cairn::mds::ops {
 
@@ -66,7 +65,7 @@ Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near) {
   PoolId pool(ctx.command().getOverflowPool());
   if (ctx.cluster().map.pool(pool) == nullptr) pool = file.pool;
   Chunk chunk{index, newChunk(ctx, pool, near), pool};
-  ctx.state().txn.put(keys::chunk(file.ino, index), encodeChunk({chunk.id, chunk.pool}));
+  ctx.state().putChunk(file.ino, index, {chunk.id, chunk.pool});
   ++file.chunkCount;
   ctx.touch(file);
   return chunk;
@@ -87,8 +86,8 @@ ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool) {
 ChunkId allocateSpare(OpContext& ctx, const Inode& file, const Chunk& chunk) {
   if (chunk.spare) discardChunk(ctx, chunk.spare, chunk.pool);
   const ChunkId spare = newChunk(ctx, chunk.pool, chunk.id);
-  ctx.state().txn.put(keys::chunk(file.ino, chunk.index),
-                      encodeChunk({chunk.id, chunk.pool, chunk.written, spare, chunk.first}));
+  ctx.state().putChunk(file.ino, chunk.index,
+                       {chunk.id, chunk.pool, chunk.written, spare, chunk.first});
   return spare;
 }
 
@@ -102,7 +101,7 @@ Result<void> replaceBySpare(OpContext& ctx, Inode& file, uint32_t index, ChunkId
       ctx, file,
       {.index = index, .id = old.id, .pool = old.pool, .written = old.written, .first = old.first});
   ++file.chunkCount;
-  ctx.state().txn.put(keys::chunk(file.ino, index), encodeChunk({spare, old.pool, written}));
+  ctx.state().putChunk(file.ino, index, {spare, old.pool, written});
   return {};
 }
 
@@ -111,26 +110,26 @@ Result<void> markWritten(OpContext& ctx, const Inode& file, uint32_t index, Chun
   TRY(there);
   if (!*there || (*there)->id != chunk || (*there)->written) return {};
   (*there)->written = true;
-  ctx.state().txn.put(keys::chunk(file.ino, index), encodeChunk(**there));
+  ctx.state().putChunk(file.ino, index, **there);
   return {};
 }
 
 void discardChunk(OpContext& ctx, ChunkId id, PoolId pool) {
   Counters& counters = ctx.counters();
-  ctx.state().txn.put(keys::garbage(counters.nextGarbage++), encodeChunk({id, pool}));
+  ctx.state().putGarbage(counters.nextGarbage++, id, pool);
   ++counters.counts.garbage;
   ctx.countUse(pool, {.chunks = -1, .garbage = 1});
 }
 
 void discard(OpContext& ctx, Inode& file, const Chunk& chunk) {
-  const std::string key = keys::chunk(file.ino, chunk.index);
   if (ctx.isFrozen(file, chunk.birth()))
-    ctx.keep(key, ctx.snapshotOf(file.ino),
-             encodeChunk({chunk.id, chunk.pool, chunk.written, {}, chunk.first}));
+    ctx.versions().keepChunk(file.ino, chunk.index,
+                             {chunk.id, chunk.pool, chunk.written, {}, chunk.first},
+                             ctx.snapshotOf(file.ino));
   else
     discardChunk(ctx, chunk.id, chunk.pool);
   if (chunk.spare) discardChunk(ctx, chunk.spare, chunk.pool);
-  ctx.state().txn.del(key);
+  ctx.state().eraseChunk(file.ino, chunk.index);
   --file.chunkCount;
   ctx.touch(file);
 }

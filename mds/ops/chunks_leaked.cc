@@ -14,7 +14,6 @@
 // Errors: kInvalid (ids out of order, none below `below`, or that was never the next id); then
 // nothing is queued.
 #include "mds/ops/ops.h"
-#include "mds/state/keys.h"
 
 namespace cairn::mds::ops {
 
@@ -27,7 +26,7 @@ Result<void> chunksLeaked(OpContext& ctx, schema::ChunksLeaked::Reader args) {
     last = c.getChunk();
     const PoolId pool(c.getPool());
     if (ctx.cluster().map.pool(pool) == nullptr) continue;
-    ctx.state().txn.put(keys::garbage(counters.nextGarbage++), encodeChunk({ChunkId(last), pool}));
+    ctx.state().putGarbage(counters.nextGarbage++, ChunkId(last), pool);
     ++counters.counts.garbage;
     ctx.countUse(pool, {.garbage = 1});
   }

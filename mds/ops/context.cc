@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 
 #include "common/base/assert.h"
-#include "mds/state/keys.h"
 
 namespace cairn::mds {
 
@@ -145,8 +144,7 @@ Result<bool> OpContext::hasEntry(const Inode& dir, std::string_view name) {
 
 void OpContext::attach(Inode& dir, std::string_view name, Inode& child) {
   const auto type = static_cast<uint8_t>((child.mode & S_IFMT) >> 12);  // DT_*, as IFTODT(3)
-  state_.txn.put(keys::dentry(dir.ino, state_.cookieOf(name), name),
-                 encodeDentry({child.ino, type, state_.snapshots.last}));
+  state_.putDentry(dir.ino, name, {child.ino, type, state_.snapshots.last});
   ++dir.size;
   if (child.isDirectory()) ++dir.nlink;
   if (!child.isDirectory() && child.nlink != 1) {
@@ -158,13 +156,12 @@ void OpContext::attach(Inode& dir, std::string_view name, Inode& child) {
 }
 
 void OpContext::detach(Inode& dir, std::string_view name, const Inode& child) {
-  const std::string key = keys::dentry(dir.ino, state_.cookieOf(name), name);
-  if (snapshotOf(dir.ino) != 0) {
+  if (const uint64_t newest = snapshotOf(dir.ino); newest != 0) {
     auto entry = state_.dentry(dir.ino, name);
     if (!entry) failure_ = std::move(entry).error();
-    if (entry && *entry) preserve(dir.ino, key, (*entry)->since);
+    if (entry && *entry && newest > (*entry)->since) versions_.keepDentry(dir.ino, name, newest);
   }
-  state_.txn.del(key);
+  state_.eraseDentry(dir.ino, name);
   --dir.size;
   if (child.isDirectory()) --dir.nlink;
 }
@@ -182,37 +179,6 @@ uint64_t OpContext::snapshotOf(InodeId ino) {
   return it->second;
 }
 
-void OpContext::preserve(InodeId of, const std::string& key, uint64_t since) {
-  const uint64_t newest = snapshotOf(of);
-  if (newest <= since) return;
-  auto record = state_.txn.get(key);  // its failure stops the machine
-  if (record && *record) keep(key, newest, std::move(**record));
-}
-
-void OpContext::keep(std::string_view key, uint64_t last, std::string value) {
-  std::string version = keys::version(key, last);
-  kept_[last].push_back(version);
-  state_.txn.put(std::move(version), std::move(value));
-}
-
-void OpContext::putSnapshot(const Snapshot& snapshot) {
-  state_.txn.put(keys::snapshot(snapshot.number), encodeSnapshot(snapshot));
-  newSnapshots_[snapshot.number] = snapshot;
-}
-
-void OpContext::setParentsFilled() {
-  state_.txn.put(keys::parentsFilled(), encodeMark());
-  parentsFilled_ = true;
-}
-
-void OpContext::putSchedule(InodeId dir, const Schedule& schedule) {
-  if (schedule.everySec != 0)
-    state_.txn.put(keys::schedule(dir), encodeSchedule(schedule));
-  else
-    state_.txn.del(keys::schedule(dir));
-  newSchedules_[dir] = schedule;
-}
-
 Result<void> OpContext::preserveInodes() {
   const uint64_t last = state_.snapshots.last;
   for (auto& [ino, entry] : inodes_) {
@@ -220,8 +186,8 @@ Result<void> OpContext::preserveInodes() {
     auto old = state_.inode(ino);
     TRY(old);
     if (*old) {
-      preserve(ino, keys::inode(ino), (*old)->since);
       entry.inode.seen = snapshotOf(ino);
+      if (entry.inode.seen > (*old)->since) versions_.keepInode(ino, entry.inode.seen);
     }
     entry.inode.since = last;
   }
@@ -274,131 +240,43 @@ void OpContext::replyChunks(const std::vector<Chunk>& chunks) {
 }
 
 void OpContext::finish() {
-  Txn& txn = state_.txn;
   for (auto& [ino, entry] : inodes_) {
     if (entry.gone)
-      txn.del(keys::inode(ino));
+      state_.dropInode(ino);
     else if (entry.dirty)
-      txn.put(keys::inode(ino), encodeInode(entry.inode));
-    if (entry.gone || entry.inode.condemned.empty())
-      state_.condemned.erase(ino);
-    else
-      state_.condemned.insert(ino);
+      state_.setInode(entry.inode);
   }
   for (auto& [ino, holders] : orphans_) {
-    if (holders) {
-      txn.put(keys::orphan(ino), encodeOrphan(*holders));
-      state_.orphans[ino] = std::move(*holders);
-    } else if (state_.orphans.erase(ino) != 0) {
-      txn.del(keys::orphan(ino));
-    }
+    if (holders)
+      state_.setOrphan(ino, std::move(*holders));
+    else
+      state_.dropOrphan(ino);
   }
   for (auto [pool, change] : useChanges_) {
-    PoolUse& use = state_.poolUse[pool];
-    const PoolUse before = use;
+    PoolUse use = state_.poolUse[pool];
     use.chunks += static_cast<uint64_t>(change.chunks);
     use.inodes += static_cast<uint64_t>(change.inodes);
     use.garbage += static_cast<uint64_t>(change.garbage);
-    if (use != before) txn.put(keys::poolUse(pool), encodePoolUse(use));
+    state_.setPoolUse(pool, use);
   }
-  if (opened_) {
-    txn.put(keys::session(opened_->id), encodeSession(*opened_));
-    state_.sessions[opened_->id].info = *opened_;
-  }
-  if (ended_) {
-    for (uint64_t seq : state_.sessions[*ended_].remembered) txn.del(keys::reply(*ended_, seq));
-    txn.del(keys::session(*ended_));
-    state_.sessions.erase(*ended_);
-  }
+  if (opened_) state_.setSession(*opened_);
+  if (ended_) state_.dropSession(*ended_);
   for (auto& [number, snapshot] : newSnapshots_) {
-    if (!snapshot) {
-      txn.del(keys::snapshot(number));
-      state_.snapshots.erase(number);
-      continue;
-    }
-    if (number > state_.snapshots.last) {
-      state_.snapshots.last = number;
-      txn.put(keys::snapshotHeader(), encodeSnapshotHeader(number));
-    }
-    state_.snapshots.put(std::move(*snapshot));
+    if (snapshot)
+      state_.setSnapshot(std::move(*snapshot));
+    else
+      state_.dropSnapshot(number);
   }
-  state_.parentsFilled = state_.parentsFilled || parentsFilled_;
+  if (parentsFilled_) state_.setParentsFilled();
   for (auto& [dir, schedule] : newSchedules_) {
     if (schedule.everySec != 0)
-      state_.schedules[dir] = std::move(schedule);
+      state_.setSchedule(dir, std::move(schedule));
     else
-      state_.schedules.erase(dir);
+      state_.dropSchedule(dir);
   }
-  const LogIndex index(state_.counters.applied.value + 1);
-  for (const auto& [last, versions] : kept_)
-    txn.put(keys::versionsKept(last, index), encodeKept(versions));
-  if (newCluster_) storeCluster();
+  versions_.finish();
+  if (newCluster_) state_.setCluster(std::move(*newCluster_));
   state_.counters = counters_;
-}
-
-// Writes the records that differ, so that an epoch costs what it changed.
-void OpContext::storeCluster() {
-  Txn& txn = state_.txn;
-  const ClusterMap& before = state_.cluster.map;
-  const ClusterMap& after = newCluster_->map;
-  txn.put(keys::mapHeader(), encodeMapHeader({after.epoch, after.cluster}));
-  if (newCluster_->fenceEpoch != state_.cluster.fenceEpoch)
-    txn.put(keys::mapFence(), encodeFence({newCluster_->fenceEpoch, after.fence}));
-  if (after.rebalancePaused && !before.rebalancePaused)
-    txn.put(keys::mapPause(), encodePause());
-  else if (before.rebalancePaused && !after.rebalancePaused)
-    txn.del(keys::mapPause());
-  if (newCluster_->mapLost && !state_.cluster.mapLost)
-    txn.put(keys::mapLost(), encodePause());
-  else if (state_.cluster.mapLost && !newCluster_->mapLost)
-    txn.del(keys::mapLost());
-  for (const auto& [id, targets] : newCluster_->targets) {
-    auto old = state_.cluster.targets.find(id);
-    if (old == state_.cluster.targets.end() || old->second != targets)
-      txn.put(keys::mapTargets(id), encodeTargets(targets));
-  }
-  for (const auto& [group, away] : newCluster_->away) {
-    auto old = state_.cluster.away.find(group);
-    if (old == state_.cluster.away.end() || old->second != away)
-      txn.put(keys::mapAway(group.first, group.second), encodeAway(away));
-  }
-  for (const auto& [group, away] : state_.cluster.away)
-    if (!newCluster_->away.contains(group)) txn.del(keys::mapAway(group.first, group.second));
-  for (const auto& [id, osd] : after.osds) {
-    const auto* old = before.osd(id);
-    auto record = encodeOsd(osd);
-    if (old == nullptr || encodeOsd(*old) != record) txn.put(keys::mapOsd(id), std::move(record));
-  }
-  auto encoded = [](const ClusterState& cluster, const Pool& pool) {
-    PoolRecord record;
-    record.pool = pool;
-    record.pool.pgs.clear();
-    record.autoDomain = cluster.autoDomain.contains(pool.id);
-    record.pgCount = static_cast<uint32_t>(pool.pgs.size());
-    return encodePool(record);
-  };
-  for (const auto& [id, pool] : after.pools) {
-    const auto* old = before.pool(id);
-    auto record = encoded(*newCluster_, pool);
-    if (old == nullptr || encoded(state_.cluster, *old) != record)
-      txn.put(keys::mapPool(id), std::move(record));
-    for (uint32_t pg = 0; pg < pool.pgs.size(); ++pg) {
-      const auto& group = pool.pgs[pg];
-      if (old == nullptr || !(old->pgs[pg] == group))
-        txn.put(keys::mapGroup(id, PgIndex(pg)), encodeGroup(group));
-    }
-  }
-  for (const auto& [id, osd] : before.osds)
-    if (after.osd(id) == nullptr) txn.del(keys::mapOsd(id));
-  for (const auto& [id, pool] : before.pools) {
-    if (after.pool(id) != nullptr) continue;
-    txn.del(keys::mapPool(id));
-    txn.del(keys::mapTargets(id));
-    for (uint32_t pg = 0; pg < pool.pgs.size(); ++pg) txn.del(keys::mapGroup(id, PgIndex(pg)));
-    txn.del(keys::poolUse(id));
-    state_.poolUse.erase(id);
-  }
-  state_.cluster = std::move(*newCluster_);
 }
 
 std::string OpContext::takeReply() {

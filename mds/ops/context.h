@@ -16,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include "mds/state/kept_versions.h"
 #include "mds/state/state.h"
 
 namespace cairn::mds {
@@ -67,15 +68,12 @@ class OpContext {
   bool isFrozen(const Inode& file, ChunkId chunk) {
     return chunk.value < state_.snapshots.bound(snapshotOf(file.ino));
   }
-  // A record that is about to be changed or deleted, as it is stored, was written after snapshot
-  // `since`: it is kept if a newer one sees it. `of`: the inode that it belongs to.
-  void preserve(InodeId of, const std::string& key, uint64_t since);
-  // Keeps a version for the snapshot `last`.
-  void keep(std::string_view key, uint64_t last, std::string value);
-  void putSnapshot(const Snapshot& snapshot);
-  void setParentsFilled();
+  // Before a record is changed or deleted it is kept here, if snapshotOf() is above its `since`.
+  KeptVersions& versions() { return versions_; }
+  void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
+  void setParentsFilled() { parentsFilled_ = true; }
   // everySec 0: none any more.
-  void putSchedule(InodeId dir, const Schedule& schedule);
+  void putSchedule(InodeId dir, const Schedule& schedule) { newSchedules_[dir] = schedule; }
   void dropSnapshot(uint64_t number) { newSnapshots_[number] = std::nullopt; }
 
   // ---- orphans: inodes with work left to do (state_machine.h) ----
@@ -132,7 +130,6 @@ class OpContext {
   };
   Inode& add(InodeId ino, uint32_t mode);
   Loaded& loaded(const Inode& inode);
-  void storeCluster();
 
   State& state_;
   schema::Command::Reader command_;
@@ -147,8 +144,8 @@ class OpContext {
   std::map<InodeId, Schedule> newSchedules_;
   bool parentsFilled_ = false;
   std::map<InodeId, uint64_t> snapshotOf_;
-  std::map<uint64_t, std::vector<std::string>> kept_;  // versions, by the snapshot they are for
-  std::optional<Error> failure_;                       // of a record that a version depends on
+  KeptVersions versions_{state_};
+  std::optional<Error> failure_;  // of a record that a version depends on
   kj::ArrayPtr<capnp::word> scratch_;
   std::optional<capnp::MallocMessageBuilder> message_;
 };

@@ -14,7 +14,6 @@
 #include <iterator>
 
 #include "mds/ops/ops.h"
-#include "mds/state/keys.h"
 #include "mds/state/records.h"
 
 namespace cairn::mds::ops {
@@ -33,7 +32,7 @@ Result<void> skipChunks(OpContext& ctx, uint64_t to) {
   // Where none was given out since the last jump the two are one.
   if (!foreign->empty() && std::prev(foreign->intervals().end())->second == next)
     from = std::prev(foreign->intervals().end())->first;
-  ctx.state().txn.put(keys::foreign(from), encodeForeign(to));
+  ctx.state().putForeignChunks(from, to);
   next = to;
   return {};
 }

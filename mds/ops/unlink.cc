@@ -5,7 +5,6 @@
 
 #include "mds/ops/chunk_map.h"
 #include "mds/ops/xattrs.h"
-#include "mds/state/keys.h"
 #include "mds/tiering/ops.h"
 
 namespace cairn::mds::ops {
@@ -29,7 +28,7 @@ Result<void> freeXattrs(OpContext& ctx, Inode& inode, size_t& budget) {
   TRY(names);
   for (const auto& name : *names) {
     TRY(preserveXattr(ctx, inode, name));
-    ctx.state().txn.del(keys::xattr(inode.ino, name));
+    ctx.state().eraseXattr(inode.ino, name);
     inode.xattrListBytes -= static_cast<uint32_t>(name.size() + 1);
   }
   inode.xattrCount -= static_cast<uint32_t>(names->size());

@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 
 #include "mds/ops/limits.h"
-#include "mds/state/keys.h"
 #include "mds/state/records.h"
 
 namespace cairn::mds::ops {
@@ -14,13 +13,10 @@ constexpr uint32_t kAccessBits = 0777;
 Result<std::optional<std::string>> find(OpContext& ctx, const Inode& inode, std::string_view name) {
   std::optional<std::string> none;
   if (inode.xattrCount == 0) return none;
-  const auto key = keys::xattr(inode.ino, name);
-  auto record = ctx.state().txn.get(key);
+  auto record = ctx.state().xattr(inode.ino, name);
   TRY(record);
   if (!*record) return none;
-  auto value = decodeXattr(key, **record);
-  TRY(value);
-  return std::optional(std::move(value->value));
+  return std::optional(std::move((*record)->value));
 }
 
 void setAccessBits(Inode& inode, uint32_t bits) {
@@ -30,14 +26,11 @@ void setAccessBits(Inode& inode, uint32_t bits) {
 }  // namespace
 
 Result<void> preserveXattr(OpContext& ctx, const Inode& inode, std::string_view name) {
-  if (ctx.snapshotOf(inode.ino) == 0) return {};
-  const auto key = keys::xattr(inode.ino, name);
-  auto record = ctx.state().txn.get(key);
+  const uint64_t newest = ctx.snapshotOf(inode.ino);
+  if (newest == 0) return {};
+  auto record = ctx.state().xattr(inode.ino, name);
   TRY(record);
-  if (!*record) return {};
-  auto xattr = decodeXattr(key, **record);
-  TRY(xattr);
-  ctx.preserve(inode.ino, key, xattr->since);
+  if (*record && newest > (*record)->since) ctx.versions().keepXattr(inode.ino, name, newest);
   return {};
 }
 
@@ -58,7 +51,7 @@ Result<void> putXattr(OpContext& ctx, Inode& inode, std::string_view name, std::
   }
   if (name == kViewMark) inode.view = inode.isDirectory();
   TRY(preserveXattr(ctx, inode, name));
-  ctx.state().txn.put(keys::xattr(inode.ino, name), encodeXattr(value, ctx.state().snapshots.last));
+  ctx.state().putXattr(inode.ino, name, value);
   ctx.touch(inode);
   return {};
 }
@@ -68,7 +61,7 @@ Result<bool> dropXattr(OpContext& ctx, Inode& inode, std::string_view name) {
   TRY(exists);
   if (!*exists) return false;
   TRY(preserveXattr(ctx, inode, name));
-  ctx.state().txn.del(keys::xattr(inode.ino, name));
+  ctx.state().eraseXattr(inode.ino, name);
   --inode.xattrCount;
   if (name == kViewMark) inode.view = false;
   inode.xattrListBytes -= static_cast<uint32_t>(name.size() + 1);

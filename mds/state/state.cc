@@ -238,6 +238,45 @@ Result<std::optional<ChunkRecord>> State::chunk(InodeId ino, uint32_t index) {
   return std::optional<ChunkRecord>(*chunk);
 }
 
+Result<std::optional<XattrRecord>> State::xattr(InodeId ino, std::string_view name) {
+  const std::string key = keys::xattr(ino, name);
+  auto value = txn.get(key);
+  TRY(value);
+  if (!*value) return std::nullopt;
+  return decodeXattr(key, **value);
+}
+
+Result<std::optional<ChunkRecord>> State::garbage(uint64_t position) {
+  const std::string key = keys::garbage(position);
+  auto value = txn.get(key);
+  TRY(value);
+  if (!*value) return std::nullopt;
+  return decodeChunk(key, **value);
+}
+
+Result<std::vector<std::pair<InodeId, Dentry>>> State::dentriesBehind(InodeId dir, uint64_t cookie,
+                                                                      size_t limit) {
+  std::vector<std::pair<InodeId, Dentry>> out;
+  Result<void> failure;
+  auto visit = [&](std::string_view key, std::string_view value) {
+    const InodeId in(keys::be64(key, 1));
+    const uint64_t at = keys::be64(key, 9);
+    if (out.size() >= limit && (in != dir || at != cookie)) return false;
+    auto entry = decodeDentry(key, value);
+    if (!entry) {
+      failure = fail(std::move(entry).error());
+      return false;
+    }
+    dir = in;
+    cookie = at;
+    out.emplace_back(in, Dentry{std::string(key.substr(17)), entry->ino, entry->type, at});
+    return true;
+  };
+  TRY(txn.scan(std::string(1, keys::kDentry), keys::dentriesFrom(dir, cookie + 1), visit));
+  TRY(failure);
+  return out;
+}
+
 Result<std::vector<Chunk>> State::chunkRecords(InodeId ino, uint32_t from, uint32_t to,
                                                size_t limit) {
   std::vector<Chunk> out;

@@ -91,12 +91,44 @@ struct State {
   Result<std::optional<Inode>> inode(InodeId ino);
   Result<std::optional<DentryRecord>> dentry(InodeId parent, std::string_view name);
   Result<std::optional<ChunkRecord>> chunk(InodeId ino, uint32_t index);
+  Result<std::optional<XattrRecord>> xattr(InodeId ino, std::string_view name);
+  Result<std::optional<ChunkRecord>> garbage(uint64_t position);
+  // Entries of all directories behind this one, each with its directory. At most `limit`, but names
+  // that share a cookie come together.
+  Result<std::vector<std::pair<InodeId, Dentry>>> dentriesBehind(InodeId dir, uint64_t cookie,
+                                                                 size_t limit);
   // Chunk records of `ino` with an index in [from, to), at most `limit`, condemned ones included.
   Result<std::vector<Chunk>> chunkRecords(InodeId ino, uint32_t from, uint32_t to, size_t limit);
   // Ids of chunks that this metadata has never given out, below the next one: others may have, of
   // which this is an older copy (mds/ops/started.cc).
   Result<IntervalSet> foreignChunks();
   Result<std::vector<std::string>> xattrNames(InodeId ino, size_t limit);
+
+  // ---- changes.cc ----
+  // These go to the transaction, and are taken back if the command fails.
+  void putDentry(InodeId dir, std::string_view name, const DentryRecord& entry);
+  void eraseDentry(InodeId dir, std::string_view name);
+  void putChunk(InodeId ino, uint32_t index, const ChunkRecord& record);
+  void eraseChunk(InodeId ino, uint32_t index);
+  void putXattr(InodeId ino, std::string_view name, std::string_view value);
+  void eraseXattr(InodeId ino, std::string_view name);
+  void putGarbage(uint64_t position, ChunkId id, PoolId pool);
+  void eraseGarbage(uint64_t position);
+  void putForeignChunks(uint64_t from, uint64_t to);
+  // These change memory too, which cannot be taken back: for OpContext::finish() alone.
+  void setInode(const Inode& record);
+  void dropInode(InodeId ino);
+  void setOrphan(InodeId ino, std::vector<SessionId> holders);
+  void dropOrphan(InodeId ino);
+  void setPoolUse(PoolId pool, const PoolUse& use);
+  void setSession(const SessionInfo& info);
+  void dropSession(SessionId id);
+  void setSnapshot(Snapshot snapshot);
+  void dropSnapshot(uint64_t number);
+  void setSchedule(InodeId dir, Schedule schedule);
+  void dropSchedule(InodeId dir);
+  void setParentsFilled();
+  void setCluster(ClusterState next);
 
   // ---- versions.cc: what snapshots see ----
   // Of one record, by its key: what snapshot `number` may see of it, if the record says that it was

@@ -54,6 +54,8 @@ def check(path, text, exists):
         generated = target.endswith(".capnp.h") or exists(target + ".in")
         if not generated and not exists(target):
             yield f"{where}: \"{target}\" does not exist"
+        if target == "mds/state/keys.h" and str(path).startswith("mds/ops/"):
+            yield f"{where}: operations build no database keys: add a function to State"
         if target == owner or target.startswith(owner + "/"):
             continue
         if not longest(target, MAY_INCLUDE[owner]):
@@ -73,6 +75,7 @@ def self_test():
         "tools/cairn/a.cc": '#include "osd/store/store.h"\n',
         "mds/b.cc": '#include <common/base/ids.h>\n',
         "mds/c.cc": '#include "ids.h"\n',
+        "mds/ops/a.cc": '#include "mds/state/keys.h"\n',
         "other/a.cc": "",
     }
     for path, text in refused.items():
