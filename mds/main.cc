@@ -5,6 +5,7 @@
 #include "common/daemon/daemon.h"
 #include "common/logging/log.h"
 #include "mds/server/data_directory.h"
+#include "mds/server/inspect.h"
 #include "mds/server/mds.h"
 #include "mds/server/restore.h"
 
@@ -82,6 +83,13 @@ Task<Result<int>> restore(Daemon& daemon, std::string dump) {
   co_return 0;
 }
 
+Task<Result<int>> inspect(Daemon& daemon, std::string directory) {
+  auto problems = inspectMetadata(daemon.env(), directory,
+                                  [](const std::string& line) { std::puts(line.c_str()); });
+  CO_TRY(problems);
+  co_return *problems == 0 ? 0 : 1;
+}
+
 Task<Result<int>> run(Daemon& daemon) {
   auto options = mdsOptions(daemon);
   CO_TRY(options);
@@ -126,15 +134,20 @@ int main(int argc, char** argv) {
   spec.description = "Serves the metadata of a Cairn cluster.";
   spec.section = "mds";
   spec.settings = mdsSettings();
-  std::string dump;
-  spec.addOptions = [&dump](CLI::App& app) {
+  std::string dump, inspected;
+  spec.addOptions = [&](CLI::App& app) {
     app.add_option(
            "--restore", dump,
            "Put the metadata of a dump into mds.data and exit; what is there is moved aside")
         ->type_name("FILE");
+    app.add_option("--inspect", inspected,
+                   "Print and check the records of a stopped server, and exit")
+        ->type_name("DIR")
+        ->excludes("--restore");
   };
-  spec.isErrand = [&dump] { return !dump.empty(); };
-  return runDaemon(argc, argv, spec, [&dump](Daemon& daemon) {
+  spec.isErrand = [&] { return !dump.empty() || !inspected.empty(); };
+  return runDaemon(argc, argv, spec, [&](Daemon& daemon) {
+    if (!inspected.empty()) return mds::inspect(daemon, inspected);
     return dump.empty() ? mds::run(daemon) : mds::restore(daemon, dump);
   });
 }

@@ -10,6 +10,7 @@ mds_sources += files(
   'garbage_collector.cc',
   'group_reports.cc',
   'lease_table.cc',
+  'inspect.cc',
   'leaks.cc',
   'leases.cc',
   'lock_probes.cc',

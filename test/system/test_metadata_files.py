@@ -4,7 +4,7 @@ import os
 import shutil
 import subprocess
 
-from harness import CAIRN, Cluster, check, say, write
+from harness import CAIRN, CAIRN_MDS, Cluster, check, say, write
 
 # What a start writes without changing the metadata: who uses the directory, and LevelDB's diary.
 NOTES = {"lock", "LOCK", "LOG", "LOG.old"}
@@ -31,15 +31,29 @@ with Cluster("metadata_files", osds=1, replicas=1, osd_size="512MiB") as c:
         check(r.returncode == 1 and all(word in r.stderr for word in words), f"refused with {words}: {r}")
         check(listing(mds) == before, f"nothing is changed without {words}")
 
+    def inspect(directory):
+        return subprocess.run([CAIRN_MDS, "--inspect", directory], capture_output=True, text=True, check=False)
+
     def whole():
         with open(f"{c.mount}/file", "rb") as f:
             check(f.read() == b"x" * 100_000, "the file is as it was")
 
     write(f"{c.mount}/file", b"x" * 100_000)
+    write(f"{c.mount}/two\nlines", b"x")
+    c.cairn("snapshot", "create", c.mount, "kept")
+    os.unlink(f"{c.mount}/two\nlines")
+    check(inspect(mds).returncode == 1, "the metadata of a running server is not inspected")
     for _ in range(2):  # a start makes a table of what was in the database's log
         c.down()
         c.up()
     c.down()
+
+    say("--inspect")
+    untouched, shown = listing(mds), inspect(mds)
+    for part in ('\ndentry 1 "file"', " size=100000 ", '\nversion 1 dentry 1 "two\\x0alines"', " 0 problems\n"):
+        check(shown.returncode == 0 and part in shown.stdout, f"{part!r} is shown: {shown.stdout[-2000:]}{shown.stderr}")
+    check(listing(mds) == untouched, "it changes nothing")
+    check("holds no metadata" in inspect(aside).stderr and not os.path.exists(aside), "a directory that is missing")
 
     for name in sorted(listing(mds)):
         if name == "meta/CURRENT":

@@ -1,0 +1,18 @@
+// cairn-mds --inspect: shows and checks the database of a metadata server that does not run.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "common/base/env.h"
+#include "common/base/result.h"
+
+namespace cairn::mds {
+
+// Gives `print` one line for each record, then one for each broken invariant, then a summary.
+// Returns the number of problems. Changes no metadata, and does not replay the command log. Blocks.
+// Errors: kNotFound if `directory` holds no metadata; those of DataDirectory::open and of Kv.
+Result<size_t> inspectMetadata(Env& env, const std::string& directory,
+                               const std::function<void(const std::string&)>& print);
+
+}  // namespace cairn::mds
