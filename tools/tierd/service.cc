@@ -39,7 +39,7 @@ Service::Service(Env& env, Event& stop, Options options)
       mover_(link_, stop,
              {.sharePercent = options_.sharePercent,
               .daemon = true,
-              .wanted = [this] { return health_ && !link_.cluster().paused && !outdated(); },
+              .wanted = [this] { return keepsMoving(); },
               .done = [this](const Move& move, const auto& outcome) { moved(move, outcome); }}),
       reported_(env.reactor),
       lostCopies_(env.metrics.counter("tier_lost_copies", "Copies that a writer made useless.")) {}
@@ -72,6 +72,7 @@ Task<void> Service::report() {
     warned = !reply;
     const Room room(link_.map());
     crowded_ = std::ranges::any_of(policies_, [&](auto& p) { return room.crowded(p.policy.rule); });
+    plannedCrowded_ = plannedCrowded_ && crowded_;
     publishGauges();
     reported_.set();
   }
@@ -127,13 +128,22 @@ bool Service::outdated() const {
   return changed && env_.reactor.now() - planned_ >= std::max<Duration>(walkTook_, 500ms);
 }
 
+// A long plan is cut short, or new evictions and hot files would wait behind all of it.
+bool Service::keepsMoving() const {
+  const Duration lifetime = std::max<Duration>(crowded_ ? 1min : 10min, 20 * walkTook_);
+  return health_ && !link_.cluster().paused && !outdated() &&
+         env_.reactor.now() - planned_ < lifetime;
+}
+
 Task<void> Service::passes() {
   while (!stop_.isSet()) {
     co_await reported_.wait();
     reported_.reset();
     const TimePoint now = env_.reactor.now();
-    const bool due = crowded_ || link_.now() >= dueNs_ || now - planned_ >= options_.interval;
-    const bool rested = now - planned_ >= (crowded_ ? 1 : 9) * walkTook_;
+    // A crowded pool that the last pass could not relieve is no reason to hurry.
+    const bool urgent = crowded_ && lastMove_ > planned_;
+    const bool due = urgent || link_.now() >= dueNs_ || now - planned_ >= options_.interval;
+    const bool rested = now - planned_ >= (urgent ? 1 : 9) * walkTook_;
     if (!health_ || !(outdated() || (due && rested && !policies_.empty()))) continue;
     if (crowded_ && now - lastMove_ < kFreeingDelay) continue;
     if (auto made = co_await plan(); !made) {

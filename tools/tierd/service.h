@@ -37,6 +37,7 @@ class Service {
   void writeReport(schema::TierReport::Builder out) const;
   Task<void> passes();
   [[nodiscard]] bool outdated() const;
+  [[nodiscard]] bool keepsMoving() const;
   Task<Result<void>> loadPolicies();
   Task<Result<void>> plan();
   void moved(const Move& move, const Result<void>& outcome);
