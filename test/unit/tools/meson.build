@@ -4,3 +4,4 @@ test('tools', executable('test_tools', 'chunk_findings_test.cc', 'erasure_code_t
   meson.project_source_root() / 'tools/cairn/erasure_code.cc', dependencies: dep_nbd,
   kwargs: test_program))
 subdir('gateway')
+subdir('tierd')

@@ -1,0 +1,61 @@
+// Tiering in a simulated cluster: an administrator, and cairn-tierd. Called from the test's main
+// flow, like SimCluster; both classes die before the cluster.
+#pragma once
+
+#include <doctest/doctest.h>
+
+#include "test/sim/sim_cluster.h"
+#include "tools/tierd/service.h"
+
+namespace cairn::sim::test {
+
+// Runs `task` to its end, which must be a success.
+template <class T>
+T succeeded(SimNode& node, Task<Result<T>> task) {
+  auto result = node.world().await(node, std::move(task));
+  REQUIRE_MESSAGE(result.has_value(), "it hangs");
+  REQUIRE_MESSAGE(result->has_value(), result->error().text());
+  if constexpr (!std::is_void_v<T>) return std::move(**result);
+}
+
+class TierAdmin {
+ public:
+  explicit TierAdmin(SimCluster& cluster);
+  ~TierAdmin();
+
+  // Of two copies, or of a 2+1 code. Without a class it lies on all OSDs.
+  PoolId makePool(const char* name, bool striped, std::optional<schema::DeviceClass> on = {});
+  void setRule(InodeId dir, const tiering::Rule& rule);
+  // For an hour, so that the layout stays. May fail while the MDS is away.
+  Result<void> pin(InodeId ino, PoolId pool);
+  // The steps of a move of the file's first chunk: begins it and copies, and finishes it.
+  uint64_t copy(InodeId ino, PoolId pool);
+  Errc finish(uint64_t move);
+  // How full the pool is.
+  double percent(PoolId pool);
+  // Of all daemons, in one text.
+  std::string problems();
+
+  SimNode& node;
+  Env env;
+  tiering::Link link;
+
+ private:
+  SimCluster& cluster_;
+};
+
+// Runs from its construction; its destruction is a SIGKILL.
+class SimTierd {
+ public:
+  explicit SimTierd(SimCluster& cluster, unsigned sharePercent = 100);
+  ~SimTierd();
+  [[nodiscard]] uint64_t movedBytes(const char* pool);
+
+ private:
+  SimNode& node_;
+  Env env_;
+  Event stop_;
+  tiering::Service service_;
+};
+
+}  // namespace cairn::sim::test
