@@ -23,3 +23,5 @@ common_lib = static_library('cairn_common', common_sources,
   dependencies: [dep_schema, dep_uring, dep_isal, dep_jerasure, dep_openssl, dep_toml, dep_cli11, dep_leveldb, dep_threads])
 dep_common = declare_dependency(link_with: common_lib, include_directories: root_inc,
   dependencies: [dep_schema, dep_uring, dep_isal, dep_jerasure, dep_openssl, dep_leveldb, dep_threads])
+
+subdir('audit')

@@ -1,0 +1,62 @@
+// The files of the trail: blocks of compressed records, each with a header and a filter
+// (FORMAT.md). Any thread.
+#pragma once
+
+#include <functional>
+#include <optional>
+
+#include "common/audit/record.h"
+
+namespace cairn::audit {
+
+// A block ends with the record that takes its run beyond this size.
+inline constexpr size_t kRunBytes = 256u << 10;
+
+// The name of the file that begins with record `first`, and the reverse.
+std::string fileName(uint64_t first);
+std::optional<uint64_t> firstInFile(std::string_view name);
+
+// What follows from the records of a block and the head before them.
+struct Summary {
+  uint64_t first = 0, last = 0;
+  int64_t oldestUs = 0, newestUs = 0;
+  Digest before{}, after{};  // heads
+  bool operator==(const Summary&) const = default;
+};
+
+struct Contents {
+  Summary summary;
+  std::vector<Record> records;
+  std::vector<Digest> heads;  // after each record
+  std::string filter;
+};
+// Errors: kCorrupt if the run is empty or unreadable, or its numbers have a gap.
+Result<Contents> analyze(const Digest& before, std::string_view run);
+std::string encodeBlock(const Contents& contents, std::string_view run);
+
+// Gives bytes of one file; fewer than `length` only at its end.
+using ReadAt = std::function<Result<std::string>(uint64_t offset, uint64_t length)>;
+
+// A block of a file, as its header describes it.
+struct Block : Summary {
+  static constexpr uint64_t kHeaderBytes = 152;
+  uint64_t offset = 0;
+  uint64_t runBytes = 0, filterBytes = 0, packedBytes = 0, filterCrc = 0, packedCrc = 0;
+
+  [[nodiscard]] uint64_t end() const { return offset + kHeaderBytes + filterBytes + packedBytes; }
+  // Errors: kCorrupt, and those of `read`.
+  [[nodiscard]] Result<std::string> filter(const ReadAt& read) const;
+  [[nodiscard]] Result<std::string> run(const ReadAt& read) const;
+};
+
+struct FileLayout {
+  std::vector<Block> blocks;
+  std::vector<std::string> damage;  // one sentence for each stretch that is no whole block
+};
+// Reads the headers of a file. After damage it goes on at the next intact header.
+Result<FileLayout> readLayout(const ReadAt& read, uint64_t fileBytes);
+
+// "record 7" or "records 7 to 9".
+std::string recordsText(uint64_t first, uint64_t last);
+
+}  // namespace cairn::audit

@@ -1,0 +1,54 @@
+// One record of the audit trail, its bytes (FORMAT.md), and the hash chain over them. Any thread.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/base/result.h"
+
+namespace cairn::audit {
+
+inline constexpr uint32_t kUnknownId = UINT32_MAX;
+// The operation of a record whose `detail` is an encoded Seal.
+inline constexpr std::string_view kSealOp = "seal";
+
+struct Record {
+  uint64_t number = 0;  // from 1, without gaps
+  int64_t timeUs = 0;   // since the Unix epoch, by the clock of the MDS
+  std::string op;
+  Errc outcome = Errc::kOk;
+  uint64_t session = 0;
+  std::string host, mount;  // as the client names them
+  std::string address;      // as the MDS sees it, without the port
+  uint32_t uid = kUnknownId, gid = kUnknownId, loginUid = kUnknownId, pid = 0;
+  std::string process;
+  uint64_t ino = 0;
+  std::string path, newPath;
+  std::string detail;
+  bool operator==(const Record&) const = default;
+
+  [[nodiscard]] std::string encode() const;
+  // Reuses the memory of this record. False if the bytes are no record.
+  [[nodiscard]] bool decode(std::string_view bytes);
+};
+
+// A run is encoded records one after the other, each behind its length.
+void appendToRun(std::string& run, std::string_view record);
+// The views point into `run`. Errors: kCorrupt.
+Result<std::vector<std::string_view>> splitRun(std::string_view run);
+Result<std::vector<Record>> decodeRun(std::string_view run);
+
+// A SHA-256 value, or an Ed25519 key.
+using Digest = std::array<uint8_t, 32>;
+Digest sha256(std::string_view bytes);
+// The head after an encoded record. The head before record 1 is all zeros.
+Digest chain(const Digest& head, std::string_view record);
+std::string_view rawOf(const Digest& digest);
+// The first 32 bytes, filled up with zeros.
+Digest digestIn(std::string_view bytes);
+std::string hexOf(const Digest& digest);
+
+}  // namespace cairn::audit

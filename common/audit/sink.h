@@ -1,0 +1,40 @@
+// A receiver of records as JSON lines: a syslog server over TCP, or a file. One reactor thread, one
+// send() at a time.
+#pragma once
+
+#include <optional>
+
+#include "common/audit/record.h"
+#include "common/base/env.h"
+#include "common/net/network.h"
+
+namespace cairn::audit {
+
+struct Destination {
+  std::string text;                // "syslog://HOST:PORT", or the path of a file
+  std::optional<Endpoint> syslog;  // of the first form
+  static Result<Destination> parse(std::string text);
+};
+
+class Sink {
+ public:
+  // `env` outlives it.
+  Sink(Env& env, Destination to) : env_(env), to_(std::move(to)) {}
+
+  // A file has the records durably when it completes. Syslog acknowledges nothing: after an error,
+  // earlier records may be lost too. The next call connects again. An empty run tests the
+  // connection.
+  Task<Result<void>> send(std::string run);
+  // Ends a send() that waits for a slow server.
+  void stop();
+
+ private:
+  Task<Result<void>> toSyslog(std::string lines);
+
+  Env& env_;
+  const Destination to_;
+  std::unique_ptr<Stream> stream_;
+  bool stopped_ = false;
+};
+
+}  // namespace cairn::audit

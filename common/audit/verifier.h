@@ -1,0 +1,47 @@
+// Checks the files of a trail: checksums, the chain, the filters that searches rely on, the seals,
+// and that the trail contains the seals that are kept elsewhere. One thread.
+#pragma once
+
+#include <deque>
+#include <map>
+
+#include "common/audit/block.h"
+#include "common/audit/seal.h"
+
+namespace cairn::audit {
+
+struct Verdict {
+  std::vector<std::string> problems;  // empty: the trail is whole
+  uint64_t first = 0, last = 0, records = 0, seals = 0;
+  uint64_t unsealed = 0;  // records that are newer than what the newest seal covers
+  int64_t oldestUs = 0, newestUs = 0;
+  std::optional<Seal> newestSeal;
+};
+
+class Verifier {
+ public:
+  // Records before `from` need not be there, and are not checked.
+  explicit Verifier(uint64_t from = 1) : from_(from), next_(from) {}
+
+  // Before the first file: `holder` has a seal with this number and Seal::name().
+  void expect(const std::string& holder, uint64_t number, const std::string& name);
+  // In the order of their first records.
+  void addFile(uint64_t first, std::string_view bytes);
+  Verdict finish();
+
+ private:
+  Result<void> addBlock(const Block& block, const ReadAt& read);
+  void addSeal(const Record& record);
+  // The next record cannot be tied to the ones before.
+  void interrupt();
+
+  const uint64_t from_;
+  uint64_t next_;
+  std::deque<Digest> heads_;  // of the records right before `next_`
+  std::optional<Seal> previous_;
+  std::vector<std::pair<uint64_t, uint64_t>> gaps_;                   // first and last
+  std::map<std::pair<uint64_t, std::string>, std::string> expected_;  // holders, by number and name
+  Verdict verdict_;
+};
+
+}  // namespace cairn::audit
