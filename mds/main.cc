@@ -4,6 +4,7 @@
 
 #include "common/daemon/daemon.h"
 #include "common/logging/log.h"
+#include "common/reactor/uring_reactor.h"
 #include "mds/server/data_directory.h"
 #include "mds/server/inspect.h"
 #include "mds/server/mds.h"
@@ -34,6 +35,12 @@ Result<MdsOptions> mdsOptions(Daemon& daemon) {
   o.server.backup.interval = config.duration("mds.backup_interval");
   o.server.backup.bytes = config.bytes("mds.backup_bytes");
   o.server.gcInterval = config.duration("mds.gc_interval");
+  o.server.audit = {.on = config.boolean("mds.audit"),
+                    .spaceBytes = config.bytes("mds.audit_space"),
+                    .keep = config.duration("mds.audit_keep"),
+                    .refuseWhenFull = config.text("mds.audit_full") == "refuse",
+                    .forward = config.text("mds.audit_forward"),
+                    .secretRandom = systemRandom64};
   o.server.host = Daemon::hostName();
   o.server.pid = Daemon::pid();
   return o;

@@ -87,6 +87,18 @@ constexpr Setting kMds[] = {
      "first, "
      "the newest stays.",
      Unit::kBytes, "10GiB", 0, 1024 * kTi},
+    {"mds.audit", "Whether changes are recorded in the audit trail; see cairn-audit(7).",
+     Unit::kBool, "true"},
+    {"mds.audit_space", "Space for the audit trail, in the directory audit in mds.data.",
+     Unit::kBytes, "10GiB", kMi / 16, kTi / 4},
+    {"mds.audit_keep", "How long records of the audit trail are kept.", Unit::kDuration, "400d",
+     kHour, 36500 * 24 * kHour},
+    {"mds.audit_full",
+     "When mds.audit_space is used up: drop the oldest records, or refuse changes with ENOSPC.",
+     Unit::kChoice, "drop", 0, 0, "drop|refuse"},
+    {"mds.audit_forward",
+     "Where each audit record is also sent as a JSON line: syslog://HOST:PORT (TCP), or a file.",
+     Unit::kText, ""},
     {"mds.gc_interval", "How often deleted chunks are handed to the OSDs to be freed.",
      Unit::kDuration, "1s", 10 * kMs, kHour},
 };

@@ -25,12 +25,13 @@ constexpr std::array kTimeUnits = {
     UnitName{"s", 1'000'000'000},
     UnitName{"min", 60'000'000'000},
     UnitName{"h", 3'600'000'000'000},
+    UnitName{"d", 86'400'000'000'000},
 };
 
 constexpr std::string_view kBytesForm =
     "not a size; write bytes, or a number with KiB, MiB, GiB or TiB, like 64MiB";
 constexpr std::string_view kDurationForm =
-    "not a time; write a number with us, ms, s, min or h, like 250ms";
+    "not a time; write a number with us, ms, s, min, h or d, like 250ms";
 
 std::string_view trim(std::string_view s) {
   while (!s.empty() && s.front() == ' ') s.remove_prefix(1);

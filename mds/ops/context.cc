@@ -145,6 +145,7 @@ Result<bool> OpContext::hasEntry(const Inode& dir, std::string_view name) {
 void OpContext::attach(Inode& dir, std::string_view name, Inode& child) {
   const auto type = static_cast<uint8_t>((child.mode & S_IFMT) >> 12);  // DT_*, as IFTODT(3)
   state_.putDentry(dir.ino, name, {child.ino, type, state_.snapshots.last});
+  if (auto noted = state_.trail.attached(dir.ino, name, child); !noted) failure_ = noted.error();
   ++dir.size;
   if (child.isDirectory()) ++dir.nlink;
   if (!child.isDirectory() && child.nlink != 1) {
@@ -162,6 +163,7 @@ void OpContext::detach(Inode& dir, std::string_view name, const Inode& child) {
     if (entry && *entry && newest > (*entry)->since) versions_.keepDentry(dir.ino, name, newest);
   }
   state_.eraseDentry(dir.ino, name);
+  if (auto noted = state_.trail.detached(dir.ino, name, child); !noted) failure_ = noted.error();
   --dir.size;
   if (child.isDirectory()) --dir.nlink;
 }

@@ -90,7 +90,7 @@ Result<void> dispatch(OpContext& ctx) {
     case Kind::SNAPSHOT_PURGE:
       return snapshotPurge(ctx, m.getSnapshotPurge());
     case Kind::AUDIT:
-      break;
+      return ctx.state().trail.apply(m.getAudit(), ctx.timeNs());
   }
   // Written by a newer program. Every member of this version answers the same, and the log goes on.
   return fail(Errc::kNotSupported, "this MDS does not know that kind of mutation");

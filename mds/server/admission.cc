@@ -5,6 +5,7 @@
 #include "common/base/units.h"
 #include "common/locks/lock_ranges.h"
 #include "common/net/network.h"
+#include "mds/audit/origin.h"
 #include "mds/server/retention.h"
 
 namespace cairn::mds {
@@ -106,6 +107,21 @@ Result<void> checkPool(schema::PoolCreate::Reader p) {
   return {};
 }
 
+Result<void> checkAudit(schema::AuditChange::Reader change, Role role) {
+  if (change.isWatch()) return only(role, Role::ADMIN, "administrators");
+  if (!change.isRead() && !change.isUnlinked()) return onlyLeader();
+  if ((change.isRead() ? change.getRead() : change.getUnlinked()).size() > kMaxPathBytes)
+    return fail(Errc::kNameTooLong, "a path has at most 4096 bytes");
+  return {};
+}
+
+Result<void> checkWriters(capnp::List<schema::Caller>::Reader writers) {
+  constexpr size_t kMaxWriters = 64;
+  if (writers.size() > kMaxWriters) return fail(Errc::kTooBig, "too many writers at once");
+  for (auto writer : writers) TRY(checkCaller(writer));
+  return {};
+}
+
 // Every pointer of the mutation is followed here: a text or list that is none throws now, not while
 // the command is applied.
 Result<void> admitMutation(MdsRequest::Reader request, Role role) {
@@ -150,6 +166,11 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::COMMIT_WRITE:
       if (m.getCommitWrite().getWritten().size() > kMaxChunksAsked)
         return fail(Errc::kTooBig, "too many chunks were written at once");
+      TRY(checkWriters(m.getCommitWrite().getWriters()));
+      break;
+    case Mutation::AUDIT:
+      TRY(checkAudit(m.getAudit(), role));
+      needsSession = !m.getAudit().isWatch();
       break;
     case Mutation::TAIL_CLEANED:
       (void)m.getTailCleaned().getIno();
@@ -314,6 +335,8 @@ std::string_view mutationName(Mutation::Which which) {
       return "snapshot_remove";
     case Mutation::SNAPSHOT_SCHEDULE:
       return "snapshot_schedule";
+    case Mutation::AUDIT:
+      return "audit_change";
     default:
       return "other";
   }
@@ -322,6 +345,7 @@ std::string_view mutationName(Mutation::Which which) {
 }  // namespace
 
 Result<void> admit(MdsRequest::Reader request, Role role) {
+  if (request.hasCaller()) TRY(checkCaller(request.getCaller()));
   switch (request.which()) {
     case MdsRequest::MUTATE:
       return admitMutation(request, role);
@@ -371,6 +395,7 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
     case MdsRequest::SNAPSHOT_SCHEDULES:
     case MdsRequest::SNAPSHOT_CHUNKS:
     case MdsRequest::SNAPSHOTS_OF:
+    case MdsRequest::AUDIT:
     case MdsRequest::BLOCKERS:
       return only(role, Role::ADMIN, "administrators");
     case MdsRequest::CHUNK_LIST:
@@ -458,6 +483,8 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "snapshots_of";
     case MdsRequest::REACH:
       return "reach";
+    case MdsRequest::AUDIT:
+      return "audit";
     default:
       return "other";
   }

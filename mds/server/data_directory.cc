@@ -20,7 +20,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr const char* kOurs[] = {"version", "cluster", "meta", "log", "making"};
+constexpr const char* kOurs[] = {"version", "cluster", "meta", "log", "audit", "making"};
 
 Error whatFailed(int err, const std::string& what) {
   Error e = errnoError(err, what);
@@ -133,7 +133,7 @@ Result<void> DataDirectory::lock() {
 Result<void> DataDirectory::checkEmpty() const {
   std::error_code ec;
   for (const auto& entry : fs::directory_iterator(path_, ec))
-    if (entry.path().filename() == "backup")
+    if (fs::exists(at("backup"), ec))
       return fail(Errc::kNotFound, path_ +
                                        ": the metadata is missing, only dumps of it are left; put "
                                        "it back, or restore the newest dump: cairn mds restore "
@@ -223,7 +223,8 @@ Result<DataDirectory> DataDirectory::openToRestore(const std::string& path, Uuid
   if (ec) return fail(whatFailed(ec.value(), "cannot make the directory " + path));
   bool ours = false;
   for (const char* name : kOurs) ours = ours || fs::exists(d.at(name), ec);
-  ours = ours || fs::exists(d.at("backup"), ec) || fs::exists(d.at("restoring"), ec);
+  ours = ours || fs::exists(d.at("backup"), ec) || fs::exists(d.at("audit"), ec) ||
+         fs::exists(d.at("restoring"), ec);
   if (!ours) TRY(d.checkEmpty());
   TRY(d.lock());
   const auto stored = readText(d.at("cluster"));

@@ -155,6 +155,9 @@ class Leases {
 
   // ---- grants ----
 
+  // Gives Attr.watched. May be empty.
+  std::function<bool(const Inode&)> watched;
+
   // `told` is called whenever a session is granted a write lease, by whatever request.
   void onWriter(std::function<void(InodeId)> told) { table_.onWriter = std::move(told); }
 

@@ -37,4 +37,5 @@ mds_sources += files(
   'unfit_osds.cc',
   'unreached_osds.cc',
   'victims.cc',
+  'watches.cc',
 )

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "mds/audit/auditor.h"
 #include "mds/cluster/placement.h"
 #include "mds/ops/context.h"
 #include "mds/server/server.h"
@@ -308,6 +309,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   const bool repeated = request.getOnlyIfDone() ||
                         (request.getSeq() != 0 && state_.remembers(session, request.getSeq()));
   if (!repeated) CO_TRY(space_.admits(m));
+  if (!repeated) CO_TRY(auditor_->admits(m));
   if (!repeated) CO_TRY(checkNotInView(m));
   if (!repeated && m.isMake() && m.getMake().getOpen()) CO_TRY(sessions_.mayOpen(session, {}));
   if (takesLeases) CO_TRY(checkWriteLease(request, repeated));
@@ -360,7 +362,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
 
   constexpr size_t kAddressWords = 64;
   Draft draft(m.totalSize().wordCount + openBy.size() + 2 * request.getAnswered().size() +
-              damaged.size() + kAddressWords);
+              damaged.size() + kAddressWords + Origin::kWords);
   auto command = draft.command();
   if (!isOutsideSessions(m.which())) {
     command.setSession(session.value);
@@ -371,6 +373,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   command.setOverflowPool(tiering_->overflowPool(m).value);
   command.setOnlyIfDone(request.getOnlyIfDone());
   command.setMutation(m);
+  Origin{request.getCaller(), peer.address()}.write(command);
   if (m.isSessionOpen() && m.getSessionOpen().getAddr().size() == 0)
     command.getMutation().getSessionOpen().setAddr(peer.address().substr(0, 128));
   if (m.isOsdRemove()) {
@@ -396,6 +399,12 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   }
   if (m.isOsdRegister()) peerAt_.at(&peer)->osd = OsdId{static_cast<uint32_t>(idOf(*reply))};
   if (victim) forgetIfGone(victim);
+  if (m.isAudit() && m.getAudit().isWatch() && m.getAudit().getWatch())
+    CO_TRY(co_await announceWatch(callerOf(peer)));
+  if (m.isRename() && isWatched(changed.otherDirectory) && !isWatched(changed.directory)) {
+    auto arrived = state_.lookup(changed.otherDirectory, nameOf(m.getRename().getNewName()));
+    if (arrived && arrived->isDirectory()) recallWatched();
+  }
   if (!takesLeases) co_return answerOf(*reply);
   const bool forWriting = m.isMake() && m.getMake().getOpen();
   auto answer = answerWithLeases(*reply, session, repeated,

@@ -4,6 +4,7 @@
 #include "common/cluster/capacity.h"
 #include "common/logging/log.h"
 #include "common/wire/cluster_key.h"
+#include "mds/audit/auditor.h"
 #include "mds/server/admission.h"
 #include "mds/server/server.h"
 #include "mds/server/status.h"
@@ -103,7 +104,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return schedules();
     case MdsRequest::TIER:
       co_return co_await tiering_->handle(request.getTier().getAs<schema::TierRequest>(),
-                                          callerOf(peer));
+                                          callerOf(peer), {request.getCaller(), peer.address()});
     case MdsRequest::STATFS:
       co_return statfs();
     case MdsRequest::MAP: {
@@ -136,7 +137,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
     case MdsRequest::RECLAIM:
       co_return reclaim(session, request.getReclaim(), peer);
     case MdsRequest::AUDIT:
-      break;
+      co_return co_await auditor_->answer(request.getAudit());
   }
   co_return fail(Errc::kNotSupported, "this metadata server does not know that request");
 }
@@ -374,6 +375,8 @@ Task<Result<OutMessage>> Server::heartbeat(schema::Heartbeat::Reader beat) {
     osds_.resigned(id);
   writeMap(MapEpoch{beat.getMapEpoch()}, rests ? Duration::zero() : options_.osdLease, reply);
   reply.setAdopted(osds_.adopted().value);
+  const std::string& seal = auditor_->publishedSeal();
+  if (!seal.empty()) reply.setSeal(kj::arrayPtr(seal.data(), seal.size()).asBytes());
   co_return out;
 }
 
@@ -410,7 +413,7 @@ Activity Server::activity() const {
   Activity a = Activity::mine(env_.reactor.now());
   for (const auto& [name, op] : metrics_) {
     if (name == "heartbeat" || name == "keepalive" || name == "status" || name == "map") continue;
-    if (name == "tier") continue;
+    if (name == "tier" || name == "audit") continue;
     a.ops += op->latency.count();
     a.opsUs += static_cast<uint64_t>(op->latency.sumSeconds() * 1e6);
   }
@@ -433,6 +436,7 @@ Result<OutMessage> Server::status() {
   }
   if (!backups_.problem().empty()) health.problems.push_back(backups_.problem());
   if (!space_.problem().empty()) health.problems.push_back(space_.problem());
+  for (const std::string& problem : auditor_->problems()) health.problems.push_back(problem);
   if (auto why = osds_.whyNotOut(); !why.empty()) health.problems.push_back(std::move(why));
   const auto disks = osds_.damagedDisks();
   if (auto unreached = unreached_.problems(map, state_.sessions()); !unreached.empty()) {
@@ -454,6 +458,7 @@ Result<OutMessage> Server::status() {
   for (uint32_t i = 0; i < problems.size(); ++i) problems.set(i, health.problems[i].c_str());
   auto told = judgeDisks(map, disks, env_.reactor.wallNow());
   for (const std::string& notice : tiering_->notices()) told.push_back(notice);
+  for (const std::string& notice : auditor_->notices()) told.push_back(notice);
   auto notices = reply.initNotices(static_cast<uint32_t>(told.size()));
   for (uint32_t i = 0; i < notices.size(); ++i) notices.set(i, told[i].c_str());
   auto self = reply.initMds(1)[0];

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/logging/log.h"
+#include "mds/audit/auditor.h"
 #include "mds/server/admission.h"
 #include "mds/server/status.h"
 #include "mds/tiering/service.h"
@@ -60,6 +61,9 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
     env_.log.error("nothing can be changed any more", {{"reason", error.text()}});
     if (options_.onFatal) options_.onFatal(error);
   };
+  auditor_ = std::make_unique<Auditor>(env, state, proposer_, options_.directory + "/audit",
+                                       options_.audit);
+  leases_.watched = [&trail = state.trail()](const Inode& inode) { return trail.watched(inode); };
   tiering_ = std::make_unique<TierService>(
       env, state, proposer_, leases_, sessions_, osds_,
       TierService::Options{.backupDirectory = options_.backup.directory,
@@ -88,6 +92,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
     CO_TRY(made);
     env_.log.info("new cluster", {{"cluster", options_.cluster.text()}});
   }
+  CO_TRY(co_await auditor_->start());
   before_ = state_.map().epoch;
   Draft started;
   started.mutation().setStarted();
@@ -127,6 +132,7 @@ Task<void> Server::close() {
   snapshotRemoved_.set();
   scheduler_.leave();
   orphans_.stop();
+  co_await auditor_->close();  // its commands may wait for a checkpoint
   if (checkpointer_) checkpointer_->stop();
   endDump();
   co_await garbage_.stop();
@@ -395,6 +401,10 @@ void Server::addGauges() {
       [](S s) { return static_cast<double>(s.state_.counts().chunks); });
   add("mds_garbage_chunks", "Deleted chunks whose space was not given back yet",
       [](S s) { return static_cast<double>(s.state_.counts().garbage); });
+  add("mds_audit_records", "Records of the audit trail since the cluster was made",
+      [](S s) { return static_cast<double>(s.state_.trail().last()); });
+  add("mds_audit_problems", "Reasons why the audit trail is not archived or forwarded",
+      [](S s) { return static_cast<double>(s.auditor_->problems().size()); });
   add("mds_log_fullness", "Part of the command log in use, 0 to 1",
       [](S s) { return s.log_->fullness(); });
   add("mds_log_commands", "Commands applied since the cluster was made",

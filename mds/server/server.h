@@ -18,6 +18,8 @@
 #include "common/base/env.h"
 #include "common/metrics/metrics.h"
 #include "common/wire/rpc.h"
+#include "mds/audit/options.h"
+#include "mds/audit/origin.h"
 #include "mds/log/command_log.h"
 #include "mds/server/backups.h"
 #include "mds/server/checkpointer.h"
@@ -39,6 +41,7 @@
 
 namespace cairn::mds {
 
+class Auditor;
 class TierService;
 
 struct ServerOptions {
@@ -57,6 +60,7 @@ struct ServerOptions {
   std::string advertise;          // HOST:PORT, for status
   std::string host;               // this machine's name
   uint32_t pid = 0;
+  AuditOptions audit;
   // Told once when nothing can be changed any more (log or database failed): the daemon must end.
   std::function<void(const Error&)> onFatal;
 };
@@ -92,6 +96,7 @@ class Server final : public RpcHandler {
   [[nodiscard]] const Sessions& sessions() const { return sessions_; }
   [[nodiscard]] const Leases& leases() const { return leases_; }
   [[nodiscard]] const Locks& locks() const { return locks_; }
+  [[nodiscard]] Auditor& auditor() const { return *auditor_; }
   void setAdvertise(std::string advertise) { options_.advertise = std::move(advertise); }
 
  private:
@@ -118,6 +123,10 @@ class Server final : public RpcHandler {
   Result<OutMessage> answerWithLeases(const std::string& reply, SessionId session, bool repeated,
                                       LeaseMode wanted);
   void forgetIfGone(InodeId ino);
+  // watches.cc
+  [[nodiscard]] bool isWatched(InodeId ino);
+  std::vector<InodeId> recallWatched();
+  Task<Result<void>> announceWatch(Caller& caller);
   // access_times.cc
   Task<Answer> accessed(schema::MdsRequest::Reader request);
   void pushAccessed(SessionId session, const std::vector<InodeId>& inodes);
@@ -148,6 +157,7 @@ class Server final : public RpcHandler {
     InodeId dir;
     std::string name;  // empty: the time
     bool scheduled = false;
+    Origin origin = {};
     std::string file = {};  // not empty: only this file of `dir`
   };
   Result<InodeId> checkSnapshot(const Wanted& wanted, bool repeated);
@@ -210,6 +220,7 @@ class Server final : public RpcHandler {
   SpaceWatch space_;
   Backups backups_;
   MapSearch search_;
+  std::unique_ptr<Auditor> auditor_;
   // The newest epoch before this start. An OSD that is met for the first time since then and has
   // acted on a newer map has served newer metadata, of which this is an old copy.
   MapEpoch before_;

@@ -110,8 +110,10 @@ Task<Result<uint64_t>> Server::takeSnapshot(Wanted wanted, Caller& caller,
                    "try again");
 
   if (name.empty()) name = nameAt(env_.reactor.wallNow());
-  Draft draft(64 + (name.size() + wanted.file.size()) / 8 + 2 * request.getAnswered().size());
+  Draft draft(64 + (name.size() + wanted.file.size()) / 8 + 2 * request.getAnswered().size() +
+              Origin::kWords);
   numberLike(request, draft.command());
+  wanted.origin.write(draft.command());
   auto create = draft.mutation().initSnapshotCreate();
   create.setDir(dir.value);
   create.setName(bytesOf(name));
@@ -129,7 +131,10 @@ Task<Result<uint64_t>> Server::takeSnapshot(Wanted wanted, Caller& caller,
 Task<Result<OutMessage>> Server::snapshotCreate(schema::MdsRequest::Reader request, RpcPeer& peer) {
   auto args = request.getMutate().getSnapshotCreate();
   const InodeId dir{args.getDir()};
-  const Wanted wanted{dir, std::string(nameOf(args.getName())), false,
+  const Wanted wanted{dir,
+                      std::string(nameOf(args.getName())),
+                      false,
+                      {request.getCaller(), peer.address()},
                       std::string(nameOf(args.getFile()))};
   std::vector<SessionInfo> expired = state_.sessions();
   const auto number = co_await takeSnapshot(wanted, callerOf(peer), request);
@@ -154,10 +159,12 @@ Task<Result<OutMessage>> Server::changeSnapshots(schema::MdsRequest::Reader requ
   const SessionId session{request.getSession()};
   if (isFilesDirectory(InodeId{m.isMake() ? m.getMake().getParent() : m.getRemove().getParent()}))
     co_return fail(Errc::kReadOnly, "a snapshot is never changed");
+  const Origin origin{request.getCaller(), peer.address()};
   if (m.isMake()) {
     const InodeId list{m.getMake().getParent()};
     const std::string name(nameOf(m.getMake().getName()));
-    CO_TRY(co_await takeSnapshot({liveOf(list), name}, callerOf(peer), request));
+    CO_TRY(co_await takeSnapshot({.dir = liveOf(list), .name = name, .origin = origin},
+                                 callerOf(peer), request));
     auto made = state_.lookup(list, name);
     CO_TRY(made);
     Leases::Grants grants(leases_, session);
@@ -171,8 +178,9 @@ Task<Result<OutMessage>> Server::changeSnapshots(schema::MdsRequest::Reader requ
   if (above && !state_.remembers(session, request.getSeq()) &&
       state_.lookup(InodeId{m.getRemove().getParent()}, name))
     co_return fail(Errc::kPermission, "it is a snapshot of a directory above: remove it there");
-  Draft draft(64 + name.size() / 8 + 2 * request.getAnswered().size());
+  Draft draft(64 + name.size() / 8 + 2 * request.getAnswered().size() + Origin::kWords);
   numberLike(request, draft.command());
+  origin.write(draft.command());
   auto remove = draft.mutation().initSnapshotRemove();
   remove.setDir(dir.value);
   remove.setName(m.getRemove().getName());

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "common/base/assert.h"
+#include "mds/audit/describe.h"
 #include "mds/ops/ops.h"
 #include "mds/state/keys.h"
 
@@ -236,7 +237,10 @@ Result<Applied> Machine::execute(schema::Command::Reader command) {
   state_.txn.mark();
   OpContext ctx(state_, command, scratch_.asPtr());
   Result<void> done;
+  Result<std::vector<audit::Record>> records;
   try {
+    records = describeCommand(state_, command);
+    TRY(records);
     done = ops::dispatch(ctx);
     if (done) done = ctx.preserveInodes();
   } catch (const kj::Exception& e) {
@@ -248,9 +252,11 @@ Result<Applied> Machine::execute(schema::Command::Reader command) {
   if (!done) {
     if (isStorageFailure(done.error().code)) return fail(std::move(done).error());
     state_.txn.rollback();
+    recordOutcome(state_, std::move(*records), done.error().code);
     return failureOf(std::move(done).error());
   }
   ctx.finish();
+  recordOutcome(state_, std::move(*records), Errc::kOk);
   Applied applied;
   applied.reply = ctx.takeReply();
   return applied;

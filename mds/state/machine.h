@@ -49,6 +49,7 @@ class Machine final : public StateMachine {
     return chunks;
   }
   TierRecords tiering() override;
+  AuditTrail& trail() override { return state_.trail; }
   std::vector<std::string> verify() override;
   Result<std::vector<FileChunk>> fileChunks(InodeId ino, uint32_t index, size_t limit) override;
   [[nodiscard]] bool mapLost() const override { return state_.cluster.mapLost; }

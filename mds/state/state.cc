@@ -37,6 +37,7 @@ Result<void> State::load() {
   counters = *decoded;
   TRY(loadSnapshots());
   TRY(loadSessions());
+  TRY(trail.load());
   TRY(loadMap());
   if (counters.old) placeOld();
   TRY(eachRecord(txn, std::string(1, keys::kOrphan),

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "mds/audit/trail.h"
 #include "mds/state/records.h"
 #include "mds/state/txn.h"
 
@@ -78,6 +79,7 @@ struct State {
   // what was deleted.
   std::map<InodeId, std::vector<SessionId>> orphans;
   std::set<InodeId> condemned;  // those among them that have condemned chunks
+  AuditTrail trail{*this};
   Snapshots snapshots;
   bool parentsFilled = false;             // see StateMachine
   std::map<InodeId, Schedule> schedules;  // by directory

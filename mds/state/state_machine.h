@@ -39,6 +39,8 @@
 
 namespace cairn::mds {
 
+class AuditTrail;
+
 // Chunks of a file that a large truncation left behind, to be freed in steps: those at or after
 // index `from` whose id is below `below` (ids grow, so that what was allocated since is spared).
 struct Condemned {
@@ -271,6 +273,9 @@ class StateMachine {
 
   // Rules, pins and lent chunks (mds/tiering/records.h).
   virtual TierRecords tiering() = 0;
+
+  // For queries only (mds/audit/trail.h).
+  virtual AuditTrail& trail() = 0;
 
   // Walks everything and names each broken invariant; for tests.
   virtual std::vector<std::string> verify() = 0;

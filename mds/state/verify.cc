@@ -7,6 +7,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "mds/audit/keys.h"
 #include "mds/state/keys.h"
 #include "mds/state/machine.h"
 #include "mds/tiering/records.h"
@@ -80,6 +81,9 @@ class Verifier {
       case keys::kVersion:
         version(key, value);
         break;
+      case keys::kAudit:
+        if (key.starts_with(keys::kAuditNames)) indexedNames(InodeId(keys::be64(key, 2)));
+        break;
       case keys::kTiering:
         if (key.starts_with(keys::kPolicies))
           with(decodePolicy(key, value), [&](auto& policy) { inodes_.try_emplace(policy.ino); });
@@ -142,6 +146,15 @@ class Verifier {
       default:
         say("unknown record " + keys::text(key));
     }
+  }
+
+  void indexedNames(InodeId ino) {
+    if (!state_.trail.on()) return;
+    with(state_.trail.names().namesOf(ino), [&](auto& names) {
+      for (const NameIndex::Name& n : names)
+        if (auto entry = state_.dentry(n.parent, n.name); !entry || !*entry || (*entry)->ino != ino)
+          say("the audit trail has a wrong name for " + name(ino));
+    });
   }
 
   void version(std::string_view key, std::string_view value) {

@@ -68,16 +68,17 @@ std::set<std::string> TierService::notices() const {
   return all;
 }
 
-Task<Result<OutMessage>> TierService::handle(TierRequest::Reader request, Caller& caller) {
+Task<Result<OutMessage>> TierService::handle(TierRequest::Reader request, Caller& caller,
+                                             Origin origin) {
   CO_TRY(checkTierRequest(request));
   OutMessage out;
   auto reply = out.body<schema::MdsReply>().initTier().initAs<schema::TierReply>();
-  CO_TRY(co_await answer(request, caller, reply));
+  CO_TRY(co_await answer(request, caller, origin, reply));
   co_return out;
 }
 
 Task<Result<void>> TierService::answer(TierRequest::Reader request, Caller& caller,
-                                       schema::TierReply::Builder reply) {
+                                       const Origin& origin, schema::TierReply::Builder reply) {
   switch (request.which()) {
     case TierRequest::STATE:
       co_return state(request.getState(), caller, reply.initState());
@@ -88,7 +89,7 @@ Task<Result<void>> TierService::answer(TierRequest::Reader request, Caller& call
       co_return listForTiering(state_, request.getList(), reply.initListing());
     case TierRequest::SET:
     case TierRequest::PAUSE:
-      co_return co_await change(request, caller);
+      co_return co_await change(request, caller, origin);
     case TierRequest::BEGIN_MOVE:
       co_return co_await moves_.begin(request.getBeginMove(), caller, reply.initMove());
     case TierRequest::RENEW_MOVE:
@@ -166,8 +167,14 @@ Result<void> TierService::policies(TierRequest::Reader request, schema::TierRepl
   return {};
 }
 
-Task<Result<void>> TierService::change(TierRequest::Reader request, Caller& caller) {
-  Draft draft(request.totalSize().wordCount + 16);
+Task<Result<void>> TierService::change(TierRequest::Reader request, Caller& caller,
+                                       const Origin& origin) {
+  Draft draft(request.totalSize().wordCount + 16 + Origin::kWords);
+  // Pins that come and go by themselves are no administration, and get no audit record.
+  const bool automatic =
+      request.isSet() && (request.getSet().isExpire() ||
+                          (request.getSet().isPin() && request.getSet().getPin().getByHeat()));
+  if (!automatic) origin.write(draft.command());
   auto command = draft.mutation().initTier().initAs<schema::TierCommand>();
   std::optional<Leases::Claim> claim;
   if (request.isPause()) {

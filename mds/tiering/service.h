@@ -3,6 +3,7 @@
 
 #include <functional>
 
+#include "mds/audit/origin.h"
 #include "mds/tiering/moves.h"
 #include "mds/tiering/overflow.h"
 
@@ -24,7 +25,8 @@ class TierService {
   Task<Result<void>> start();
   Task<void> run(Event& stopped);
   // Changes are durable when it completes.
-  Task<Result<OutMessage>> handle(schema::TierRequest::Reader request, Caller& caller);
+  Task<Result<OutMessage>> handle(schema::TierRequest::Reader request, Caller& caller,
+                                  Origin origin);
   void disconnected(const Caller& caller);
   // For `cairn status`: what keeps the daemons from moving files.
   [[nodiscard]] std::set<std::string> notices() const;
@@ -38,11 +40,12 @@ class TierService {
     std::vector<std::string> notices = {};
   };
   Task<Result<void>> answer(schema::TierRequest::Reader request, Caller& caller,
-                            schema::TierReply::Builder reply);
+                            const Origin& origin, schema::TierReply::Builder reply);
   Result<void> state(schema::TierRequest::State::Reader args, const Caller& caller,
                      schema::TierReply::State::Builder reply);
   Result<void> policies(schema::TierRequest::Reader request, schema::TierReply::Builder reply);
-  Task<Result<void>> change(schema::TierRequest::Reader request, Caller& caller);
+  Task<Result<void>> change(schema::TierRequest::Reader request, Caller& caller,
+                            const Origin& origin);
 
   Env& env_;
   StateMachine& state_;

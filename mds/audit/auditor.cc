@@ -1,0 +1,237 @@
+#include "mds/audit/auditor.h"
+
+#include <algorithm>
+
+#include "common/config/config.h"
+#include "common/disk/disk.h"
+#include "common/logging/log.h"
+#include "leveldb/env.h"
+#include "mds/audit/sealing_key.h"
+
+namespace cairn::mds {
+namespace {
+
+constexpr Duration kTendInterval = 1s;
+constexpr uint64_t kRecordsPerBlock = 2048;
+constexpr uint32_t kNamesAtOnce = 512;
+constexpr int kSearchSteps = 16;
+
+// Expiry removes whole files: a sixteenth of the space at most.
+uint64_t trailFileBytes(const AuditOptions& o) {
+  return std::min(8 * kMiB, o.spaceBytes / 16);
+}
+
+std::string settingsText(const AuditOptions& o) {
+  return "space " + formatBytes(o.spaceBytes) + ", keep " + formatDuration(o.keep) +
+         ", when full " + (o.refuseWhenFull ? "refuse" : "drop") +
+         (o.forward.empty() ? "" : ", forward " + o.forward);
+}
+
+capnp::Data::Reader trailData(std::string_view bytes) {
+  return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
+}
+
+}  // namespace
+
+Auditor::Auditor(Env& env, StateMachine& state, Proposer& proposer, std::string directory,
+                 AuditOptions options)
+    : env_(env),
+      state_(state),
+      trail_(state.trail()),
+      proposer_(proposer),
+      directory_(std::move(directory)),
+      options_(std::move(options)),
+      tending_(env.reactor),
+      usingFiles_(env.reactor),
+      archive_(env.kv.files(), directory_, trailFileBytes(options_)),
+      stopped_(env.reactor),
+      scope_(env.reactor) {}
+
+Task<Result<void>> Auditor::propose(std::function<void(schema::AuditChange::Builder)> fill) {
+  Draft draft(128 + options_.forward.size() / 8);
+  fill(draft.mutation().initAudit());
+  CO_TRY(co_await proposer_.propose(std::move(draft)));
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Auditor::start() {
+  if (!options_.on && trail_.last() == 0) co_return Result<void>{};
+  if (!options_.forward.empty()) {
+    auto to = audit::Destination::parse(options_.forward);
+    if (!to) co_return fail(Errc::kInvalid, "mds.audit_forward: " + to.error().message);
+    forwarder_.emplace(env_, *to, directory_ + "/forwarded",
+                       [this](AuditSearch& s) { return search(s); });
+  }
+  CO_TRY(co_await env_.disk.makeDirectory(directory_));
+  auto newest = co_await onFiles([&, archived = trail_.archived(), last = trail_.last()] {
+    static_cast<void>(env_.kv.files().CreateDir(directory_));  // the simulator has two filesystems
+    return archive_.open(archived, last);
+  });
+  CO_TRY(newest);
+  // Restored metadata may be behind the files.
+  Result<std::string> seal;
+  if (newest->last > trail_.last())
+    seal = co_await newestSealInFiles(newest->last);
+  else if (newest->last > trail_.archived())
+    CO_TRY(co_await propose([&](auto change) { change.setArchived(newest->last); }));
+  CO_TRY(seal);
+  const uint64_t lastBefore = std::max(newest->last, trail_.last());
+  CO_TRY(co_await propose([&](auto change) {
+    auto start = change.initStart();
+    start.setOn(options_.on);
+    start.setLast(newest->last);
+    start.setHead(trailData(audit::rawOf(newest->after)));
+    start.setSeal(trailData(*seal));
+    start.setSettings(settingsText(options_));
+  }));
+  CO_TRY(co_await list());
+  started_ = true;
+  scope_.spawn(run());
+  scope_.spawn(fillNames());
+  if (forwarder_) scope_.spawn(forwarder_->run(lastBefore));
+  co_return Result<void>{};
+}
+
+Task<Result<std::string>> Auditor::newestSealInFiles(uint64_t last) {
+  AuditSearch search{.query = {.ops = {std::string(audit::kSealOp)}}, .next = last, .limit = 1};
+  CO_TRY(co_await onFiles([&] {
+    while (search.next != 0 && !search.full()) archive_.search(search, last);
+    return Result<void>{};
+  }));
+  auto found = audit::decodeRun(search.found);
+  CO_TRY(found);
+  co_return found->empty() ? "" : found->front().detail;
+}
+
+Task<void> Auditor::close() {
+  stopped_.set();
+  if (forwarder_) forwarder_->stop();
+  co_await scope_.join();
+  static_cast<void>(co_await sealAll());  // after a failure the database keeps the records
+}
+
+Task<void> Auditor::fillNames() {
+  while (trail_.on() && !trail_.names().complete() && !stopped_.isSet())
+    if (!co_await propose([](auto change) { change.setFillNames(kNamesAtOnce); })) break;
+}
+
+Task<void> Auditor::run() {
+  TimePoint sealAt = env_.reactor.now();
+  while (!co_await stopped_.waitFor(kTendInterval)) {
+    const bool due = env_.reactor.now() >= sealAt;
+    if (!due && trail_.last() - trail_.archived() < kRecordsPerBlock) continue;
+    const auto done = co_await tend(due);
+    if (done && due) sealAt = env_.reactor.now() + options_.sealInterval - kTendInterval;
+    if (!done && problem_.empty())
+      env_.log.error("the audit trail is not archived", {{"reason", done.error().text()}});
+    problem_ = done ? "" : done.error().text();
+  }
+}
+
+Task<Result<void>> Auditor::sealAll() {
+  if (!started_) co_return Result<void>{};
+  co_return co_await tend(true);
+}
+
+Task<Result<void>> Auditor::tend(bool sealing) {
+  auto turn = co_await tending_.lock();
+  CO_TRY(co_await env_.disk.makeDirectory(directory_));  // it may have been removed
+  CO_TRY(co_await archive(false));
+  uint64_t first = 0;
+  CO_TRY(co_await onFiles(
+      [&, oldestUs = env_.reactor.wallNow() / 1000 - options_.keep / 1us]() -> Result<void> {
+        TRY(archive_.list());
+        const uint64_t room = options_.spaceBytes - trailFileBytes(options_);
+        first = archive_.firstToKeep(options_.refuseWhenFull ? UINT64_MAX : room, oldestUs);
+        return {};
+      }));
+  // A seal announces the new beginning before files go: otherwise they would count as missing.
+  if (sealing || first != 0) CO_TRY(co_await seal(first));
+  if (first != 0) {
+    CO_TRY(co_await onFiles([&] { return archive_.removeBefore(first); }));
+    env_.log.info("audit records expired", {{"before", first}});
+  }
+  co_return co_await list();
+}
+
+Task<Result<void>> Auditor::list() {
+  auto listing = co_await onFiles([&] { return archive_.list(); });
+  CO_TRY(listing);
+  listing_ = std::move(*listing);
+  co_return Result<void>{};
+}
+
+// Without `all`, records that fill no block stay in the database.
+Task<Result<void>> Auditor::archive(bool all) {
+  const uint64_t last = trail_.last();
+  while (last - trail_.archived() >= (all ? 1 : kRecordsPerBlock)) {
+    auto run = trail_.read(trail_.archived() + 1, last, audit::kRunBytes);
+    CO_TRY(run);
+    CO_TRY(co_await onFiles([&] { return archive_.append(run->before, run->bytes); }));
+    CO_TRY(co_await propose([&](auto change) { change.setArchived(run->last); }));
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<audit::Digest>> Auditor::sealingKey() {
+  audit::Digest fresh;
+  for (uint8_t& byte : fresh)
+    byte =
+        static_cast<uint8_t>(options_.secretRandom ? options_.secretRandom() : env_.random.next());
+  auto secret = co_await onFiles([&, previous = audit::Seal::decode(trail_.seal())] {
+    return advanceSealingKey(env_.kv.files(), directory_ + "/key", previous, fresh);
+  });
+  co_return secret;
+}
+
+// A seal is in the files before its key is destroyed and before OSDs get it. So the files, the key
+// and the OSDs agree even if the database is lost.
+Task<Result<void>> Auditor::seal(uint64_t first) {
+  const auto previous = audit::Seal::decode(trail_.seal());
+  // Of the records after `number`, one is the seal itself.
+  if (!previous || trail_.last() > previous->number + 1 || first > previous->first) {
+    if (published_ != trail_.seal()) CO_TRY(co_await archive(true));
+    auto secret = co_await sealingKey();
+    CO_TRY(secret);
+    audit::Seal next{.cluster = state_.map().cluster,
+                     .first = std::max<uint64_t>(first, previous ? previous->first : 1),
+                     .number = trail_.last(),
+                     .timeUs = env_.reactor.wallNow() / 1000,
+                     .head = trail_.head()};
+    if (previous) next.previous = audit::sha256(trail_.seal());
+    next.sign(*secret);
+    if (previous && next.key != previous->nextKey)
+      env_.log.warning("the sealing key of the audit trail was lost; a new one takes its place");
+    CO_TRY(co_await propose([&](auto change) { change.setSeal(trailData(next.encode())); }));
+  }
+  if (published_ == trail_.seal()) co_return Result<void>{};
+  CO_TRY(co_await archive(true));
+  CO_TRY(co_await sealingKey());
+  published_ = trail_.seal();
+  co_return Result<void>{};
+}
+
+Task<Result<bool>> Auditor::search(AuditSearch& search) {
+  auto ended = [&] { return search.next == 0 || search.next > trail_.last(); };
+  for (int step = 0; step < kSearchSteps && !search.full() && !ended(); ++step) {
+    const uint64_t archived = trail_.archived();
+    if (search.next <= archived) {
+      CO_TRY(co_await onFiles([&] {
+        archive_.search(search, archived);
+        return Result<void>{};
+      }));
+      continue;
+    }
+    uint64_t first = search.next, last = search.next;
+    if (search.oldestFirst)
+      last = std::min(trail_.last(), first + kRecordsPerBlock);
+    else
+      first -= std::min(kRecordsPerBlock, first - archived - 1);
+    auto run = trail_.read(first, last, SIZE_MAX);
+    CO_TRY(run);
+    CO_TRY(co_await onFiles([&] { return search.look(run->bytes); }));
+  }
+  co_return ended();
+}
+
+}  // namespace cairn::mds

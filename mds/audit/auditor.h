@@ -1,0 +1,80 @@
+// The leader's work on the audit trail: it moves records from the database to files, seals them,
+// keeps the files within their bounds, and answers searches. See README.md. One reactor thread.
+#pragma once
+
+#include "mds/audit/archive.h"
+#include "mds/audit/forwarder.h"
+#include "mds/audit/options.h"
+#include "mds/audit/trail.h"
+#include "mds/server/proposer.h"
+
+namespace cairn::mds {
+
+class Auditor {
+ public:
+  // `env`, `state` and `proposer` outlive it.
+  Auditor(Env& env, StateMachine& state, Proposer& proposer, std::string directory,
+          AuditOptions options);
+
+  // After the log was replayed, and before any command that gives a record.
+  Task<Result<void>> start();
+  // Ends the background work, then seals and archives the rest.
+  Task<void> close();
+
+  // Seals all records and writes them to files. Durable when it completes.
+  Task<Result<void>> sealAll();
+  // Continues a search for a bounded time. True: it has reached the end of the trail.
+  Task<Result<bool>> search(AuditSearch& search);
+  // The newest seal that is durable in the files, for OSDs to keep. May be empty.
+  [[nodiscard]] const std::string& publishedSeal() const { return published_; }
+
+  // requests.cc
+  Task<Result<OutMessage>> answer(schema::AuditRequest::Reader request);
+  // kNoSpace if the trail is full and its policy is to refuse.
+  [[nodiscard]] Result<void> admits(schema::Mutation::Reader change) const;
+  // For `cairn status`.
+  [[nodiscard]] std::vector<std::string> problems() const;
+  [[nodiscard]] std::vector<std::string> notices() const;
+
+ private:
+  // Runs `work` on a pool thread, while no other work uses the files. Gives its result.
+  template <class Work>
+  Task<std::invoke_result_t<Work>> onFiles(Work work) {
+    auto turn = co_await usingFiles_.lock();
+    std::invoke_result_t<Work> result;
+    co_await offloaded(env_.reactor, [&] { result = work(); });
+    co_return result;
+  }
+  Task<Result<void>> propose(std::function<void(schema::AuditChange::Builder)> fill);
+  Task<Result<std::string>> newestSealInFiles(uint64_t last);
+  Task<void> run();
+  Task<void> fillNames();
+  Task<Result<void>> tend(bool sealing);
+  Task<Result<void>> archive(bool all);
+  Task<Result<void>> seal(uint64_t first);
+  Task<Result<audit::Digest>> sealingKey();
+  Task<Result<void>> list();
+  [[nodiscard]] std::string whyFull() const;
+  Task<Result<void>> answerSearch(schema::AuditRequest::Search::Reader args,
+                                  schema::AuditReply::Builder reply);
+  Result<void> writeStatus(schema::AuditReply::Builder reply);
+
+  Env& env_;
+  StateMachine& state_;
+  AuditTrail& trail_;
+  Proposer& proposer_;
+  const std::string directory_;
+  const AuditOptions options_;
+  AsyncMutex tending_;  // taken before `usingFiles_`
+  AsyncMutex usingFiles_;
+  AuditArchive archive_;  // through onFiles() only
+  AuditArchive::Listing listing_;
+  std::optional<AuditForwarder> forwarder_;
+  std::string published_;
+  std::string problem_;  // of the last attempt to write the files
+  bool started_ = false;
+  Event stopped_;
+  TaskScope scope_;
+};
+
+}  // namespace cairn::mds

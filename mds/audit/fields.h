@@ -1,0 +1,23 @@
+// Texts for the details of records. They are hashed: a log that is replayed must give the same
+// bytes, so the text for an existing command never changes. Pure functions.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "common/schema/mds.capnp.h"
+
+namespace cairn::mds {
+
+// A command as its schema describes it.
+struct CommandFields {
+  std::string op;      // poolCreate becomes "pool-create"
+  std::string detail;  // "name=cold replicas=2": the fields that do not have their default value
+  uint64_t ino = 0;    // a field named "ino" or "dir"
+};
+CommandFields fieldsOf(schema::Mutation::Reader mutation);
+
+// The value of system.posix_acl_* in the short form of acl(5); "none" if it has no entries.
+std::string aclText(std::string_view value);
+
+}  // namespace cairn::mds

@@ -1,0 +1,40 @@
+// Sends every record to mds.audit_forward, in order. The trail itself is the queue: a receiver that
+// is slow or away holds up no change. Records may be sent twice. One reactor thread.
+#pragma once
+
+#include "common/audit/sink.h"
+#include "common/reactor/sync.h"
+#include "mds/audit/archive.h"
+
+namespace cairn::mds {
+
+class AuditForwarder {
+ public:
+  using Search = std::function<Task<Result<bool>>(AuditSearch&)>;  // as Auditor::search
+  // `positionFile` keeps the number of the last record that has arrived.
+  AuditForwarder(Env& env, const audit::Destination& to, std::string positionFile, Search search);
+
+  // Until stop(). Records after `last` are new, whatever the file says.
+  Task<void> run(uint64_t last);
+  void stop();
+
+  [[nodiscard]] uint64_t sent() const { return sent_; }
+  [[nodiscard]] const std::string& problem() const { return problem_; }
+
+ private:
+  // True: all records are sent.
+  Task<Result<bool>> step();
+  Task<Result<void>> confirm(uint64_t number);
+
+  Env& env_;
+  audit::Sink sink_;
+  const bool acknowledges_;
+  const std::string positionFile_;
+  const Search search_;
+  uint64_t arrived_ = 0, marked_ = 0, sent_ = 0;  // ascending
+  TimePoint markedAt_{};
+  std::string problem_;
+  Event stopped_;
+};
+
+}  // namespace cairn::mds

@@ -1,0 +1,57 @@
+// From an inode to its path. Part of the state machine: every answer is a function of the database
+// alone, whatever is cached. One thread.
+//
+// The index follows the directories only while the trail is on. After the trail is turned on,
+// fill() brings it up to date in steps; until then each entry is checked against its directory.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "common/base/ids.h"
+#include "common/base/result.h"
+
+namespace cairn::mds {
+
+struct Inode;
+struct State;
+
+class NameIndex {
+ public:
+  struct Name {
+    InodeId parent;
+    std::string name;
+    bool operator==(const Name&) const = default;
+  };
+
+  explicit NameIndex(State& state) : state_(state) {}
+  Result<void> load();
+
+  // `child.nlink` counts the name in both cases.
+  Result<void> add(const Inode& child, Name name);
+  Result<void> remove(const Inode& child, const Name& name);
+
+  void beginFill();
+  Result<void> fill(uint32_t limit);
+  [[nodiscard]] bool complete() const { return !cursor_; }
+
+  // The oldest first; at most eight.
+  Result<std::vector<Name>> namesOf(InodeId ino);
+  // A path begins with "#INODE" where the way up is unknown or too long. Requires: no command is
+  // half done, because results are cached.
+  Result<std::string> pathOf(InodeId ino);
+  Result<std::string> pathOf(InodeId directory, std::string_view name);
+
+ private:
+  void store(InodeId ino, const std::vector<Name>& names);
+  Result<void> include(InodeId ino, Name name);
+  Result<std::string> walkUp(InodeId directory);
+
+  State& state_;
+  std::optional<std::string> cursor_;  // the key at which fill() goes on
+  std::unordered_map<InodeId, std::string> directories_;
+};
+
+}  // namespace cairn::mds

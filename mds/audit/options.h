@@ -1,0 +1,22 @@
+// The settings mds.audit*, described in cairn.conf(5).
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "common/base/units.h"
+
+namespace cairn::mds {
+
+struct AuditOptions {
+  bool on = false;
+  uint64_t spaceBytes = 10 * kGiB;
+  Duration keep = 400 * 24h;
+  bool refuseWhenFull = false;
+  Duration sealInterval = 1min;
+  std::string forward = {};  // see audit::Destination
+  // For the first sealing key. Empty: Env::random, which is predictable.
+  std::function<uint64_t()> secretRandom = {};
+};
+
+}  // namespace cairn::mds

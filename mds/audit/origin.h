@@ -1,0 +1,26 @@
+// Where a request came from, on its way into the command that the audit trail records.
+#pragma once
+
+#include <string>
+
+#include "common/base/result.h"
+#include "common/schema/mds.capnp.h"
+
+namespace cairn::mds {
+
+// Valid as long as the request. The default is the leader itself.
+struct Origin {
+  // The room that write() needs in a Draft.
+  static constexpr size_t kWords = 72;
+
+  schema::Caller::Reader caller = {};
+  std::string peer = {};  // HOST:PORT of the connection
+
+  // Requires: checkCaller() has passed.
+  void write(schema::Command::Builder command) const;
+};
+
+// kInvalid if a text is too long. A malformed one throws kj::Exception.
+Result<void> checkCaller(schema::Caller::Reader caller);
+
+}  // namespace cairn::mds

@@ -1,0 +1,189 @@
+#include "mds/audit/trail.h"
+
+#include <algorithm>
+
+#include "common/audit/block.h"
+#include "mds/audit/keys.h"
+#include "mds/ops/context.h"
+#include "mds/state/codec.h"
+#include "mds/state/versions.h"
+
+namespace cairn::mds {
+namespace {
+constexpr uint8_t kTrailVersion = 1;
+constexpr size_t kMaxWatches = 128, kCachedWatchAnswers = 65536;
+}  // namespace
+
+Result<void> AuditTrail::load() {
+  auto header = state_.txn.get(keys::kAuditHeader);
+  TRY(header);
+  if (!*header) return {};
+  Decoder in(**header);
+  if (in.u8() > kTrailVersion)
+    return fail(Errc::kVersion, "the audit trail is of a later release: update cairn-mds");
+  on_ = in.u8() != 0;
+  last_ = in.varint();
+  archived_ = in.varint();
+  head_ = audit::digestIn(in.bytes());
+  seal_ = in.bytes();
+  if (!in.done()) return fail(Errc::kCorrupt, "the header of the audit trail is damaged");
+  // append() does not write the header. A stored record is the input of its own hash.
+  TRY(state_.txn.scan(keys::kAuditRecord, keys::numbered(keys::kAuditRecord, last_ + 1),
+                      [this](std::string_view key, std::string_view value) {
+                        last_ = keys::be64(key, 2);
+                        head_ = audit::sha256(value);
+                        return true;
+                      }));
+  TRY(state_.txn.scan(keys::kAuditWatch, keys::kAuditWatch,
+                      [this](std::string_view key, std::string_view) {
+                        watches_.emplace(keys::be64(key, 2));
+                        return true;
+                      }));
+  return names_.load();
+}
+
+void AuditTrail::append(audit::Record record) {
+  record.number = ++last_;
+  std::string value = record.encode().insert(0, audit::rawOf(head_));
+  head_ = audit::sha256(value);
+  state_.txn.put(keys::numbered(keys::kAuditRecord, last_), std::move(value));
+}
+
+void AuditTrail::note(std::string_view op, std::string detail, int64_t timeNs) {
+  audit::Record record;
+  record.timeUs = timeNs / 1000;
+  record.op = op;
+  record.detail = std::move(detail);
+  append(std::move(record));
+}
+
+// Memory is not rolled back with the transaction: each case checks first and changes afterwards.
+Result<void> AuditTrail::apply(schema::AuditChange::Reader change, int64_t timeNs) {
+  switch (change.which()) {
+    case schema::AuditChange::READ:
+    case schema::AuditChange::UNLINKED:
+      return {};  // the record is their only effect (describe.h)
+    case schema::AuditChange::WATCH:
+      return watch(InodeId(change.getIno()), change.getWatch());
+    case schema::AuditChange::FILL_NAMES:
+      return names_.fill(change.getFillNames());
+    case schema::AuditChange::START:
+      start(change.getStart(), timeNs);
+      break;
+    case schema::AuditChange::SEAL:
+      seal_ = nameOf(change.getSeal());
+      note(audit::kSealOp, seal_, timeNs);
+      break;
+    case schema::AuditChange::ARCHIVED:
+      dropThrough(std::min(change.getArchived(), last_));
+      break;
+    default:
+      return fail(Errc::kNotSupported, "this MDS does not know that change of the audit trail");
+  }
+  Encoder out;
+  out.u8(kTrailVersion).u8(on_ ? 1 : 0).varint(last_).varint(archived_);
+  state_.txn.put(keys::kAuditHeader, out.bytes(audit::rawOf(head_)).bytes(seal_).take());
+  return {};
+}
+
+void AuditTrail::start(schema::AuditChange::Start::Reader args, int64_t timeNs) {
+  const std::string_view head = nameOf(args.getHead()), seal = nameOf(args.getSeal());
+  const std::string settings(textOf(args.getSettings()));
+  if (args.getLast() > last_) {
+    const std::string undone = audit::recordsText(last_ + 1, args.getLast());
+    dropThrough(last_);
+    last_ = archived_ = args.getLast();
+    head_ = audit::digestIn(head);
+    seal_ = seal;
+    note("mds-restore", "the changes of " + undone + " are undone", timeNs);
+  }
+  if (args.getOn()) note("mds-start", settings, timeNs);
+  if (args.getOn() && !on_) names_.beginFill();
+  if (!args.getOn() && on_) note("audit-off", "", timeNs);
+  on_ = args.getOn();
+}
+
+void AuditTrail::dropThrough(uint64_t number) {
+  while (archived_ < number) state_.txn.del(keys::numbered(keys::kAuditRecord, ++archived_));
+}
+
+Result<AuditTrail::Run> AuditTrail::read(uint64_t first, uint64_t last, size_t bytes) {
+  Run run;
+  run.last = first - 1;
+  TRY(state_.txn.scan(keys::kAuditRecord, keys::numbered(keys::kAuditRecord, first),
+                      [&](std::string_view key, std::string_view value) {
+                        if (keys::be64(key, 2) != run.last + 1 || value.size() < sizeof run.before)
+                          return false;
+                        if (++run.last == first) run.before = audit::digestIn(value);
+                        audit::appendToRun(run.bytes, value.substr(sizeof run.before));
+                        return run.last < last && run.bytes.size() < bytes;
+                      }));
+  if (run.last < last && run.bytes.size() < bytes)
+    return fail(Errc::kCorrupt, "the metadata lacks audit record " + std::to_string(run.last + 1));
+  return run;
+}
+
+Result<void> AuditTrail::attached(InodeId directory, std::string_view name, const Inode& child) {
+  if (!on_) return {};
+  return names_.add(child, {directory, std::string(name)});
+}
+
+Result<void> AuditTrail::detached(InodeId directory, std::string_view name, const Inode& child) {
+  if (child.isDirectory() && !belowWatch_.empty()) belowWatch_.clear();
+  if (!on_) return {};
+  return names_.remove(child, {directory, std::string(name)});
+}
+
+// ---- Watched directories ----
+
+Result<void> AuditTrail::watch(InodeId directory, bool on) {
+  if (on && !on_) return fail(Errc::kInvalid, "the audit trail is off; set mds.audit = true");
+  auto inode = state_.inode(directory);
+  TRY(inode);
+  if (!*inode || !(*inode)->isDirectory())
+    return fail(Errc::kNotDirectory, "only a directory outside of snapshots can be watched");
+  if (!on && !watches_.contains(directory))
+    return fail(Errc::kNotFound, "the directory has no watch of its own; see: cairn audit status");
+  std::set<InodeId> kept;  // without directories that were removed since
+  if (on) kept.insert(directory);
+  for (InodeId other : watches_) {
+    auto there = state_.inode(other);
+    TRY(there);
+    if (*there && other != directory) kept.insert(other);
+    state_.txn.del(keys::numbered(keys::kAuditWatch, other.value));
+  }
+  if (kept.size() > kMaxWatches)
+    return fail(Errc::kNoSpace,
+                std::to_string(kMaxWatches) +
+                    " directories are watched already; watch one above them instead");
+  for (InodeId ino : kept)
+    state_.txn.put(keys::numbered(keys::kAuditWatch, ino.value),
+                   Encoder().u8(kTrailVersion).take());
+  watches_ = std::move(kept);
+  belowWatch_.clear();
+  return {};
+}
+
+bool AuditTrail::belowWatch(InodeId directory) {
+  if (belowWatch_.size() == kCachedWatchAnswers) belowWatch_.clear();
+  auto [answer, isNew] = belowWatch_.try_emplace(directory, true);
+  while (isNew && !watches_.contains(directory)) {
+    if (directory == kRootInode) return answer->second = false;
+    auto inode = state_.inode(directory);
+    if (!inode || !*inode) break;
+    directory = (*inode)->parent;
+  }
+  return answer->second;
+}
+
+// A file of a snapshot counts as lying in the live directory.
+bool AuditTrail::watched(const Inode& inode) {
+  if (watches_.empty() || !on_) return false;
+  if (inode.isDirectory()) return belowWatch(liveOf(inode.ino));
+  if (liveOf(inode.parent)) return belowWatch(liveOf(inode.parent));
+  auto names = names_.namesOf(liveOf(inode.ino));
+  return !names || names->size() < inode.nlink ||
+         std::ranges::any_of(*names, [this](const auto& name) { return belowWatch(name.parent); });
+}
+
+}  // namespace cairn::mds

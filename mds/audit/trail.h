@@ -1,0 +1,66 @@
+// The part of the audit trail that belongs to the state machine: the head of the chain, the records
+// that are not archived yet, the newest seal, and the watched directories. It changes only inside
+// apply(), in the transaction of the commands. One thread.
+#pragma once
+
+#include <set>
+
+#include "common/audit/record.h"
+#include "common/schema/mds.capnp.h"
+#include "mds/audit/name_index.h"
+
+namespace cairn::mds {
+
+class AuditTrail {
+ public:
+  explicit AuditTrail(State& state) : state_(state), names_(state) {}
+  Result<void> load();
+
+  // ---- inside apply() ----
+  Result<void> apply(schema::AuditChange::Reader change, int64_t timeNs);
+  // Gives the record its number.
+  void append(audit::Record record);
+  // A directory entry was added, or is about to be removed.
+  Result<void> attached(InodeId directory, std::string_view name, const Inode& child);
+  Result<void> detached(InodeId directory, std::string_view name, const Inode& child);
+
+  // ---- queries ----
+  [[nodiscard]] bool on() const { return on_; }
+  [[nodiscard]] uint64_t last() const { return last_; }
+  [[nodiscard]] const audit::Digest& head() const { return head_; }
+  // Records up to this one have left the database.
+  [[nodiscard]] uint64_t archived() const { return archived_; }
+  // Encoded; empty before the first.
+  [[nodiscard]] const std::string& seal() const { return seal_; }
+  [[nodiscard]] NameIndex& names() { return names_; }
+  [[nodiscard]] const std::set<InodeId>& watches() const { return watches_; }
+  // Whether reads of the inode are recorded. In doubt they are.
+  bool watched(const Inode& inode);
+
+  struct Run {
+    audit::Digest before{};
+    uint64_t last = 0;
+    std::string bytes;
+  };
+  // Records from `first` to `last`, or until they exceed `bytes`.
+  // Requires: archived() < first <= last <= last().
+  Result<Run> read(uint64_t first, uint64_t last, size_t bytes);
+
+ private:
+  void start(schema::AuditChange::Start::Reader args, int64_t timeNs);
+  Result<void> watch(InodeId directory, bool on);
+  void note(std::string_view op, std::string detail, int64_t timeNs);
+  void dropThrough(uint64_t number);
+  bool belowWatch(InodeId directory);
+
+  State& state_;
+  NameIndex names_;
+  bool on_ = false;
+  uint64_t last_ = 0, archived_ = 0;
+  audit::Digest head_{};
+  std::string seal_;
+  std::set<InodeId> watches_;
+  std::unordered_map<InodeId, bool> belowWatch_;  // a cache
+};
+
+}  // namespace cairn::mds
