@@ -37,6 +37,7 @@ MdsLink::MdsLink(Env& env, MdsLinkOptions options, Store& store, MapState& map)
       store_(store),
       map_(map),
       held_(store),
+      seals_(env.reactor, store),
       interval_(options_.retryEvery),
       beating_(env.reactor),
       wake_(env.reactor) {
@@ -212,6 +213,7 @@ Task<Result<void>> MdsLink::beat() {
   }
   CO_TRY(co_await held_.keep(*map_.map()));
   map_.renew(map_.epoch(), sentAt, lease, MapEpoch{news.getAdopted()});
+  seals_.offer({news.getSeal().begin(), news.getSeal().end()});
   interval_ = std::clamp<Duration>(lease / 5, 20ms, 1s);
   if (map_.leased()) noteJoined();
   co_return Result<void>{};
@@ -304,6 +306,7 @@ Task<void> MdsLink::close() {
   poke();
   for (auto& c : clients_) co_await c->close();
   auto guard = co_await beating_.lock();  // whoever waited for it has seen closed_
+  co_await seals_.close();
 }
 
 Task<Result<ClusterMap>> askMap(Env& env, std::vector<Endpoint> mds, Duration patience,

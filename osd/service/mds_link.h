@@ -21,6 +21,7 @@
 // clang-format on
 #include "common/wire/rpc.h"
 #include "osd/service/held_map.h"
+#include "osd/service/kept_seals.h"
 #include "osd/service/map_state.h"
 #include "osd/store.h"
 
@@ -128,6 +129,7 @@ class MdsLink final : public MapSource {
   std::vector<std::unique_ptr<RpcClient>> clients_;  // one per MDS
   size_t current_ = 0;                               // the one that answered last
   HeldMap held_;
+  KeptSeals seals_;
   bool tellHeld_ = false;  // the MDS wants to know the newest map that we have acted on
   bool enrolled_ = false, joined_ = false, closed_ = false;
   Duration interval_;

@@ -19,6 +19,7 @@ osd_sources += files(
   'group_table.cc',
   'healer.cc',
   'held_map.cc',
+  'kept_seals.cc',
   'map_state.cc',
   'mds_link.cc',
   'member_calls.cc',

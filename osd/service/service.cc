@@ -336,8 +336,13 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
       out.body<schema::OsdReply>().setNone();
       co_return out;
     }
-    case schema::OsdRequest::SEALS:
-      break;
+    case schema::OsdRequest::SEALS: {
+      auto seals = store_.note(kSealsNote);
+      CO_TRY(seals);
+      OutMessage out;
+      out.body<schema::OsdReply>().setSeals(kj::arrayPtr(seals->data(), seals->size()).asBytes());
+      co_return out;
+    }
     case schema::OsdRequest::PLACES:
       co_return co_await timed(probe_.places, clock,
                                fromStore(places(ctx, body.getPlaces(), peer.identity())));
