@@ -267,6 +267,8 @@ uint64_t File::pushOut() {
 // ---- Committing ----
 
 Task<Result<void>> File::commit(bool sizeOnly) {
+  // Data is not acknowledged as durable before the audit trail has its writer.
+  if (!writers_.empty()) sizeOnly = false;
   // Direct writes inside the file do not wait for commits of its times. A chunk that was replaced
   // counts as growth: until the MDS knows, what was written into it is not the file's.
   if (sizeOnly && !state_.grown() && !chunks_.anyReplaced()) co_return Result<void>{};

@@ -111,7 +111,8 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
 }
 
 void File::noteWriter(Handle& handle) {
-  if (!std::exchange(handle.wrote, true)) writers_.push_back(handle.opener);
+  if (!std::exchange(handle.wrote, true) && handle.opener != Caller())
+    writers_.push_back(handle.opener);
 }
 
 Result<void> File::stillIn(SessionId accepted) const {
