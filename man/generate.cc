@@ -114,7 +114,7 @@ like \(dq64MiB\(dq or \(dq1.5GiB\(dq.
 .TP
 .I time
 Text with a unit:
-.BR us ", " ms ", " s ", " min " or " h ,
+.BR us ", " ms ", " s ", " min ", " h " or " d ,
 like \(dq250ms\(dq.
 .TP
 .I path

@@ -11,8 +11,10 @@ cairn_sources = files(
 cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc')
 cairn_sources += files('cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')
 
+cairn_sources += files('cairn/audit.cc', 'cairn/audit_query.cc', 'cairn/audit_search.cc', 'cairn/audit_verify.cc')
+
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.
 cairn_sources += files('cairn/sync.cc')
 cairn = executable('cairn', cairn_sources, include_directories: root_inc,
-  dependencies: [dep_common, dep_client_fuse, dep_client_views, dep_nbd, dep_tierd, dep_cli11, dep_json], install: true,
+  dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_nbd, dep_tierd, dep_cli11, dep_json], install: true,
   override_options: edge_options + ['unity=on', 'unity_size=100'])

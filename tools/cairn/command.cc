@@ -10,8 +10,10 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "client/core/mds_codec.h"
 #include "client/fuse/mount_table.h"
 #include "common/base/text.h"
+#include "common/daemon/daemon.h"
 #include "common/disk/uring_disk.h"
 #include "common/kv/kv.h"
 #include "common/logging/log.h"
@@ -109,6 +111,11 @@ int runInWorld(const std::function<Task<Result<void>>(Env&, UringReactor&)>& bod
   return 1;
 }
 
+void nameThisProcess(schema::Caller::Builder caller) {
+  client::writeCaller(client::ownCaller(), caller);
+  caller.setHost(Daemon::hostName());
+}
+
 MdsConnection::MdsConnection(Env& env, std::vector<Endpoint> servers)
     : env_(env), servers_(std::move(servers)) {
   for (const auto& s : servers_) {
@@ -124,7 +131,9 @@ Task<Result<InMessage>> MdsConnection::ask(std::function<void(schema::MdsRequest
   std::string names;
   for (auto& client : clients_) {
     OutMessage m;
-    fill(m.body<schema::MdsRequest>());
+    auto request = m.body<schema::MdsRequest>();
+    nameThisProcess(request.initCaller());
+    fill(request);
     auto reply = co_await client->call(std::move(m), timeout);
     if (reply || !reply.error().retryable()) co_return reply;
     last = reply.error();

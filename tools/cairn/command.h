@@ -50,6 +50,9 @@ std::string timeText(int64_t ns);
 // One line per failure, the same shape everywhere.
 void printError(const Error& error);
 
+// For the audit trail.
+void nameThisProcess(schema::Caller::Builder caller);
+
 // A connection to the metadata servers for asking. close() before it dies.
 class MdsConnection {
  public:

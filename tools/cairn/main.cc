@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "common/daemon/daemon.h"
+#include "tools/cairn/audit.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/tier.h"
 
@@ -37,6 +38,7 @@ int main(int argc, char** argv) {
   addMdsCommand(app, exitCode);
   addSnapshotCommand(app, exitCode);
   tier::addCommand(app, exitCode);
+  addAuditCommand(app, exitCode);
   addKeyCommand(app, exitCode);
   addViewCommand(app, exitCode);
   try {

@@ -130,6 +130,7 @@ Result<std::vector<Endpoint>> locate(Request& request) {
 Task<Result<void>> withLink(Env& env, std::vector<Endpoint> servers, const Request& request,
                             Action action) {
   Link link(env, servers);
+  link.nameCaller = nameThisProcess;
   auto done = co_await link.refresh();
   if (done) done = co_await action(link, request);
   co_await link.close();

@@ -74,7 +74,8 @@ Task<Result<InodeId>> findDirectory(Filesystem& fs) {
 Task<Result<InodeId>> makeDirectory(Filesystem& fs) {
   auto found = co_await findDirectory(fs);
   if (found || found.error().code != Errc::kNotFound) co_return found;
-  auto made = co_await fs.mkdir(kRootInode, std::string(kDirectory), 0700, {});
+  auto made =
+      co_await fs.mkdir(kRootInode, std::string(kDirectory), 0700, {.caller = client::ownCaller()});
   if (made) co_return made->ino;
   if (made.error().code != Errc::kExists) co_return fail(made.error());
   co_return co_await findDirectory(fs);  // another command was quicker
@@ -116,6 +117,7 @@ Task<Result<void>> shape(Session s, const VolumeCommand& o, uint64_t size, Inode
   const InodeId ino = file.attr.ino;
   client::AttrChange change;
   change.size = size;
+  change.caller = client::ownCaller();
   CO_TRY(co_await s.fs.setattr(ino, change));
   if (!o.pool.empty()) {
     // The MDS makes the first chunk with the file: in the pool of other new files.
@@ -123,7 +125,7 @@ Task<Result<void>> shape(Session s, const VolumeCommand& o, uint64_t size, Inode
                                    std::min(size, kChunkSize)));
     CO_TRY(co_await setPool(s, ino, o.pool));
   }
-  auto named = co_await s.fs.link(ino, directory, o.name);
+  auto named = co_await s.fs.link(ino, directory, o.name, client::ownCaller());
   if (!named && named.error().code == Errc::kExists)
     co_return fail(Errc::kExists, o.name + ": there is a volume of this name already");
   CO_TRY(named);
@@ -136,7 +138,7 @@ Task<Result<void>> create(Session s, const VolumeCommand& o) {
   CO_TRY(size);
   auto directory = co_await makeDirectory(s.fs);
   CO_TRY(directory);
-  auto file = co_await s.fs.tmpfile(*directory, 0600, {}, O_WRONLY);
+  auto file = co_await s.fs.tmpfile(*directory, 0600, {.caller = client::ownCaller()}, O_WRONLY);
   CO_TRY(file);
   auto done = co_await shape(s, o, *size, *directory, *file);
   co_await s.fs.release(file->handle);
@@ -171,6 +173,7 @@ Task<Result<void>> resize(Session s, const VolumeCommand& o) {
   }
   client::AttrChange change;
   change.size = *size;
+  change.caller = client::ownCaller();
   auto done = co_await s.fs.setattr(found->file.ino, change);
   if (alone) co_await s.fs.release(alone);
   CO_TRY(done);
@@ -184,7 +187,7 @@ Task<Result<void>> remove(Session s, const VolumeCommand& o) {
   CO_TRY(found);
   auto alone = co_await takeAlone(s, o.name, found->file.ino);
   CO_TRY(alone);
-  auto done = co_await s.fs.unlink(found->directory, o.name);
+  auto done = co_await s.fs.unlink(found->directory, o.name, client::ownCaller());
   co_await s.fs.release(*alone);
   co_return done;
 }

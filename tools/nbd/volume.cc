@@ -64,7 +64,8 @@ Task<Result<void>> Volume::open() {
   auto file = co_await find(*fs_, options_.file);
   CO_TRY(file);
   ino_ = file->ino;
-  auto opened = co_await fs_->open(ino_, options_.readOnly ? O_RDONLY : O_WRONLY | O_DIRECT);
+  auto opened = co_await fs_->open(ino_, options_.readOnly ? O_RDONLY : O_WRONLY | O_DIRECT, false,
+                                   client::ownCaller());
   CO_TRY(opened);
   handle_ = opened->handle;
   auto locked = co_await own(env_, *fs_, options_.filesystem.mds, ino_, handle_,
@@ -116,7 +117,7 @@ Task<Result<uint64_t>> Volume::size() {
 }
 
 Task<Result<std::shared_ptr<client::Handle>>> Volume::openReader() {
-  auto opened = co_await fs_->open(ino_, O_RDONLY);
+  auto opened = co_await fs_->open(ino_, O_RDONLY, false, client::ownCaller());
   CO_TRY(opened);
   co_return opened->handle;
 }

@@ -53,7 +53,9 @@ Task<Result<InMessage>> Link::askMds(std::function<void(schema::MdsRequest::Buil
   for (size_t tried = 1; !closed_; ++tried) {
     const size_t asked = current_;
     OutMessage message;
-    fill(message.body<schema::MdsRequest>());
+    auto request = message.body<schema::MdsRequest>();
+    if (nameCaller != nullptr) nameCaller(request.initCaller());
+    fill(request);
     auto reply = co_await servers_[asked]->call(std::move(message), kMdsTimeout);
     if (reply)
       barrier_ = std::max(barrier_, MapEpoch(reply->body<schema::MdsReply>().getBarrier()));

@@ -28,6 +28,9 @@ schema::TierReply::Reader tierReply(const InMessage& message);
 
 class Link {
  public:
+  // Names the caller of each request, for the audit trail. May be null.
+  void (*nameCaller)(schema::Caller::Builder) = nullptr;
+
   struct Cluster {
     std::shared_ptr<const ClusterMap> map = std::make_shared<ClusterMap>();
     bool paused = false;

@@ -1,0 +1,34 @@
+// What the subcommands of `cairn audit` share. See cairn-audit(7).
+#pragma once
+
+#include <optional>
+
+#include "tools/cairn/command.h"
+
+namespace cairn::tools {
+
+void addAuditCommand(CLI::App& app, int& exitCode);
+
+// As they were typed.
+struct AuditArguments {
+  Target target;
+  std::string path, user, host, since, until, to, directory;
+  std::vector<std::string> ops, seals;
+  uint64_t inode = 0, from = 0, limit = 0;
+  bool json = false, follow = false;
+};
+
+// Each gives the exit code.
+int searchAudit(AuditArguments arguments, bool exporting);
+int verifyAudit(const AuditArguments& arguments);
+int withAuditServer(const Target& target,
+                    const std::function<Task<Result<void>>(Env&, MdsConnection&)>& action);
+
+Task<Result<InMessage>> askAudit(MdsConnection& mds,
+                                 std::function<void(schema::AuditRequest::Builder)> fill);
+
+inline std::string_view auditBytes(capnp::Data::Reader data) {
+  return {data.asChars().begin(), data.size()};
+}
+
+}  // namespace cairn::tools
