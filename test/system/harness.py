@@ -167,7 +167,8 @@ class Cluster:
         It serves when this returns."""
         with open(f"/proc/{self.pid('mds')}/cmdline", encoding="utf-8") as f:
             words = f.read().split("\0")[:-1]
-        words = words[:words.index("--ready-fd")]
+        if "--ready-fd" in words:
+            words = words[:words.index("--ready-fd")]
         for setting in settings:
             words += ["--set", setting]
         self.kill("mds")

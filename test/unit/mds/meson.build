@@ -10,3 +10,5 @@ subdir('cluster')
 subdir('server')
 test('mds', executable('test_mds', mds_tests, dependencies: dep_mds, kwargs: test_program),
   timeout: 600)
+
+subdir('audit')

@@ -1,0 +1,194 @@
+#!/usr/bin/env python3
+"""The audit trail on real mounts: users, paths, rights, watched reads, receivers, bounds, and tampering."""
+import base64
+import glob
+import json
+import os
+import pathlib
+import shutil
+import socket
+import subprocess
+
+from harness import CAIRN, Cluster, check, eventually, need, say, sh, write
+
+USER = 4321
+
+
+def run(c, *words):
+    return subprocess.run([CAIRN, "audit", *words, "--data", c.data], capture_output=True, text=True, timeout=120,
+                          check=False)
+
+
+def lines(c, *words):
+    return [json.loads(line) for line in c.admin("audit", *words).splitlines()]
+
+
+def search(c, *words):
+    return lines(c, "search", "--json", *words)
+
+
+def state(c):
+    return json.loads(c.admin("audit", "status", "--json"))
+
+
+def verify(c, *words):
+    result = run(c, "verify", "--json", *words)
+    verdict = json.loads(result.stdout)
+    check(verdict["whole"] == (result.returncode == 0), result)
+    return verdict
+
+
+def whole(c, *words):
+    verdict = verify(c, *words)
+    check(verdict["whole"], verdict)
+    return verdict
+
+
+def as_user(directory, command):
+    sh(command, cwd=directory, user=USER, group=USER + 1, extra_groups=[])
+
+
+def removal(c, second):
+    say("rm -rf on one of two mounts")
+    os.chmod(c.mount, 0o777)
+    as_user(c.mount, "mkdir old old/a old/b && touch old/a/1 old/a/2 old/b/3 tree2 && mv old tree")
+    as_user(second, "rm -rf tree tree2")
+    found = search(c, "--path", c.mount + "/tree", "--op", "unlink,rmdir", "--since", "2d")
+    check(sorted(r["path"] for r in found) == ["/tree" + p for p in ("", "/a", "/a/1", "/a/2", "/b", "/b/3")], found)
+    check(found[0]["path"] == "/tree", "the newest record is not the first")
+    check({(r["uid"], r["gid"], r["process"], r["mount"], r["host"], r["address"], r["outcome"]) for r in found} ==
+          {(USER, USER + 1, "rm", second, socket.gethostname(), "127.0.0.1", "ok")}, found)
+    check(len(search(c, "--user", str(USER), "--host", socket.gethostname(), "--path", "a/[12]", "-n", "3")) == 3, "-n")
+    for nothing in (["--user", "77"], ["--host", "elsewhere"], ["--until", "1d"], ["--path", "/tre"]):
+        check(not search(c, *nothing), nothing)
+    print(c.admin("audit", "search", "--op", "rename,rmdir"), end="")
+
+
+def changes(c):
+    say("rights, data, failures, odd names and administration")
+    sh("umask 22; mkdir d; echo x >d/f; chmod 600 d/f; chown 5:6 d/f; setfacl -m u:7:r d/f; ln d/f d/g; rm d/f;"
+       "truncate -s 1 d/g; ! rmdir d", cwd=c.mount)
+    found = [(r["op"], r["path"], r.get("detail"), r["process"]) for r in reversed(search(c, "--path", "/d/*"))]
+    check(found == [("create", "/d/f", "mode 0644", "sh"), ("write", "/d/f", None, "sh"),
+                    ("chmod", "/d/f", "mode 0644 -> 0600", "chmod"), ("chown", "/d/f", "uid 0 -> 5, gid 0 -> 6", "chown"),
+                    ("setacl", "/d/f", "access none -> u::rw-,u:7:r--,g::---,m::r--,o::---", "setfacl"),
+                    ("link", "/d/f", None, "ln"), ("unlink", "/d/f", None, "rm"),
+                    ("truncate", "/d/g", "size 2 -> 1", "truncate")], found)
+    check("not empty" in search(c, "--op", "rmdir")[0]["outcome"], "a failure is not recorded")
+
+    odd = b'/a\n"\\\x1b\xff'
+    os.mkdir(c.mount.encode() + odd)
+    check(base64.b64decode(search(c, "--op", "mkdir")[0]["path_base64"]) == odd, "the bytes of a name are lost")
+    check(c.admin("audit", "search", "--op", "mkdir", "-n", "1")[:-1].isprintable(), "a name is not quoted")
+
+    c.admin("pool", "create", "cold", "--replicas", "1")
+    c.cairn("snapshot", "create", c.mount + "/d", "first")
+    c.admin("tier", "pause")
+    found = search(c, "--op", "pool-create,snapshot-create,tier-pause")
+    check([(r["uid"], r["process"]) for r in found] == [(0, "cairn")] * 3, found)
+    check(found[1]["path"] == "/d" and "name=cold replicas=1" in found[2]["detail"], found)
+    for bad in (["--op", "delete"], ["--since", "2026-02-30"], ["--user", "no such"], ["--to", "udp://x:1"]):
+        result = run(c, "export", *bad)
+        check(result.returncode == 2 and bad[1] in result.stderr, result)
+
+
+def reads(c, second):
+    say("watched reads")
+    sh("echo x >free; echo x >late; ln d/g outside", cwd=c.mount)
+    with open(second + "/d/g", "rb"), open(second + "/late", "rb"):  # the next opens need no request
+        c.cairn("audit", "watch", c.mount + "/d", "--reads")
+        sh("cat free late d/g outside d/.snap/first/g; mv late d; cat d/late", cwd=second)
+    check(state(c)["watched"] == ["/d"], state(c))
+    c.cairn("audit", "unwatch", c.mount + "/d")
+    sh("cat d/g", cwd=c.mount)
+    found = [(r["path"], r["process"], r["uid"], r.get("detail")) for r in search(c, "--op", "read")]
+    check(found == [("/d/late", "cat", 0, None), ("/d/g", "cat", 0, "in snapshot first")] + [("/d/g", "cat", 0, None)] * 2,
+          found)
+
+
+def receivers(c):
+    say("kill -9, export, and a syslog server that drops its connection")
+    before = lines(c, "export")
+    check([r["event"]["sequence"] for r in before] == list(range(1, len(before) + 1)), "numbers have gaps")
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(60)
+        c.set_mds(f"mds.audit_forward=syslog://127.0.0.1:{server.getsockname()[1]}")
+        server.accept()[0].close()
+        with server.accept()[0] as connection, connection.makefile(encoding="utf-8") as stream:
+            connection.settimeout(60)
+            check([json.loads(stream.readline().split(" ", 7)[7]) for _ in before] == before, "syslog got other records")
+    copy = pathlib.Path(c.root, "copy.jsonl")
+    with subprocess.Popen([CAIRN, "audit", "export", "--follow", "--to", copy, "--data", c.data]) as follower:
+        try:
+            eventually(copy.exists, "the export begins")
+            os.mkdir(c.mount + "/followed")
+            eventually(lambda: b'"/followed"' in copy.read_bytes(), "the export follows")
+        finally:
+            follower.kill()
+
+
+def bounds(c):
+    say("a full trail refuses changes, or drops its oldest records")
+    c.set_mds("mds.audit_forward=", "mds.audit_space=64KiB", "mds.audit_full=refuse")
+    while state(c)["bytes"] < 65536:
+        for _ in range(4):
+            os.symlink(os.urandom(2000).hex(), f"{c.mount}/{os.urandom(8).hex()}")
+        whole(c)
+    check("No space" in sh("! rm free 2>&1", cwd=c.mount), "a full trail lets a change pass")
+    check(any("mds.audit_space" in p for p in c.status()["problems"]), "status does not name the setting")
+    c.set_mds("mds.audit_full=drop")
+    os.unlink(c.mount + "/free")
+    check(whole(c)["first"] > 1 and state(c)["bytes"] <= 65536, state(c))
+
+
+def tampering(c):
+    say("damage")
+    files = [pathlib.Path(p) for p in sorted(glob.glob(c.data + "/mds/audit/*.trail"))]
+    for path, spoil, word in ((files[0], None, "missing"), (files[2], None, "missing"), (files[-1], None, "cut"),
+                              (files[1], lambda b: b[:-9] + bytes([b[-9] ^ 4]) + b[-8:], files[1].name),
+                              (files[-1], lambda b: b[:-1], "cut")):
+        good = path.read_bytes()
+        path.unlink()
+        if spoil:
+            write(path, spoil(good))
+        verdict = verify(c)
+        check(any(word in p for p in verdict["problems"]), (word, verdict))
+        write(path, good)
+    whole(c, "--dir", c.data + "/mds/audit", "--seal", whole(c)["seal"])
+
+    say("an old copy of the metadata and the trail takes their place")
+    c.down()
+    sh(["cp", "-a", c.data + "/mds", c.root + "/old"])
+    c.up()
+    os.mkdir(c.mount + "/secret")
+    whole(c)
+    newest = pathlib.Path(max(glob.glob(c.data + "/mds/audit/*.trail")))
+    good = newest.read_bytes()
+    write(newest, good[:-1])
+    eventually(lambda: any("osd.1" in p for p in verify(c)["problems"]), "the OSD has the newest seal")
+    write(newest, good)
+    c.down()
+    shutil.rmtree(c.data + "/mds")
+    os.rename(c.root + "/old", c.data + "/mds")
+    c.up()
+    check(any("osd.1" in p for p in verify(c)["problems"]), "the OSD's seal does not show it")
+
+
+def main():
+    need("setfacl")
+    with Cluster("audit", osds=1, replicas=1) as c:
+        second = c.root + "/second"
+        os.mkdir(second)
+        c.cairn("mount", c.status()["mds"][0]["addr"], second)
+        try:
+            removal(c, second)
+            changes(c)
+            reads(c, second)
+        finally:
+            sh(["umount", second])
+        receivers(c)
+        bounds(c)
+        tampering(c)
+
+
+main()
