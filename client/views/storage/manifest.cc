@@ -77,11 +77,9 @@ Task<Result<bool>> ManifestFile::wasCompacted() {
 
 Task<Result<ManifestPtr>> ManifestFile::current() {
   auto guard = co_await reading_.lock();
-  if (known_ && files_.fs.stillTrue(files_.directory, knownUnder_)) co_return known_;
   auto expected = co_await wasCompacted();
   CO_TRY(expected);
   while (true) {
-    const Filesystem::Stamp stamp = files_.fs.stamp(files_.directory);
     auto attr = co_await files_.fs.lookup(files_.directory, kManifestName);
     if (!attr) {
       if (attr.error().code != Errc::kNotFound) co_return fail(attr.error());
@@ -99,7 +97,6 @@ Task<Result<ManifestPtr>> ManifestFile::current() {
       known_ = std::make_shared<Manifest>(std::move(*manifest));
       knownIno_ = attr->ino;
     }
-    knownUnder_ = stamp;
     co_return known_;
   }
 }
@@ -108,12 +105,7 @@ Task<Result<void>> ManifestFile::publish(Manifest next, std::shared_ptr<Handle> 
   auto former = co_await current();
   CO_TRY(former);
   next.generation = (*former)->generation + 1;
-  auto replaced = co_await files_.replace(kManifestName, encodeManifest(next), lock);
-  {
-    auto guard = co_await reading_.lock();
-    knownUnder_ = {};
-  }
-  CO_TRY(replaced);
+  CO_TRY(co_await files_.replace(kManifestName, encodeManifest(next), lock));
   std::ranges::sort(next.tables);
   for (const TableId id : (*former)->tables)
     if (!std::ranges::binary_search(next.tables, id))

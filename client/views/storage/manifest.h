@@ -42,7 +42,6 @@ class ManifestFile {
   AsyncMutex reading_;
   ManifestPtr known_;
   InodeId knownIno_;
-  Filesystem::Stamp knownUnder_;  // of the directory
 };
 
 }  // namespace cairn::client::views::storage

@@ -78,8 +78,8 @@ class CompactFile final : public OpenItem {
   Database& database_;
 };
 
-// Sequential reads go on in the part that they have loaded, so a late sample never doubles or tears
-// a line for them. Any other read, and the read after the end of the file, starts from fresh data.
+// Sequential reads go on in the part that they have loaded. Any other read, and a read at the end
+// of that part, starts from fresh data.
 class LinesFile final : public ReadOnlyItem {
  public:
   LinesFile(Database& database, TreePath path)
