@@ -88,6 +88,13 @@ Task<Result<std::optional<std::string>>> Tables::get(TableId table, std::string 
   co_return std::string(cursor.value());
 }
 
+Task<void> Tables::preload(std::vector<TableId> ids) {
+  std::vector<Task<Result<NodePtr>>> roots;
+  for (const TableId table : ids)
+    if (!cached({table, kRoot})) roots.push_back(root(table));
+  if (roots.size() > 1) co_await whenAll(files_.env.reactor, std::move(roots));
+}
+
 Task<Result<void>> TableCursor::enter(size_t page) {
   leaf_.reset();
   page_ = page;

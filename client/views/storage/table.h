@@ -16,6 +16,8 @@ class Tables {
   Tables(Files& files, size_t cacheBytes) : files_(files), cacheBytes_(cacheBytes) {}
 
   Task<Result<std::optional<std::string>>> get(TableId table, std::string key);
+  // Opens the tables at once, ahead of reading them in turn. Errors are left to those reads.
+  Task<void> preload(std::vector<TableId> ids);
   void setCacheBytes(size_t bytes) { cacheBytes_ = bytes; }
 
  private:

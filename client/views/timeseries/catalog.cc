@@ -56,6 +56,18 @@ uint64_t Run::sizeBytes() const {
   return sum;
 }
 
+std::vector<TableId> StoredDay::blocksOf(SeriesId series, TimeRange range) const {
+  std::vector<TableId> tables;
+  for (const auto& [window, runs] : windows) {
+    if (!range.overlaps(TimeRange::ofWindow(window))) continue;
+    for (const Run& run : runs)
+      if (auto block = std::ranges::lower_bound(run.blocks, series, {}, &Block::lastColumn);
+          block != run.blocks.end())
+        tables.push_back(block->table);
+  }
+  return tables;
+}
+
 uint64_t Catalog::sizeBytes() const {
   uint64_t sum = std::reduce(indexBytes.begin(), indexBytes.end());
   for (const auto& [number, day] : days) {

@@ -29,6 +29,9 @@ struct StoredDay {
   std::map<Window, std::vector<Run>> windows;  // the oldest run first; no list is empty
   Run rollups;
   bool rolledUp = false;  // `rollups` covers all samples of `windows`
+
+  // The block of each run in the range at which a reader of the series starts.
+  [[nodiscard]] std::vector<TableId> blocksOf(SeriesId series, TimeRange range) const;
 };
 
 struct Catalog {

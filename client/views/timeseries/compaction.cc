@@ -55,8 +55,10 @@ Task<Result<void>> Compaction::rollUpDay(Day day) {
   CO_TRY(present);
   RunReader former(store_.tables, stored.rollups);
   std::vector<WindowReader> windows;
-  if (!stored.rolledUp)
+  if (!stored.rolledUp) {
+    co_await store_.tables.preload(stored.blocksOf(0, {}));
     for (const auto& [window, runs] : stored.windows) windows.emplace_back(store_.tables, runs);
+  }
   RunWriter writer(store_.files, store_.geometry.blockBytes);
   Points points;
   for (const SeriesId series : *present) {

@@ -36,13 +36,21 @@ Task<Result<Compaction::DaySets>> Compaction::writeRuns(Segment& segment) {
       if (pacer_.spent(to - from)) CO_TRY(co_await pacer_.pause());
     }
   }
-  for (auto& [window, writer] : writers) {
-    auto run = co_await writer.finish();
-    CO_TRY(run);
-    run->lastLog = catalog_.firstLog;
-    StoredDay& stored = catalog_.days[window / kWindowsPerDay];
-    stored.windows[window].push_back(std::move(*run));
-    stored.rolledUp = false;
+  // An import of one year has 4,380 windows, and each block waits for an fsync.
+  constexpr size_t kRunsAtOnce = 32;
+  while (!writers.empty()) {
+    std::vector<Task<Result<Run>>> finishing;
+    for (auto at = writers.begin(); at != writers.end() && finishing.size() < kRunsAtOnce; ++at)
+      finishing.push_back(at->second.finish());
+    auto runs = co_await whenAll(store_.files.env.reactor, std::move(finishing));
+    for (Result<Run>& run : runs) {
+      CO_TRY(run);
+      run->lastLog = catalog_.firstLog;
+      const Window window = writers.extract(writers.begin()).key();
+      StoredDay& stored = catalog_.days[window / kWindowsPerDay];
+      stored.windows[window].push_back(std::move(*run));
+      stored.rolledUp = false;
+    }
     CO_TRY(co_await pacer_.pause());
   }
   co_return added;

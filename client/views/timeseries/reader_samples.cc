@@ -63,6 +63,8 @@ Task<Result<std::map<SeriesId, Points>>> Reader::samples(SeriesSet series, TimeR
     auto present = co_await index_.seriesOfDay(day->first);
     CO_TRY(present);
     *present &= series;
+    if (present->isEmpty()) continue;
+    co_await index_.tables.preload(day->second.blocksOf(present->minimum(), range));
     for (const auto& [window, runs] : day->second.windows) {
       if (!range.overlaps(TimeRange::ofWindow(window))) continue;
       WindowReader blocks(index_.tables, runs);
