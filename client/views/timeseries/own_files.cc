@@ -10,10 +10,12 @@ constexpr const char* kGoodSettingsName = "settings";  // in .cairn
 constexpr uint64_t kMaxSettingsBytes = 64 * kKiB;
 
 // Empty if the file is missing, or if an editor replaces or truncates it at this moment.
-Task<Result<std::string>> readSettingsText(storage::Files& files, const char* name) {
+Task<Result<std::string>> readSettingsText(storage::Files& files, const char* name,
+                                           bool* isPublic = nullptr) {
   auto attr = co_await files.fs.lookup(files.directory, name);
   if (attr ? !S_ISREG(attr->mode) : attr.error().code == Errc::kNotFound) co_return "";
   CO_TRY(attr);
+  if (isPublic != nullptr) *isPublic = (attr->mode & S_IROTH) != 0;
   auto text = co_await files.read(attr->ino, 0, std::min(attr->size, kMaxSettingsBytes));
   if (!text && (text.error().code == Errc::kStale || text.error().code == Errc::kCorrupt))
     co_return "";
@@ -38,7 +40,8 @@ Task<Result<void>> OwnFiles::create() {
 
 Task<Result<void>> OwnFiles::reloadSettings() {
   auto guard = co_await reloading_.lock();
-  auto text = co_await readSettingsText(files_, kSettingsName);
+  bool isPublic = false;
+  auto text = co_await readSettingsText(files_, kSettingsName, &isPublic);
   CO_TRY(text);
   if (*text == text_ && textIsGood_) co_return Result<void>{};
   auto saved = co_await readSettingsText(store_.files, kGoodSettingsName);
@@ -52,16 +55,20 @@ Task<Result<void>> OwnFiles::reloadSettings() {
   // it.
   if (settings_ != former && !co_await store_.files.replace(kGoodSettingsName, *text))
     textIsGood_ = false;
-  if (!parsed && !text->empty() && *text != text_)
-    co_await report(Refusals::one(kSettingsName,
-                                  parsed.error().message + "; the former settings stay in force"));
+  if (!parsed && !text->empty() && *text != text_) {
+    // The reason quotes the file.
+    const std::string reason =
+        isPublic ? parsed.error().message
+                 : "the file is wrong (details are given if all users may read it)";
+    co_await report(Refusals::one(kSettingsName, reason + "; the former settings stay in force"));
+  }
   text_ = std::move(*text);
   co_return Result<void>{};
 }
 
 Task<void> OwnFiles::report(Refusals refusals) {
   Env& env = files_.env;
-  auto noted = co_await noteRefused(env, files_.fs, files_.directory, files_.owner,
+  auto noted = co_await noteRefused(env, files_.fs, files_.directory,
                                     describeRefused(refusals, env.reactor.wallNow()));
   if (!noted)
     env.log.warning("refused lines cannot be listed in rejected.jsonl",

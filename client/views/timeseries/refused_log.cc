@@ -4,6 +4,7 @@
 
 #include <cstdio>
 
+#include "client/views/state_directory.h"
 #include "client/views/timeseries/names.h"
 
 namespace cairn::client::views::timeseries {
@@ -61,11 +62,18 @@ std::string describeRefused(const Refusals& refusals, WallNs now) {
   return out;
 }
 
-Task<Result<void>> noteRefused(Env& env, Filesystem& fs, InodeId directory, Maker owner,
-                               std::string text) {
+Task<Result<void>> noteRefused(Env& env, Filesystem& fs, InodeId directory, std::string text) {
+  auto view = co_await fs.getattr(directory);
+  CO_TRY(view);
+  const Maker owner = ownerOf(*view);
   constexpr int kFlags = O_WRONLY | O_APPEND;
   Result<Filesystem::Opened> opened = fail(Errc::kNotFound);
   auto there = co_await fs.lookup(directory, kRefusedName);
+  // The mount must not lend its rights for a file that a user has moved or linked to this name.
+  if (there && (!S_ISREG(there->mode) || there->nlink != 1 || there->uid != owner.uid)) {
+    CO_TRY(co_await fs.unlink(directory, kRefusedName));
+    there = fail(Errc::kNotFound);
+  }
   if (there) {
     const bool full = there->size > kMostBytes;
     opened = co_await fs.open(there->ino, kFlags | (full ? O_TRUNC : 0));
@@ -78,8 +86,10 @@ Task<Result<void>> noteRefused(Env& env, Filesystem& fs, InodeId directory, Make
   auto written = co_await fs.write(
       opened->handle, 0,
       env.buffers.copyOf({reinterpret_cast<const uint8_t*>(text.data()), text.size()}));
+  // Only fsync clears the error of an earlier write, which would fail every later append.
+  auto synced = co_await fs.fsync(opened->handle);
   co_await fs.release(opened->handle);
-  co_return written;
+  co_return written ? synced : written;
 }
 
 }  // namespace cairn::client::views::timeseries

@@ -16,7 +16,6 @@ inline constexpr const char* kRefusedName = "rejected.jsonl";
 std::string describeRefused(const Refusals& refusals, WallNs now);
 
 // Appends to the file in `directory`. Above 16 MiB it begins anew.
-Task<Result<void>> noteRefused(Env& env, Filesystem& fs, InodeId directory, Maker owner,
-                               std::string text);
+Task<Result<void>> noteRefused(Env& env, Filesystem& fs, InodeId directory, std::string text);
 
 }  // namespace cairn::client::views::timeseries
