@@ -19,9 +19,11 @@ class InputFile final : public OpenItem {
     text.append(reinterpret_cast<const char*>(data.data()), data.size());
     const size_t end = text.rfind('\n') + 1;
     // Of a line that is too long, only enough is kept to refuse it.
-    rest_ = text.substr(end, kMaxLineBytes + 2);
+    std::string rest = text.substr(end, kMaxLineBytes + 2);
     text.resize(end);
     auto taken = co_await take(std::move(text));
+    // After a failure of the store, the program may repeat the write.
+    if (taken || taken.error().code == Errc::kInvalid) rest_ = std::move(rest);
     failed_ = !taken;
     co_return taken;
   }
