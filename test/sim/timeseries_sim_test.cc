@@ -1,7 +1,7 @@
 // A time series view against a model. Its logs and blocks are tiny, so that failures meet rotation
 // and compaction.
 #include "client/views/timeseries/names.h"
-#include "client/views/timeseries/tree.h"
+#include "client/views/timeseries/open_files.h"
 #include "test/sim/seeds.h"
 #include "test/sim/timeseries_view.h"
 
@@ -192,6 +192,29 @@ TEST_CASE("time series: a writer revives a series whose name has left the index"
   CHECK(view.content(1) == model);
 }
 
+TEST_CASE("time series: a sample of an expiring day is refused or reaches the roll-ups") {
+  SeriesView view(1, {.osds = 1, .replicas = 1}, {.logs = {.logBytes = 64 * kKiB}});
+  int64_t accepted = 0;
+  const auto write = [&] {
+    const Content late{{seriesNamed("up", 0), {{kMidnightMs - 9 * kDayMs + accepted, 1}}}};
+    const bool taken = view.must(0, view.database(0).append(SeriesView::batchOf(late))).count == 0;
+    accepted += taken ? 1 : 0;
+    return taken;
+  };
+  view.setSettings(R"({"retention": "1d"})");
+  REQUIRE(write());
+  const auto compacted = view.cluster.clientNode(1).start(view.database(1).compact());
+  while (!compacted->has_value()) write();
+  CHECK_FALSE(write());
+  view.must(1, view.database(1).compact());
+  CHECK(view.content(1).empty());
+  const auto hours = view.must(1, view.database(1).store().read([](auto& reader) {
+    return reader.rollups(0, 0, timeseries::kLastDay);
+  }));
+  CHECK(accepted > 1);
+  CHECK(hours.at(0).figures[timeseries::Rollup::kCount] == accepted);
+}
+
 TEST_CASE("time series: blocks stay below their limit, and retention works in a full pool") {
   constexpr uint64_t kBlockLimit = 150 * kKiB;
   SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},
@@ -215,13 +238,20 @@ TEST_CASE("time series: blocks stay below their limit, and retention works in a 
     while (view.attempt(0, database.store().files.replace("filler" + std::to_string(fillers),
                                                           std::string(size, 'x'))))
       ++fillers;
-  Content fresh{{seriesNamed("up", 0), {{kMidnightMs + kDayMs, 1}}}};
-  const auto refused = view.attempt(0, database.append(SeriesView::batchOf(fresh)));
+  const Content fresh{{seriesNamed("up", 0), {{kMidnightMs + kDayMs, 12}}}};
+  const auto input = timeseries::openInput(database);
+  const auto write = [&](std::string_view text) {
+    return view.attempt(
+        0, input->write(database.env().buffers.copyOf(client::views::storage::bytesOf(text))));
+  };
+  const std::string rest = "2 " + std::to_string(kMidnightMs + kDayMs) + "\nnext 3";
+  REQUIRE(write("up{host=\"0\"} 1"));
+  const auto refused = write(rest);
   REQUIRE_FALSE(refused);
   CHECK(refused.error().code == Errc::kNoSpace);
   static_cast<SimClock&>(view.cluster.clientNode(0).reactor().clock()).setWallOffset(24h);
   view.cluster.world.run(30s);
-  view.must(0, database.append(SeriesView::batchOf(fresh)));
+  CHECK(write(rest));
   CHECK(view.content(0) == fresh);
 }
 

@@ -57,6 +57,10 @@ def retention(view, there):
     check(sorted(os.listdir(f"{there}/aged/{{}}")) == ["1h", "latest"], "old samples are dropped")
     check(lines(f"{there}/aged/{{}}/1h/{year}") == [(str(old), "2", "4", "6", "2")], "their roll-ups stay")
     refused(f"echo 'aged 1 {old}' | cat >> {view}/input.prom", "Invalid argument")
+    sh(f"echo mine > {view}/other.txt && ln -f {view}/other.txt {view}/rejected.jsonl")
+    refused(f"echo 'kept 1 {now * 2}' | cat >> {view}/input.prom", "Invalid argument")
+    check("max_future" in sh(f"cat {there}/rejected.jsonl"), "a time far ahead is refused")
+    check(sh(f"cat {view}/other.txt") == "mine\n", "a file that is linked as rejected.jsonl is not written")
     sh(f"echo 'fourth 1' >> {view}/input.prom && rm -r {there}")
 
 

@@ -96,13 +96,19 @@ Task<Result<void>> Appender::write(const Turn& turn) {
   }
 }
 
+TimeRange Appender::acceptedTimes() const {
+  const int64_t nowMs = store_.files.env.reactor.wallNow() / 1'000'000;
+  return {store_.catalog().firstOpenDay * kDayMs,
+          nowMs + static_cast<int64_t>(own_.settings().maxFutureMs)};
+}
+
 std::string Appender::encodeFromCache(const Turn& turn) {
-  const int64_t firstMs = store_.catalog().firstRawDay * kDayMs;
+  const TimeRange accepted = acceptedTimes();
   samples_.clear();
   for (const Part* part : turn)
     for (size_t i = 0; i < part->samples.size(); ++i) {
       const SeriesId series = numbers_.find(part->hashes[i]);
-      if (series == NumberCache::kUnknown || part->samples[i].timeMs < firstMs) return {};
+      if (series == NumberCache::kUnknown || !accepted.contains(part->samples[i].timeMs)) return {};
       samples_.push_back({series, {part->samples[i].timeMs, part->samples[i].value}});
     }
   std::string records;
@@ -133,8 +139,9 @@ Task<Result<bool>> Appender::writeWithLookups(uint64_t log, const Turn& turn) {
 }
 
 Task<Result<Appender::Encoded>> Appender::encodeWithLookups(Reader& reader, const Turn& turn) {
-  const Day firstDay = reader.catalog().firstRawDay;
-  const std::string tooOld = "retention has closed the days before " + dayName(firstDay);
+  const TimeRange accepted = acceptedTimes();
+  const std::string tooOld =
+      "retention has closed the days before " + dayName(dayOf(accepted.fromMs));
   Numbering numbering(reader, own_.settings());
   Encoded encoded;
   samples_.clear();
@@ -145,7 +152,9 @@ Task<Result<Appender::Encoded>> Appender::encodeWithLookups(Reader& reader, cons
       const NumberCache::Hash hash = part->hashes[i];
       const bool justLearned = !encoded.learned.empty() && encoded.learned.back().first == hash;
       Result<SeriesId> series = justLearned ? encoded.learned.back().second : numbers_.find(hash);
-      if (dayOf(sample.timeMs) < firstDay) {
+      if (sample.timeMs > accepted.toMs) {
+        series = fail(Errc::kInvalid, "the time is further ahead than max_future in settings.json");
+      } else if (sample.timeMs < accepted.fromMs) {
         series = fail(Errc::kInvalid, tooOld);
       } else if (*series == NumberCache::kUnknown) {
         if (auto name = part->batch.name(sample))

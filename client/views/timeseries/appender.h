@@ -41,6 +41,7 @@ class Appender {
   Turn takeTurn();
   Task<Result<void>> write(const Turn& turn);
   Task<Result<void>> enterLog(uint64_t log);
+  [[nodiscard]] TimeRange acceptedTimes() const;
   // Empty if a series is not cached or a sample is refused.
   [[nodiscard]] std::string encodeFromCache(const Turn& turn);
   Task<Result<bool>> writeWithLookups(uint64_t log, const Turn& turn);

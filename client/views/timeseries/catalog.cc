@@ -103,6 +103,7 @@ storage::Manifest Catalog::toManifest() const {
       for (const Run& run : runs) putRun(to, run);
     }
   }
+  putVarint(to.body, firstOpenDay);
   return to;
 }
 
@@ -128,6 +129,7 @@ Result<Catalog> Catalog::fromManifest(const storage::Manifest& manifest) {
     const auto number = static_cast<Day>(in.upTo(kLastDay));
     catalog.days[number] = reader.day(number);
   }
+  catalog.firstOpenDay = in.atEnd() ? catalog.firstRawDay : static_cast<Day>(in.upTo(kLastDay));
   if (!in.good() || !in.atEnd() || !reader.tables.empty())
     return fail(Errc::kCorrupt, ".cairn/manifest is not the manifest of a time series view");
   return catalog;

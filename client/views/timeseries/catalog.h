@@ -37,7 +37,8 @@ struct StoredDay {
 struct Catalog {
   uint64_t firstLog = 1;
   std::map<Day, StoredDay> days;
-  Day firstRawDay = 0;  // retention has dropped the samples of all days before it
+  Day firstRawDay = 0;   // retention has dropped the samples of all days before it
+  Day firstOpenDay = 0;  // writers refuse the days before it; at least firstRawDay
 
   std::vector<TableId> index;  // the oldest table first
   std::vector<uint64_t> indexBytes;

@@ -17,6 +17,9 @@ Task<Result<void>> Compaction::run(Job job) {
       co_return co_await mergeWindow(job);
     case Job::kRollUp:
       co_return co_await rollUpDay(job.day);
+    case Job::kCloseDays:
+      catalog_.firstOpenDay = std::max(catalog_.firstOpenDay, job.day + 1);
+      break;
     case Job::kDropDay:
     case Job::kDropSamples:
       drop(job.day, job.kind == Job::kDropDay);
@@ -97,16 +100,11 @@ Task<Result<void>> Compaction::mergeIndex(size_t first) {
 }
 
 void Compaction::drop(Day day, bool withRollups) {
-  const auto expire = [this](const Run& run) {
-    expired_.insert(expired_.end(), run.blocks.begin(), run.blocks.end());
-  };
   StoredDay& stored = catalog_.days.at(day);
-  for (const auto& [window, runs] : stored.windows) std::ranges::for_each(runs, expire);
   stored.windows.clear();
   stored.rolledUp = true;
   catalog_.firstRawDay = std::max(catalog_.firstRawDay, day + 1);
   if (!withRollups) return;
-  expire(stored.rollups);
   catalog_.days.erase(day);
   mayHaveEmptySeries_ = true;
 }
@@ -128,12 +126,6 @@ Task<Result<void>> Compaction::retireSeries() {
 
 Task<Result<void>> Compaction::publish() {
   if (mayHaveEmptySeries_) CO_TRY(co_await retireSeries());
-  auto published = co_await store_.manifest.publish(catalog_.toManifest(), lock_);
-  if (published || published.error().code != Errc::kNoSpace || expired_.empty())
-    co_return published;
-  // A full pool has no room for a manifest. Until one is stored, the expired days give EIO.
-  for (const Block& block : expired_)
-    CO_TRY(co_await store_.files.remove(storage::tableName(block.table), lock_));
   co_return co_await store_.manifest.publish(catalog_.toManifest(), lock_);
 }
 

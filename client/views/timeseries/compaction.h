@@ -40,7 +40,6 @@ class Compaction {
   Pacer pacer_;
   Catalog catalog_;
   bool mayHaveEmptySeries_ = false;  // in catalog_.live
-  std::vector<Block> expired_;
 };
 
 }  // namespace cairn::client::views::timeseries

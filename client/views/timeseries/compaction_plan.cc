@@ -47,6 +47,39 @@ std::optional<size_t> firstIndexTableToMerge(std::span<const uint64_t> sizes, bo
   return first;
 }
 
+uint64_t excessBytes(const Catalog& catalog, const Settings& settings) {
+  if (settings.maxBytes == kUnlimited) return 0;
+  return std::max(catalog.sizeBytes() + logAllowance(settings), settings.maxBytes) -
+         settings.maxBytes;
+}
+
+std::optional<Job> nextPurge(const Catalog& catalog, const Circumstances& now) {
+  for (const auto& [day, stored] : catalog.days) {
+    if (now.damagedDays.contains(day)) continue;
+    for (const auto& [window, runs] : stored.windows)
+      for (size_t i = 0; i < runs.size(); ++i)
+        if (!runs[i].deleted.isEmpty()) return Job{Job::kMergeWindow, day, window, i};
+    if (!stored.rollups.deleted.isEmpty()) return Job{Job::kRollUp, day};
+  }
+  return {};
+}
+
+// The next step towards dropping the samples that are older than `ageMs`.
+std::optional<Job> nextExpiry(const Catalog& catalog, uint64_t ageMs, const Circumstances& now) {
+  const auto raw = catalog.days.lower_bound(catalog.firstRawDay);
+  if (raw == catalog.days.end() || !expired(raw->first, ageMs, now.nowMs)) return {};
+  Day day = raw->first;
+  if (day >= now.firstUnsettledDay) {
+    for (auto at = raw;
+         at != catalog.days.end() && expired(at->first, now.settings.retentionMs, now.nowMs); ++at)
+      day = at->first;
+    return Job{Job::kCloseDays, day};
+  }
+  if (expired(day, now.settings.rollupRetentionMs, now.nowMs)) return Job{Job::kDropDay, day};
+  const bool ready = raw->second.rolledUp || now.damagedDays.contains(day);
+  return Job{ready ? Job::kDropSamples : Job::kRollUp, day};
+}
+
 }  // namespace
 
 uint64_t logAllowance(const Settings& settings) {
@@ -57,24 +90,42 @@ bool expired(Day day, uint64_t ageMs, int64_t nowMs) {
   return nowMs - TimeRange::ofDay(day).toMs > static_cast<int64_t>(ageMs);
 }
 
+std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstances& now) {
+  std::vector<TableId> tables;
+  uint64_t excess = nextPurge(catalog, now) ? 0 : excessBytes(catalog, now.settings);
+  const auto add = [&tables](const Run& run) {
+    for (const Block& block : run.blocks) tables.push_back(block.table);
+  };
+  for (const auto& [day, stored] : catalog.days) {
+    if (day >= catalog.firstRawDay &&
+        !expired(day, excess != 0 ? 0 : now.settings.retentionMs, now.nowMs))
+      break;
+    const bool losesRollups = expired(day, now.settings.rollupRetentionMs, now.nowMs);
+    if (losesRollups) {
+      excess -= std::min(excess, stored.rollups.sizeBytes());
+      add(stored.rollups);
+    }
+    for (const auto& [window, runs] : stored.windows)
+      for (const Run& run : runs) {
+        excess -= std::min(excess, run.sizeBytes());
+        if (stored.rolledUp || losesRollups) add(run);
+      }
+  }
+  return tables;
+}
+
 std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now) {
   if (catalog.days.empty()) return {};
-  const Settings& settings = now.settings;
-  const bool tooLarge = settings.maxBytes != kUnlimited &&
-                        catalog.sizeBytes() + logAllowance(settings) > settings.maxBytes;
-  const auto losesSamples = [&](Day day) {
-    return day < catalog.firstRawDay ||
-           expired(day, tooLarge ? 0 : settings.retentionMs, now.nowMs);
-  };
   const Day oldest = catalog.days.begin()->first;
-  if (losesSamples(oldest) && expired(oldest, settings.rollupRetentionMs, now.nowMs))
+  const bool onlyRollups = oldest < catalog.firstRawDay;
+  if (onlyRollups && expired(oldest, now.settings.rollupRetentionMs, now.nowMs))
     return Job{Job::kDropDay, oldest};
-  if (const auto raw = catalog.days.lower_bound(catalog.firstRawDay);
-      raw != catalog.days.end() && losesSamples(raw->first)) {
-    const bool ready = raw->second.rolledUp || now.damagedDays.contains(raw->first);
-    return Job{ready ? Job::kDropSamples : Job::kRollUp, raw->first};
-  }
-  if (tooLarge && oldest < catalog.firstRawDay) return Job{Job::kDropDay, oldest};
+  if (auto job = nextExpiry(catalog, now.settings.retentionMs, now)) return job;
+  if (excessBytes(catalog, now.settings) == 0) return {};
+  // Deleted series give up their room before live ones do.
+  if (auto job = nextPurge(catalog, now)) return job;
+  if (auto job = nextExpiry(catalog, 0, now)) return job;
+  if (onlyRollups) return Job{Job::kDropDay, oldest};
   return {};
 }
 

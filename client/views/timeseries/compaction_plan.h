@@ -10,6 +10,7 @@ namespace cairn::client::views::timeseries {
 
 struct Job {
   enum Kind : uint8_t {
+    kCloseDays,    // up to this one, for writers
     kDropDay,      // with its roll-ups
     kDropSamples,  // of a day; its roll-ups stay
     kMergeIndex,
@@ -29,6 +30,7 @@ struct Circumstances {
   int64_t nowMs = 0;
   bool thorough = false;           // compact as far as possible, whatever it costs
   std::set<Day> damagedDays = {};  // are not merged or rolled up
+  Day firstUnsettledDay = 0;       // the days before it are closed, and no log has samples for them
 };
 
 // The part of the size limit that is set aside for the open log.
@@ -36,6 +38,8 @@ uint64_t logAllowance(const Settings& settings);
 // True if the whole day is older than `ageMs`.
 bool expired(Day day, uint64_t ageMs, int64_t nowMs);
 
+// The blocks that retention will drop, and that no roll-up needs.
+std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstances& now);
 std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now);
 // Retention comes first.
 std::optional<Job> nextJob(const Catalog& catalog, const Circumstances& now);

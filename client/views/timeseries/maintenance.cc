@@ -17,10 +17,6 @@ bool failedWith(const Result<void>& result, Errc code) {
   return !result && result.error().code == code;
 }
 
-bool isDrop(const std::optional<Job>& job) {
-  return job && (job->kind == Job::kDropDay || job->kind == Job::kDropSamples);
-}
-
 }  // namespace
 
 Maintenance::Maintenance(Store& store, OwnFiles& own)
@@ -98,7 +94,8 @@ Circumstances Maintenance::circumstances(bool thorough) const {
   return {.settings = own_.settings(),
           .nowMs = env_.reactor.wallNow() / 1'000'000,
           .thorough = thorough,
-          .damagedDays = damagedDays_};
+          .damagedDays = damagedDays_,
+          .firstUnsettledDay = firstUnsettledDay_};
 }
 
 bool Maintenance::hasSealedLog() const {
@@ -114,7 +111,7 @@ bool Maintenance::shouldSeal(const Circumstances& now) const {
          expired(oldest, now.settings.retentionMs, now.nowMs) ||
          end.offset > logAllowance(now.settings) ||
          nextRetentionJob(store_.catalog(),
-                          now);  // late samples in the log belong into the roll-ups
+                          now);  // deletions in the log may make it needless
 }
 
 Task<Result<void>> Maintenance::pass(bool thorough) {
@@ -126,30 +123,37 @@ Task<Result<void>> Maintenance::pass(bool thorough) {
   auto lock = co_await store_.files.lock(kCompactionLock);
   CO_TRY(lock);
   auto done = co_await workUnder((*lock)->handle, thorough);
+  // A full pool has no room for a manifest. The expired days give EIO until the next pass stores
+  // one.
+  if (failedWith(done, Errc::kNoSpace))
+    for (const TableId table : expendableBlocks(store_.catalog(), circumstances(false)))
+      CO_TRY(co_await store_.files.remove(storage::tableName(table), (*lock)->handle));
   auto cleaned = co_await store_.manifest.removeLeftovers((*lock)->handle);
   co_return done ? cleaned : done;
 }
 
 Task<Result<void>> Maintenance::workUnder(std::shared_ptr<Handle> lock, bool thorough) {
-  CO_TRY(co_await store_.refresh());
-  Result<void> flushed;
-  if (shouldSeal(circumstances(thorough)))
-    flushed = co_await store_.log.seal(store_.log.position().log);
   for (bool firstRound = true;; firstRound = false) {
     CO_TRY(co_await store_.refresh());
-    // Logs that fill up meanwhile wait for the next round, so that merges get their turn.
-    const uint64_t openLog = store_.log.position().log;
     if (!firstRound && hasSealedLog() && thorough) {
       wake();  // a thorough pass would never end beside a busy writer
-      co_return flushed;
+      co_return Result<void>{};
     }
-    while (flushed && store_.catalog().firstLog < openLog) flushed = co_await flushLog(lock);
-    // In a full pool, retention makes the room for the next flush.
-    if (!failedWith(flushed, Errc::kNoSpace)) CO_TRY(flushed);
+    // A writer learns of closed days when it enters a log. Until then it accepts samples for them,
+    // and those samples belong into the roll-ups.
+    const Day firstOpenDay = store_.catalog().firstOpenDay;
+    if (firstOpenDay > std::max(firstUnsettledDay_, store_.catalog().firstRawDay) ||
+        (firstRound && shouldSeal(circumstances(thorough)))) {
+      CO_TRY(co_await store_.log.seal(store_.log.position().log));
+      CO_TRY(co_await store_.refresh());
+    }
+    // Logs that fill up meanwhile wait for the next round, so that merges get their turn.
+    for (const uint64_t openLog = store_.log.position().log; store_.catalog().firstLog < openLog;)
+      CO_TRY(co_await flushLog(lock));
+    firstUnsettledDay_ = firstOpenDay;
     CO_TRY(co_await own_.reloadSettings());
     const Circumstances now = circumstances(thorough);
-    const auto job = nextJob(store_.catalog(), now);
-    if (!job || (!flushed && !isDrop(job))) co_return flushed;
+    if (!nextJob(store_.catalog(), now)) co_return Result<void>{};
     CO_TRY(co_await runJobs(lock, now));
   }
 }
@@ -164,10 +168,8 @@ Task<Result<void>> Maintenance::flushLog(std::shared_ptr<Handle> lock) {
 Task<Result<void>> Maintenance::runJobs(std::shared_ptr<Handle> lock, Circumstances now) {
   Compaction compaction(store_, std::move(lock));
   const TimePoint deadline = env_.reactor.now() + kPublishInterval;
-  auto job = nextJob(compaction.catalog(), now);
-  // Drops get a manifest of their own: they need no room, and the roll-ups must be published first.
-  for (const bool drops = isDrop(job); job && isDrop(job) == drops && env_.reactor.now() < deadline;
-       job = nextJob(compaction.catalog(), now)) {
+  bool changed = false;
+  while (const auto job = nextJob(compaction.catalog(), now)) {
     auto done = co_await compaction.run(*job);
     if (job->kind != Job::kMergeIndex &&
         (failedWith(done, Errc::kCorrupt) || failedWith(done, Errc::kStale))) {
@@ -178,7 +180,10 @@ Task<Result<void>> Maintenance::runJobs(std::shared_ptr<Handle> lock, Circumstan
       damagedDays_.insert(job->day);
       co_return Result<void>{};
     }
+    if (changed && failedWith(done, Errc::kNoSpace)) break;  // the jobs so far may free room
     CO_TRY(done);
+    changed = true;
+    if (job->kind == Job::kCloseDays || env_.reactor.now() > deadline) break;
   }
   co_return co_await compaction.publish();
 }

@@ -41,7 +41,8 @@ class Maintenance {
   AsyncMutex working_;
   bool scheduled_ = false;
   std::set<Day> damagedDays_;
-  uint64_t failures_ = 0;  // of background passes
+  Day firstUnsettledDay_ = 0;  // see Circumstances
+  uint64_t failures_ = 0;      // of background passes
   Error lastFailure_;
 };
 

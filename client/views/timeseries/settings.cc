@@ -37,6 +37,7 @@ constexpr SettingKey kSettingKeys[] = {
     {"retention", &Settings::retentionMs, kAgeUnits, kHourMs, kUnlimited},
     {"rollup_retention", &Settings::rollupRetentionMs, kAgeUnits, kHourMs, kUnlimited},
     {"max_size", &Settings::maxBytes, kSizeUnits, kKiB, kUnlimited},
+    {"max_future", &Settings::maxFutureMs, kAgeUnits, kHourMs, 300 * 365 * kDayMs},
     {"max_series", &Settings::maxSeries, kNoUnit, 1, 100'000'000},
     {"max_labels", &Settings::maxLabels, kNoUnit, 0, kMaxLabels},
     {"max_name_bytes", &Settings::maxNameBytes, kNoUnit, 2, kMaxSeriesNameBytes},

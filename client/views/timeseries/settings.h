@@ -14,6 +14,7 @@ struct Settings {
   uint64_t retentionMs = kUnlimited;
   uint64_t rollupRetentionMs = kUnlimited;
   uint64_t maxBytes = kUnlimited;
+  uint64_t maxFutureMs = 365ull * 86'400'000;
   uint64_t maxSeries = 1'000'000;
   uint64_t maxLabels = kMaxLabels;
   uint64_t maxNameBytes = kMaxSeriesNameBytes;

@@ -11,7 +11,7 @@ constexpr Window kFirstWindow = kToday * kWindowsPerDay;
 
 void addRun(Catalog& catalog, Day day, uint64_t bytes, uint64_t level = 0) {
   catalog.days[day].windows[day * kWindowsPerDay].push_back(
-      {{{1, bytes, 0}}, level, catalog.firstLog++, 100, {}});
+      {{{static_cast<TableId>(day), bytes, 0}}, level, catalog.firstLog++, 100, {}});
 }
 
 }  // namespace
@@ -36,6 +36,8 @@ TEST_CASE("plan: a day is dropped when all of it has expired, after its roll-up"
   addRun(catalog, kToday - 2, kMiB);
   CHECK_FALSE(nextRetentionJob(catalog, now));
   ++now.nowMs;
+  CHECK(nextRetentionJob(catalog, now) == Job{Job::kCloseDays, kToday - 2});
+  now.firstUnsettledDay = kToday - 1;
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kRollUp, kToday - 2});
   catalog.days[kToday - 2].rolledUp = true;
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kDropSamples, kToday - 2});
@@ -46,7 +48,8 @@ TEST_CASE("plan: a day is dropped when all of it has expired, after its roll-up"
 }
 
 TEST_CASE("plan: the size limit takes old samples, then roll-ups, and never the current day") {
-  const Circumstances now{.settings = {.maxBytes = kMiB}, .nowMs = kToday * kDayMs};
+  const Circumstances now{
+      .settings = {.maxBytes = kMiB}, .nowMs = kToday * kDayMs, .firstUnsettledDay = kToday};
   Catalog catalog;
   addRun(catalog, kToday, 2 * kMiB);
   CHECK_FALSE(nextRetentionJob(catalog, now));
@@ -56,6 +59,19 @@ TEST_CASE("plan: the size limit takes old samples, then roll-ups, and never the 
   addRun(catalog, kToday - 1, kKiB);
   catalog.days[kToday - 1].rolledUp = true;
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kDropSamples, kToday - 1});
+  catalog.days[kToday].windows[kFirstWindow].front().deleted.add(1);
+  CHECK(nextRetentionJob(catalog, now) == Job{Job::kMergeWindow, kToday, kFirstWindow});
+  CHECK(expendableBlocks(catalog, now).empty());
+}
+
+TEST_CASE("plan: in a full pool, a day without roll-ups does not hold back later days") {
+  Catalog catalog;
+  for (const Day age : {4, 3, 1}) {
+    addRun(catalog, kToday - age, kMiB);
+    catalog.days[kToday - age].rolledUp = age != 4;
+  }
+  CHECK(expendableBlocks(catalog, {{.retentionMs = kDayMs}, kToday * kDayMs}) ==
+        std::vector<TableId>{kToday - 3});
 }
 
 }  // namespace cairn::client::views::timeseries
