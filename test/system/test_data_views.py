@@ -14,6 +14,8 @@ with Cluster("data_views", osds=1, replicas=1) as c:
     for kind, name in (("documents", "docs"), ("kv", "kv"), ("kv", "redis")):
         c.cairn("view", "create", kind, f"{a}/{name}")
     with another_mount(c, "second") as b:
+        say("a view that the kernel knows only from a listing hides its state")
+        equal([os.listdir(entry.path) for entry in os.scandir(b)], [[], [], []])
         for case in view_documents.CASES:
             say(case.__name__.replace("_", " "))
             os.mkdir(f"{a}/docs/{case.__name__}")
