@@ -154,13 +154,17 @@ class LinesDraft final : public Draft {
       change.name = newName();
       co_return {};
     }
-    auto old = co_await readNamed(collection_.fs, parent.ino, change.name, caller_);
-    CO_TRY(old);
-    if (!*old) co_return {};
-    if (!mayAccess(caller_, (*old)->attr, parent, W_OK))
-      co_return fail(Errc::kAccess, change.label + "the mode of " + change.name + " forbids it");
-    change.metadata = std::move((*old)->metadata);
-    co_return {};
+    for (InodeId replaced;;) {
+      auto old = co_await collection_.fs.lookup(parent.ino, change.name);
+      if (!old && old.error().code == Errc::kNotFound) co_return {};
+      CO_TRY(old);
+      if (!mayAccess(caller_, *old, parent, W_OK))
+        co_return fail(Errc::kAccess, change.label + "the mode of " + change.name + " forbids it");
+      auto taken =
+          co_await kv::Store::assign(metadataOf(collection_.fs, old->ino), change.metadata);
+      if (taken || taken.error().code != Errc::kStale || old->ino == replaced) co_return taken;
+      replaced = old->ino;
+    }
   }
 
   Task<void> refused(Error why) override {

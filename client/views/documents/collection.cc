@@ -20,6 +20,18 @@ std::string changeFields(const char* operation, const std::string& name,
   return terms.empty() ? fields : fields + "]";
 }
 
+Result<void> examineAll(std::span<Change> changes, const Rules& rules) {
+  for (Change& change : changes) {
+    if (!change.text || change.examinedUnder == rules.id) continue;
+    auto found = rules.examine(*change.text);
+    change.incomplete = !found && found.error().incomplete;
+    if (!found) return fail(Errc::kInvalid, change.label + found.error().reason);
+    change.findings = std::move(*found);
+    change.examinedUnder = rules.id;
+  }
+  return {};
+}
+
 Task<Result<void>> keepOutcome(Task<Result<void>> task, Result<void>& outcome) {
   co_return outcome = co_await std::move(task);
 }
@@ -65,15 +77,13 @@ Task<void> Collection::compute(size_t bytes, std::function<void()> work) {
   co_await offloaded(env.reactor, std::move(work));
 }
 
-Task<Result<void>> Collection::examine(Change& change, RulesPtr rules) {
-  if (!change.text || change.examinedUnder == rules->id) co_return {};
-  std::expected<Findings, JsonError> found;
-  co_await compute(change.text->size(), [&] { found = rules->examine(*change.text); });
-  change.incomplete = !found && found.error().incomplete;
-  if (!found) co_return fail(Errc::kInvalid, change.label + found.error().reason);
-  change.findings = std::move(*found);
-  change.examinedUnder = rules->id;
-  co_return {};
+Task<Result<void>> Collection::examine(std::span<Change> changes, RulesPtr rules) {
+  size_t bytes = 0;
+  for (const Change& change : changes)
+    if (change.text && change.examinedUnder != rules->id) bytes += change.text->size();
+  Result<void> outcome;
+  co_await compute(bytes, [&] { outcome = examineAll(changes, *rules); });
+  co_return outcome;
 }
 
 Task<Result<void>> Collection::writeFile(Change& change, Caller caller) {
@@ -84,7 +94,7 @@ Task<Result<void>> Collection::writeFile(Change& change, Caller caller) {
 
 Task<Result<void>> Collection::commit(std::span<Change> changes, Caller caller) {
   if (changes.empty()) co_return {};
-  for (Change& change : changes) CO_TRY(co_await examine(change, rules_));
+  CO_TRY(co_await examine(changes, rules_));
   auto done = co_await forEach(env.reactor, changes.size(),
                                [&](size_t i) { return writeFile(changes[i], caller); });
   if (done) done = co_await write([&](Catalog& c) { return enter(c, changes, caller); });
@@ -114,6 +124,7 @@ Task<Result<void>> Collection::enter(Catalog& catalog, std::span<Change> changes
     CO_TRY(co_await checkExpected(change));
     if (isRulesName(change.name)) CO_TRY(co_await enterRules(catalog, change));
   }
+  CO_TRY(co_await examine(changes, rules_));  // again only if the rules have changed
   for (Change& change : changes) {
     if (!isRulesName(change.name)) CO_TRY(co_await enterDocument(catalog, change));
     catalog.saveTotals();
@@ -148,7 +159,6 @@ Task<Result<void>> Collection::enterRules(Catalog& catalog, const Change& change
 
 Task<Result<void>> Collection::enterDocument(Catalog& catalog, Change& change) {
   if (!change.text) co_return co_await enterRemoval(catalog, change.name, "delete");
-  CO_TRY(co_await examine(change, rules_));  // again only if the rules have changed
   const Findings& found = change.findings;
   if (!found.misfit.empty()) {
     auto allowed = co_await mayMisfit(change);
@@ -186,7 +196,7 @@ Task<Result<bool>> Collection::mayMisfit(const Change& change) {
   auto content = co_await readFile(fs, *current);
   CO_TRY(content);
   Change old{.name = change.name, .text = content->text};
-  const auto parsed = co_await examine(old, rules_);
+  const auto parsed = co_await examine({&old, 1}, rules_);
   co_return !parsed || !old.findings.misfit.empty();
 }
 

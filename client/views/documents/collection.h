@@ -74,7 +74,7 @@ class Collection {
 
   Task<Result<void>> runStep(kv::Transaction& t, const Step& step);
   Task<Result<void>> write(Step step);
-  Task<Result<void>> examine(Change& change, RulesPtr rules);
+  Task<Result<void>> examine(std::span<Change> changes, RulesPtr rules);
   Task<Result<void>> writeFile(Change& change, Caller caller);
   Task<Result<void>> enter(Catalog& catalog, std::span<Change> changes, Caller caller);
   Task<Result<void>> checkExpected(const Change& change);

@@ -128,6 +128,12 @@ class MergeDraft final : public Draft {
 
 Task<Result<OpenedItem>> openDocument(Collection& collection, OpenRequest request) {
   Filesystem& fs = collection.fs;
+  if (!request.item) {
+    // Another user can take the name before the commit, and the sticky bit protects that document.
+    auto parent = co_await fs.getattr(collection.directory);
+    CO_TRY(parent);
+    if ((parent->mode & S_ISVTX) != 0) request.flags |= O_EXCL;
+  }
   auto base = co_await (
       request.item ? fs.open(request.item->file->ino, O_RDONLY, false, request.maker.caller)
                    : fs.tmpfile(collection.directory, request.mode, request.maker, O_WRONLY));

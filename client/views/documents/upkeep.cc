@@ -114,7 +114,7 @@ Task<Result<void>> Collection::examineStored(Change& change, RulesPtr rules) {
   CO_TRY(content);
   if (!*content) co_return {};
   change.text = (*content)->text;
-  if (auto parsed = co_await examine(change, std::move(rules)); !parsed)
+  if (auto parsed = co_await examine({&change, 1}, std::move(rules)); !parsed)
     change.findings.misfit = parsed.error().message;
   change.text.reset();
   co_return {};
