@@ -92,7 +92,11 @@ Task<Result<bool>> SharedLog::appendTo(uint64_t log, std::string_view records,
     co_return true;
   }
   files_.discard(ino);
-  if (written.error().code != Errc::kTooBig) co_return fail(written.error());
+  if (written.error().code != Errc::kTooBig) {
+    // The file keeps a write error, and gives it to each new handle, until an fsync has taken it.
+    (void)co_await files_.fs.fsync((*file)->handle);
+    co_return fail(written.error());
+  }
   CO_TRY(co_await sealFile(ino));
   co_return false;
 }
