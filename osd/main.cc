@@ -107,7 +107,14 @@ Task<void> watchSettled(Daemon& daemon, Osd& osd) {
   daemon.ready(osd.address());
 }
 
+// Mounts and logins of a machine wait for this service, and must not wait for an MDS that is away.
+struct BootGoesOn final : Timer {
+  explicit BootGoesOn(Reactor& reactor) : Timer(reactor) { arm(reactor.now() + 10s); }
+  void fire() override { notifyServiceManager("READY=1"); }
+};
+
 Task<Result<int>> serve(Daemon& daemon) {
+  BootGoesOn boot(daemon.env().reactor);
   auto options = osdOptions(daemon.config());
   CO_TRY(options);
   daemon.setHealth([] { return Result<void>(fail(Errc::kUnavailable, "starting")); });
