@@ -1,5 +1,6 @@
 nbd_lib = static_library('cairn_nbd',
   files('handshake.cc', 'connection.cc', 'listen.cc', 'owner.cc', 'server.cc', 'volume.cc'),
+  override_options: edge_options,
   cpp_pch: '../../common/pch/common_pch.h', include_directories: root_inc, dependencies: dep_client)
 dep_nbd = declare_dependency(link_with: nbd_lib, dependencies: dep_client)
 cairn_nbd = executable('cairn-nbd', 'main.cc', dependencies: [dep_nbd, dep_cli11], include_directories: root_inc,
