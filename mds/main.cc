@@ -39,6 +39,7 @@ Result<MdsOptions> mdsOptions(Daemon& daemon) {
                     .spaceBytes = config.bytes("mds.audit_space"),
                     .keep = config.duration("mds.audit_keep"),
                     .refuseWhenFull = config.text("mds.audit_full") == "refuse",
+                    .reserveBytes = o.server.reserve,
                     .forward = config.text("mds.audit_forward"),
                     .secretRandom = systemRandom64};
   o.server.host = Daemon::hostName();

@@ -46,6 +46,7 @@ void Sink::stop() {
 }
 
 Task<Result<void>> Sink::send(std::string run) {
+  closedInOrder_ = false;
   Result<std::string> lines;
   if (!run.empty())
     co_await offloaded(env_.reactor, [&] { lines = linesOf(run, to_.syslog.has_value()); });
@@ -69,8 +70,14 @@ Task<Result<void>> Sink::toSyslog(std::string lines) {
     stream_ = std::move(*connected);
   }
   if (stopped_) co_return fail(Errc::kCanceled);
-  if (stream_->peerGone())
+  if (stream_->peerGone()) {
+    // A peer that closes with unread bytes resets the connection instead.
+    char byte = 0;
+    const iovec into{&byte, 1};
+    const auto got = co_await stream_->read({&into, 1});
+    closedInOrder_ = got && *got == 0;
     co_return fail(Errc::kUnavailable, to_.text + " has closed the connection");
+  }
   const iovec part{lines.data(), lines.size()};
   if (!lines.empty()) CO_TRY(co_await stream_->write({&part, 1}));
   co_return Result<void>{};

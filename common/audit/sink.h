@@ -27,6 +27,8 @@ class Sink {
   Task<Result<void>> send(std::string run);
   // Ends a send() that waits for a slow server.
   void stop();
+  // The last send() failed because the server had read what it had received and then closed.
+  [[nodiscard]] bool closedInOrder() const { return closedInOrder_; }
 
  private:
   Task<Result<void>> toSyslog(std::string lines);
@@ -34,7 +36,7 @@ class Sink {
   Env& env_;
   const Destination to_;
   std::unique_ptr<Stream> stream_;
-  bool stopped_ = false;
+  bool stopped_ = false, closedInOrder_ = false;
 };
 
 }  // namespace cairn::audit

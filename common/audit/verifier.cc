@@ -78,7 +78,7 @@ void Verifier::addSeal(const Record& record) {
   };
   const auto seal = Seal::decode(record.detail);
   if (!seal || !seal->signatureHolds() || seal->number >= record.number ||
-      record.number - seal->number > kMostHeads)
+      seal->first > seal->number + 1 || record.number - seal->number > kMostHeads)
     return say("is forged");
   const uint64_t back = record.number - seal->number;
   if (back <= heads_.size() && heads_[heads_.size() - back] != seal->head)
@@ -95,14 +95,16 @@ void Verifier::addSeal(const Record& record) {
 Verdict Verifier::finish() {
   auto& problems = verdict_.problems;
   const auto& seal = verdict_.newestSeal;
-  const uint64_t kept = std::max(from_, seal ? seal->first : 1);
+  // Records that are there have not expired, whatever a seal says.
+  const uint64_t kept = std::max(from_, std::min(seal ? seal->first : 1, verdict_.first));
   for (auto [first, last] : gaps_)
     if (last >= kept) problems.push_back("missing: " + recordsText(std::max(first, kept), last));
   for (const auto& [wanted, holders] : expected_) {
-    if (wanted.first < kept) continue;
     const std::string held =
         "the seal of record " + std::to_string(wanted.first) + " (kept by " + holders + ")";
-    if (wanted.first + 1 >= next_)
+    if (wanted.first < kept)
+      verdict_.expiredSeal = held;
+    else if (wanted.first + 1 >= next_)
       problems.push_back("the trail is cut after record " + std::to_string(next_ - 1) +
                          ", before " + held);
     else

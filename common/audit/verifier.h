@@ -16,6 +16,7 @@ struct Verdict {
   uint64_t unsealed = 0;  // records that are newer than what the newest seal covers
   int64_t oldestUs = 0, newestUs = 0;
   std::optional<Seal> newestSeal;
+  std::string expiredSeal;  // the newest expected seal that is older than the first record
 };
 
 class Verifier {

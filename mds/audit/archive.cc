@@ -93,14 +93,20 @@ Result<audit::Summary> AuditArchive::open(uint64_t archived, uint64_t last) {
     TRY(layout);
     auto& blocks = layout->blocks;
     // A block that the log does not call archived may be torn, or whole but not synced.
-    if (!blocks.empty() && blocks.back().first > archived &&
-        (blocks.back().last <= last || !blocks.back().run(readerOf(first))))
+    if (!blocks.empty() && blocks.back().first > archived && blocks.back().last <= last)
       blocks.pop_back();
     const audit::Block newest = blocks.empty() ? audit::Block() : blocks.back();
     next_ = blocks.empty() ? first : newest.last + 1;
     if (next_ <= archived) return newest;
     current_ = first;
     const uint64_t end = blocks.empty() ? 0 : newest.end();
+    if (!layout->damage.empty() && end < all_.at(first).bytes) {
+      // After a restore these bytes may be the only copy of their records.
+      auto tail = read(first, end, all_.at(first).bytes - end);
+      TRY(tail);
+      auto saved = audit::appendDurably(files_, pathOf(first) + ".damaged", *tail);
+      if (next_ > last) TRY(saved);
+    }
     torn_ = std::exchange(all_.at(first).bytes, end) != end;
     if (end != 0) return newest;
     TRY(cutTail());
@@ -157,9 +163,12 @@ void AuditArchive::search(AuditSearch& search, uint64_t last) {
   const auto after = all_.upper_bound(search.next);
   const uint64_t end = std::min(after == all_.end() ? UINT64_MAX : after->first, last + 1);
   const uint64_t file = after == all_.begin() ? 0 : std::prev(after)->first;
-  if (file != 0)
-    if (auto done = searchFile(file, search); !done && search.problems.size() < kMostSearchProblems)
-      search.problems.push_back(audit::fileName(file) + ": " + done.error().message);
+  if (auto done = file == 0 ? Result<void>{} : searchFile(file, search); !done) {
+    const Error& error = done.error();
+    if (error.code != Errc::kCorrupt && error.code != Errc::kNotFound) search.unread = error;
+    if (search.problems.size() < kMostSearchProblems)
+      search.problems.push_back(audit::fileName(file) + ": " + error.message);
+  }
   if (search.full()) return;
   search.next = search.oldestFirst ? std::max(search.next, end) : std::max<uint64_t>(file, 1) - 1;
 }
@@ -184,6 +193,7 @@ Result<void> AuditArchive::searchFile(uint64_t file, AuditSearch& search) {
     if (!search.query.overlaps(block.oldestUs, block.newestUs)) continue;
     if (auto filter = block.filter(reader); filter && !search.query.mayMatch(*filter)) continue;
     auto run = block.run(reader);
+    if (!run && run.error().code != Errc::kCorrupt) return fail(run.error());
     if (auto looked = run ? search.look(*run) : fail(run.error()); !looked) outcome = looked;
   }
   return outcome;

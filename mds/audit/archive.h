@@ -1,7 +1,7 @@
 // The directory with the files of the trail. Every call blocks; one call at a time, on any thread.
 //
-// Invariant: bytes are cut from a file only if the database still has their records. Other damage
-// stays as it is, for `cairn audit verify` to name, and the next block begins a new file.
+// Invariant: bytes are cut from a file only if the database has their records, or after they were
+// copied to NAME.damaged. Damage to archived records stays, for `cairn audit verify` to name.
 #pragma once
 
 #include <map>
@@ -20,6 +20,7 @@ struct AuditSearch {
   uint32_t limit = UINT32_MAX;  // of records still to find
   std::string found = {};       // a run
   std::vector<std::string> problems = {};
+  std::optional<Error> unread = {};  // records were skipped that another try may read
 
   [[nodiscard]] bool full() const { return limit == 0 || found.size() >= audit::kRunBytes; }
   // Looks at the records of a run from `next` on, until it is full().

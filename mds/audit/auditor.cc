@@ -62,6 +62,17 @@ Task<Result<void>> Auditor::start() {
     forwarder_.emplace(env_, *to, directory_ + "/forwarded",
                        [this](AuditSearch& s) { return search(s); });
   }
+  const auto resumed = co_await resume();
+  if (resumed) co_return resumed;
+  if (options_.on)
+    co_return fail(resumed.error().code, "audit trail: " + resumed.error().message + "; make " +
+                                             directory_ +
+                                             " usable, or start with mds.audit = false");
+  problem_ = resumed.error().text();
+  co_return co_await propose([](auto change) { change.initStart().setOn(false); });
+}
+
+Task<Result<void>> Auditor::resume() {
   CO_TRY(co_await env_.disk.makeDirectory(directory_));
   auto newest = co_await onFiles([&, archived = trail_.archived(), last = trail_.last()] {
     static_cast<void>(env_.kv.files().CreateDir(directory_));  // the simulator has two filesystems
@@ -110,9 +121,32 @@ Task<void> Auditor::close() {
   static_cast<void>(co_await sealAll());  // after a failure the database keeps the records
 }
 
+Task<uint64_t> Auditor::shortfall() {
+  const uint64_t wanted = 2 * options_.reserveBytes;
+  const auto free = co_await env_.disk.freeBytes(directory_);
+  co_return wanted - std::min(wanted, free.value_or(wanted));
+}
+
+// A command that meets a damaged table stops the MDS, again at each replay. So the leader looks
+// first, and further ahead than the command will.
+Result<void> Auditor::nextNamesReadable() const {
+  auto records = state_.records();
+  records->seek(trail_.names().cursor());
+  for (uint32_t i = 0; i < 4 * kNamesAtOnce && records->valid(); ++i) records->next();
+  return records->status();
+}
+
 Task<void> Auditor::fillNames() {
-  while (trail_.on() && !trail_.names().complete() && !stopped_.isSet())
-    if (!co_await propose([](auto change) { change.setFillNames(kNamesAtOnce); })) break;
+  while (trail_.on() && !trail_.names().complete() && !stopped_.isSet()) {
+    if (co_await shortfall() != 0) {
+      co_await stopped_.waitFor(kTendInterval);
+    } else if (auto readable = nextNamesReadable(); !readable) {
+      fillProblem_ = readable.error().text();
+      break;
+    } else if (!co_await propose([](auto change) { change.setFillNames(kNamesAtOnce); })) {
+      break;
+    }
+  }
 }
 
 Task<void> Auditor::run() {
@@ -136,22 +170,26 @@ Task<Result<void>> Auditor::sealAll() {
 Task<Result<void>> Auditor::tend(bool sealing) {
   auto turn = co_await tending_.lock();
   CO_TRY(co_await env_.disk.makeDirectory(directory_));  // it may have been removed
-  CO_TRY(co_await archive(false));
-  uint64_t first = 0;
-  CO_TRY(co_await onFiles(
-      [&, oldestUs = env_.reactor.wallNow() / 1000 - options_.keep / 1us]() -> Result<void> {
-        TRY(archive_.list());
-        const uint64_t room = options_.spaceBytes - trailFileBytes(options_);
-        first = archive_.firstToKeep(options_.refuseWhenFull ? UINT64_MAX : room, oldestUs);
-        return {};
-      }));
+  Result<void> written = co_await archive(false);
+  CO_TRY(co_await list());
+  uint64_t room = options_.spaceBytes - trailFileBytes(options_);
+  // Other files that fill the disk must not wipe out the whole trail.
+  if (const uint64_t lacking = co_await shortfall(); lacking != 0)
+    room = std::min(room, std::max(options_.reserveBytes,
+                                   listing_.totalBytes - std::min(listing_.totalBytes, lacking)));
+  const int64_t oldestUs = env_.reactor.wallNow() / 1000 - options_.keep / 1us;
+  const uint64_t first = co_await onFiles(
+      [&] { return archive_.firstToKeep(options_.refuseWhenFull ? UINT64_MAX : room, oldestUs); });
+  expiredBefore_ = std::max(expiredBefore_, first);
   // A seal announces the new beginning before files go: otherwise they would count as missing.
-  if (sealing || first != 0) CO_TRY(co_await seal(first));
-  if (first != 0) {
+  // Only a full disk reverses the order.
+  if (written && (sealing || first != 0)) written = co_await seal(expiredBefore_);
+  if (first != 0 && (written || written.error().code == Errc::kNoSpace)) {
     CO_TRY(co_await onFiles([&] { return archive_.removeBefore(first); }));
     env_.log.info("audit records expired", {{"before", first}});
   }
-  co_return co_await list();
+  CO_TRY(co_await list());
+  co_return written;
 }
 
 Task<Result<void>> Auditor::list() {

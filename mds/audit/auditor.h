@@ -47,8 +47,12 @@ class Auditor {
   }
   Task<Result<void>> propose(std::function<void(schema::AuditChange::Builder)> fill);
   Task<Result<std::string>> newestSealInFiles(uint64_t last);
+  Task<Result<void>> resume();
   Task<void> run();
   Task<void> fillNames();
+  [[nodiscard]] Result<void> nextNamesReadable() const;
+  // Bytes that should be free on the disk and are not.
+  Task<uint64_t> shortfall();
   Task<Result<void>> tend(bool sealing);
   Task<Result<void>> archive(bool all);
   Task<Result<void>> seal(uint64_t first);
@@ -72,6 +76,8 @@ class Auditor {
   std::optional<AuditForwarder> forwarder_;
   std::string published_;
   std::string problem_;  // of the last attempt to write the files
+  std::string fillProblem_;
+  uint64_t expiredBefore_ = 0;  // for the next seal
   bool started_ = false;
   Event stopped_;
   TaskScope scope_;

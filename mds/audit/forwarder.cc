@@ -11,6 +11,8 @@ constexpr Duration kForwardInterval = 1s;
 // Syslog acknowledges nothing. A record counts as arrived if the connection stands so much later.
 // Linux gives up on unacknowledged bytes after about 15.5 minutes (tcp_retries2 in tcp(7)).
 constexpr Duration kArrivesWithin = 17min;
+// Bytes of this age may have crossed the close of a server.
+constexpr Duration kCrossesClose = 30s;
 }  // namespace
 
 AuditForwarder::AuditForwarder(Env& env, const audit::Destination& to, std::string positionFile,
@@ -33,10 +35,13 @@ Task<void> AuditForwarder::run(uint64_t last) {
     text = audit::readPart(env_.kv.files(), positionFile_, 0, 32).value_or("");
   });
   std::from_chars(text.data(), text.data() + text.size(), arrived_);
-  sent_ = marked_ = arrived_ = std::min(arrived_, last);
+  sent_ = arrived_ = std::min(arrived_, last);
   while (!stopped_.isSet()) {
     const auto done = co_await step();
-    if (!done) sent_ = marked_ = arrived_;
+    if (!done) {
+      sent_ = arrived_;
+      underWay_.clear();
+    }
     if (!done && problem_.empty() && !stopped_.isSet())
       env_.log.warning("audit records are not forwarded", {{"reason", done.error().text()}});
     problem_ = done ? "" : done.error().text();
@@ -48,22 +53,25 @@ Task<Result<bool>> AuditForwarder::step() {
   AuditSearch search{.oldestFirst = true, .next = sent_ + 1};
   auto ended = co_await search_(search);
   CO_TRY(ended);
+  if (search.unread) co_return fail(*search.unread);
   const uint64_t lost = search.next - 1 - sent_ - (UINT32_MAX - search.limit);
-  CO_TRY(co_await sink_.send(std::move(search.found)));
+  auto sent = co_await sink_.send(std::move(search.found));
+  if (sink_.closedInOrder()) CO_TRY(co_await confirm(kCrossesClose));
+  CO_TRY(sent);
   if (lost != 0)
     env_.log.warning("audit records expired or were damaged before they were forwarded",
                      {{"records", lost}, {"after", sent_}});
   sent_ = search.next - 1;
-  if (acknowledges_) {
-    CO_TRY(co_await confirm(sent_));
-  } else if (env_.reactor.now() - markedAt_ >= kArrivesWithin) {
-    markedAt_ = env_.reactor.now();
-    CO_TRY(co_await confirm(std::exchange(marked_, sent_)));
-  }
+  underWay_.emplace_back(env_.reactor.now(), sent_);
+  CO_TRY(co_await confirm(acknowledges_ ? 0s : kArrivesWithin));
   co_return ended;
 }
 
-Task<Result<void>> AuditForwarder::confirm(uint64_t number) {
+Task<Result<void>> AuditForwarder::confirm(Duration age) {
+  uint64_t number = arrived_;
+  for (; !underWay_.empty() && env_.reactor.now() - underWay_.front().first >= age;
+       underWay_.pop_front())
+    number = underWay_.front().second;
   Result<void> stored;
   if (std::exchange(arrived_, number) != number)
     co_await offloaded(env_.reactor, [&] {

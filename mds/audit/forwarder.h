@@ -2,6 +2,8 @@
 // is slow or away holds up no change. Records may be sent twice. One reactor thread.
 #pragma once
 
+#include <deque>
+
 #include "common/audit/sink.h"
 #include "common/reactor/sync.h"
 #include "mds/audit/archive.h"
@@ -24,15 +26,16 @@ class AuditForwarder {
  private:
   // True: all records are sent.
   Task<Result<bool>> step();
-  Task<Result<void>> confirm(uint64_t number);
+  // Records that were sent at least so long ago have arrived.
+  Task<Result<void>> confirm(Duration age);
 
   Env& env_;
   audit::Sink sink_;
   const bool acknowledges_;
   const std::string positionFile_;
   const Search search_;
-  uint64_t arrived_ = 0, marked_ = 0, sent_ = 0;  // ascending
-  TimePoint markedAt_{};
+  uint64_t arrived_ = 0, sent_ = 0;
+  std::deque<std::pair<TimePoint, uint64_t>> underWay_;  // `sent_` over time, above `arrived_`
   std::string problem_;
   Event stopped_;
 };

@@ -40,8 +40,7 @@ Result<std::vector<NameIndex::Name>> NameIndex::namesOf(InodeId ino) {
     if (in.failed()) return fail(Errc::kCorrupt, "record " + keys::text(key) + " is damaged");
     if (!complete()) {
       auto entry = state_.dentry(name.parent, name.name);
-      TRY(entry);
-      if (!*entry || (*entry)->ino != ino) continue;
+      if (!entry || !*entry || (*entry)->ino != ino) continue;
     }
     names.push_back(std::move(name));
   }
@@ -107,9 +106,7 @@ Result<void> NameIndex::fill(uint32_t limit) {
       auto names = namesOf(ino);
       TRY(names);
       store(ino, *names);
-    } else {
-      auto entry = decodeDentry(key, value);
-      TRY(entry);
+    } else if (auto entry = decodeDentry(key, value)) {  // dumps report a damaged one
       TRY(include(entry->ino, {InodeId(keys::be64(key, 1)), key.substr(nameAt)}));
     }
   }

@@ -36,6 +36,8 @@ class NameIndex {
   void beginFill();
   Result<void> fill(uint32_t limit);
   [[nodiscard]] bool complete() const { return !cursor_; }
+  // Requires: not complete().
+  [[nodiscard]] const std::string& cursor() const { return *cursor_; }
 
   // The oldest first; at most eight.
   Result<std::vector<Name>> namesOf(InodeId ino);

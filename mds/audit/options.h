@@ -13,6 +13,7 @@ struct AuditOptions {
   uint64_t spaceBytes = 10 * kGiB;
   Duration keep = 400 * 24h;
   bool refuseWhenFull = false;
+  uint64_t reserveBytes = 0;  // mds.reserve: the trail leaves twice as much free on its disk
   Duration sealInterval = 1min;
   std::string forward = {};  // see audit::Destination
   // For the first sealing key. Empty: Env::random, which is predictable.

@@ -115,6 +115,8 @@ std::vector<std::string> Auditor::problems() const {
   if (!problem_.empty())
     all.push_back("audit records stay in the metadata until their files can be written: " +
                   problem_);
+  if (!fillProblem_.empty())
+    all.push_back("audit records lack the paths of old files: " + fillProblem_);
   if (forwarder_ && !forwarder_->problem().empty())
     all.push_back("audit records wait for " + options_.forward + ": " + forwarder_->problem());
   return all;

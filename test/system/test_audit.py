@@ -127,9 +127,28 @@ def receivers(c):
             follower.kill()
 
 
+def restore(c):
+    say("a restore keeps the trail")
+    c.admin("mds", "dump", c.root + "/dump")
+    os.mkdir(c.mount + "/undone")
+    c.down()
+    c.admin("mds", "restore", c.root + "/dump")
+    c.up()
+    check(not os.path.exists(c.mount + "/undone") and search(c, "--path", "/undone"), "the record is gone")
+    check("undone" in search(c, "--op", "mds-restore")[0]["detail"], "the restore is not recorded")
+    whole(c)
+
+    say("a trail that cannot be opened can be turned off")
+    dangling = f"{c.data}/mds/audit/{10**9:020}.trail"
+    os.symlink("nowhere", dangling)
+    c.set_mds("mds.audit=false")
+    check(not state(c)["on"] and dangling in state(c)["problems"][0], state(c))
+    os.unlink(dangling)
+
+
 def bounds(c):
     say("a full trail refuses changes, or drops its oldest records")
-    c.set_mds("mds.audit_forward=", "mds.audit_space=64KiB", "mds.audit_full=refuse")
+    c.set_mds("mds.audit=true", "mds.audit_space=64KiB", "mds.audit_full=refuse")
     while state(c)["bytes"] < 65536:
         for _ in range(4):
             os.symlink(os.urandom(2000).hex(), f"{c.mount}/{os.urandom(8).hex()}")
@@ -187,6 +206,7 @@ def main():
         finally:
             sh(["umount", second])
         receivers(c)
+        restore(c)
         bounds(c)
         tampering(c)
 

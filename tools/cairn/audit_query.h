@@ -6,7 +6,8 @@
 
 namespace cairn::tools {
 
-// A path on a mount also chooses the cluster, unless `arguments.target` names one. Errors: kInvalid.
+// A path on a mount also chooses the cluster, unless `arguments.target` names one.
+// Errors: kInvalid.
 Result<audit::Query> auditQueryOf(AuditArguments& arguments);
 
 }  // namespace cairn::tools

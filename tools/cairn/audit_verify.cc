@@ -151,6 +151,10 @@ class AuditCheck {
       problems_.push_back("your seal of record " + std::to_string(oldestTyped_) +
                           " cannot be compared: the check begins at record " +
                           std::to_string(v.first));
+    if (!v.expiredSeal.empty())
+      notes_.push_back(
+          v.expiredSeal +
+          " is older than the first record: check that the trail begins when it should");
     if (v.unsealed != 0)
       notes_.push_back("the newest " + std::to_string(v.unsealed) + " records are not sealed yet");
     const std::string seal = v.newestSeal ? v.newestSeal->name() : "";

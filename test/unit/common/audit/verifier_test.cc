@@ -114,6 +114,12 @@ TEST_CASE("audit verifier: forgeries with correct checksums are found") {
     forged.newest = real.newest;
     expected = "kept by osd.1";
   }
+  SUBCASE("with a seal that calls the evidence expired") {
+    forged.add("harmless");
+    forged.seal(5);
+    forged.newest = real.newest;
+    expected = "kept by osd.1";
+  }
   SUBCASE("with a filter that hides records from searches") {
     forged.endBlock(true);
     forged.seal();

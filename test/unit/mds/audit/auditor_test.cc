@@ -138,6 +138,17 @@ TEST_CASE("auditor: records wait in the database while their file cannot be writ
   w.checkFiles();
 }
 
+TEST_CASE("auditor: the trail shrinks on a disk that is nearly full") {
+  AuditedWorld w(3);
+  w.doWork(150);
+  REQUIRE(w.checkFiles().first == 1);
+  w.end();
+  w.options.server.audit.reserveBytes = 12 * kKiB;
+  w.start();
+  w.volume().faults.capacityBytes = w.volume().usedBytes() + 8 * kKiB;
+  CHECK(w.checkFiles().first > 1);
+}
+
 TEST_CASE("auditor: old records expire, after a file has received each of them once") {
   AuditedWorld w(2);
   w.options.server.audit.keep = 10s;
