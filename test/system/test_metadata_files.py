@@ -56,7 +56,8 @@ with Cluster("metadata_files", osds=1, replicas=1, osd_size="512MiB") as c:
     check("holds no metadata" in inspect(aside).stderr and not os.path.exists(aside), "a directory that is missing")
 
     for name in sorted(listing(mds)):
-        if name == "meta/CURRENT":
+        # The server runs without files of the audit trail: `cairn audit verify` names them (test_audit.py).
+        if name == "meta/CURRENT" or name.startswith("audit/"):
             continue
         say(f"without {name}")
         os.rename(f"{mds}/{name}", aside)
