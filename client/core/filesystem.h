@@ -330,7 +330,8 @@ class Filesystem {
   // unless onForget() is called before. Zero: not at all. To be asked when the answer is given,
   // with no wait in between.
   virtual Duration mayCache(InodeId ino) = 0;
-  // The same for a name of `ino` (0: of any inode), unless onForget() of `dir` has completed before.
+  // The same for a name of `ino` (0: of any inode), unless onForget() of `dir` has completed
+  // before.
   virtual Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) { return {}; }
   // kUntold: nothing was read or written of an open file since its pages were forgotten, and
   // nothing said that may be kept. Only what is still being dropped is to be waited for.

@@ -1,5 +1,5 @@
-// Changes of a file's mode, owner and times that wait for its buffered data. The mount shows them at
-// once under the write lease, and sends them in order after the data is durable. Pure.
+// Changes of a file's mode, owner and times that wait for its buffered data. The mount shows them
+// at once under the write lease, and sends them in order after the data is durable. Pure.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,5 @@
-// Names and attributes that the MDS has told this mount, kept while their leases stand. MdsOps feeds
-// it with every reply, in the order of the replies. One reactor thread; `leases` outlives it.
+// Names and attributes that the MDS has told this mount, kept while their leases stand. MdsOps
+// feeds it with every reply, in the order of the replies. One reactor thread; `leases` outlives it.
 //
 // Another mount's change recalls the lease first, which drops the entry (drop()). This mount's own
 // change recalls nothing, so it runs inside a Change: its inodes are not answered from here until

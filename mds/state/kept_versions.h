@@ -22,7 +22,8 @@ class KeptVersions {
     std::vector<ChunkRecord> freed;  // no snapshot sees them
     bool all = false;                // the snapshot has no versions left
   };
-  // Up to `budget` versions of the snapshot go to the next older one that sees them, or are deleted.
+  // Up to `budget` versions of the snapshot go to the next older one that sees them, or are
+  // deleted.
   Result<Purged> purge(uint64_t number, size_t budget);
 
   // Writes the lists by which purge() finds the versions. Once, when the command has succeeded.

@@ -18,7 +18,7 @@ MAY_INCLUDE = {
     "client": ("common",),
     "tools": ("client", "common"),
     "test": ("common", "mds", "osd", "client", "tools", "test"),
-    "man": ("common",),
+    "man": ("common", "client"),
 }
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]', re.M)
