@@ -4,8 +4,10 @@
 
 namespace cairn::client::views {
 
-namespace {
-constexpr uint64_t kMaxMountDraftBytes = 1 * kGiB;
+Result<void> checkDraftBytes(uint64_t totalBytes) {
+  if (totalBytes <= 1 * kGiB) return {};
+  return fail(Errc::kNoSpace,
+              "the mount holds 1 GiB of files that are open for writing: close some");
 }
 
 Draft::Draft(Reactor& reactor, const OpenRequest& request, Kind kind, uint64_t limitBytes,
@@ -45,10 +47,8 @@ Task<Result<void>> Draft::setSize(uint64_t size) {
   if (size > limitBytes_) {
     outcome_ = fail(Errc::kTooBig, "the file is larger than " + std::to_string(limitBytes_ / kMiB) +
                                        " MiB: split it");
-  } else if (size > bytes_.size() && total > kMaxMountDraftBytes) {
-    outcome_ = fail(Errc::kNoSpace,
-                    "the mount holds 1 GiB of files that are being saved: close "
-                    "some of them first");
+  } else if (size > bytes_.size() && !checkDraftBytes(total)) {
+    outcome_ = checkDraftBytes(total);
   } else {
     *mountBytes_ = total;
     bytes_.resize(size);

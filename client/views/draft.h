@@ -11,6 +11,9 @@
 
 namespace cairn::client::views {
 
+// kNoSpace if the drafts of a mount must not grow to `totalBytes`.
+Result<void> checkDraftBytes(uint64_t totalBytes);
+
 class Draft : public OpenItem {
  public:
   ~Draft() override;

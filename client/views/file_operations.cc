@@ -1,4 +1,5 @@
 // Operations on open files. Those of ordinary files are handed on.
+#include "client/views/draft.h"
 #include "client/views/mounted_views.h"
 #include "client/views/state_directory.h"
 
@@ -23,7 +24,17 @@ Task<Result<OpenedItem>> MountedViews::openItem(InodeId ino, OpenRequest request
   CO_TRY(place);
   Engine& engine = *place->view->engine;
   request.item = place->item;
-  if (engine.manages(place->path)) co_return co_await engine.openManaged(std::move(request));
+  if (engine.manages(place->path)) {
+    // Without O_TRUNC a draft begins with the old version, whose room is reserved during the read.
+    const bool loads = request.writes() && (request.flags & O_TRUNC) == 0 &&
+                       (place->item.file || place->item.version != 0);
+    const uint64_t reserved = loads ? place->item.size : 0;
+    if (loads) CO_TRY(checkDraftBytes(*draftBytes_ + reserved));
+    *draftBytes_ += reserved;
+    auto managed = co_await engine.openManaged(std::move(request));
+    *draftBytes_ -= reserved;
+    co_return managed;
+  }
   auto opened = co_await engine.open(place->path);
   CO_TRY(opened);
   place->item.size = (*opened)->ownSize().value_or(place->item.size);

@@ -31,6 +31,7 @@ class Json {
   // Values are valid until the Json is moved or destroyed.
   [[nodiscard]] Value root() const;
   [[nodiscard]] size_t valueCount() const { return nodes_.size(); }
+  [[nodiscard]] size_t textBytes() const { return texts_.size(); }
 
  private:
   class Builder;

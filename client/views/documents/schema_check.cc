@@ -17,7 +17,9 @@ class SchemaCheck {
 
  public:
   explicit SchemaCheck(const Json& document)
-      : document_(document), stepsLeft_(kFreeSteps + kStepsPerValue * document.valueCount()) {}
+      : document_(document),
+        stepsLeft_(kFreeSteps + kStepsPerValue * (document.valueCount() +
+                                                  document.textBytes() / kUnitsPerStep)) {}
 
   std::optional<std::string> run(const SchemaRule& root) {
     const bool good = fits(&root, document_.root());
@@ -29,6 +31,7 @@ class SchemaCheck {
  private:
   // References can loop, or multiply the work at each level.
   static constexpr uint64_t kFreeSteps = 100'000, kStepsPerValue = 200;
+  static constexpr uint64_t kUnitsPerStep = 4;  // bytes that are read, or keys that are compared
   static constexpr size_t kMaxNesting = 8 * kMaxJsonDepth;
 
   bool refuse(std::string reason) {
@@ -51,15 +54,26 @@ class SchemaCheck {
     return text;
   }
 
-  static bool matches(const RE2& pattern, std::string_view text) {
-    return RE2::PartialMatch({text.data(), text.size()}, pattern);
+  // False if the budget is used up.
+  bool spend(uint64_t units) {
+    stepsLeft_ -= std::min(stepsLeft_, 1 + units / kUnitsPerStep);
+    return stepsLeft_ != 0;
+  }
+
+  std::string canonicalText(Value v) {
+    std::string text = canonical(v);
+    spend(text.size());
+    return text;
+  }
+
+  bool matches(const RE2& pattern, std::string_view text) {
+    return spend(text.size()) && RE2::PartialMatch({text.data(), text.size()}, pattern);
   }
 
   bool fits(SchemaRule::Ptr rule, Value v) {
     if (rule == nullptr) return true;
     if (nesting_ == kMaxNesting) stepsLeft_ = 0;
-    if (stepsLeft_ == 0) return false;
-    --stepsLeft_;
+    if (!spend(v.text().size() + v.size())) return false;
     ++nesting_;
     const bool good = rule->ref != nullptr ? fits(rule->ref, v) : fitsKeywords(*rule, v);
     --nesting_;
@@ -80,7 +94,8 @@ class SchemaCheck {
         !(v.is(Type::kNumber) && r.type.contains("integer") && Decimal(v.text()).isInteger()))
       return refuse("the type must be " + listed(r.type) + ", not " + std::string(type));
     for (const auto& choices : r.choices)
-      if (!choices.contains(canonical(v))) return refuse("the value must be " + listed(choices));
+      if (!choices.contains(canonicalText(v)))
+        return refuse("the value must be " + listed(choices));
     return true;
   }
 
@@ -121,7 +136,7 @@ class SchemaCheck {
       SchemaRule::Ptr rule = r.items;
       if (r.tuple) rule = index < r.tuple->size() ? (*r.tuple)[index] : r.additionalItems;
       if (!fits(rule, item)) return failedAt(std::to_string(index));
-      if (r.uniqueItems && !seen.insert(canonical(item)).second)
+      if (r.uniqueItems && !seen.insert(canonicalText(item)).second)
         return refuse("the items must be unique, and item " + std::to_string(index) + " is not");
       contained = contained || fits(r.contains, item);
       ++index;
@@ -132,7 +147,8 @@ class SchemaCheck {
   bool fitsObject(const SchemaRule& r, Value object) {
     if (!fitsCount(r.propertyCount, object.size(), "properties")) return false;
     for (const std::string& name : r.required)
-      if (!object.find(name)) return refuse("the property " + quotedExcerpt(name) + " is required");
+      if (!spend(object.size() / 4) || !object.find(name))
+        return refuse("the property " + quotedExcerpt(name) + " is required");
     for (Value member : object) {
       if (!fitsMember(r, member)) return failedAt(member.key());
       const auto dependency = r.dependencies.find(member.key());

@@ -59,6 +59,10 @@ Task<Result<std::optional<std::string>>> Keys::value(std::string key) {
 }
 
 Task<Result<KeyPage>> Keys::page(uint64_t cursor, size_t limit) {
+  constexpr size_t kMaxListedInStep = 200'000, kLeastPageCost = 1000;
+  if (listed_ >= kMaxListedInStep)
+    co_return fail(Errc::kTooBig, "too many listings at once: send them one by one");
+  listed_ += std::max<size_t>(kLeastPageCost, std::min<uint64_t>(limit, count_));
   // Keys with one hash must be on one page.
   for (size_t wanted = limit + 1;; wanted *= 2) {
     auto found = co_await transaction.scan({kInfoPrefix}, orderedKey(kInfoPrefix, cursor), wanted);

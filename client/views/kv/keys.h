@@ -34,6 +34,7 @@ class Keys {
   Task<Result<KeyInfo>> find(std::string key);
   Task<Result<std::optional<std::string>>> value(std::string key);
   // About `limit` keys. The pages from cursor 0 on have each key once that exists all the time.
+  // kTooBig once the step has listed 200,000 keys, because it can hold the lock of all writers.
   Task<Result<KeyPage>> page(uint64_t cursor, size_t limit);
 
   // Returns the new version. Without `expiresMs`, the key keeps its expiry.
@@ -63,6 +64,7 @@ class Keys {
   uint64_t count_;
   uint64_t nextExpiryMs_;  // a lower bound; 0: no key expires
   uint64_t hiddenUntilMs_ = 0;
+  size_t listed_ = 0;
 };
 
 }  // namespace cairn::client::views::kv

@@ -59,6 +59,10 @@ TEST_CASE("schema: a wrong or unsupported keyword is refused") {
 }
 
 TEST_CASE("schema: loops and exponential schemas end") {
+  // Few rules apply here, but each of them reads the whole document.
+  std::string choices = R"({"anyOf": [false)";
+  for (int i = 0; i < 1000; ++i) choices += R"(, {"const": 1})";
+  CHECK(verdict(choices + "]}", "[\"" + std::string(1000, 'x') + "\"]").contains("too many steps"));
   CHECK(verdict(R"({"not": {"$ref": "#"}})", "1").contains("too many steps"));
   const std::string deep = std::string(100, '[') + std::string(100, ']');
   CHECK(verdict(R"({"items": {"anyOf": [{"$ref": "#"}]}})", deep) == "fits");
