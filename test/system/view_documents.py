@@ -146,6 +146,11 @@ def private_documents_stay_private(a, b):
                    "mkdir .batch/t; touch .batch/t/p.json.delete; mv .batch/t .batch/commit"):
         bash(a, f"echo {{}} > own.json; if {script}; then false; fi", user=1234, group=1234, extra_groups=[])
     equal((os.stat(f"{b}/own.json").st_uid, len(lines(f"{b}/.rejected.jsonl"))), (1234, 3))
+    bash(a, "chmod 777 .; mkdir -m 700 .batch/private; echo {} > .batch/private/q.json")
+    for script, cause in (("/bin/echo {} > .settings.json", "owner"), ("mv .batch/private .batch/commit", "another user")):
+        bash(a, f"if {script}; then false; fi", user=1234, group=1234, extra_groups=[])
+        last_refusal(b, cause)
+    equal(os.listdir(f"{b}/.batch/private"), ["q.json"])
 
 
 def a_snapshot_has_the_index_of_its_time(a, b):

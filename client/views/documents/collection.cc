@@ -11,6 +11,8 @@ namespace cairn::client::views::documents {
 
 namespace {
 
+constexpr size_t kInlineBytes = 16 * kKiB, kAloneBytes = 1 * kMiB;
+
 std::string changeFields(const char* operation, const std::string& name,
                          const Strings& terms = {}) {
   std::string fields = std::string("\"op\":\"") + operation + "\",\"name\":" + kv::jsonString(name);
@@ -70,7 +72,6 @@ Task<Result<void>> Collection::write(Step step) {
 }
 
 Task<void> Collection::compute(size_t bytes, std::function<void()> work) {
-  constexpr size_t kInlineBytes = 16 * kKiB, kAloneBytes = 1 * kMiB;
   if (bytes <= kInlineBytes) co_return work();
   AsyncMutex::Guard alone;
   if (bytes > kAloneBytes) alone = co_await computing_.lock();
@@ -81,6 +82,7 @@ Task<Result<void>> Collection::examine(std::span<Change> changes, RulesPtr rules
   size_t bytes = 0;
   for (const Change& change : changes)
     if (change.text && change.examinedUnder != rules->id) bytes += change.text->size();
+  if (bytes != 0 && rules->schema) bytes += kInlineBytes;  // a schema can make a small text slow
   Result<void> outcome;
   co_await compute(bytes, [&] { outcome = examineAll(changes, *rules); });
   co_return outcome;
@@ -122,7 +124,7 @@ Task<Result<void>> Collection::remove(std::string name, Caller caller) {
 Task<Result<void>> Collection::enter(Catalog& catalog, std::span<Change> changes, Caller caller) {
   for (const Change& change : changes) {
     CO_TRY(co_await checkExpected(change));
-    if (isRulesName(change.name)) CO_TRY(co_await enterRules(catalog, change));
+    if (isRulesName(change.name)) CO_TRY(co_await enterRules(catalog, change, caller));
   }
   CO_TRY(co_await examine(changes, rules_));  // again only if the rules have changed
   for (Change& change : changes) {
@@ -144,7 +146,12 @@ Task<Result<void>> Collection::checkExpected(const Change& change) {
   co_return fail(Errc::kStale, change.name + " was changed meanwhile");
 }
 
-Task<Result<void>> Collection::enterRules(Catalog& catalog, const Change& change) {
+Task<Result<void>> Collection::enterRules(Catalog& catalog, const Change& change, Caller caller) {
+  // A time to live removes the documents of all users, and an index shows their values.
+  auto parent = co_await fs.getattr(directory);
+  CO_TRY(parent);
+  if (isShared(*parent) && caller.uid != 0 && caller.uid != parent->uid)
+    co_return fail(Errc::kPermission, "only the owner of the collection can change " + change.name);
   auto next = std::make_shared<Rules>(*rules_);
   next->id = env.random.next() | 1;  // random, because the step can still fail
   const std::string_view text = change.text.value_or("");

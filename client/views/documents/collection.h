@@ -78,7 +78,7 @@ class Collection {
   Task<Result<void>> writeFile(Change& change, Caller caller);
   Task<Result<void>> enter(Catalog& catalog, std::span<Change> changes, Caller caller);
   Task<Result<void>> checkExpected(const Change& change);
-  Task<Result<void>> enterRules(Catalog& catalog, const Change& change);
+  Task<Result<void>> enterRules(Catalog& catalog, const Change& change, Caller caller);
   Task<Result<void>> enterDocument(Catalog& catalog, Change& change);
   Task<Result<void>> enterRemoval(Catalog& catalog, std::string name, const char* operation);
   Task<Result<bool>> mayMisfit(const Change& change);

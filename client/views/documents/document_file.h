@@ -38,6 +38,11 @@ Task<Result<std::optional<Content>>> readNamed(Filesystem& fs, InodeId directory
 Task<Result<void>> writeUnnamed(Env& env, Filesystem& fs, InodeId directory, std::string_view text,
                                 const Metadata& metadata, Caller caller, Filesystem::Opened& file);
 
+// True if other users than its owner can write to the directory.
+inline bool isShared(const Attr& directory) {
+  return (directory.mode & (S_IWGRP | S_IWOTH)) != 0;
+}
+
 // Whether a caller with `right` (R_OK or W_OK) to `directory` has it to `file` too. The engine acts
 // with the rights of the mount, so it asks this where the kernel has checked only the directory.
 bool mayAccess(const Caller& caller, const Attr& file, const Attr& directory, uint32_t right);

@@ -12,6 +12,10 @@ namespace {
 
 constexpr std::string_view kRemovalSuffix = ".delete";
 
+std::string privateName(Collection& c) {
+  return std::string(kStateName) + "." + std::to_string(c.env.random.next());
+}
+
 Task<Result<void>> readSource(Filesystem& fs, InodeId directory, std::string name, Caller caller,
                               Content& source) {
   auto found = co_await readNamed(fs, directory, name, std::move(caller));
@@ -26,13 +30,12 @@ Task<Result<void>> copyToOrdinary(Collection& c, const Content& source,
                                   const RenameRequest& request, Filesystem::Opened& copy) {
   CO_TRY(co_await writeUnnamed(c.env, c.fs, c.directory, source.text, source.metadata,
                                request.caller, copy));
-  auto linked = co_await c.fs.link(copy.attr.ino, c.directory, request.to, request.caller);
-  if (!linked && linked.error().code == Errc::kExists && !request.noReplace) {
-    CO_TRY(co_await c.fs.unlink(c.directory, request.to, request.caller));
-    linked = co_await c.fs.link(copy.attr.ino, c.directory, request.to, request.caller);
-  }
-  CO_TRY(linked);
-  co_return {};
+  const std::string temporary = privateName(c);
+  CO_TRY(co_await c.fs.link(copy.attr.ino, c.directory, temporary, request.caller));
+  auto done = co_await c.fs.rename(c.directory, temporary, c.directory, request.to,
+                                   request.noReplace ? RENAME_NOREPLACE : 0, request.caller);
+  if (!done) (void)co_await c.fs.unlink(c.directory, temporary, request.caller);
+  co_return done;
 }
 
 // Fills `change` from one file of a batch. `bytes` counts the whole batch.
@@ -54,10 +57,12 @@ Task<Result<void>> readBatchFile(Filesystem& fs, InodeId batch, std::string file
 }
 
 // The checks that the kernel makes for a rename in the collection itself.
-Task<Result<void>> checkBatch(Collection& c, std::span<const Change> changes,
+Task<Result<void>> checkBatch(Collection& c, const Attr& batch, std::span<const Change> changes,
                               const Caller& caller) {
   auto parent = co_await c.fs.getattr(c.directory);
   CO_TRY(parent);
+  if (isShared(*parent) && caller.uid != 0 && caller.uid != batch.uid)
+    co_return fail(Errc::kPermission, "the batch belongs to another user");
   const bool sticky = (parent->mode & S_ISVTX) != 0 && caller.uid != 0 && caller.uid != parent->uid;
   Strings names;
   for (const Change& change : changes) {
@@ -71,9 +76,7 @@ Task<Result<void>> checkBatch(Collection& c, std::span<const Change> changes,
   co_return {};
 }
 
-}  // namespace
-
-Task<Result<void>> renameDocument(Collection& c, RenameRequest request) {
+Task<Result<void>> moveDocument(Collection& c, RenameRequest request) {
   const bool fromOrdinary = !!request.fromDirectory;
   if (!fromOrdinary && request.from == request.to) co_return {};
   Content source;
@@ -100,7 +103,7 @@ Task<Result<void>> renameDocument(Collection& c, RenameRequest request) {
   co_return {};
 }
 
-Task<Result<void>> commitBatch(Collection& c, RenameRequest request) {
+Task<Result<void>> moveBatch(Collection& c, RenameRequest request) {
   auto batch = co_await c.fs.lookup(request.fromDirectory, request.from);
   CO_TRY(batch);
   auto files = co_await namesIn(c.fs, batch->ino);
@@ -115,7 +118,7 @@ Task<Result<void>> commitBatch(Collection& c, RenameRequest request) {
     return readBatchFile(c.fs, batch->ino, (*files)[i].name, request.caller, changes[i], sources[i],
                          bytes);
   }));
-  CO_TRY(co_await checkBatch(c, changes, request.caller));
+  CO_TRY(co_await checkBatch(c, *batch, changes, request.caller));
   CO_TRY(co_await c.commit(changes, request.caller));
   // The batch is committed, so a directory that stays is no error.
   if (co_await forEach(c.env.reactor, files->size(), [&](size_t i) {
@@ -123,6 +126,33 @@ Task<Result<void>> commitBatch(Collection& c, RenameRequest request) {
       }))
     (void)co_await c.fs.rmdir(request.fromDirectory, request.from, request.caller);
   co_return {};
+}
+
+// The source has a private name during `move`. Another mount can give its name to a new file, which
+// must not be removed in its place.
+Task<Result<void>> withSourceTaken(Collection& c, RenameRequest request,
+                                   Task<Result<void>> (*move)(Collection&, RenameRequest)) {
+  const InodeId in = request.fromDirectory;
+  const std::string name = std::exchange(request.from, privateName(c));
+  CO_TRY(co_await c.fs.rename(in, name, in, request.from, RENAME_NOREPLACE, request.caller));
+  auto done = co_await move(c, request);
+  if (done) co_return done;
+  static constexpr bool kGivenUp = false;  // the name returns even if the caller was killed
+  if (!co_await c.fs.rename(in, request.from, in, name, RENAME_NOREPLACE, request.caller)
+           .unless(kGivenUp))
+    done.error().message += "; the source is now " + request.from;
+  co_return done;
+}
+
+}  // namespace
+
+Task<Result<void>> renameDocument(Collection& c, RenameRequest request) {
+  if (!request.fromDirectory) return moveDocument(c, std::move(request));
+  return withSourceTaken(c, std::move(request), moveDocument);
+}
+
+Task<Result<void>> commitBatch(Collection& c, RenameRequest request) {
+  return withSourceTaken(c, std::move(request), moveBatch);
 }
 
 }  // namespace cairn::client::views::documents
