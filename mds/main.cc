@@ -9,9 +9,15 @@
 #include "mds/server/inspect.h"
 #include "mds/server/mds.h"
 #include "mds/server/restore.h"
+#include "mds/tiering/journal.h"
 
 namespace cairn::mds {
 namespace {
+
+std::string backupDirectory(const Config& config) {
+  return config.isSet("mds.backup") ? config.text("mds.backup")
+                                    : config.text("mds.data") + "/backup";
+}
 
 Result<MdsOptions> mdsOptions(Daemon& daemon) {
   const Config& config = daemon.config();
@@ -30,8 +36,7 @@ Result<MdsOptions> mdsOptions(Daemon& daemon) {
   o.server.osdOutAfter = config.duration("mds.osd_out_after");
   o.server.sessionTimeout = config.duration("mds.session_timeout");
   o.server.reserve = config.bytes("mds.reserve");
-  o.server.backup.directory =
-      config.isSet("mds.backup") ? config.text("mds.backup") : o.directory + "/backup";
+  o.server.backup.directory = backupDirectory(config);
   o.server.backup.interval = config.duration("mds.backup_interval");
   o.server.backup.bytes = config.bytes("mds.backup_bytes");
   o.server.gcInterval = config.duration("mds.gc_interval");
@@ -81,10 +86,11 @@ Task<Result<int>> serve(Daemon& daemon, Mds& mds) {
 Task<Result<int>> restore(Daemon& daemon, std::string dump) {
   const Config& config = daemon.config();
   CO_TRY(config.require("mds.data"));
-  RestoreOptions o{config.text("mds.data"), std::move(dump),
+  RestoreOptions o{config.text("mds.data"), dump,
                    roundDown(config.bytes("mds.log_bytes"), kBlockSize)};
   auto done = co_await restoreMetadata(daemon.env(), std::move(o));
   CO_TRY(done);
+  CO_TRY(adoptJournal(daemon.env(), dump, backupDirectory(config)));
   std::printf("The metadata in %s is that of the dump again.\n", config.text("mds.data").c_str());
   if (!done->replaced.empty())
     std::printf("What was there is now in %s, and can be deleted.\n", done->replaced.c_str());

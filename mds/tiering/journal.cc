@@ -26,11 +26,12 @@ std::string journalName(WallNs now) {
   return text + std::string(kJournalSuffix);
 }
 
-uint32_t entrySum(std::string_view entry) {
-  return crc32c({reinterpret_cast<const uint8_t*>(entry.data()), kSummedBytes});
+// Entries of another cluster do not match.
+uint64_t entrySum(std::string_view entry, Uuid cluster) {
+  return cluster.lo ^ crc32c({reinterpret_cast<const uint8_t*>(entry.data()), kSummedBytes});
 }
 
-std::optional<MoveJournal::Entry> decodeJournalEntry(std::string_view bytes) {
+std::optional<MoveJournal::Entry> decodeJournalEntry(std::string_view bytes, Uuid cluster) {
   Decoder in(bytes);
   MoveJournal::Entry entry;
   const uint8_t version = in.u8();
@@ -42,7 +43,8 @@ std::optional<MoveJournal::Entry> decodeJournalEntry(std::string_view bytes) {
   entry.to.index = static_cast<uint32_t>(place);
   entry.to.pool = PoolId(static_cast<uint32_t>(place >> 32));
   const uint64_t sum = in.fixed64();
-  if (!in.done() || version != kEntryVersion || sum != entrySum(bytes)) return std::nullopt;
+  if (!in.done() || version != kEntryVersion || sum != entrySum(bytes, cluster))
+    return std::nullopt;
   return entry;
 }
 
@@ -51,7 +53,40 @@ Result<void> journalOutcome(const leveldb::Status& status) {
   return fail(Errc::kIo, "the journal of moves: " + status.ToString() + "; check mds.backup");
 }
 
+std::vector<std::string> namesEndingIn(Env& env, const std::string& directory,
+                                       std::string_view suffix) {
+  std::vector<std::string> all;
+  static_cast<void>(env.kv.files().GetChildren(directory, &all));  // no directory, no files
+  std::erase_if(all, [suffix](const std::string& name) { return !name.ends_with(suffix); });
+  std::ranges::sort(all);
+  return all;
+}
+
+Result<void> appendDurably(leveldb::Env& files, const std::string& path, const std::string& bytes) {
+  leveldb::WritableFile* opened = nullptr;
+  TRY(journalOutcome(files.NewAppendableFile(path, &opened)));
+  const std::unique_ptr<leveldb::WritableFile> file(opened);
+  TRY(journalOutcome(file->Append(bytes)));
+  TRY(journalOutcome(file->Sync()));
+  return journalOutcome(file->Close());
+}
+
 }  // namespace
+
+Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& directory) {
+  leveldb::Env& files = env.kv.files();
+  const std::string beside = dump.substr(0, dump.rfind('/') + 1) + ".";
+  for (const std::string& name : namesEndingIn(env, beside, kJournalSuffix)) {
+    std::string bytes;
+    TRY(journalOutcome(leveldb::ReadFileToString(&files, beside + "/" + name, &bytes)));
+    uint64_t present = 0;
+    if (!files.GetFileSize(directory + "/" + name, &present).ok())
+      static_cast<void>(files.CreateDir(directory));  // opening the file reports what is wrong
+    if (present < bytes.size())
+      TRY(appendDurably(files, directory + "/" + name, bytes.substr(present)));
+  }
+  return {};
+}
 
 void MoveJournal::add(const Entry& entry) {
   if (directory_.empty()) return;
@@ -60,7 +95,7 @@ void MoveJournal::add(const Entry& entry) {
   out.fixed64(entry.from.value).fixed64(entry.to.id.value);
   const std::string bytes =
       out.fixed64(uint64_t{entry.to.pool.value} << 32 | entry.to.index).take();
-  pending_ += bytes + Encoder().fixed64(entrySum(bytes)).take();
+  pending_ += bytes + Encoder().fixed64(entrySum(bytes, state_.map().cluster)).take();
 }
 
 Task<Result<void>> MoveJournal::flush() {
@@ -83,36 +118,25 @@ Result<void> MoveJournal::append(const std::string& name, std::string bytes) {
     prune();
   }
   bytes.insert(0, roundUp(size, kEntryBytes) - size, '\0');  // completes a torn entry
-  leveldb::WritableFile* opened = nullptr;
-  TRY(journalOutcome(files.NewAppendableFile(path, &opened)));
-  const std::unique_ptr<leveldb::WritableFile> file(opened);
-  TRY(journalOutcome(file->Append(bytes)));
-  TRY(journalOutcome(file->Sync()));
-  return journalOutcome(file->Close());
-}
-
-std::vector<std::string> MoveJournal::names(std::string_view suffix) {
-  std::vector<std::string> all;
-  static_cast<void>(env_.kv.files().GetChildren(directory_, &all));  // no directory, no files
-  std::erase_if(all, [suffix](const std::string& name) { return !name.ends_with(suffix); });
-  std::ranges::sort(all);
-  return all;
+  return appendDurably(files, path, bytes);
 }
 
 // Removes the days before that of the oldest dump. Both kinds of names begin with the date.
 void MoveJournal::prune() {
-  const auto dumps = names(".dump");
+  const auto dumps = namesEndingIn(env_, directory_, ".dump");
   if (dumps.empty()) return;
   const size_t dayEnd = dumps.front().find('T');
   if (dayEnd != std::string_view("2026-01-31").size()) return;
-  for (const std::string& name : names(kJournalSuffix))
+  for (const std::string& name : namesEndingIn(env_, directory_, kJournalSuffix))
     if (name < dumps.front().substr(0, dayEnd))
       static_cast<void>(env_.kv.files().RemoveFile(directory_ + "/" + name));
 }
 
 Task<Result<void>> MoveJournal::replay(Redo redo) {
   std::vector<std::string> days;
-  if (!directory_.empty()) co_await offloaded(env_.reactor, [&] { days = names(kJournalSuffix); });
+  if (!directory_.empty())
+    co_await offloaded(env_.reactor,
+                       [&] { days = namesEndingIn(env_, directory_, kJournalSuffix); });
   for (const std::string& name : days) {
     std::string bytes;
     leveldb::Status status;
@@ -123,7 +147,8 @@ Task<Result<void>> MoveJournal::replay(Redo redo) {
     std::vector<Entry> batch;
     uint64_t damaged = 0;
     for (size_t at = 0; at < bytes.size(); at += kEntryBytes) {
-      if (auto entry = decodeJournalEntry(std::string_view(bytes).substr(at, kEntryBytes)))
+      if (auto entry = decodeJournalEntry(std::string_view(bytes).substr(at, kEntryBytes),
+                                          state_.map().cluster))
         batch.push_back(*entry);
       else
         ++damaged;

@@ -21,9 +21,9 @@ class MoveJournal {
     Chunk to;
   };
 
-  // `directory`: of the dumps; empty: nothing is kept. `env` outlives the journal.
-  MoveJournal(Env& env, std::string directory)
-      : env_(env), directory_(std::move(directory)), turn_(env.reactor) {}
+  // `directory`: of the dumps; empty: nothing is kept. The references outlive the journal.
+  MoveJournal(Env& env, const StateMachine& state, std::string directory)
+      : env_(env), state_(state), directory_(std::move(directory)), turn_(env.reactor) {}
 
   void add(const Entry& entry);
   // All entries are durable when it succeeds. After a failure the next call writes them.
@@ -36,14 +36,18 @@ class MoveJournal {
  private:
   // These block.
   Result<void> append(const std::string& name, std::string bytes);
-  std::vector<std::string> names(std::string_view suffix);
   void prune();
 
   Env& env_;
+  const StateMachine& state_;
   const std::string directory_;
   AsyncMutex turn_;
   std::string pending_;
   bool failing_ = false;
 };
+
+// For a restore: copies the journal that lies beside `dump` into `directory`, where the MDS reads
+// it. Of two files of one day the longer one stays. Blocks; durable when it returns.
+Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& directory);
 
 }  // namespace cairn::mds

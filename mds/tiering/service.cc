@@ -38,7 +38,7 @@ TierService::TierService(Env& env, StateMachine& state, Proposer& proposer, Leas
       leases_(leases),
       osds_(osds),
       options_(std::move(options)),
-      journal_(env, options_.backupDirectory),
+      journal_(env, state, options_.backupDirectory),
       // A mount sends four keepalives in the time of its lease.
       moves_(env, state, proposer, leases, sessions, journal_, options_.clientLease / 2),
       overflow_(env.reactor, state, osds) {}

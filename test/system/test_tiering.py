@@ -110,6 +110,7 @@ def restore_after_move():
     c.cairn("tier", "pin", f"{top}/sub/b", "--pool", "fast")
     eventually(lambda: used("hdd") <= before - len(data), "the chunk that the dump names is freed")
     c.down()
+    sh(f"mv {c.data}/backup/*.moves {c.root}")  # as on another machine
     shutil.rmtree(f"{c.data}/mds")
     c.admin("mds", "restore", f"{c.root}/dump")
     c.up()

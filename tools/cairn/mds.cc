@@ -115,6 +115,7 @@ Result<int> restore(const RestoreOptions& o) {
         Errc::kBusy,
         directory + ": the cluster is running; stop it first: cairn down --data " + directory);
   command.insert(command.end(), {"--set", "mds.data=" + embedded->path("mds")});
+  command.insert(command.end(), {"--set", "mds.backup=" + embedded->path("backup")});
   const int code = runAndWait(command);
   if (code == 0) std::cout << "Start the cluster again: cairn up --data " << directory << "\n";
   return code;
