@@ -20,9 +20,7 @@ Result<void> writeWholeEntry(StateMachine& state, const Inode& inode,
   TRY(policy);
   if (*policy) policy->write(out.initPolicy());
   if (!inode.isRegular() || inode.size == 0) return {};
-  const uint64_t count = roundUp(inode.size, kChunkSize) / kChunkSize;
-  auto chunks = state.chunks(
-      inode.ino, 0, static_cast<uint32_t>(std::min<uint64_t>(count, tiering::kChunksPerEntry)));
+  auto chunks = state.chunks(inode.ino, 0, tiering::kChunksPerEntry);
   TRY(chunks);
   auto list = out.initChunks(static_cast<uint32_t>(chunks->size()));
   for (uint32_t i = 0; i < list.size(); ++i) writeChunkRef((*chunks)[i], list[i]);

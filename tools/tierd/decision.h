@@ -26,7 +26,7 @@ struct FileInfo {
   uint32_t nlink = 1;
   uint64_t size = 0;
   WallNs atimeNs = 0, mtimeNs = 0, ctimeNs = 0;
-  std::vector<FileChunk> chunks;  // those that begin before the end of the file
+  std::vector<FileChunk> chunks;  // none of an empty file
 
   // Without path and chunks.
   static FileInfo read(schema::TierEntry::Reader entry);

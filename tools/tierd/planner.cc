@@ -7,7 +7,7 @@
 namespace cairn::tiering {
 
 // The move that the file would make to relieve a crowded pool.
-Move Planner::eviction(const Rule& rule, const FileInfo& file) const {
+Move Planner::eviction(const Rule& rule, const FileInfo& file) {
   for (size_t at = 0; at + 1 < rule.stages.size(); ++at) {
     const PoolId from = rule.stages[at].pool;
     if (room_.percent(from) <= rule.highPercent) continue;
@@ -16,9 +16,9 @@ Move Planner::eviction(const Rule& rule, const FileInfo& file) const {
     if (move.file.chunks.empty()) continue;
     for (const Stage& stage : std::span(rule.stages).subspan(at + 1)) {
       move.to = stage;
-      if (file.size > stage.largerBytes && room_.relieves(from, stage.pool) &&
-          room_.fits(move, kFullPercent))
-        return move;
+      if (file.size <= stage.largerBytes || !room_.relieves(from, stage.pool)) continue;
+      if (room_.fits(move, kFullPercent)) return move;
+      plan_.problems.insert(fullPoolText(*room_.map().pool(stage.pool)));
     }
   }
   return {};

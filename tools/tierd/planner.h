@@ -43,7 +43,7 @@ class Planner {
     uint32_t names = 0;
     bool taken = false;
   };
-  Move eviction(const Rule& rule, const FileInfo& file) const;
+  Move eviction(const Rule& rule, const FileInfo& file);
   bool allNamesAgree(const Move& move, bool pinnedItself);
   const std::string& obstacle(PoolId pool, bool urgent);
   void admit(Move move);

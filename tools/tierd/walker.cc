@@ -26,7 +26,10 @@ Task<Result<FileInfo>> Walker::fileOf(schema::TierEntry::Reader entry) {
     }
   };
   add(entry.getChunks());
-  const auto end = static_cast<uint32_t>(roundUp(file.size, kChunkSize) / kChunkSize);
+  if (file.size == 0) co_return file;
+  // A writer makes a few chunks in advance; they move along.
+  const auto end = static_cast<uint32_t>(
+      std::min(file.size / kChunkSize + kChunksPerEntry, kMaxFileSize / kChunkSize));
   for (uint32_t first = kChunksPerEntry; first < end && file.chunks.size() < entry.getChunkCount();
        first += kChunksPerRequest) {
     auto reply = co_await link_.askMds([&](auto request) {

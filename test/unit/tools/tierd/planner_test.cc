@@ -94,6 +94,12 @@ TEST_CASE_FIXTURE(Site, "a full target takes nothing, also from a pin") {
   CHECK(plan.problems.contains(fullPoolText(map.pools[kSlow])));
 }
 
+TEST_CASE_FIXTURE(Site, "a full pool that keeps a crowded one from draining is named") {
+  add(kArchive, 0, 895 * kMiB);
+  add(kFast, 0, 85 * kMiB);
+  CHECK(pass().problems.contains(fullPoolText(map.pools[kSlow])));
+}
+
 TEST_CASE_FIXTURE(Site, "marks, heat and age do not move files in circles") {
   for (size_t i = 0; i < 20; ++i) {
     add(i < 12 ? kFast : kSlow, 0, (5 + i % 5) * kMiB);
