@@ -65,7 +65,7 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
                                        options_.audit);
   leases_.watched = [&trail = state.trail()](const Inode& inode) { return trail.watched(inode); };
   tiering_ = std::make_unique<TierService>(
-      env, state, proposer_, leases_, sessions_, osds_,
+      env, state, proposer_, leases_, sessions_, removals_, osds_,
       TierService::Options{.backupDirectory = options_.backup.directory,
                            .clientLease = options_.clientLease,
                            .pathOf = [this](InodeId ino) { return pathOf(ino); },

@@ -137,6 +137,11 @@ Task<Result<void>> MoveJournal::replay(Redo redo) {
   if (!directory_.empty())
     co_await offloaded(env_.reactor,
                        [&] { days = namesEndingIn(env_, directory_, kJournalSuffix); });
+  if (days.empty())
+    env_.log.warning(
+        "no journal of moves: if tiering has moved files since the dump, restore again with the "
+        "*.moves files beside it",
+        {{"directory", directory_}});
   for (const std::string& name : days) {
     std::string bytes;
     leveldb::Status status;

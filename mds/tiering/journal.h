@@ -9,17 +9,13 @@
 
 #include "common/base/env.h"
 #include "common/reactor/sync.h"
-#include "mds/state/state_machine.h"
+#include "mds/tiering/records.h"
 
 namespace cairn::mds {
 
 class MoveJournal {
  public:
-  struct Entry {
-    InodeId ino;
-    ChunkId from;
-    Chunk to;
-  };
+  using Entry = Switched;
 
   // `directory`: of the dumps; empty: nothing is kept. The references outlive the journal.
   MoveJournal(Env& env, const StateMachine& state, std::string directory)

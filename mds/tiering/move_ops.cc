@@ -38,11 +38,17 @@ Result<PoolId> endLoan(OpContext& ctx, ChunkId id) {
   return chunk->pool;
 }
 
+// The leader is done with these copies: they were dropped, or their switches are in the journal.
 Result<void> releaseChunks(OpContext& ctx, capnp::List<uint64_t>::Reader ids) {
   for (uint64_t id : ids) {
     auto pool = endLoan(ctx, ChunkId(id));
     TRY(pool);
-    if (*pool) discardChunk(ctx, ChunkId(id), *pool);
+    if (!*pool)
+      ctx.state().txn.del(keys::switched(ChunkId(id)));
+    else if (ctx.cluster().mapLost)  // lent in a dump: it may be the only copy by now
+      ctx.countUse(*pool, {.chunks = -1});
+    else
+      discardChunk(ctx, ChunkId(id), *pool);
   }
   return {};
 }
@@ -93,6 +99,9 @@ Result<void> switchChunks(OpContext& ctx, schema::TierCommand::Switch::Reader ar
       ctx.touch(file);
     }
     putCopy(ctx, file, old, copy);
+    const Chunk to{copy.getFrom().getIndex(), ChunkId(copy.getTo().getChunk()), *pool,
+                   copy.getTo().getWritten()};
+    ctx.state().txn.put(keys::switched(to.id), encodeSwitched({file.ino, old.id, to}));
     discardChunk(ctx, old.id, old.pool);
   }
   return {};

@@ -24,12 +24,13 @@ Error moveEnded() {
 }  // namespace
 
 Moves::Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
-             const Sessions& sessions, MoveJournal& journal, Duration silence)
+             const Sessions& sessions, RemovalGate& opens, MoveJournal& journal, Duration silence)
     : env_(env),
       state_(state),
       proposer_(proposer),
       leases_(leases),
       sessions_(sessions),
+      opens_(opens),
       journal_(journal),
       silence_(silence) {
   leases_.onWriter([this](InodeId ino) {
@@ -44,7 +45,24 @@ Task<Result<void>> Moves::recover() {
   auto lent = state_.tiering().lent();
   CO_TRY(lent);
   toRelease_ = std::move(*lent);
+  auto switches = state_.tiering().unjournaled();
+  CO_TRY(switches);
+  for (const Switched& switched : *switches) noteSwitched(switched);
+  (void)co_await flushJournal();  // sweep() tries again
   co_return co_await release();
+}
+
+void Moves::noteSwitched(const Switched& switched) {
+  journal_.add(switched);
+  unjournaled_.push_back(switched.to.id);
+}
+
+// The database keeps each switch until the journal has it.
+Task<Result<void>> Moves::flushJournal() {
+  const std::vector<ChunkId> ids = std::exchange(unjournaled_, {});
+  auto done = co_await journal_.flush();
+  std::ranges::copy(ids, std::back_inserter(done ? toRelease_ : unjournaled_));
+  co_return done;
 }
 
 Task<Result<void>> Moves::redo(std::vector<MoveJournal::Entry> entries) {
@@ -106,7 +124,7 @@ Task<Result<void>> Moves::begin(schema::TierRequest::BeginMove::Reader args, Cal
   const auto indexes = args.getIndexes();
   if (indexes.size() > tiering::kChunksPerMove) co_return fail(Errc::kInvalid, "too many chunks");
   // A restore could not follow more moves.
-  if (journal_.failing()) CO_TRY(co_await journal_.flush());
+  if (journal_.failing()) CO_TRY(co_await flushJournal());
   const InodeId ino(args.getIno());
   if (moves_.contains(ino) || moves_.size() >= kMaxMoves)
     co_return fail(Errc::kWouldBlock, "another move is under way");
@@ -194,7 +212,7 @@ Task<Result<void>> Moves::finish(schema::TierRequest::FinishMove::Reader args, C
     done = co_await switchChunks(*move, caller);
   }
   end(*move);
-  if (done) (void)co_await journal_.flush();  // the switch stands; begin() reports the failure
+  if (done) (void)co_await flushJournal();  // the switch stands; begin() reports the failure
   co_return done;
 }
 
@@ -207,7 +225,10 @@ Task<Result<void>> Moves::switchChunks(Move& move, Caller& caller) {
                   std::initializer_list<InodeId>{move.ino});
     CO_TRY(co_await claim->wait());
     CO_TRY(checkCopies(move));
+    CO_TRY(checkAllowed(move));
   }
+  // A claim does not keep a client without leases from opening the file and learning the old ids.
+  const RemovalGate::Guard closed = opens_.enter(move.ino);
   Draft draft((move.to.size() + 1) * kWordsPerCopy);
   auto command = tierCommandOf(draft).initSwitchChunks();
   command.setIno(move.ino.value);
@@ -218,7 +239,7 @@ Task<Result<void>> Moves::switchChunks(Move& move, Caller& caller) {
   }
   auto done = co_await proposer_.propose(std::move(draft));
   CO_TRY(done);
-  for (size_t i = 0; i < move.to.size(); ++i) journal_.add({move.ino, move.from[i].id, move.to[i]});
+  for (size_t i = 0; i < move.to.size(); ++i) noteSwitched({move.ino, move.from[i].id, move.to[i]});
   move.to.clear();
   co_return Result<void>{};
 }
@@ -245,6 +266,7 @@ Task<void> Moves::sweep() {
     if (now - move.began > kLongestHold) move.hold.reset();
     if (now - move.heard > kMoveTimeout) end(move);
   }
+  if (journal_.failing()) (void)co_await flushJournal();  // begin() reports the failure
   (void)co_await release();  // fails only with the log; the next start releases the chunks
 }
 

@@ -12,6 +12,7 @@
 #include "common/schema/tiering.capnp.h"
 #include "mds/server/leases.h"
 #include "mds/server/proposer.h"
+#include "mds/server/victims.h"
 #include "mds/tiering/journal.h"
 
 namespace cairn::mds {
@@ -21,7 +22,7 @@ class Moves {
   // All references outlive it. A session that was not heard for `silence` gets no recall for a
   // move.
   Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, const Sessions& sessions,
-        MoveJournal& journal, Duration silence);
+        RemovalGate& opens, MoveJournal& journal, Duration silence);
 
   // Before the first request. Redoes the journal in restored metadata, and releases all lent
   // chunks.
@@ -66,17 +67,20 @@ class Moves {
   Task<Result<void>> switchChunks(Move& move, Caller& caller);
   Task<Result<void>> redo(std::vector<MoveJournal::Entry> entries);
   Task<Result<void>> release();
+  void noteSwitched(const Switched& switched);
+  Task<Result<void>> flushJournal();
 
   Env& env_;
   StateMachine& state_;
   Proposer& proposer_;
   Leases& leases_;
   const Sessions& sessions_;
+  RemovalGate& opens_;
   MoveJournal& journal_;
   const Duration silence_;
   Caller holder_;  // of holds, which outlive their requests
   std::map<InodeId, Move> moves_;
-  std::vector<ChunkId> toRelease_;
+  std::vector<ChunkId> unjournaled_, toRelease_;
 };
 
 }  // namespace cairn::mds

@@ -9,7 +9,7 @@
 namespace cairn::mds {
 namespace {
 
-constexpr uint8_t kPolicyVersion = 1;
+constexpr uint8_t kPolicyVersion = 1, kSwitchedVersion = 1;
 
 std::string numberedKey(std::string_view prefix, uint64_t number) {
   std::string key(prefix);
@@ -23,6 +23,18 @@ Duration decodeAge(Decoder& in) {
   return in.failed() ? Duration() : static_cast<int64_t>(ms) * Duration(1ms);
 }
 
+Result<Switched> decodeSwitched(std::string_view key, std::string_view value) {
+  Decoder in(value);
+  const uint8_t version = in.u8();
+  const ChunkId copy(keys::be64(key, keys::kSwitches.size()));
+  const Switched switched{InodeId(in.varint()),
+                          ChunkId(in.varint()),
+                          {in.varint32(), copy, PoolId(in.varint32()), in.u8() != 0}};
+  if (version == kSwitchedVersion && in.done()) return switched;
+  return fail(version > kSwitchedVersion ? Errc::kVersion : Errc::kCorrupt,
+              "record " + keys::text(key) + " is damaged, or newer than this program");
+}
+
 }  // namespace
 
 std::string keys::policy(InodeId ino) {
@@ -31,6 +43,17 @@ std::string keys::policy(InodeId ino) {
 
 std::string keys::lent(ChunkId chunk) {
   return numberedKey(kLentChunks, chunk.value);
+}
+
+std::string keys::switched(ChunkId copy) {
+  return numberedKey(kSwitches, copy.value);
+}
+
+std::string encodeSwitched(const Switched& switched) {
+  const auto& [ino, from, to] = switched;
+  Encoder out;
+  out.u8(kSwitchedVersion).varint(ino.value).varint(from.value).varint(to.index);
+  return out.varint(to.pool.value).u8(to.written ? 1 : 0).take();
 }
 
 std::string encodePolicy(const tiering::Policy& policy) {
@@ -79,6 +102,7 @@ Result<tiering::Policy> decodePolicy(std::string_view key, std::string_view valu
 Result<void> checkTierRecord(std::string_view key, std::string_view value) {
   if (key.starts_with(keys::kPolicies)) TRY(decodePolicy(key, value));
   if (key.starts_with(keys::kLentChunks)) TRY(decodeChunk(key, value));
+  if (key.starts_with(keys::kSwitches)) TRY(decodeSwitched(key, value));
   if (key == keys::kTieringPause) TRY(decodePause(key, value));
   return {};
 }
@@ -134,6 +158,19 @@ Result<std::vector<ChunkId>> TierRecords::lent() {
                         return true;
                       }));
   return ids;
+}
+
+Result<std::vector<Switched>> TierRecords::unjournaled() {
+  Result<std::vector<Switched>> all;
+  TRY(state_.txn.scan(keys::kSwitches, keys::kSwitches,
+                      [&](std::string_view key, std::string_view value) {
+                        if (auto one = decodeSwitched(key, value))
+                          all->push_back(*one);
+                        else
+                          all = fail(std::move(one).error());
+                        return all.has_value();
+                      }));
+  return all;
 }
 
 Result<ChunkId> TierRecords::settledBelow() {

@@ -13,11 +13,21 @@ struct State;
 
 namespace keys {
 inline constexpr char kTiering = 'P';
-inline constexpr std::string_view kPolicies = "Pr", kLentChunks = "Pl", kTieringPause = "Pp";
+inline constexpr std::string_view kPolicies = "Pr", kLentChunks = "Pl", kTieringPause = "Pp",
+                                  kSwitches = "Pj";
 std::string policy(InodeId ino);
 std::string lent(ChunkId chunk);
+std::string switched(ChunkId copy);
 }  // namespace keys
 
+// A copy has replaced its source.
+struct Switched {
+  InodeId ino;
+  ChunkId from;
+  Chunk to;
+};
+
+std::string encodeSwitched(const Switched& switched);
 std::string encodePolicy(const tiering::Policy& policy);
 Result<tiering::Policy> decodePolicy(std::string_view key, std::string_view value);
 // Whether a record under keys::kTiering can be decoded.
@@ -37,6 +47,8 @@ class TierRecords {
   Result<bool> paused();
   // Ascending.
   Result<std::vector<ChunkId>> lent();
+  // Switches that the journal may lack (journal.h), the oldest first.
+  Result<std::vector<Switched>> unjournaled();
   // No chunk with an id below this one can still enter a chunk map. A search for leaked chunks must
   // ignore all others: a lent chunk may enter a map that the search has passed.
   Result<ChunkId> settledBelow();

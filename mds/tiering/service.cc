@@ -31,7 +31,8 @@ Result<void> checkTierRequest(TierRequest::Reader request) {
 }  // namespace
 
 TierService::TierService(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
-                         const Sessions& sessions, const OsdMonitor& osds, Options options)
+                         const Sessions& sessions, RemovalGate& opens, const OsdMonitor& osds,
+                         Options options)
     : env_(env),
       state_(state),
       proposer_(proposer),
@@ -40,7 +41,7 @@ TierService::TierService(Env& env, StateMachine& state, Proposer& proposer, Leas
       options_(std::move(options)),
       journal_(env, state, options_.backupDirectory),
       // A mount sends four keepalives in the time of its lease.
-      moves_(env, state, proposer, leases, sessions, journal_, options_.clientLease / 2),
+      moves_(env, state, proposer, leases, sessions, opens, journal_, options_.clientLease / 2),
       overflow_(env.reactor, state, osds) {}
 
 Task<Result<void>> TierService::start() {

@@ -19,7 +19,8 @@ class TierService {
   };
   // All references outlive it.
   TierService(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
-              const Sessions& sessions, const OsdMonitor& osds, Options options);
+              const Sessions& sessions, RemovalGate& opens, const OsdMonitor& osds,
+              Options options);
 
   // Before the first request.
   Task<Result<void>> start();

@@ -105,10 +105,19 @@ def pins_and_heat():
 
 
 def restore_after_move():
+    c.admin("tier", "pause")
     c.admin("mds", "dump", f"{c.root}/dump")
     before = used("hdd")
+    # The journal cannot be written, and the MDS dies before it can.
+    os.rename(f"{c.data}/backup", f"{c.data}/away")
+    write(f"{c.data}/backup", b"")
     c.cairn("tier", "pin", f"{top}/sub/b", "--pool", "fast")
     eventually(lambda: used("hdd") <= before - len(data), "the chunk that the dump names is freed")
+    refused(1, "have not moved", "tier", "pin", f"{top}/sub/b", "--pool", "slow")
+    c.kill("mds")
+    os.unlink(f"{c.data}/backup")
+    os.rename(f"{c.data}/away", f"{c.data}/backup")
+    c.up()
     c.down()
     sh(f"mv {c.data}/backup/*.moves {c.root}")  # as on another machine
     shutil.rmtree(f"{c.data}/mds")
