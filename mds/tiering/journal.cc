@@ -4,6 +4,7 @@
 #include <ctime>
 #include <memory>
 
+#include "common/audit/files.h"
 #include "common/crc/crc32c.h"
 #include "common/logging/log.h"
 #include "leveldb/env.h"
@@ -62,15 +63,6 @@ std::vector<std::string> namesEndingIn(Env& env, const std::string& directory,
   return all;
 }
 
-Result<void> appendDurably(leveldb::Env& files, const std::string& path, const std::string& bytes) {
-  leveldb::WritableFile* opened = nullptr;
-  TRY(journalOutcome(files.NewAppendableFile(path, &opened)));
-  const std::unique_ptr<leveldb::WritableFile> file(opened);
-  TRY(journalOutcome(file->Append(bytes)));
-  TRY(journalOutcome(file->Sync()));
-  return journalOutcome(file->Close());
-}
-
 }  // namespace
 
 Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& directory) {
@@ -83,7 +75,8 @@ Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& 
     if (!files.GetFileSize(directory + "/" + name, &present).ok())
       static_cast<void>(files.CreateDir(directory));  // opening the file reports what is wrong
     if (present < bytes.size())
-      TRY(appendDurably(files, directory + "/" + name, bytes.substr(present)));
+      TRY(audit::appendDurably(files, directory + "/" + name, bytes.substr(present)));
+    TRY(audit::syncDirectory(files, directory));
   }
   return {};
 }
@@ -118,7 +111,8 @@ Result<void> MoveJournal::append(const std::string& name, std::string bytes) {
     prune();
   }
   bytes.insert(0, roundUp(size, kEntryBytes) - size, '\0');  // completes a torn entry
-  return appendDurably(files, path, bytes);
+  TRY(audit::appendDurably(files, path, bytes));
+  return size == 0 || failing_ ? audit::syncDirectory(files, directory_) : Result<void>{};
 }
 
 // Removes the days before that of the oldest dump. Both kinds of names begin with the date.
