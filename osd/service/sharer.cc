@@ -252,10 +252,15 @@ Task<Result<void>> Sharer::cloneFrom(Job& job, Match match) {
     const uint64_t theirTarget = targets->back().placeOf(block);
     if (theirSource == kNoPlace || (theirTarget != kNoPlace && theirTarget != theirSource))
       continue;
-    size_t equal = 0;
-    for (size_t i = 0; i < job.witnesses.size(); ++i)
-      equal += (*sources)[i].placeOf(match.sourceOf(block)) == (*targets)[i].placeOf(block);
-    if (current && equal >= job.needed) {
+    size_t equal = 0, certain = 0;
+    for (size_t i = 0; i < job.witnesses.size(); ++i) {
+      const ChunkPlaces &ofSource = (*sources)[i], &ofTarget = (*targets)[i];
+      if (ofSource.placeOf(match.sourceOf(block)) != ofTarget.placeOf(block)) continue;
+      ++equal;
+      // A witness without the chunks may have lost them.
+      if (ofSource.version && ofTarget.version) ++certain;
+    }
+    if (current && certain >= job.needed) {
       job.left[block] = false;
       if (theirTarget == kNoPlace) clones.add({block, block + 1});
     } else if (theirTarget == kNoPlace && (equal >= job.needed || job.hashesHelp())) {
