@@ -61,6 +61,12 @@ Result<InodeId> Server::checkSnapshot(const Wanted& wanted, bool repeated) {
   if (repeated) return source->ino;
   for (const Snapshot& s : state_.snapshots())
     TRY(ops::checkNameFree(s, wanted.dir, wanted.file, wanted.name));
+  if (!wanted.file.empty()) {
+    auto shown = state_.lookup(inView(kListView, wanted.dir), wanted.name);
+    if (shown && !isFilesDirectory(shown->ino))
+      return fail(Errc::kExists, "a directory above has a snapshot '" + wanted.name +
+                                     "', which this one would hide; choose another name");
+  }
   if (!space_.problem().empty()) return fail(Errc::kNoSpace, space_.problem());
   // After a snapshot, overwriting a file needs space and deleting it frees none.
   const ClusterMap map = osds_.currentMap();
@@ -86,9 +92,9 @@ Task<Result<uint64_t>> Server::takeSnapshot(Wanted wanted, Caller& caller,
   const auto source = checkSnapshot(wanted, repeated);
   CO_TRY(source);
 
-  Leases::Freeze freeze(leases_, caller, [&](InodeId ino) {
-    return wanted.file.empty() ? state_.maybeBelow(ino, dir).value_or(true) : ino == *source;
-  });
+  // Every snapshot, also of one file, freezes the chunks of files whose directory is not known.
+  Leases::Freeze freeze(
+      leases_, caller, [&](InodeId ino) { return state_.maybeBelow(ino, *source).value_or(true); });
   CO_TRY(co_await freeze.flush());
   auto closed = co_await freeze.close(kWritersWait);
   CO_TRY(closed);

@@ -79,6 +79,8 @@ def tree(options):
     with Cluster("bench-snapshots", replicas=2) as c:
         with multiprocessing.Pool(32) as pool:
             pool.map(fill_directory, [f"{c.mount}/d{n}" for n in range(options.files // PER_DIRECTORY)], 1)
+            pool.close()
+            pool.join()
         times = []
         with running(keep_writing, f"{c.mount}/d0/0"):
             for number in range(24):

@@ -83,6 +83,15 @@ Task<Result<void>> createSnapshot(Env&, MdsConnection& mds, const SnapshotOption
     if (list[i].getRemoved() ||
         (!o.names.empty() && nameText(list[i].getName()) != o.names.front()))
       continue;
+    if (!isMeant(o, list[i])) {  // the server has ignored the file
+      CO_TRY(co_await mds.ask([&](schema::MdsRequest::Builder b) {
+        auto s = b.initMutate().initSnapshotRemove();
+        s.setDir(dir.value);
+        s.setName(list[i].getName());
+      }));
+      co_return fail(Errc::kNotSupported,
+                     "the metadata server is older than snapshots of files: update cairn-mds");
+    }
     const std::string made = pathIn(o.dir, ".snap/" + nameText(list[i].getName()));
     std::cout << shownName(pathIn(made, o.file)) << "\n";
     for (auto mount : list[i].getExpired())
