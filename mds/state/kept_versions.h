@@ -22,7 +22,7 @@ class KeptVersions {
     std::vector<ChunkRecord> freed;  // no snapshot sees them
     bool all = false;                // the snapshot has no versions left
   };
-  // Up to `budget` versions of the snapshot go to the next older one that sees them, or are
+  // Up to `budget` of its versions go to the next older snapshot that sees them, or are
   // deleted.
   Result<Purged> purge(uint64_t number, size_t budget);
 

@@ -8,7 +8,7 @@
 
 namespace cairn::mds {
 
-// One line without its end: the kind, the key, and the main fields as name=value. Records other
+// One line, no newline: the kind, the key, and the main fields as name=value. Records other
 // than those of files, snapshots and counters are shown in hexadecimal. Errors: those of records.h.
 Result<std::string> recordText(std::string_view key, std::string_view value);
 

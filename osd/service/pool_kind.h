@@ -93,7 +93,7 @@ class PoolKind {
   // is taken out of the group.
   virtual Task<Result<void>> reconcile(GroupRef group, Histories histories) = 0;
   virtual Task<Result<bool>> exists(GroupRef group, ChunkId chunk) = 0;
-  // Makes these blocks of a joining member's chunk right, under the throttle. Returns the bytes
+  // Makes these blocks of a joiner's chunk right, under the throttle. Returns the bytes
   // sent.
   virtual Task<Result<uint64_t>> bringUp(GroupRef group, ChunkId chunk, Holder member,
                                          BlockSet blocks) = 0;
