@@ -30,5 +30,6 @@ test('cluster_sim',
     'too_few_sim_test.cc',
     'worker.cc',
     'worker_verify.cc',
-    dependencies: [dep_mds, dep_osd, dep_client, dep_tierd, dep_views_timeseries], kwargs: test_program + {'override_options': optimised_test}),
+    'view_stores_sim_test.cc',
+    dependencies: [dep_mds, dep_osd, dep_client, dep_tierd, dep_client_views], kwargs: test_program + {'override_options': optimised_test}),
   timeout: 900, priority: 1)  # the longest of all, so it begins
