@@ -18,7 +18,11 @@ Task<Result<Attr>> MountedViews::getattr(InodeId ino, bool toRead) {
 }
 
 Task<Result<Attr>> MountedViews::setattr(InodeId ino, AttrChange change) {
-  if (!isShown(ino)) co_return co_await below_->setattr(ino, std::move(change));
+  if (!isShown(ino)) {
+    auto changed = co_await below_->setattr(ino, std::move(change));
+    co_await forgetDerived(ino);
+    co_return changed;
+  }
   auto place = placeOf(ino);
   CO_TRY(place);
   auto attr = co_await getattr(ino, false);
@@ -86,9 +90,12 @@ Task<Result<void>> MountedViews::setxattr(InodeId ino, std::string name, std::st
                                           uint32_t flags, bool dropSgid, Caller caller) {
   if (isDerived(ino))
     co_return co_await setDerivedAttribute(ino, std::move(name), std::move(value));
-  if (name != kViewMark)
-    co_return co_await onStored<void>(
+  if (name != kViewMark) {
+    auto set = co_await onStored<void>(
         ino, [&](InodeId i) { return below_->setxattr(i, name, value, flags, dropSgid, caller); });
+    co_await forgetDerived(ino);  // an access control list changes the mode
+    co_return set;
+  }
   if (!value.empty()) co_return co_await makeView(ino, std::move(value), caller);
   if (!viewAt(ino)) co_return fail(Errc::kInvalid, "it is no view");
   co_return co_await removeView(ino, caller);

@@ -33,9 +33,7 @@ uint64_t cookieOf(std::string_view name) {
 
 MountedViews::MountedViews(Env& env, std::unique_ptr<Filesystem> below)
     : env_(env), below_(std::move(below)), closing_(env.reactor) {
-  below_->onForget = [this](InodeId ino, Cached what) {
-    return onForget ? onForget(ino, what) : nothing();
-  };
+  below_->onForget = [this](InodeId ino, Cached what) { return forget(ino, what); };
   below_->onPageWait = [this](InodeId ino) {
     if (onPageWait) onPageWait(ino);
   };
@@ -149,15 +147,29 @@ Task<Result<void>> MountedViews::followCommit(InodeId ino, Attr gone) {
   co_return {};
 }
 
-Task<Result<Attr>> MountedViews::directoryOf(View& view) {
-  const uint64_t under = below_->stamp(view.directory).lease;
-  if (under != 0 && under == view.attrUnder) co_return view.attr;
-  auto attr = co_await below_->getattr(view.directory);
-  CO_TRY(attr);
-  view.attr = *attr;
-  // If the lease has changed meanwhile, the attributes may be older than it.
-  view.attrUnder = under == below_->stamp(view.directory).lease ? under : 0;
-  co_return attr;
+// A derived directory with a version has only the attributes of the view's directory, so that lease
+// covers them. It saves a request for each name of a path.
+Duration MountedViews::mayCache(InodeId ino) {
+  if (!isShown(ino)) return below_->mayCache(ino);
+  const auto at = places_.find(ino);
+  if (!isDerived(ino) || at == places_.end()) return {};
+  const Place& place = at->second;
+  if (!place.item.directory || place.item.version == 0) return {};
+  place.view->cached.insert(ino);
+  return below_->mayCache(place.view->directory);
+}
+
+Task<void> MountedViews::forgetDerived(InodeId directory) {
+  const ViewPtr view = viewAt(directory);
+  if (!view) co_return;
+  const auto cached = std::exchange(view->cached, {});
+  for (InodeId ino : cached)
+    if (onForget) co_await onForget(ino, Cached::kAttributes);
+}
+
+Task<void> MountedViews::forget(InodeId ino, Cached what) {
+  if (onForget) co_await onForget(ino, what);
+  co_await forgetDerived(ino);
 }
 
 Attr MountedViews::describe(InodeId ino, const Item& item, const Attr& directory) {
@@ -251,6 +263,7 @@ Task<Result<DirPage>> MountedViews::readdir(InodeId dir, uint64_t cookie, uint32
 }
 
 void MountedViews::forgotten(InodeId ino) {
+  if (auto at = places_.find(ino); at != places_.end()) at->second.view->cached.erase(ino);
   places_.erase(ino);
   if (isDerived(ino)) return;
   retire(ino);

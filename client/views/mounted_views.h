@@ -3,6 +3,7 @@
 
 #include <list>
 #include <unordered_map>
+#include <unordered_set>
 
 #include "client/views/engine.h"
 #include "client/views/views.h"
@@ -74,9 +75,7 @@ class MountedViews final : public Filesystem {
 
   // The kernel keeps nothing of the files that an engine shows: they change without a lease.
   Stamp stamp(InodeId ino) const override { return isDerived(ino) ? Stamp{} : below_->stamp(ino); }
-  Duration mayCache(InodeId ino) override {
-    return isShown(ino) ? Duration{} : below_->mayCache(ino);
-  }
+  Duration mayCache(InodeId ino) override;
   // An engine changes names in its view without the kernel.
   Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) override {
     return viewAt(dir) || isShown(dir) ? Duration{} : below_->mayCacheName(dir, name, ino);
@@ -95,8 +94,7 @@ class MountedViews final : public Filesystem {
     const InodeId directory;
     const std::string kind;
     std::unique_ptr<Engine> engine;  // null: of a kind or version that this release does not know
-    Attr attr;                       // of the directory, true as long as its lease has this stamp
-    uint64_t attrUnder = 0;
+    std::unordered_set<InodeId> cached;  // derived directories whose attributes the kernel may keep
     // close(2) does not wait for the release of a draft, so lookups and listings do.
     AsyncMutex releasing;
   };
@@ -158,7 +156,9 @@ class MountedViews final : public Filesystem {
   [[nodiscard]] Result<Place> placeOf(InodeId ino) const;
   // With the item of now, if the inode follows the changes of its path.
   Task<Result<Place>> currentPlace(InodeId ino);
-  Task<Result<Attr>> directoryOf(View& view);
+  Task<Result<Attr>> directoryOf(View& view) { return below_->getattr(view.directory); }
+  Task<void> forgetDerived(InodeId directory);
+  Task<void> forget(InodeId ino, Cached what);
   static InodeId numberOf(const View& view, const std::string& path, uint64_t version);
   static Attr describe(InodeId ino, const Item& item, const Attr& directory);
   Task<Result<std::vector<DirEntry>>> listing(Place place, InodeId dir);

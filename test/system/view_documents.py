@@ -113,6 +113,12 @@ def rules_change_while_writers_go_on(a, b):
     by = f"{b}/.by/to.city"
     equal({(city, name) for city in os.listdir(by) for name in os.listdir(f"{by}/{city}")},
           {(d["to"]["city"].replace("/", "%2F"), f"{d['id']}.json") for d in lines(f"{a}/.all.jsonl")})
+    index = os.open(by, os.O_RDONLY)
+    for mount, mode in ((a, 0o750), (b, 0o755)):
+        os.fstat(index)
+        os.chmod(mount, mode)
+        equal(os.fstat(index).st_mode & 0o777, mode)
+    os.close(index)
     equal(load(f"{by}/a%2Fb/97.json")["id"], 97)
     equal(json.loads(bash(a, "tail -n 1 .all.jsonl"))["id"], 98)
     equal([line["name"] for line in lines(f"{b}/.rejected.jsonl")], ["0.json", "100.json", "200.json"])
