@@ -250,6 +250,7 @@ def two_machines():
         refused([*far, "--key", c.key + ".other"], "another key", c.key)
         shutil.move(c.key, c.key + ".away")
         refused(far, c.key, "No such file", "--key FILE")
+        sh([*c.machines.on("far"), CAIRN, "mds", "dump", f"{c.root}/dump", "--cluster", c.mds, "--key", c.key + ".away"])
         shutil.move(c.key + ".away", c.key)
         sh(far)
         old_proofs(c)

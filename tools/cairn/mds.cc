@@ -46,6 +46,8 @@ class WholeFile {
   Result<void> finish() {
     if (::fsync(fd_) != 0) return fail(errnoError(errno, fresh_));
     if (::rename(fresh_.c_str(), path_.c_str()) != 0) return fail(errnoError(errno, path_));
+    // Makes the new name durable, also in a directory that this user may not read.
+    if (::syncfs(fd_) != 0) return fail(errnoError(errno, path_));
     ::close(std::exchange(fd_, -1));
     return {};
   }
@@ -137,7 +139,8 @@ void addDump(CLI::App& mds, int& exitCode) {
       exitCode = 1;
       return;
     }
-    exitCode = runInWorld([&](Env& env, UringReactor&) { return dump(env, *servers, o->path); });
+    exitCode = runInWorld([&](Env& env, UringReactor&) { return dump(env, *servers, o->path); },
+                          o->target.keyFile());
   });
 }
 

@@ -130,21 +130,21 @@ Task<Result<void>> layoutGet(Env& env, MountedPath at, std::string path, bool as
   const Pool* p = f->cluster.map.pool(f->pool);
   std::string redundancy = p == nullptr ? "?" : p->redundancy();
   const uint32_t stripeUnit = p == nullptr ? 0 : p->stripeUnit;
-    nlohmann::json j = {
-        {"pool", poolName(*f, f->pool)}, {"redundancy", redundancy}, {"chunk_bytes", kChunkSize}};
-    std::string rule;
-    CO_TRY(co_await tier::describe(env, at, path, j, rule));
-    if (asJson) {
-      if (stripeUnit != 0) j["stripe_unit_bytes"] = stripeUnit;
-      setName(j, "path", path);
-      printJson(j);
-    } else
-      std::cout << shownName(path) << ": pool " << poolName(*f, f->pool) << " (" << redundancy
-                << "), chunks of " << formatBytes(kChunkSize)
-                << (stripeUnit == 0 ? "" : ", stripe units of " + formatBytes(stripeUnit))
-                << (at.isDirectory ? "; new files in it inherit this" : "") << "\n"
-                << rule;
-    co_return Result<void>{};
+  nlohmann::json j = {
+      {"pool", poolName(*f, f->pool)}, {"redundancy", redundancy}, {"chunk_bytes", kChunkSize}};
+  std::string rule;
+  CO_TRY(co_await tier::describe(env, at, path, j, rule));
+  if (asJson) {
+    if (stripeUnit != 0) j["stripe_unit_bytes"] = stripeUnit;
+    setName(j, "path", path);
+    printJson(j);
+  } else
+    std::cout << shownName(path) << ": pool " << poolName(*f, f->pool) << " (" << redundancy
+              << "), chunks of " << formatBytes(kChunkSize)
+              << (stripeUnit == 0 ? "" : ", stripe units of " + formatBytes(stripeUnit))
+              << (at.isDirectory ? "; new files in it inherit this" : "") << "\n"
+              << rule;
+  co_return Result<void>{};
 }
 
 Task<Result<void>> layoutSet(Env& env, MountedPath at, std::string path, std::string pool) {
@@ -367,8 +367,8 @@ void addPoolCommand(CLI::App& app, int& exitCode) {
       ->type_name("SIZE");
   create
       ->add_option("--min-size", o->minSize,
-                   "With fewer copies or shards in sync writes wait (default: more than half of "
-                   "the copies, 1 of 2; K+1 shards, or K if M is 1)")
+                   "With fewer copies or shards in sync writes wait (default: half of "
+                   "the copies, rounded up; K+1 shards, or K if M is 1)")
       ->check(CLI::Range(1, 20))
       ->type_name("N");
   create->add_option("--class", o->deviceClass, "Devices to use: ssd, hdd or any (default: any)")
