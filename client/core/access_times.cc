@@ -7,11 +7,11 @@
 namespace cairn::client {
 
 namespace {
-// How long an access waits for others to go with it.
+// How long an access waits to be batched with others.
 constexpr Duration kDelay = 1s;
 constexpr size_t kBatch = 512;  // a millisecond of the MDS's time
 constexpr size_t kMaxNoted = 65'536;
-// An unmount waits no longer than this for an MDS that is away.
+// How long an unmount waits for an unreachable MDS.
 constexpr Duration kEndPatience = 3s;
 }  // namespace
 
@@ -26,10 +26,10 @@ AccessTimes::AccessTimes(Env& env, Event& stop, TaskScope& scope, MdsOps& mds, A
       wanted_(env.reactor),
       sent_(env.reactor) {}
 
-// ---- What is noted ----
+// ---- Noting accesses ----
 
 const int64_t* AccessTimes::find(InodeId ino) const {
-  for (const auto* times : {&noted_, &sending_})  // what is noted is later
+  for (const auto* times : {&noted_, &sending_})  // noted_ has the newer time
     if (auto it = times->find(ino); it != times->end()) return &it->second;
   return nullptr;
 }
@@ -66,15 +66,15 @@ Task<void> AccessTimes::supersede(InodeId ino) {
 
 void AccessTimes::readElsewhere(const std::vector<InodeId>& inodes) {
   for (InodeId ino : inodes) {
-    // Of many readers the first counts.
+    // With relatime, only the first reader updates the time.
     if (policy_.when == AccessPolicy::When::kRelative) noted_.erase(ino);
     hooks_.doubted(ino);
   }
 }
 
-// ---- Telling ----
+// ---- Sending ----
 
-// What is noted of `from` and the inodes behind it: a message's worth.
+// Takes one message's worth of noted accesses, starting at inode `from`.
 std::vector<AccessTime> AccessTimes::take(InodeId from) {
   std::vector<AccessTime> batch;
   for (auto it = noted_.lower_bound(from); it != noted_.end() && batch.size() < kBatch;) {
@@ -92,7 +92,7 @@ std::vector<AccessTime> AccessTimes::take(InodeId from) {
 
 Task<void> AccessTimes::send(std::vector<AccessTime> batch) {
   const bool always = policy_.when == AccessPolicy::When::kAlways;
-  // Fails where the session or the mount ends: nobody is told of a lost time of access.
+  // Fails if the session or the mount ends. A lost atime update is not reported.
   auto different = co_await mds_.accessed(batch, always);
   for (const auto& [ino, atNs] : batch) {
     sending_.erase(ino);
@@ -116,9 +116,9 @@ Task<void> AccessTimes::sendAll() {
 
 void AccessTimes::hurry(InodeId ino) {
   if (!noted_.contains(ino)) return;
-  // Where one lease is recalled, more are about to be: their accesses go along.
+  // More recalls are likely to follow, so send the accesses of other inodes too.
   auto batch = take(ino);
-  noted_.erase(ino);  // unsettled: whoever changes it does so after what is not known yet
+  noted_.erase(ino);  // dropped if unsettled: the next change follows our uncommitted one
   if (!batch.empty()) scope_.spawn(send(std::move(batch)));
 }
 

@@ -1,14 +1,15 @@
-// Times of last access: which reads through this mount count, and when the MDS hears of them.
+// Access times: decides which reads through this mount update atime, and sends the updates to the
+// MDS.
 //
-// A read never waits for this. What is due is noted, shown from then on by this mount, and told in
-// the background, many inodes in one message. What is noted and not told yet keeps nothing alive:
-// it is dropped with the session, and beyond kMaxNoted nothing more is noted.
+// A read never waits for this. A due update is noted, shown by this mount at once, and sent in the
+// background, many inodes in one message. Unsent updates keep nothing alive: they are dropped with
+// the session, and at most kMaxNoted are kept.
 //
-// The time of an access stays before whatever the MDS hears of afterwards:
-//   - supersede() before this mount sets a time itself;
-//   - hurry() before a lease goes back, under which the inode was read: the change for which it is
-//     recalled then finds it done;
-//   - the access waits while `unsettled`: by the MDS's times it might not be due yet.
+// Three rules keep an access ordered before later changes at the MDS:
+//   - Call supersede() before this mount sets a time itself.
+//   - Call hurry() before returning the lease under which the inode was read. The access is then
+//     applied before the change that caused the recall.
+//   - An access is held back while `unsettled`: by the MDS's older times it might not be due.
 //
 // One reactor thread; everything it is given outlives it; stop() and the end of run() come before
 // destruction.
@@ -30,9 +31,9 @@ class AccessTimes {
   struct Hooks {
     // Whether the inode has times that the MDS does not know yet.
     std::function<bool(InodeId)> unsettled;
-    // The MDS has taken the time over.
+    // The MDS has stored this atime.
     std::function<void(InodeId, int64_t)> taken;
-    // What is cached of the inode's time of last access may not be true any more.
+    // The inode's cached atime may be stale.
     std::function<void(InodeId)> doubted;
   };
   AccessTimes(Env& env, Event& stop, TaskScope& scope, MdsOps& mds, AccessPolicy policy,
@@ -42,25 +43,25 @@ class AccessTimes {
 
   void follow(AccessPolicy policy) { policy_ = policy; }
 
-  // An inode with these attributes was read; its number, type and times count.
+  // Notes a read of the inode. Uses the number, type and times in `known`.
   void read(const Attr& known);
 
-  // As this mount shows it.
+  // Returns `attr` with this mount's pending atime update applied.
   [[nodiscard]] Attr shown(Attr attr) const;
 
-  // The times of the inode are about to be set by an application: its reads are of before. Waits
-  // until none is on its way.
+  // Call before an application sets the inode's times. Drops the noted access, which is older, and
+  // waits until none is in flight.
   Task<void> supersede(InodeId ino);
-  // Its lease is about to go back: what is noted of it is sent now.
+  // Call before returning the inode's lease. Sends its noted access at once.
   void hurry(InodeId ino);
-  // Others have read these.
+  // Other clients have read these inodes.
   void readElsewhere(const std::vector<InodeId>& inodes);
   void sessionLost() { noted_.clear(); }
 
-  // Until `stop`, or for a moment, to tell what is left.
+  // run() sends updates until `stop`. finish() sends the remaining ones, and waits only briefly.
   Task<void> run();
   Task<void> finish();
-  // `stop` is set.
+  // Call after setting `stop`.
   void wake();
 
  private:

@@ -1,10 +1,11 @@
-// Clean data that was just read or read ahead: pieces of 1 MiB (shorter at the end of a file),
-// least recently used out first, for all files of a mount together.
+// An LRU cache of clean data that was just read or read ahead, shared by all files of a mount. It
+// holds pieces of 1 MiB (shorter at the end of a file).
 //
-// A fill is a read that will put its piece here; readers of the piece wait for it instead of
-// reading it again. What changes bytes on the OSDs calls invalidate() when it is done, before it
-// lets readers know: cached pieces go, and fills in flight, which may carry the old bytes, are
-// neither kept nor joined by later readers. Pure data: nothing waits here. One reactor thread.
+// Here a fill is a read in flight that will cache its piece. Other readers of the piece wait for it
+// instead of reading again. An operation that changes bytes on the OSDs calls invalidate() when it
+// is done, before readers learn of the change. That drops cached pieces. Fills in flight may carry
+// the old bytes, so they are neither cached nor joined by later readers. Pure data: nothing waits
+// here. One reactor thread.
 #pragma once
 
 #include <list>
@@ -37,13 +38,13 @@ class BlockCache {
   // the file has grown since.
   std::optional<Buffer> find(InodeId ino, uint64_t index, uint64_t length);
   [[nodiscard]] bool holds(InodeId ino, uint64_t index) const;
-  // The fill of the piece that is on its way, or nullptr.
+  // The piece's fill in flight, or nullptr.
   [[nodiscard]] std::shared_ptr<Fill> filling(InodeId ino, uint64_t index) const;
-  // Begins one. Whoever began it calls finish().
+  // Begins a fill. The caller must call finish().
   std::shared_ptr<Fill> begin(InodeId ino, uint64_t index);
   void finish(const std::shared_ptr<Fill>& fill, Result<Buffer> result);
 
-  // Bytes [from, to) of the file are other ones now.
+  // Bytes [from, to) of the file have changed.
   void invalidate(InodeId ino, uint64_t from, uint64_t to);
   void drop(InodeId ino) { invalidate(ino, 0, UINT64_MAX); }
 

@@ -8,10 +8,10 @@ namespace cairn::client {
 
 namespace {
 constexpr Duration kAttemptTimeout = 10s;
-// Bytes that arrive damaged over and over are not an accident of the wire.
+// Repeated damage is not a random transmission error.
 constexpr int kMaxDamaged = 5;
 
-// An OSD has said that a pool is nearly full. Until then the MDS has heard of it, too.
+// How long an OSD's "nearly full" is remembered. By then the MDS knows it too.
 constexpr Duration kFullFor = 10s;
 
 // Deleted files give their space back within a second or two. A writer that finds none waits for
@@ -23,7 +23,7 @@ Result<void> anyAnswer(const InMessage&) {
   return {};
 }
 
-// When the chunk's group began anew, without its data.
+// The epoch at which the chunk's group was restarted without its data.
 MapEpoch emptied(const ClusterMap& map, ChunkAddr at) {
   const Pool* pool = map.pool(at.pool);
   if (pool == nullptr) return {};
@@ -42,7 +42,7 @@ ChunkIo::ChunkIo(Env& env, const Options& options, MapCache& maps, OsdLinks& lin
 
 void ChunkIo::sessionOpened(SessionId session) {
   session_ = session;
-  maps_.news().fire();  // whoever waits for a session looks again
+  maps_.news().fire();  // wakes requests that wait for a session
 }
 
 bool ChunkIo::nearlyFull(PoolId pool) const {
@@ -98,7 +98,7 @@ Task<Result<void>> ChunkIo::ask(SessionId session, ChunkAddr at, Fill fill,
   int damaged = 0;
   const MapEpoch began = maps_.map()->epoch;
   std::optional<TimePoint> fullSince;
-  bool nothingFreed = false;  // nor is anything to be, when it was tried last
+  bool nothingFreed = false;  // at the last attempt, the MDS had no space left to free
   while (!stop_.isSet()) {
     if (session_ != session)
       co_return fail(Errc::kSessionExpired, "session " + std::to_string(session.value) +
@@ -121,8 +121,8 @@ Task<Result<void>> ChunkIo::ask(SessionId session, ChunkAddr at, Fill fill,
       why = taken.error();
     } else {
       why = reply.error();
-      // An OSD that finds stored bytes damaged says so about a read; about a write it may mean what
-      // it received.
+      // For a read, kCorrupt means that stored bytes are damaged. For a write, it may mean that the
+      // payload was damaged in transit.
       if (why.code == Errc::kCorrupt && payload.empty()) co_return fail(std::move(why));
     }
     if (why.code == Errc::kCorrupt || why.code == Errc::kBadMessage) {
@@ -135,17 +135,17 @@ Task<Result<void>> ChunkIo::ask(SessionId session, ChunkAddr at, Fill fill,
       CO_TRY(co_await maps_.refresh());
       co_return fail(std::move(why));
     } else if (why.retryable() || why.code == Errc::kCanceled) {
-      // Perhaps the group has another primary by now; the answer also tells an expired session.
+      // The group may have a new primary. The MDS's reply also reveals an expired session.
       maps_.poke();
       if (maps_.map() != map) continue;
     } else {
-      // Full disks and removed chunks are of the day; the rest should not be.
+      // Full disks and removed chunks are routine; other errors are unexpected.
       if (why.code == Errc::kNoSpace && !nothingFreed) {
         const TimePoint now = env_.reactor.now();
         if (!fullSince) fullSince = now;
         if (now - *fullSince < kFreeingPatience) {
           CO_TRY(co_await maps_.refresh());
-          // The last of it may have been given back since the OSD was asked: once more.
+          // The last space may have been freed since the OSD replied, so try once more.
           nothingFreed = !maps_.freeing();
           if (nothingFreed || !co_await stop_.waitFor(kFreeingPause)) continue;
         }
@@ -310,7 +310,7 @@ Task<Result<uint64_t>> ChunkIo::storedBlocks(ChunkAddr at, SessionId session, Re
     CO_TRY(co_await ask(session, at, std::move(fill), {}, std::move(take), std::move(recalled)));
     co_return blocks;
   }
-  // An OSD knows its own shard.
+  // An OSD's block count covers only its own shard, so add up the extents.
   for (uint32_t from = 0; from < kChunkSize;) {
     auto part = co_await extents(at, from, session, recalled);
     CO_TRY(part);

@@ -1,18 +1,18 @@
-// Bytes of chunks, at the primary OSD of their placement group. Every payload travels with the
-// checksums of its blocks; a damaged one is sent or asked for again.
+// Reads and writes chunks at the primary OSD of their placement group. Every payload carries the
+// checksums of its blocks; a damaged payload is sent or requested again.
 //
-// Failures that may pass (no connection, a stale map, no lease, a primary that is down) are waited
-// out and repeated with the same bytes. That is safe because the caller never has two overlapping
-// mutations of one chunk in flight, and because an older connection is drained before its successor
-// is served. What comes back as an error is final: kNoSpace, kIo, kCorrupt (stored bytes do not
-// match their checksum), kSessionExpired, kLeaseLost of reads, kCanceled when stopping.
+// Transient failures (no connection, a stale map, no lease, a primary that is down) are retried
+// with the same bytes. That is safe because the caller never has two overlapping mutations of one
+// chunk in flight, and because an older connection is drained before its successor is served. A
+// returned error is final: kNoSpace, kIo, kCorrupt (stored bytes do not match their checksum),
+// kSessionExpired, kLeaseLost (reads), kCanceled (stopping).
 //
-// Every request names the session and the map epoch that OSDs must have before they serve it
-// (LEASES.md, "Clients that are silent"). It belongs to one session, under whose leases it began,
-// and is never sent in another: somebody else may have written there since, and who reads under the
-// next session's leases begins anew. When that session is over, as an OSD or our own owner says, it
-// fails with kSessionExpired; the MDS has been asked by then, so that the session's end is known to
-// all of this client.
+// Every request carries its session and the map epoch that an OSD must have to serve it (LEASES.md,
+// "Clients that are silent"). A request is sent only in the session under whose leases it began,
+// because another client may have written since. A reader starts over under the next session's
+// leases. When an OSD or sessionLost() reports the end of the session, the request fails with
+// kSessionExpired. The MDS has been contacted by then, so the whole client knows that the session
+// has ended.
 //
 // A mutation that completed is durable on every in-sync copy. One reactor thread.
 #pragma once
@@ -33,10 +33,10 @@ namespace cairn::client {
 struct ChunkAddr {
   ChunkId chunk;
   PoolId pool;
-  // Data was stored in it: OSDs that have nothing of it have lost it.
+  // Data was stored in the chunk. If the OSDs do not have the chunk, it is lost.
   bool written = false;
-  // A snapshot holds it: it is never changed, but replaced (File::ownChunk). As long as the write
-  // lease stands.
+  // A snapshot holds the chunk, so it is replaced instead of changed (File::ownChunk). The flag is
+  // valid while the write lease is held.
   bool frozen = false;
   bool operator==(const ChunkAddr& o) const { return chunk == o.chunk && pool == o.pool; }
 };
@@ -56,39 +56,42 @@ class ChunkIo {
   ChunkIo(const ChunkIo&) = delete;
   ChunkIo& operator=(const ChunkIo&) = delete;
 
-  // In whose name requests go out from now on.
+  // Sets the session in which requests are sent.
   void sessionOpened(SessionId session);
   void sessionLost() { session_.reset(); }
-  // A reply of the MDS said so (MdsReply.barrier). True if it is higher than before.
+  // Records MdsReply.barrier. Returns true if it is higher than before.
   bool raiseBarrier(MapEpoch barrier) {
     if (barrier <= barrier_) return false;
     barrier_ = barrier;
     return true;
   }
-  // The one that is open; none between two.
+  // The open session; 0 between sessions.
   [[nodiscard]] SessionId session() const { return session_.value_or(SessionId{}); }
 
-  // All of these: kStale: the chunk was removed; or it was written, and is lost; or it was given up
-  // for lost meanwhile, with its group, and the caller has to look whether anything was written.
+  // The requests below fail with kStale in three cases:
+  //   - The chunk was removed.
+  //   - The chunk was written and is lost.
+  //   - Its group was declared lost during the request. The caller must check whether the chunk was
+  //     ever written.
   //
   // `session` is the one that had the lease when the operation began.
 
-  // Whether the lease of a read is wanted back: then nothing is asked again, and it fails with
-  // kLeaseLost, so that nobody waits for an OSD which only this client cannot reach.
+  // Returns whether the read's lease is being recalled. If so, the read is not retried and fails
+  // with kLeaseLost. Other clients then do not wait for an OSD that only this client cannot reach.
   using Recalled = std::function<bool()>;
   // At most kPieceSize, whole blocks; exactly `length` bytes. A hole costs no memory.
   // With `file`, the read counts for the heat of that file.
   Task<Result<Buffer>> read(ChunkAddr at, uint32_t offset, uint32_t length, SessionId session,
                             Recalled recalled, InodeId file = {});
-  // At most kMaxIoBytes, any bytes, of which all parts but the last end with a block. They do not
-  // change until it completes.
+  // At most kMaxIoBytes, at any offset. All parts but the last must end at a block boundary. The
+  // buffers must not change until the write completes.
   Task<Result<void>> write(ChunkAddr at, uint32_t offset, std::vector<Buffer> parts,
                            SessionId session);
   Task<Result<void>> zero(ChunkAddr at, uint32_t offset, uint32_t length, SessionId session);
   Task<Result<void>> allocate(ChunkAddr at, uint32_t offset, uint32_t length, SessionId session);
-  // Makes the blocks of `target` read as those of `source` at the same place, without moving them.
-  // Both are in one group. kStale: also if nothing was ever written to `source`; kNotSupported: the
-  // OSD cannot.
+  // Makes `target` share the blocks of `source` at the same offset, without moving data. Requires:
+  // both are in one group. Errors: kStale also if `source` was never written; kNotSupported if the
+  // OSD cannot clone.
   Task<Result<void>> clone(ChunkAddr source, ChunkAddr target, uint32_t offset, uint32_t length,
                            SessionId session);
   [[nodiscard]] bool sameGroup(ChunkAddr a, ChunkAddr b) const;
@@ -96,22 +99,22 @@ class ChunkIo {
   Task<Result<ChunkExtents>> extents(ChunkAddr at, uint32_t offset, SessionId session,
                                      Recalled recalled);
 
-  // Blocks of the chunk that are stored; in pools of copies also those that are reserved.
+  // Counts the chunk's stored blocks. In replicated pools, reserved blocks count too.
   Task<Result<uint64_t>> storedBlocks(ChunkAddr at, SessionId session, Recalled recalled);
 
-  // Little room is left in the pool: what is written there is stored before write(2) returns, so
-  // that it is told when there is none.
+  // Whether the pool is low on space. If so, data is stored before write(2) returns, so that the
+  // writer gets ENOSPC.
   [[nodiscard]] bool nearlyFull(PoolId pool) const;
 
   // Shared zeros, read-only, at most kPieceSize.
   [[nodiscard]] Buffer zeros(size_t length) const { return zeros_.slice(0, length); }
 
  private:
-  // `until` is one of those below.
+  // `until` is scarceUntil_ or noneUntil_.
   void noteFull(PoolId pool, std::map<PoolId, TimePoint>& until, const char* what);
   // Writes the request's union; called once for each attempt.
   using Fill = std::function<void(schema::OsdRequest::Builder)>;
-  // Judges an answer: kCorrupt means that it was damaged on the way.
+  // Validates a reply. kCorrupt means that it was damaged in transit.
   using Check = std::function<Result<void>(const InMessage&)>;
   Task<Result<void>> ask(SessionId session, ChunkAddr at, Fill fill, std::vector<Buffer> payload,
                          Check take, Recalled recalled = {});
@@ -124,7 +127,7 @@ class ChunkIo {
   Event& stop_;
   std::optional<SessionId> session_;
   MapEpoch barrier_;
-  std::map<PoolId, TimePoint> scarceUntil_, noneUntil_;  // little room, no room: an OSD said so
+  std::map<PoolId, TimePoint> scarceUntil_, noneUntil_;  // an OSD reported little or no space
   Buffer zeros_;
 };
 

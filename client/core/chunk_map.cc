@@ -9,7 +9,7 @@ constexpr uint32_t kMaxAhead = 8;
 constexpr uint64_t kMaxChunks = kMaxFileSize / kChunkSize;
 }  // namespace
 
-// The MDS does not know yet what was written lately.
+// Merges in the writes and replacements that the MDS does not know yet.
 void ChunkMap::put(uint32_t index, ChunkAddr addr) {
   if (auto it = replaced_.find(index); it != replaced_.end()) {
     if (it->second.frozen == addr.chunk)
@@ -33,8 +33,8 @@ void ChunkMap::learn(const ServerEntry& entry) {
   forget();
   const auto& list = entry.chunks.chunks;
   for (const auto& [index, addr] : list) put(index, addr);
-  // The answer holds the chunks of the first indexes: all there are, if that is as many as the
-  // inode counts; a sparse file may have more far behind.
+  // The reply lists the chunks of the first indexes. If their number equals the inode's chunk
+  // count, the map is complete. A sparse file may have more at much higher indexes.
   known_.add(0, list.size() == entry.attr.chunkCount ? kMaxChunks : kFirstChunks);
 }
 
@@ -44,7 +44,7 @@ Task<Result<std::optional<ChunkAddr>>> ChunkMap::find(uint32_t index) {
     if (auto it = chunks_.find(index); it != chunks_.end()) co_return it->second;
     if (known_.contains(index)) co_return std::nullopt;
     if (!locked) {
-      lock = co_await asking_.lock();  // perhaps somebody asks already
+      lock = co_await asking_.lock();  // another task may be fetching it already
       continue;
     }
     CO_TRY(co_await ask(index));

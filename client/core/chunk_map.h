@@ -1,8 +1,8 @@
-// Which chunk holds which part of one file: what the MDS said, remembered. Knows of every index
-// whether it is a chunk, a hole, or unknown. One reactor thread; `mds` outlives it.
+// The cached chunk map of one file. Each index is a chunk, a hole, or unknown. One reactor thread;
+// `mds` outlives it.
 //
-// Kept exact by its owner for what this client does (truncated, removed); forgotten when another
-// client changed the file.
+// The owner reports this client's changes (truncated(), removed()), and calls forget() when another
+// client has changed the file.
 #pragma once
 
 #include <map>
@@ -18,10 +18,10 @@ class ChunkMap {
  public:
   ChunkMap(Reactor& reactor, MdsOps& mds, InodeId ino) : mds_(mds), ino_(ino), asking_(reactor) {}
 
-  // Grows whenever what is known here changes by our doing.
+  // Grows whenever this client changes the cached map.
   [[nodiscard]] uint64_t version() const { return changes_; }
-  // What open() and create() gave replaces everything. An answer that was asked for at an older
-  // version() may not know of chunks that were made since: the caller drops it.
+  // Replaces the whole map with the reply to open() or create(). The caller must drop a reply that
+  // was requested at an older version(): it may lack chunks allocated since.
   void learn(const ServerEntry& entry);
   // The chunk at `index`, or none for a hole.
   Task<Result<std::optional<ChunkAddr>>> find(uint32_t index);
@@ -32,22 +32,22 @@ class ChunkMap {
   }
   // The first index in [index, end) that has a chunk, or none.
   Task<Result<std::optional<uint32_t>>> firstFrom(uint32_t index, uint32_t end);
-  // The chunk at `index`, made if it does not exist; for sequential writers some more in advance.
+  // The chunk at `index`, allocated if missing. Allocates a few more ahead of a sequential writer.
   // `holder`, here and below: the session that had the write lease, see MdsOps.
   Task<Result<ChunkAddr>> make(uint32_t index, SessionId holder);
-  // The chunk at `index`, in the group of `near[0]` if it is to be made; and those behind it, as
-  // far as `near` goes, in the groups of the others. With `replace`, nothing of the file can be
-  // seen from `index` on: a chunk that was made elsewhere may be replaced.
+  // The chunk at `index`. If missing, it is allocated in the group of `near[0]`, and the following
+  // chunks in the groups of the rest of `near`. `replace`: the file has no visible data from
+  // `index` on, so an existing chunk in another group may be replaced.
   Task<Result<ChunkAddr>> makeNear(uint32_t index, std::vector<ChunkId> near, bool replace,
                                    SessionId holder);
-  // All of [first, first + count).
+  // Allocates the missing chunks of [first, first + count).
   Task<Result<void>> makeRange(uint32_t first, uint32_t count, SessionId holder);
 
-  // An empty chunk that may take the place of the frozen one at `index`; none if that is not frozen
-  // any more, as find() says then.
+  // Returns an empty chunk that may replace the frozen chunk at `index`. Returns none if that chunk
+  // has ceased to be frozen; find() then shows this too.
   Task<Result<std::optional<ChunkAddr>>> makeSpare(uint32_t index, SessionId holder);
-  // The spare holds now all that the frozen chunk at `index` does, and is the file's from now on.
-  // The MDS is told with the next commit; until then it names the other one.
+  // Call when `spare` holds all data of the frozen chunk at `index`. The file then uses the spare.
+  // The MDS keeps listing the frozen chunk until the next commit.
   void replaced(uint32_t index, ChunkAddr frozen, ChunkAddr spare);
   struct Replaced {
     ChunkId frozen;
@@ -55,15 +55,15 @@ class ChunkMap {
   };
   using Replacements = std::vector<std::pair<uint32_t, Replaced>>;
   [[nodiscard]] bool anyReplaced() const { return !replaced_.empty(); }
-  // What a commit tells, at most kMaxChunksPerCall.
+  // The replacements for the next commit, at most kMaxChunksPerCall.
   [[nodiscard]] Replacements replacedToTell() const;
   void told(const Replacements& replacements);
 
-  // Data is durable in the chunk at `index`. Once for each chunk the MDS is to be told of it, with
-  // the next commit: an OSD that does not have the chunk must not pass for one with a hole there.
+  // Data is durable in the chunk at `index`. The next commit reports this to the MDS, once per
+  // chunk, so that a chunk that an OSD has lost is not mistaken for a hole.
   void wrote(uint32_t index, ChunkAddr addr);
   [[nodiscard]] bool untold() const { return !untold_.empty(); }
-  // What a commit tells, at most kMaxChunksPerCall.
+  // The written chunks for the next commit, at most kMaxChunksPerCall.
   using Written = std::vector<std::pair<uint32_t, ChunkId>>;
   [[nodiscard]] Written toTell() const;
   void told(const Written& written);
@@ -73,18 +73,19 @@ class ChunkMap {
     replaced_.clear();
   }
 
-  // The file ends before `index` now; what lies beyond may still be chunks made in advance.
+  // The file was truncated to end before `index`. Preallocated chunks may remain beyond it.
   void truncated(uint32_t index);
   // [first, first + count) is a hole now.
   void removed(uint32_t first, uint32_t count);
-  // An OSD says that `addr` was removed: ask again. Another client may have cut the file.
+  // An OSD reports `addr` as removed, so the next lookup asks the MDS. Another client may have
+  // truncated the file.
   void doubt(uint32_t index, ChunkAddr addr);
   void forget();
 
  private:
   void note(const ChunkList& list, uint32_t first, uint32_t count);
   void put(uint32_t index, ChunkAddr addr);
-  // Asks for the surroundings of `index`; asking_ is held.
+  // Fetches the part of the map around `index`. Requires: asking_ is held.
   Task<Result<void>> ask(uint32_t index);
   MdsOps& mds_;
   const InodeId ino_;
@@ -93,7 +94,7 @@ class ChunkMap {
   IntervalSet known_;
   std::map<uint32_t, ChunkId> untold_;     // written, and the MDS does not know
   std::map<uint32_t, Replaced> replaced_;  // likewise
-  uint64_t changes_ = 0;                   // an answer to an older question does not count
+  uint64_t changes_ = 0;                   // a reply requested at an older value is ignored
   uint32_t lastMade_ = 0;                  // highest index of the last make()
   uint32_t ahead_ = 1;
 };

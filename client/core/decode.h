@@ -1,5 +1,5 @@
-// Reading what a peer sent. Cap'n Proto's accessors throw on a message that is not what its type
-// says; here that becomes kBadMessage, like any other answer that no correct peer gives.
+// Decodes a peer's message. Cap'n Proto's accessors throw on a malformed message. That becomes
+// kBadMessage, like any other invalid reply.
 #pragma once
 
 #include <string>

@@ -36,11 +36,11 @@ class DirtyBudget {
   void wake() { freed_.fire(); }
 
   [[nodiscard]] uint64_t usedBytes() const { return used_; }
-  // Of it, what nobody has asked to flush yet.
+  // The part of usedBytes() that is not yet queued for flushing.
   [[nodiscard]] uint64_t idleBytes() const { return idle_; }
   [[nodiscard]] uint64_t limitBytes() const { return limit_; }
 
-  // Called when half of the budget is used: start flushing what is idle.
+  // Called when half of the budget is used, to start flushing idle data.
   std::function<void()> onPressure;
 
  private:

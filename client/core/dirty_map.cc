@@ -140,7 +140,7 @@ bool DirtyMap::pending(uint64_t from, uint64_t to, uint64_t cut) const {
   return false;
 }
 
-// One that is being flushed and must be done before.
+// Finds an overlapping extent whose flush must finish before that of `e`.
 DirtyMap::Map::const_iterator DirtyMap::flushingOver(const ExtentPtr& e) const {
   auto ahead = firstTouching(flushing_, e->from);
   return ahead != flushing_.end() && ahead->first < e->to ? ahead : flushing_.end();
@@ -166,7 +166,7 @@ DirtyMap::Run DirtyMap::next(uint64_t most, uint64_t least) {
     }
     Run run = runFrom(first, most);
     if (run.back()->to - first->from < least && grows(run, most)) return {};
-    // Whoever is not the first is passed over when its own turn in the queue comes.
+    // The other extents of the run stay in the queue and are skipped when they reach its front.
     queue_.pop_front();
     for (const auto& e : run) take(e);
     return run;
@@ -174,7 +174,7 @@ DirtyMap::Run DirtyMap::next(uint64_t most, uint64_t least) {
   return {};
 }
 
-// A sequential writer is at work right behind it.
+// Whether a sequential writer is about to extend the run.
 bool DirtyMap::grows(const Run& run, uint64_t most) const {
   const uint64_t end = run.back()->to;
   return end % kPieceSize == 0 && end % kChunkSize != 0 &&
@@ -205,7 +205,7 @@ void DirtyMap::done(const ExtentPtr& e) {
   for (auto& b : e->behind)
     if (b->state == DirtyExtent::State::kQueued) queue_.push_back(std::move(b));
   e->behind.clear();
-  e->buffer = {};  // the queue may name it for a while yet
+  e->buffer = {};  // the queue may reference the extent for a while
 }
 
 void DirtyMap::drop() {

@@ -1,15 +1,14 @@
 // Written bytes of one file that are not on the OSDs yet.
 //
-// The file is cut into windows of 1 MiB. Inside a window, bytes that adjoin or overlap are kept as
-// one extent in one buffer, aligned like the file, so that a sequential writer's bytes are copied
-// once and leave as whole windows, as many at once as have piled up. An extent that is being
-// flushed does not change any more: bytes written over it begin another extent, which is flushed
-// after it.
+// The file is divided into windows of 1 MiB. Inside a window, adjacent or overlapping bytes form
+// one extent in one buffer, aligned like the file. A sequential writer's bytes are thus copied once
+// and sent as whole windows, as many at once as have accumulated. An extent is immutable while it
+// is being flushed: an overwrite begins another extent, which is flushed after it.
 //
 // Invariants
 //   - Idle and queued extents do not overlap each other; nor do those that are being flushed.
 //   - An extent lies inside one window, so inside one chunk.
-//   - What overlay() shows are the newest bytes that were written.
+//   - overlay() shows the most recently written bytes.
 // Pure data: nothing waits here. One reactor thread; `budget` outlives it.
 #pragma once
 
@@ -51,22 +50,23 @@ class DirtyMap {
   // Copies `data`. Extents that fill their window are queued for flushing.
   void write(uint64_t offset, Bytes data);
 
-  // Draws a line: what was written before it is "below" the returned number.
+  // Marks a point in the order of writes: all earlier writes are "below" the returned number.
   uint64_t cut() { return ++cut_; }
-  // Queues what is below `cut` and touches [from, to).
+  // Queues the extents that are below `cut` and touch [from, to).
   void want(uint64_t from, uint64_t to, uint64_t cut);
   // Whether bytes below `cut` in [from, to) are not flushed yet.
   [[nodiscard]] bool pending(uint64_t from, uint64_t to, uint64_t cut) const;
 
-  // What to flush next, or nothing: queued extents of one chunk, each of which begins where the one
-  // before it fills its window to the end; of `most` bytes at most, unless it is a single one, and
-  // `least` at least, where a sequential writer will make more of it. They stay visible until
-  // done().
+  // The next run to flush; may be empty. A run is a series of queued extents of one chunk that
+  // adjoin at window boundaries. It has at most `most` bytes, unless it is a single extent. A run
+  // below `least` bytes is held back while a sequential writer is extending it. The extents stay
+  // visible until done().
   using Run = std::vector<ExtentPtr>;
   Run next(uint64_t most, uint64_t least = 0);
-  // Its bytes are on the OSDs, or given up. Does nothing if it was dropped meanwhile.
+  // Call when the extent is stored or its flush has failed. Does nothing if it was dropped
+  // meanwhile.
   void done(const ExtentPtr& extent);
-  // Forgets all, also what is being flushed.
+  // Drops all extents, including those being flushed.
   void drop();
 
   // The dirty bytes of [from, to), later pieces over earlier ones. The buffers may still change
@@ -76,7 +76,7 @@ class DirtyMap {
   [[nodiscard]] bool empty() const { return unflushed_.empty() && flushing_.empty(); }
   // The end of the last dirty byte; 0 when empty.
   [[nodiscard]] uint64_t end() const;
-  // Memory of extents that nobody has asked to flush.
+  // Memory of extents that are not yet queued for flushing.
   [[nodiscard]] uint64_t idleBytes() const { return idleBytes_; }
 
  private:
@@ -101,7 +101,7 @@ class DirtyMap {
   std::map<uint64_t, size_t> cuts_;  // extents for each cut
   uint64_t cut_ = 0;
   uint64_t idleBytes_ = 0;
-  uint64_t lastEnd_ = 0;  // of the last write: tells sequential writers
+  uint64_t lastEnd_ = 0;  // of the last write; detects sequential writers
 };
 
 }  // namespace cairn::client

@@ -1,7 +1,7 @@
-// Errors of background flushes. fsync tells each of them once, through every handle that was open
-// when it happened (as errseq_t in Linux): an application that fsyncs learns of lost data whoever
-// wrote it. Writes and closes tell it before, but what they return may not reach the application,
-// so fsync tells it all the same. One reactor thread.
+// Errors of background flushes, like errseq_t in Linux. fsync reports each error once on every
+// handle that was open when it happened, regardless of which handle wrote the data. Writes and
+// closes report it earlier, but their result may not reach the application, so fsync still reports
+// it. One reactor thread.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@ namespace cairn::client {
 
 class ErrorSeq {
  public:
-  // The last errors that were told through a handle.
+  // The last errors reported on a handle.
   struct Seen {
     uint64_t byWrite = 0;
     uint64_t bySync = 0;
@@ -25,41 +25,42 @@ class ErrorSeq {
     ++count_;
     unseen_ = unsynced_ = true;
   }
-  // Where a new handle starts: after what others have seen, before what nobody was told yet.
+  // The initial state of a new handle: it sees an earlier error only if that is still unreported.
   [[nodiscard]] Seen sample() const {
     const uint64_t from = unseen_ ? count_ - 1 : count_;
     return {from, from};
   }
-  // The error that happened after `seen`, for a write or copy: once. The kernel cuts a large
-  // write(2) into several, and returns how much was written before one failed, not the error.
+  // For a write or copy: returns an error newer than `seen`, once. The kernel splits a large
+  // write(2) into several requests; if one fails, it returns a short count instead of the error.
   std::optional<Error> atWrite(Seen& seen) const {
     if (seen.byWrite == count_) return std::nullopt;
     seen.byWrite = count_;
     return error_;
   }
-  // For a close: each time until a sync has told it. A child process closes its copies of all
-  // descriptors, and nobody looks at what that returns.
+  // For a close: returns the error every time until a sync has reported it. A child process closes
+  // its copies of all descriptors and ignores the results.
   std::optional<Error> atClose(const Seen& seen) {
     if (seen.bySync == count_) return std::nullopt;
     unseen_ = false;
     return error_;
   }
-  // For a sync: once.
+  // For a sync: returns the error once.
   std::optional<Error> atSync(Seen& seen) {
     auto error = atClose(seen);
     seen = {count_, count_};
     if (error) unsynced_ = false;
     return error;
   }
-  // What no close or sync has told.
+  // The error, if no close or sync has reported it.
   [[nodiscard]] std::optional<Error> untold() const {
     return unseen_ ? std::optional<Error>(error_) : std::nullopt;
   }
-  // For a rename over another file: once, unless a sync of this file has told it.
+  // For a rename over another file: returns the error once, unless a sync of this file has reported
+  // it.
   std::optional<Error> atReplace() {
     return std::exchange(unsynced_, false) ? std::optional<Error>(error_) : std::nullopt;
   }
-  // A sync of the whole mount has told it.
+  // A sync of the whole mount has reported the error.
   void told() { unseen_ = false; }
 
  private:

@@ -5,16 +5,16 @@
 namespace cairn::client {
 
 namespace {
-// For each file: enough for one writer to fill the disks behind it.
+// Per-file limits on flushes in flight: enough for one writer to saturate the disks.
 constexpr size_t kFlushes = 128;
 constexpr uint64_t kFlushBytes = 32 * kMiB;
-// When so much is under way, what is behind it goes in large messages only: they cost the OSDs
+// With this many bytes in flight, further data is sent only in large messages, which cost the OSDs
 // less.
 constexpr uint64_t kBusyBytes = 8 * kMiB;
-// Within which a process that waits for an answer has taken it up.
+// The time within which a waiting process is assumed to consume its reply.
 constexpr Duration kTakenUp = 1s;
 
-// An OSD need not keep zeros where it has nothing.
+// An OSD need not store zeros that are written into a hole.
 bool holdsData(const Buffer& part) {
   return std::ranges::any_of(part.bytes(), [](uint8_t byte) { return byte != 0; });
 }
@@ -37,7 +37,7 @@ File::File(Core& core, InodeId ino)
       flushed_(core.env.reactor),
       admitted_(core.env.reactor) {}
 
-// ---- What is known ----
+// ---- Cached state ----
 
 void File::foreignChange() {
   core_.cache.drop(ino_);
@@ -46,8 +46,8 @@ void File::foreignChange() {
 }
 
 void File::pagesUntrue() {
-  // Pages are dropped only where that is needed: the answer under way is the first with the new
-  // attributes, and the kernel would not believe it (see edge.h).
+  // Drop pages only if necessary. The pending reply is the first with the new attributes, and an
+  // invalidation would make the kernel ignore it (see edge.h).
   if (shown_ == 0) return;
   if (opens == 0) {
     stale_ = true;
@@ -81,8 +81,8 @@ bool File::learn(const ServerEntry& entry, Asked asked) {
   const bool known = state_.knows(entry.attr);
   const bool upToDate = asked.chunkVersion == chunks_.version();
   learn(entry.attr, asked);
-  // Without a lease chunks may come and go. The answer may grant a write lease, and what was known
-  // before of frozen chunks is of an earlier one.
+  // Without a lease the chunk map may change at any time. With one, replace the cached map: the
+  // reply may grant a write lease, and the cached `frozen` flags belong to an earlier lease.
   if (core_.leases.since(ino_) == 0) return known;
   if (upToDate)
     chunks_.learn(entry);
@@ -126,7 +126,7 @@ void File::pageWaitBegan(bool ofWrite) {
 }
 
 void File::attrsUntrue() {
-  // Nothing to forget, nothing to pay for it (see keepsAttrs).
+  // If the kernel caches no attributes, avoid the cost of an invalidation (see keepsAttrs).
   if (!attrsKept_) return;
   attrsKept_ = false;
   if (core_.onWriteWait) core_.onWriteWait(ino_);
@@ -148,8 +148,8 @@ Task<Result<LeaseTable::Use>> File::enter(LeaseMode mode, Urgency urgency, PageR
     auto entry = co_await core_.mds.lease(ino_, mode == LeaseMode::kWrite);
     CO_TRY(entry);
     learn(*entry, asked);
-    // Here and now: a recall that follows right behind then waits for this use, and whoever asks
-    // gets something done.
+    // Enter without yielding. A recall that follows right away then waits for this Use, so every
+    // requester makes progress.
     if (auto use = tryEnter(mode, urgency)) co_return use;
   }
   co_return fail(Errc::kCanceled, "the mount has ended");
@@ -176,7 +176,7 @@ void File::kick() {
     if (run.empty()) break;
     ++flushesInFlight_;
     flushBytesInFlight_ += run.back()->to - run.front()->from;
-    // It begins later, when the session may be over in which this was accepted.
+    // Pass the current session: it may have ended by the time the flush starts.
     core_.scope.spawn(flush(shared_from_this(), std::move(run), core_.io.session()));
   }
 }
@@ -187,13 +187,13 @@ Task<void> File::flush(std::shared_ptr<File> self, DirtyMap::Run run, SessionId 
     auto lock = co_await self->onDisk_.lock(from, to, true);
     auto stored = co_await self->storeRun(run, session);
     if (session != self->core_.io.session()) {
-      // Lost with the session; loseUnflushed() said so.
+      // Lost with the session; loseUnflushed() has recorded the error.
     } else if (stored) {
       self->changedOnDisk(from, to);
       self->state_.stored(to);
     } else if (stored.error().code != Errc::kCanceled) {
       self->errors_.record(stored.error());
-      // A part of it may be stored, and the rest is lost: what anybody has cached is not true.
+      // Part of the run may be stored and the rest is lost, so all caches are stale.
       self->changedOnDisk(from, to);
       self->state_.stored(0);
       self->pagesUntrue();
@@ -206,7 +206,7 @@ Task<void> File::flush(std::shared_ptr<File> self, DirtyMap::Run run, SessionId 
   self->flushed_.fire();
 }
 
-// What has no room together may have some piece by piece.
+// If there is no space for the whole run, tries its extents one by one.
 Task<Result<void>> File::storeRun(const DirtyMap::Run& run, SessionId session) {
   std::vector<Buffer> parts;
   for (const auto& extent : run) parts.push_back(extent->bytes());
@@ -269,8 +269,8 @@ uint64_t File::pushOut() {
 Task<Result<void>> File::commit(bool sizeOnly) {
   // Data is not acknowledged as durable before the audit trail has its writer.
   if (!writers_.empty()) sizeOnly = false;
-  // Direct writes inside the file do not wait for commits of its times. A chunk that was replaced
-  // counts as growth: until the MDS knows, what was written into it is not the file's.
+  // Direct writes inside the file do not wait for a commit of its times. A replaced chunk counts as
+  // growth: its data is not part of the file until the MDS knows of the replacement.
   if (sizeOnly && !state_.grown() && !chunks_.anyReplaced()) co_return Result<void>{};
   auto lock = co_await committing_.lock();
   while (chunks_.anyReplaced() || (sizeOnly ? state_.grown() : state_.uncommitted())) {
@@ -295,16 +295,16 @@ Task<Result<void>> File::commit(bool sizeOnly) {
     }
     if (!attr) {
       if (!still) {
-        // What is pending now is of the next session. loseUnflushed() has told the handles of this,
-        // unless nothing was left but what this commit had taken.
+        // Any pending changes belong to the next session. loseUnflushed() has recorded the error,
+        // unless this commit had already taken all pending changes.
         if (what.size == 0) errors_.record(still.error());
-        state_.committed(what);  // the time of what is lost is not to hide later ones
+        state_.committed(what);  // the mtime of lost data must not hide later times
         co_return still;
       }
       if (attr.error().code == Errc::kCanceled) {
         state_.commitFailed();
       } else {
-        // The MDS will not take it, now or later (the inode is gone): the handles are told.
+        // The error is permanent (the inode is gone), so report it on the handles.
         state_.abandonCommit();
         errors_.record(attr.error());
       }
@@ -312,9 +312,9 @@ Task<Result<void>> File::commit(bool sizeOnly) {
     }
     state_.learnOwn(*attr);
     state_.committed(what);
-    // There are more than one commit tells.
+    // More chunks or writers are pending than fit into one commit.
     if (chunks_.untold() || named == kMaxWritersPerCommit) state_.commitFailed();
-    if (!state_.grown()) break;  // what was stored meanwhile is somebody else's to commit
+    if (!state_.grown()) break;  // data stored meanwhile is left to a later commit
   }
   wasPending_ = pending();
   co_return Result<void>{};
@@ -323,7 +323,7 @@ Task<Result<void>> File::commit(bool sizeOnly) {
 Task<Result<void>> File::sync(bool sizeOnly) {
   const uint64_t held = state_.held().seal();
   co_await drain(0, UINT64_MAX);
-  // The mount has ended under us: flushes were given up, and nobody recorded an error.
+  // If the mount has ended meanwhile, flushes were canceled without recording an error.
   if (core_.stop.isSet()) co_return fail(Errc::kCanceled, "the mount has ended");
   CO_TRY(co_await commit(sizeOnly));
   if (sizeOnly || !state_.holds()) co_return Result<void>{};
@@ -343,10 +343,10 @@ Task<void> File::writeBack() {
   } while (pending() && !core_.stop.isSet());
 }
 
-// While the lease stands nobody else has a page of it. Otherwise they may be under a read lease:
-// they are dropped here, since what the kernel drops when it is told of the open it would have to
-// write back first, if another open was quicker. `mappable` counts already, so what is filled from
-// now on is filled under the write lease.
+// Under our write lease no other mount has pages of the file. Without it, our pages may have been
+// filled under a read lease and must be dropped. This is not left to the kernel's drop at the open
+// reply, which would have to write pages back first if another open was quicker. `mappable` is
+// already incremented, so new pages are filled under the write lease.
 Task<void> File::readyToMap() {
   auto lock = co_await dropping_.lock();
   if (readyToMap_) co_return;
@@ -381,7 +381,8 @@ uint64_t File::forgetPages() {
   return losses_;
 }
 
-// What the drop went around goes when it has ended, and may be stored into until then.
+// The drop skips the pages of lapsed writes. They stay until the write ends, and mappings can store
+// into them until then.
 void File::pagesDropped(uint64_t losses) {
   if (std::ranges::any_of(pageRequests_,
                           [](const auto* r) { return r->pages().write && r->lapsed(); }))
@@ -391,12 +392,12 @@ void File::pagesDropped(uint64_t losses) {
 
 void File::loseUnflushed() {
   if (!pending()) return;
-  // Flushes that are under way end by themselves, before what is written there from now on goes.
+  // Flushes in flight end by themselves, before new writes to the same range are sent.
   dirty_.drop();
   state_.held().remove(UINT64_MAX);
   state_.abandonCommit();
   chunks_.forgetUntold();
-  // What OSDs have of it and the MDS does not know is somebody else's to overwrite now.
+  // Other clients may overwrite the data that was stored but not committed.
   core_.cache.drop(ino_);
   // The pages of an open file are dropped in any case, see LeaseTable::sessionLost().
   if (opens == 0) stale_ = true;

@@ -2,9 +2,9 @@
 // all handles of the inode, and kept for a while after the last was released. One reactor thread;
 // `core` outlives it.
 //
-// Reading needs a read lease of the inode, changing its size or data a write lease (see
-// lease_table.h): each operation enters it first. Under a lease nothing here waits for a request to
-// the MDS but those that only a lease's holder sends.
+// A read needs a read lease on the inode, and a change of size or data needs a write lease
+// (lease_table.h). Each operation enters the lease first. Inside the lease, the only MDS requests
+// that it waits for are those reserved for the lease holder.
 //
 // Order of locks, outermost first:
 //   the lease
@@ -14,15 +14,15 @@
 //   onDisk_     byte ranges that are being changed on the OSDs: no two overlapping changes are in
 //               flight, so that each may be repeated (see chunk_io.h)
 //   committing_ commits of size and time, one at a time
-// Flushing never takes gate_ nor enters the lease: whoever holds or gives up either waits for
-// flushes. What is dirty is under the write lease until it is flushed and committed.
+// Flushing never takes gate_ or enters the lease, because operations that hold or give up either
+// wait for flushes. Dirty data stays under the write lease until it is flushed and committed.
 //
 // Data first, size after: commit() tells the MDS only of bytes that are durable.
 //
-// Mappings: nobody is told when a process writes into a page that it has mapped. So while a handle
-// is open through which that is possible (O_RDWR), pages are filled under the write lease only, and
-// are dropped when it goes (see lease_table.h): of a page that may be written there is one, in one
-// mount. Mappings of several mounts are as coherent as those of one machine.
+// Mappings: the kernel does not report stores into mapped pages. So while a handle that allows them
+// (O_RDWR) is open, pages are filled only under the write lease, and are dropped when it is
+// returned (lease_table.h). A writable page thus exists in one mount at a time, and mappings are as
+// coherent across mounts as on one machine.
 #pragma once
 
 #include <algorithm>
@@ -46,10 +46,10 @@ namespace cairn::client {
 
 class File;
 
-// How often in a row an OSD may say that a chunk is gone which the MDS has just named.
+// How many times in a row an OSD may report a chunk as missing that the MDS has just listed.
 inline constexpr int kMaxStale = 3;
 
-// What all files of a mount stand on.
+// The services shared by all files of a mount.
 struct Core {
   Env& env;
   const Options& options;
@@ -60,15 +60,15 @@ struct Core {
   BlockCache& cache;
   DirtyBudget& budget;
   TaskScope& scope;
-  std::function<void(File&)> onPending;          // it has something to flush or to commit now
+  std::function<void(File&)> onPending;          // the file has changes to flush or commit
   std::function<void(InodeId)> onForeignChange;  // another client changed its data
   std::function<void(InodeId)> onPageWait;       // see Filesystem
   std::function<void(InodeId)> onWriteWait;
   std::function<void(InodeId, Filesystem::PageWait)> onLateWrite;
-  std::function<void(PoolId)> onScarceRoom;    // what is buffered for the pool is to go out
-  std::function<Task<void>(File&)> dropPages;  // of the cache above
-  // Grows before and after every change of names or attributes that this client asked for without
-  // learning which inodes it touched.
+  std::function<void(PoolId)> onScarceRoom;    // flush the data buffered for this pool
+  std::function<Task<void>(File&)> dropPages;  // from the kernel's cache
+  // Grows before and after each change of names or attributes by this client whose reply does not
+  // list the affected inodes.
   uint64_t nameChanges = 0;
 };
 
@@ -84,7 +84,7 @@ class Handle {
   bool wrote = false;  // see File::noteWriter
   bool released = false;
   bool broken = false;  // locks that were taken through it are lost, see FileLocks
-  // Asked under a lease: then the session lives, and nobody else has the locks yet.
+  // Call under a lease: the session is then alive, so no other client has taken over the locks.
   [[nodiscard]] Result<void> usable() const {
     if (broken) return fail(Errc::kIo, "locks that were taken through this handle are lost");
     return {};
@@ -102,36 +102,37 @@ class File : public std::enable_shared_from_this<File> {
   [[nodiscard]] uint64_t size() const { return state_.size(dirty_.end()); }
   // With this client's unflushed size and times.
   [[nodiscard]] Attr attr() const { return state_.merged(dirty_.end()); }
-  // When a question is asked, for learn().
+  // The counters at the time a request is sent, for learn().
   struct Asked {
     uint64_t nameChanges, chunkVersion;
   };
   [[nodiscard]] Asked asking() const { return {core_.nameChanges, chunks_.version()}; }
-  // Takes over what an answer said, at once: before anything else runs.
+  // Applies a reply of the MDS. Call it at once, before any other task runs.
   void learn(const ServerAttr& a);
   void learn(const ServerAttr& a, Asked asked);
-  // The MDS's answer to open, create and lease. True if the data is what this client knew.
+  // Applies the reply to open, create or lease. Returns true if the data is unchanged since this
+  // client last saw it.
   bool learn(const ServerEntry& entry, Asked asked);
-  // The MDS knows of an access at this time; or of one that we do not know, and attr() is not what
-  // it would answer now.
+  // accessed(): the MDS has stored this atime. doubtAccess(): the MDS has an atime that this client
+  // does not know, so attr() is stale.
   void accessed(int64_t atNs) { state_.accessed(atNs); }
   void doubtAccess() { learnedAt_ = UINT64_MAX; }
-  // This client has given it a security.capability, perhaps.
+  // This client may have set security.capability on the file.
   void doubtCapability() { incapableUnder_ = 0; }
   // An expired client may have changed the data without a new version, unless we have a lease.
   void doubtData() {
     if (core_.leases.since(ino_) == 0) state_.doubtData();
   }
-  // Whether attr() is what the MDS would answer now.
+  // Whether attr() is up to date with the MDS.
   [[nodiscard]] bool current() const;
-  // And nobody can change that before this returns control, as `mode` stands.
+  // Like current(), and a lease of `mode` keeps it so until the caller yields.
   [[nodiscard]] bool currentUnder(LeaseMode mode) const;
 
   Task<Result<std::vector<Buffer>>> read(Handle& handle, uint64_t offset, uint32_t length,
                                          Reading how = {});
   Task<Result<void>> write(Handle& handle, uint64_t offset, Buffer data, Writing how = {});
-  // Makes durable what was written before the call. With `sizeOnly` the MDS is told only if the
-  // file has grown (fdatasync).
+  // Makes all earlier writes durable. With `sizeOnly` (fdatasync), commits at the MDS only if the
+  // file has grown, a chunk was replaced, or the audit trail lacks a writer.
   Task<Result<void>> sync(bool sizeOnly);
   // Any change of attributes; a size truncates or extends, under the write lease.
   Task<Result<Attr>> setattr(AttrChange change);
@@ -148,114 +149,115 @@ class File : public std::enable_shared_from_this<File> {
                                bool keepSpace);
   Task<Result<Filesystem::DataRanges>> dataRanges(uint64_t offset, uint64_t length);
 
-  // Of a copy by reference (file_copy.h), in two steps, for two files and two leases.
-  // Makes durable what the source has in [from, to), whole blocks, and says in which chunks it
-  // lies. `to` is cut at the last whole block of the file, and becomes `from` if too little is
-  // left.
+  // The two steps of a copy by reference (file_copy.h), each under the lease of one file.
+  // Step 1, on the source: makes the whole blocks of [from, to) durable and returns their chunks.
+  // `to` is clamped to the file's last whole block, and set to `from` if too little is left.
   Task<Result<std::vector<std::optional<ChunkAddr>>>> lookToClone(const Handle& handle,
                                                                   uint64_t from, uint64_t& to);
-  // [offset, offset + length), whole blocks of one chunk, becomes what `sources[0]` has at the same
-  // place of the chunk (none: a hole); the other sources are for the chunks behind that one. False,
-  // and nothing was changed: it lies elsewhere. kStale: `sources[0]` was removed or never written.
+  // Step 2, on the target: clones [offset, offset + length), whole blocks of one chunk, from the
+  // same offset in `sources[0]` (none: a hole). The other sources are for the following chunks.
+  // Returns false and changes nothing if the target chunk is in another group. Errors: kStale if
+  // `sources[0]` was removed or never written.
   Task<Result<bool>> cloneFrom(Handle& handle, uint64_t offset, uint64_t length,
                                std::span<const std::optional<ChunkAddr>> sources);
-  // An OSD says that it is not there.
+  // An OSD reports the chunk as missing.
   void doubtChunk(uint32_t index, ChunkAddr chunk) { chunks_.doubt(index, chunk); }
 
-  // At close(2): tells the MDS how much is stored of a file that may have holes, if it does not
-  // know. If others have the file, that is done soon.
+  // At close(2): if the file may have holes and the MDS has no block count, sends one. If another
+  // client has the lease, this happens later in the background.
   Task<void> countBlocks();
   // Whether anything is not flushed or not committed.
   [[nodiscard]] bool pending() const {
     return !dirty_.empty() || state_.uncommitted() || chunks_.anyReplaced() || state_.holds();
   }
   [[nodiscard]] bool flushed() const { return dirty_.empty(); }
-  // Since when, or since when the last background flush runs.
+  // When the file became pending, or when the last background flush began.
   [[nodiscard]] TimePoint pendingSince() const { return pendingSince_; }
-  // When something was written last.
+  // The time of the last write.
   [[nodiscard]] TimePoint writtenAt() const { return writtenAt_; }
   // Flushes and commits in the background; errors are kept for the handles.
   Task<void> settle();
   [[nodiscard]] bool settling() const { return settling_; }
   [[nodiscard]] PoolId pool() const { return state_.server().pool; }
-  // Starts flushing all that is dirty; gives the memory that it will free.
+  // Starts flushing all dirty data. Returns the bytes of memory that this will free.
   uint64_t pushOut();
-  // Before the write lease is given up: everything is flushed and committed, or the handles will be
-  // told of what could not be.
+  // Flushes and commits everything before the write lease is returned. Errors are kept for the
+  // handles.
   Task<void> writeBack();
-  // The session has expired: what is not flushed and committed is lost, and the handles will say
-  // so.
+  // The session has expired: drops uncommitted changes and records an error for the handles.
   void loseUnflushed();
-  // What mappings have changed and was not written is lost with the write lease.
+  // The write lease is lost, and with it all stores into mapped pages that were not written back.
   void losePages();
-  // The cache above is told to drop the file's pages; and it has, all of before that. The first
-  // gives what the second needs to know.
+  // Call forgetPages() before asking the kernel to drop the file's pages. Pass its result to
+  // pagesDropped() when the kernel has dropped them.
   uint64_t forgetPages();
   void pagesDropped(uint64_t losses);
-  // Whether it may keep what it is told of the attributes of an open file; and whether it may have
-  // any, or pages. A process takes an answer up some time after it was given, and not at all what
-  // it finds to be older than an invalidation: it goes on with the size of before then. So nothing
-  // may be kept, and need be invalidated, before a lease has stood for a while since the first
-  // answer under it: after each change of a file that others write, too, that is.
+  // keepsAttrs(): whether the kernel may cache the attributes of this open file.
+  // told(): whether the kernel may have attributes or pages of it cached.
+  //
+  // A process consumes a reply some time after it is sent. If an invalidation comes in between, the
+  // kernel ignores the reply and uses the old size. So caching is allowed only from 1 s (kTakenUp)
+  // after the first reply under the current lease; until then a recall has nothing to invalidate.
+  // On a file that other clients write, each of their changes restarts this delay.
   bool keepsAttrs();
   [[nodiscard]] bool told() const { return shown_ != 0 || attrsKept_; }
   void attrsKept() { attrsKept_ = true; }
-  // See Filesystem. A file that nobody can write here has no writes for answers to meet; one that
-  // was closed may have had one when the question was asked.
+  // See Filesystem::SizeDoubt. If the file was never writable here, no write can race with a reply.
+  // A closed file still counts: a write may have been running when the request was sent.
   [[nodiscard]] Filesystem::SizeDoubt sizeDoubt() const {
     return {writable && sizeRaised_ != foreignGrowth_ ? foreignGrowth_ : 0, size()};
   }
   void sizeRaised(const Filesystem::SizeDoubt& doubt) { sizeRaised_ = doubt.growth; }
-  // What it has in its pages at most.
+  // An upper bound on this file's bytes in the page cache.
   [[nodiscard]] uint64_t shownBytes() const { return std::min(shown_, size()); }
   [[nodiscard]] bool mapped() const { return mappable != 0; }
-  // Waits for the lease under which pages are filled that can be mapped.
+  // Waits for the write lease, under which mappable pages are filled.
   Task<Result<void>> holdToMap();
-  // Before the first handle is given out through which pages may be mapped to be written: all that
-  // are there will have been filled under the write lease.
+  // Call before handing out the first handle that allows writable mappings. Ensures that all cached
+  // pages were filled under the write lease.
   Task<void> readyToMap();
   void noneMaps() { readyToMap_ = false; }
   [[nodiscard]] std::vector<Filesystem::PageWait> pageWaits() const;
   // See Filesystem.
   [[nodiscard]] bool writeWaits() const;
   Task<void> writesAdmitted();
-  // Whether an open must make it drop them: somebody else changed the data while nobody had the
-  // file open. Once.
+  // Whether an open must drop the kernel's pages, because another client changed the data while the
+  // file was closed here. Clears the flag.
   bool takeStale() { return std::exchange(stale_, false); }
-  // At the end of the mount: nothing of it needs the core any more.
+  // Call at the end of the mount. Afterwards the file does not need the core.
   void abandon() { dirty_.drop(); }
 
   ErrorSeq& errors() { return errors_; }
   // Data is about to change through the handle. The first time, the next commit names its opener.
   void noteWriter(Handle& handle);
 
-  // Handles, and opens on their way; of them, those through which pages may be mapped to be
-  // written; handles that were given out. The owner's, see FileTable.
+  // Maintained by FileTable. `opens`: handles plus opens in progress. `mappable`: those of them
+  // that allow writable mappings. `handles`: handles given out.
   uint32_t opens = 0, mappable = 0, handles = 0;
-  bool writable = false;  // through a handle that was asked for since this was made
+  bool writable = false;  // an open for writing was requested since this object was created
 
  private:
   class PageRequest;
-  // Begins an operation under a lease, which is asked for if need be. `request`: of what the cache
-  // above keeps locked until it is done.
+  // Begins an operation under a lease, and requests the lease if necessary. `request` describes the
+  // pages that the kernel keeps locked until the operation ends.
   Task<Result<LeaseTable::Use>> enter(LeaseMode mode, Urgency urgency = Urgency::kCanWait,
                                       PageRequest* request = nullptr);
   [[nodiscard]] LeaseTable::Use tryEnter(LeaseMode mode, Urgency urgency);
-  // An operation came to nothing because its lease went, and is to enter again.
+  // Whether an operation failed because it lost its lease, and must call enter() again.
   [[nodiscard]] static bool leaseWent(const Error& e) {
     return e.code == Errc::kLeaseLost || e.code == Errc::kSessionExpired;
   }
-  // Of the lease that a read is under.
+  // Lets a read check whether its lease is being recalled.
   [[nodiscard]] ChunkIo::Recalled recalled() const {
     return [this] { return core_.leases.givingUp(ino_); };
   }
   void pageWaitBegan(bool ofWrite);
-  // What the cache above keeps of the attributes is not true any more.
+  // The kernel's cached attributes are stale.
   void attrsUntrue();
   // Marks [from, to) of the file as changed on the OSDs.
   void changedOnDisk(uint64_t from, uint64_t to);
   void foreignChange();
-  // What the cache above has in its pages is not true any more.
+  // The kernel's cached pages are stale.
   void pagesUntrue();
   void notePending();
 
@@ -268,16 +270,16 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<void>> sendHeld(uint64_t upTo);
   // Only in `session`, in which the bytes were accepted.
   Task<Result<void>> store(uint64_t offset, std::vector<Buffer> parts, SessionId session);
-  // An OSD refused a request for the chunk at `index`. True: it was removed, by us or by another
-  // client, and the MDS is to be asked again. If it goes on to name it, it is lost, and `why` says
-  // so. `tries` begins at 0.
+  // Handles an OSD's error for the chunk at `index`. Returns true if this or another client removed
+  // the chunk: the caller must ask the MDS again. If the MDS keeps listing the chunk, it is lost,
+  // and `why` is changed to say so. `tries` starts at 0.
   bool lookAgain(uint32_t index, ChunkAddr chunk, Error& why, int& tries);
 
   // file_write.cc
-  // Whether this is still the session in which bytes were accepted: in another one they may not be
-  // stored.
+  // Fails if the session in which the bytes were accepted has ended. They must not be stored in
+  // another session.
   [[nodiscard]] Result<void> stillIn(SessionId accepted) const;
-  // Others are told also if it failed: a part of it may be done.
+  // Records a change for the next commit even if it failed, because part of it may be stored.
   void changedThrough(const Result<void>& outcome, uint64_t end);
   Result<void> checkMapping(uint64_t lossesBefore);
   Task<Result<void>> clearPrivileges(const Writing& how, SessionId session);
@@ -300,7 +302,7 @@ class File : public std::enable_shared_from_this<File> {
   static Task<Result<Buffer>> readPiece(std::shared_ptr<File> self, uint64_t from, uint64_t to,
                                         SessionId session, bool keep, bool fresh);
 
-  // file_own.cc: the chunk at `index`, made if it does not exist, to be changed.
+  // file_own.cc: returns a writable chunk for `index`, allocated if missing.
   Task<Result<ChunkAddr>> ownChunk(uint32_t index, SessionId session);
   Task<Result<void>> copyChunk(ChunkAddr from, ChunkAddr& to, SessionId session);
   Task<Result<void>> moveChunk(ChunkAddr from, ChunkAddr to, SessionId session);
@@ -337,8 +339,8 @@ class File : public std::enable_shared_from_this<File> {
   ErrorSeq errors_;
   std::vector<Caller> writers_;  // that no commit has named yet
   RangeLock gate_;
-  // By blocks. Shared: a read lays what is dirty over what is stored, and waits for the latter.
-  // Exclusive: a write. So no read sees a part of one in a block.
+  // Locks block ranges, so that no read sees part of a write within a block. A write holds it
+  // exclusively. A read that overlays dirty bytes holds it shared while it waits for stored ones.
   RangeLock mixing_;
   RangeLock onDisk_;
   AsyncMutex committing_;
@@ -357,19 +359,19 @@ class File : public std::enable_shared_from_this<File> {
   bool wasPending_ = false;
   bool settling_ = false;
   std::list<PageRequest*> pageRequests_;
-  Pulse admitted_;  // one of them does not wait any more
+  Pulse admitted_;  // a page request has stopped waiting
   bool readyToMap_ = false;
   uint64_t losses_ = 0,
-           lossesDropped_ = 0;  // see losePages(); the pages of the first so many are gone
+           lossesDropped_ = 0;  // see losePages(); the losses whose pages have been dropped
   uint64_t shown_ = 0;          // bytes that were read or written since pages were forgotten
-  bool stale_ = false;          // and are not true any more
-  bool holes_ = false;          // were made, or space behind the end; the MDS may not know
+  bool stale_ = false;          // the kernel's pages are stale
+  bool holes_ = false;          // has holes or space past the end; the MDS may not know
   bool counting_ = false;
-  bool attrsKept_ = true;       // attributes that may be kept were given out since
+  bool attrsKept_ = true;       // the kernel may have attributes cached
   uint64_t answeredUnder_ = 0;  // LeaseTable::since() of the latest answer with attributes
-  TimePoint answeredAt_{};      // and when the first under that was given
-  uint64_t foreignGrowth_ = 0;  // how often an answer said a size beyond what was known
-  uint64_t sizeRaised_ = 0;     // so many of them the cache above has surely taken up
+  TimePoint answeredAt_{};      // time of the first such reply under that lease
+  uint64_t foreignGrowth_ = 0;  // counts replies with a size above the known one
+  uint64_t sizeRaised_ = 0;     // the foreignGrowth_ that the kernel's size is known to cover
 };
 
 }  // namespace cairn::client

@@ -8,8 +8,8 @@ namespace cairn::client {
 
 namespace {
 
-// A call goes on in the caller's next one, so that it can be interrupted: after so many bytes, and
-// after so many that were moved.
+// One call returns after this many bytes in total, or this many read and written, so that it can be
+// interrupted. The caller continues with another call.
 constexpr uint64_t kMaxCopied = kGiB;
 constexpr uint64_t kMaxMoved = 128 * kMiB;
 // Less is not worth the requests to the MDS and the OSDs.
@@ -19,7 +19,7 @@ uint32_t chunkOf(uint64_t offset) {
   return static_cast<uint32_t>(offset / kChunkSize);
 }
 
-// Bytes of the range up to where the chunk ends in which it begins.
+// The bytes from `offset` to the end of its chunk.
 uint64_t toChunkEnd(uint64_t offset) {
   return kChunkSize - offset % kChunkSize;
 }
@@ -49,25 +49,25 @@ Task<Result<std::vector<std::optional<ChunkAddr>>>> File::lookToClone(const Hand
   co_return chunks;
 }
 
-// The chunk of this file at `index` to which that of `sources[0]` can be cloned, or none.
+// Returns this file's chunk at `index` if `sources[0]` can be cloned to it, else none.
 Task<Result<std::optional<ChunkAddr>>> File::cloneTarget(
     uint32_t index, std::span<const std::optional<ChunkAddr>> sources, SessionId session) {
   auto there = co_await chunks_.find(index);
   CO_TRY(there);
-  // The source's group is that of the chunk, and with it that of the spare which takes its place.
+  // The chunk is in the source's group, and so is a spare that replaces it.
   if (*there && core_.io.sameGroup(*sources[0], **there)) {
     auto owned = co_await ownChunk(index, session);
     CO_TRY(owned);
     if (core_.io.sameGroup(*sources[0], *owned)) co_return *owned;
     co_return std::nullopt;
   }
-  // A chunk in which nothing of the file can be seen may go: the first one of a new file was made
-  // before anybody knew what would be copied there. One that is seen stays where it is.
+  // A chunk without visible data may be replaced: the first chunk of a new file is allocated before
+  // the source of the copy is known. A chunk with visible data stays in its group.
   const bool unseen = size() <= index * kChunkSize;
   if (*there && !unseen) co_return std::nullopt;
   std::vector<ChunkId> near;
   for (const auto& source : sources) {
-    // Only what is behind the end for us is so for the MDS too, which knows a smaller size.
+    // The MDS may know a smaller size, so only chunks past our end of file are past it for both.
     if (!source || (!near.empty() && !unseen)) break;
     near.push_back(source->chunk);
   }
@@ -77,8 +77,8 @@ Task<Result<std::optional<ChunkAddr>>> File::cloneTarget(
   co_return *made;
 }
 
-// A chunk was cloned in which data is. Of an erasure-coded one parts may have been copied, and
-// nothing is kept there of zeros that are.
+// Marks the target as written after a clone from a written chunk. In an erasure-coded pool it may
+// still be empty: parts may be copied instead of shared, and copied zeros are not stored.
 Task<Result<void>> File::tookData(uint32_t index, ChunkAddr chunk, SessionId session) {
   if (chunk.written) co_return Result<void>{};
   if (core_.io.erasureCoded(chunk.pool)) {
@@ -99,12 +99,12 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
   CO_TRY(use);
   const SessionId session = core_.io.session();
   shown_ += length;
-  // Exclusively: a chunk may be replaced, which nobody must be writing to.
+  // Exclusive, because a chunk may be replaced and must have no writes in progress.
   auto gate = co_await gate_.lock(0, 1, true);
   CO_TRY(handle.usable());
   if (tailInTheWay(end)) CO_TRY(co_await cleanTail(session));
   CO_TRY(co_await uncount(session));
-  holes_ = true;  // where the source has some, too
+  holes_ = true;  // the source's holes are cloned too
   std::optional<ChunkAddr> target;
   if (sources[0]) {
     auto found = co_await cloneTarget(chunkOf(offset), sources, session);
@@ -136,7 +136,7 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
   co_return true;
 }
 
-// ---- Between them ----
+// ---- Copying between the files ----
 
 namespace {
 
@@ -145,8 +145,8 @@ class Cloner {
  public:
   Cloner(Handle& in, Handle& out) : in_(in), out_(out) {}
 
-  // `done` is what was cloned, also when it fails. Nothing, and not lookAgain(): the start of the
-  // range must be moved.
+  // `done` counts the cloned bytes, also on failure. If it is 0 and lookAgain() is false, the
+  // caller must read and write the start of the range.
   Task<Result<void>> clone(uint64_t from, uint64_t to, uint64_t length, uint64_t& done) {
     uint64_t end = from + length;
     lookAgain_ = false;
@@ -161,9 +161,9 @@ class Cloner {
       const std::span sources = std::span(*chunks).subspan(chunkOf(at) - first);
       auto cloned = co_await out_.file->cloneFrom(out_, to + done, n, sources);
       if (!cloned && cloned.error().code == Errc::kStale && sources[0]) {
-        // It was removed, and another one or none is in its place when we look again; or it is
-        // still the file's, and nothing was ever written to it. Of one that is lost the start must
-        // be moved, so that reading it fails.
+        // Either the source chunk was removed, and a new lookup finds another chunk or a hole; or
+        // it still belongs to the file and was never written. For a lost chunk, fall back to
+        // reading, which reports the error.
         in_.file->doubtChunk(chunkOf(at), *sources[0]);
         if (!sources[0]->written) empty_ = sources[0];
         lookAgain_ = ++stale_ < kMaxStale;
@@ -182,12 +182,13 @@ class Cloner {
  private:
   Handle& in_;
   Handle& out_;
-  std::optional<ChunkAddr> empty_;  // nothing is stored in it
+  std::optional<ChunkAddr> empty_;  // a source chunk that was never written
   int stale_ = 0;                   // in a row
   bool lookAgain_ = false;
 };
 
-// By way of this client; less than `length` at the end of the source, or if a part fails.
+// Copies by reading and writing. Returns less than `length` at the end of the source, or if a part
+// fails.
 Task<Result<uint64_t>> moveBytes(Handle& in, uint64_t from, Handle& out, uint64_t to,
                                  uint64_t length) {
   auto parts = co_await in.file->read(in, from, static_cast<uint32_t>(length));
@@ -195,7 +196,7 @@ Task<Result<uint64_t>> moveBytes(Handle& in, uint64_t from, Handle& out, uint64_
   uint64_t moved = 0;
   for (Buffer& part : *parts) {
     const size_t bytes = part.size();
-    // Linux refuses a file that appends. It may not have done so when it was opened.
+    // Linux refuses an O_APPEND target, but the flag may have been cleared since the open.
     const Writing how{.flags = out.flags & ~O_APPEND};
     auto written = co_await out.file->write(out, to + moved, std::move(part), how);
     if (!written && moved == 0) co_return fail(std::move(written).error());
@@ -213,7 +214,7 @@ Task<Result<uint64_t>> copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
   const bool alike = inOffset % kChunkSize == outOffset % kChunkSize;
   Cloner cloner(*in, *out);
   uint64_t copied = 0, moved = 0;
-  uint64_t moveTo = 0;  // of the source: up to there it is not asked again whether it can be cloned
+  uint64_t moveTo = 0;  // cloning is not tried again below this source offset
   while (copied < length && moved < kMaxMoved) {
     const uint64_t from = inOffset + copied, to = outOffset + copied;
     const uint64_t blocks = roundDown(length - copied, kBlockSize);
@@ -226,8 +227,8 @@ Task<Result<uint64_t>> copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
       if (cloned != 0 || cloner.lookAgain()) continue;
       moveTo = from + toChunkEnd(from);
     }
-    // Pieces of the source as it is cut: read-ahead runs before us, write-behind after us. The
-    // first goes up to where cloning can begin.
+    // Copy one source piece at a time; read-ahead and write-behind run alongside. The first step
+    // ends where cloning can begin.
     const uint64_t unit = alike && from % kBlockSize != 0 ? kBlockSize : kPieceSize;
     const uint64_t n = std::min(length - copied, unit - from % unit);
     auto step = co_await moveBytes(*in, from, *out, to, n);

@@ -5,7 +5,7 @@
 namespace cairn::client {
 
 namespace {
-// Answers that say that nothing was changed.
+// Errors that guarantee that nothing was changed.
 bool refused(Errc code) {
   switch (code) {
     case Errc::kNotFound:
@@ -42,8 +42,8 @@ void FileLocks::take(Ask& ask) {
     owner.through.push_back(ask.handle);
 }
 
-// Grants of this owner that were made before an answer which is read now, and whose askers have not
-// run yet.
+// Applies this owner's grants that precede the reply with `serial` and whose waiters have not run
+// yet.
 void FileLocks::takeEarlier(const Key& key, uint64_t serial) {
   std::vector<Ask*> earlier;
   for (Ask* a : asks_)
@@ -52,7 +52,7 @@ void FileLocks::takeEarlier(const Key& key, uint64_t serial) {
   for (Ask* a : earlier) take(*a);
 }
 
-// An flock that is converted is given up before the new one is had, or not.
+// Converting an flock releases the old lock first, whether or not the new one is granted.
 void FileLocks::dropOther(const Ask& ask) {
   if (ask.key.space != LockSpace::kFlock) return;
   auto it = held_.find(ask.key);
@@ -65,8 +65,8 @@ bool FileLocks::weakens(const Ask& ask) const {
   return it != held_.end() && it->second.ranges.lessened(ask.piece);
 }
 
-// It is asked for until it is answered: an unlock, and what may set something free that would have
-// to be got back.
+// Whether the request is retried until it gets a reply. True for an unlock, and for a request that
+// may release locks that would then have to be reacquired.
 bool FileLocks::persists(const Ask& ask) const {
   return ask.piece.type == LockType::kNone || weakens(ask);
 }
@@ -92,7 +92,7 @@ void FileLocks::lose(const Key& key) {
     if (auto h = weak.lock()) h->broken = true;
 }
 
-// ---- Asking ----
+// ---- Requests ----
 
 Task<Result<void>> FileLocks::lock(std::shared_ptr<Handle> h, LockRequest what,
                                    std::shared_ptr<LockWait> wait) {
@@ -101,13 +101,14 @@ Task<Result<void>> FileLocks::lock(std::shared_ptr<Handle> h, LockRequest what,
   if (what.piece.type == LockType::kNone && nothingThere(key, what.piece)) co_return Result<void>{};
   Ask ask(key, what.piece, h, std::move(wait));
   auto result = co_await run(ask);
-  // What was granted to a broken handle stays until it is released: its owner cannot use it.
+  // A lock granted to a broken handle stays until the handle is released, but its owner cannot use
+  // it.
   CO_TRY(h->usable());
   co_return result;
 }
 
-// The owner's next request comes behind those that nobody waits for: they are repeated on their
-// own, and what they come to late must not undo it.
+// Queues the request behind the same owner's requests that no caller waits for. Those are retried
+// independently, and must not undo this one by completing late.
 Task<Result<void>> FileLocks::run(Ask& ask) {
   auto at = asks_.insert(asks_.end(), &ask);
   auto earlier = [&] {
@@ -138,8 +139,8 @@ Task<Result<void>> FileLocks::runNow(Ask& ask) {
   co_return result;
 }
 
-// A request has failed of which the MDS was told less than what was held: that much is asked for
-// again. Others may have it by now.
+// Reacquires the locks that a reclaim left out because of a request that then failed. Other owners
+// may have taken them meanwhile.
 Task<void> FileLocks::restore(const Ask& failed) {
   for (const LockPiece& piece : failed.weakened) {
     Ask ask(failed.key, piece, failed.handle);
@@ -165,8 +166,8 @@ Task<Result<void>> FileLocks::settle(Ask& ask) {
     if (interrupted(ask)) co_return fail(Errc::kInterrupted);
     if (ask.handle) CO_TRY(ask.handle->usable());
     if (ask.wait) ask.wait->changed_.reset();
-    // When a broken connection leaves it open whether it was done, the next one says that it was
-    // not.
+    // If a broken connection leaves the outcome unknown, the reclaim on the next one declares the
+    // lock as not taken.
     auto answer = co_await mds_.lock(
         {ask.key.ino, ask.key.space, ask.key.owner, ask.piece}, ask.ownerGone,
         [&] { return begin(ask); }, [&] { return interrupted(ask) && !persists(ask); },
@@ -210,7 +211,7 @@ Task<std::optional<Result<void>>> FileLocks::awaitGrant(Ask& ask) {
   };
   while (true) {
     co_await wait.changed_.wait();
-    co_await yield(env_.reactor);  // behind answers that were read before the grant
+    co_await yield(env_.reactor);  // replies read before the grant are processed first
     if (gotIt()) co_return Result<void>{};
     if (ask.again || stop_.isSet()) co_return std::nullopt;
     if (wait.interrupted_) break;
@@ -238,7 +239,7 @@ Task<void> FileLocks::unlockRanges(InodeId ino, uint64_t owner) {
 Task<void> FileLocks::released(std::shared_ptr<Handle> h) {
   const InodeId ino = h->file->ino();
   Closing closing(*this, ino);
-  std::map<Key, bool> keys;  // with whether something was asked that nobody is to have
+  std::map<Key, bool> keys;  // true: the owner has an orphaned request
   for (Ask* a : asks_)
     if (a->handle == h && interrupted(*a)) keys[a->key] = a->orphaned = true;
   for (auto it = held_.lower_bound({ino, LockSpace::kFlock, 0});
@@ -248,8 +249,9 @@ Task<void> FileLocks::released(std::shared_ptr<Handle> h) {
   for (auto [key, orphans] : keys) co_await unlockAll(key, orphans);
 }
 
-// Waits for no request for a lock: probes wait for this. The MDS refuses, with this, what the owner
-// asked for and was not answered: it must not be had by nobody once the probes are answered.
+// Must not wait for a lock request, because probes wait for this. With `ownerGone` the MDS also
+// refuses the owner's unanswered requests, so that no ownerless lock remains once the probes are
+// answered.
 Task<void> FileLocks::unlockAll(Key key, bool ownerGone) {
   Ask ask(key, {});
   ask.ownerGone = ownerGone;
@@ -296,7 +298,7 @@ std::vector<HeldLock> FileLocks::reclaim() {
 
 void FileLocks::granted(uint64_t id, uint64_t serial) {
   auto it = waits_.find(id);
-  if (it == waits_.end()) return;  // of a wait that is over
+  if (it == waits_.end()) return;  // the wait has already ended
   it->second->grant = serial;
   it->second->wait->changed_.set();
 }

@@ -1,9 +1,9 @@
-// This mount's file locks (common/schema/LOCKS.md). The MDS decides each of them; kept here is what
-// it has granted, for the reclaim, and what was asked and is not settled. One reactor thread.
+// This mount's file locks (common/schema/LOCKS.md). The MDS decides every request. This table keeps
+// the granted locks, for the reclaim, and the outstanding requests. One reactor thread.
 //
-// Invariant, at every reclaim: the table holds no more than the MDS may still count as ours. What
-// is asked changes the table when it is answered, in the order of the serials; a reclaim in between
-// first takes out of the table what an unanswered request may have set free (`weaken`).
+// Invariant: at every reclaim, the table holds no more than the MDS may still count as ours.
+// Replies update the table in the order of their serials. A reclaim first removes the locks that an
+// unanswered request may have released (`weaken`).
 #pragma once
 
 #include <compare>
@@ -25,7 +25,7 @@ namespace cairn::client {
 
 class FileLocks {
  public:
-  // All outlive it. Nothing runs here when it is destroyed.
+  // The arguments outlive this object. No operation may be running when it is destroyed.
   FileLocks(Env& env, MdsOps& mds, Event& stop)
       : env_(env), mds_(mds), stop_(stop), settled_(env.reactor), closed_(env.reactor) {}
   FileLocks(const FileLocks&) = delete;
@@ -35,23 +35,23 @@ class FileLocks {
   Task<Result<void>> lock(std::shared_ptr<Handle> h, LockRequest what,
                           std::shared_ptr<LockWait> wait);
   Task<void> unlockRanges(InodeId ino, uint64_t owner);
-  // Nobody has the handle any more: what was locked through it goes. Range locks that are left by
-  // now are of open file descriptions: those of processes went when they closed it.
+  // Unlocks all locks taken through a released handle. Any remaining range locks are OFD locks:
+  // POSIX locks were unlocked when their process closed the file.
   Task<void> released(std::shared_ptr<Handle> h);
-  // Until the MDS knows of those two what was begun of them on this inode.
+  // Waits until all earlier unlockRanges() and released() calls on the inode have reached the MDS.
   Task<void> closesTold(InodeId ino);
-  // Whether the same owner has locked through another handle. The kernel gives the number of an
-  // open file that has ended to the next one: unless it is a process with several descriptors,
-  // the release of that handle is still to come, and must come first.
+  // Whether the same owner has locked through another handle. Either a process has several
+  // descriptors, or the kernel has reused the owner id of a closed file. In the latter case the
+  // release of the old handle is still to come, and must be processed first.
   [[nodiscard]] bool tookThroughAnother(const Handle& h, const LockRequest& what) const;
 
   // ---- Hooks of the session ----
-  // A new connection begins: what is held; whoever waits will ask again.
+  // Call on a new connection. Returns the held locks; waiters will repeat their requests.
   std::vector<HeldLock> reclaim();
   void granted(uint64_t id, uint64_t serial);
   // The locks are gone; the handles through which they were taken are broken.
   void sessionLost();
-  // `stop` is set.
+  // Call after setting `stop`.
   void wake();
 
  private:
@@ -72,21 +72,21 @@ class FileLocks {
         : key(k), piece(p), handle(std::move(h)), wait(std::move(w)) {}
     const Key key;
     const LockPiece piece;
-    const std::shared_ptr<Handle> handle;  // none: an unlock on somebody's behalf
+    const std::shared_ptr<Handle> handle;  // null: an unlock on behalf of an owner
     const std::shared_ptr<LockWait> wait;
-    uint64_t id = 0;                // under which the MDS knows the wait
-    bool waiting = false;           // the MDS has said so
+    uint64_t id = 0;                // identifies the wait at the MDS
+    bool waiting = false;           // the MDS has replied "waiting"
     bool again = false;             // the wait ended with its connection
     bool taken = false;             // it is in the table
-    bool over = false;              // answered; what follows from that is under way
-    bool ownerGone = false;         // an unlock: what the owner asked for before is not to be done
-    bool orphaned = false;          // interrupted, and its owner is gone: nobody may have it
+    bool over = false;              // answered; only follow-up work remains
+    bool ownerGone = false;         // an unlock that also cancels the owner's earlier requests
+    bool orphaned = false;          // interrupted and its owner is gone: a grant must be undone
     std::optional<uint64_t> grant;  // the serial of the push
-    std::vector<LockPiece> weakened;  // what it took out of the table at a reclaim
+    std::vector<LockPiece> weakened;  // locks that it removed from the table at a reclaim
   };
   using Asks = std::list<Ask*>;
 
-  // One of closesTold()'s, while it lives.
+  // While this object lives, closesTold() waits for it.
   class Closing {
    public:
     Closing(FileLocks& locks, InodeId ino) : locks_(locks), at_(ino, ++locks.lastClosing_) {
@@ -105,7 +105,7 @@ class FileLocks {
   };
 
   Task<Result<void>> settle(Ask& ask);
-  // nullopt: it is to be asked again.
+  // nullopt: the request must be repeated.
   Task<std::optional<Result<void>>> awaitGrant(Ask& ask);
   Task<Result<void>> run(Ask& ask);
   Task<Result<void>> runNow(Ask& ask);
@@ -120,9 +120,9 @@ class FileLocks {
   [[nodiscard]] bool weakens(const Ask& ask) const;
   [[nodiscard]] bool persists(const Ask& ask) const;
   [[nodiscard]] bool nothingThere(const Key& key, const LockPiece& piece) const;
-  // Nobody waits for it.
+  // The caller has stopped waiting for the request.
   [[nodiscard]] static bool abandoned(const Ask& ask) { return ask.wait && ask.wait->interrupted_; }
-  // And it needs not be done.
+  // The request is abandoned and may be dropped, because it is not an unlock.
   [[nodiscard]] static bool interrupted(const Ask& ask) {
     return abandoned(ask) && ask.piece.type != LockType::kNone;
   }
@@ -132,7 +132,7 @@ class FileLocks {
   Event& stop_;
   std::map<Key, Owner> held_;
   Asks asks_;                                 // in order of arrival
-  Pulse settled_;                             // one of them
+  Pulse settled_;                             // a request was settled
   std::unordered_map<uint64_t, Ask*> waits_;  // of asks_, by id
   uint64_t lastId_ = 0;
   std::set<std::pair<InodeId, uint64_t>> closings_;  // by inode, in the order in which they began

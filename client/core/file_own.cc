@@ -1,7 +1,7 @@
-// Changing what a snapshot holds. A frozen chunk is copied first, to a spare in its placement
-// group, where the OSDs share its blocks; then the spare is changed, and takes its place with the
-// next commit. If this client dies before, the file still has the frozen one: what was not synced
-// is lost, and nothing older.
+// Copy-on-write for snapshots. A frozen chunk is first cloned to a spare in its placement group,
+// where the OSDs share its blocks. The change goes to the spare, which replaces the frozen chunk at
+// the next commit. If this client dies before that, the file keeps the frozen chunk and loses only
+// unsynced data.
 #include <algorithm>
 
 #include "client/core/file.h"
@@ -16,7 +16,7 @@ Task<Result<ChunkAddr>> File::ownChunk(uint32_t index, SessionId session) {
     auto lock = co_await owning_.lock();
     auto frozen = co_await chunks_.find(index);
     CO_TRY(frozen);
-    if (!*frozen || !(*frozen)->frozen) continue;  // somebody was quicker
+    if (!*frozen || !(*frozen)->frozen) continue;  // another task has replaced it
     auto spare = co_await chunks_.makeSpare(index, session);
     CO_TRY(spare);
     if (!*spare) continue;  // the snapshot is gone
@@ -27,7 +27,7 @@ Task<Result<ChunkAddr>> File::ownChunk(uint32_t index, SessionId session) {
   }
 }
 
-// All of a chunk to an empty one, of which it says whether data is in it.
+// Copies a whole chunk to an empty one. Sets `to.written` if the copy holds data.
 Task<Result<void>> File::copyChunk(ChunkAddr from, ChunkAddr& to, SessionId session) {
   Result<void> done = fail(Errc::kNotSupported);
   if (core_.io.sameGroup(from, to))
@@ -48,7 +48,7 @@ Task<Result<void>> File::copyChunk(ChunkAddr from, ChunkAddr& to, SessionId sess
   co_return Result<void>{};
 }
 
-// By way of this client.
+// Copies by reading and writing through this client.
 Task<Result<void>> File::moveChunk(ChunkAddr from, ChunkAddr to, SessionId session) {
   for (uint32_t at = 0; at < kChunkSize;) {
     auto extents = co_await core_.io.extents(from, at, session, {});

@@ -1,4 +1,4 @@
-// What a block device asks of a file: zeros and where data is, beside writers that go on.
+// Operations for block devices: zeroing a range and listing data ranges, concurrently with writes.
 #include <algorithm>
 
 #include "client/core/file.h"
@@ -18,8 +18,8 @@ Task<Result<void>> File::zeroPart(std::shared_ptr<File> self, uint64_t from, uin
   co_return co_await self->zeroStored(from, to, session);
 }
 
-// As a direct write: under the shape of the file, which stays. Chunks are emptied, not removed, so
-// the MDS takes part only where a snapshot holds them.
+// Like a direct write, holds gate_ shared and keeps the file's shape. Chunks are emptied, not
+// removed, so the MDS takes part only if a snapshot holds them.
 Task<Result<void>> File::zeroRange(const Handle& handle, uint64_t offset, uint64_t length,
                                    bool keepSpace) {
   if (length == 0) co_return Result<void>{};
@@ -49,7 +49,7 @@ Task<Result<void>> File::zeroRange(const Handle& handle, uint64_t offset, uint64
   changedThrough(outcome, 0);
   CO_TRY(outcome);
   if (keepSpace) CO_TRY(co_await reserve(offset, end, session));
-  // What was changed in the copy of a snapshot's chunk is the file's when the MDS knows.
+  // The copy of a frozen chunk becomes part of the file only with a commit.
   co_return co_await commit(true);
 }
 
@@ -81,11 +81,11 @@ Task<Result<Filesystem::DataRanges>> File::rangesHeld(uint64_t from, uint64_t to
     at = std::max(at, base);
     auto chunk = co_await chunks_.find(**index);
     CO_TRY(chunk);
-    if (!*chunk) continue;  // it was taken away meanwhile
+    if (!*chunk) continue;  // removed meanwhile
     const auto inChunk = static_cast<uint32_t>(at - base);
     auto extents = co_await core_.io.extents(**chunk, inChunk, session, recalled());
     if (!extents && lookAgain(**index, **chunk, extents.error(), tries)) continue;
-    // What is lost was data: a reader is told.
+    // Report a lost chunk as data, so that a reader gets the error.
     if (!extents && extents.error().code == Errc::kCorrupt)
       extents = ChunkExtents{{{inChunk, kChunkSize - inChunk}}, kChunkSize};
     CO_TRY(extents);

@@ -14,7 +14,7 @@ Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, ui
   if (how.intoPages) pages = {roundDown(offset, kBlockSize), roundUp(offset + length, kBlockSize)};
   PageRequest request(*this, pages);
   while (true) {
-    // Somebody may open it to map it while this waits.
+    // The file may be opened for mapping while this read waits.
     const bool mayBeChanged = how.intoPages && mapped();
     auto use = co_await enter(mayBeChanged ? LeaseMode::kWrite : LeaseMode::kRead,
                               Urgency::kCanWait, &request);
@@ -29,7 +29,7 @@ Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, ui
   }
 }
 
-// Inside a Use of this session.
+// Requires: a Use that began in `session`.
 Task<Result<std::vector<Buffer>>> File::readHeld(Handle& handle, uint64_t offset, uint32_t length,
                                                  SessionId session) {
   RangeLock::Guard gate, mixing;
@@ -40,7 +40,7 @@ Task<Result<std::vector<Buffer>>> File::readHeld(Handle& handle, uint64_t offset
   }
   const uint64_t end = std::min(offset + length, std::max(size(), offset));
   if (end == offset) co_return std::vector<Buffer>{};
-  // Taken now: what is flushed while we read may or may not be in what the OSD answers.
+  // Capture the dirty bytes first: the OSD's reply may lack data that is flushed during the read.
   std::vector<DirtyMap::Piece> dirty = dirty_.overlay(offset, end);
 
   const bool direct = (handle.flags & O_DIRECT) != 0;
@@ -92,8 +92,7 @@ Task<Result<std::vector<Buffer>>> File::collect(std::vector<Task<Result<Buffer>>
   co_return parts;
 }
 
-// [from, to) of one piece. `keep`: the whole piece is read and cached. `fresh`: what is cached does
-// not count.
+// Reads [from, to) of one piece. `keep`: read and cache the whole piece. `fresh`: bypass the cache.
 Task<Result<Buffer>> File::readPiece(std::shared_ptr<File> self, uint64_t from, uint64_t to,
                                      SessionId session, bool keep, bool fresh) {
   const uint64_t index = from / kPieceSize, start = index * kPieceSize;
@@ -106,7 +105,7 @@ Task<Result<Buffer>> File::readPiece(std::shared_ptr<File> self, uint64_t from, 
     if (fill) {
       co_await fill->done.wait();
       const Errc error = fill->result ? Errc::kOk : fill->result.error().code;
-      // A block that is lost takes none with it but itself: what was asked for may be good.
+      // One lost block must not fail the whole piece: the requested blocks may be intact.
       if (error != Errc::kCorrupt && error != Errc::kIo) CO_TRY(fill->result);
       // A fill that began when the file was shorter does not reach far enough.
       if (fill->result && fill->result->size() >= to - start)
@@ -149,13 +148,13 @@ Task<void> File::fillPiece(std::shared_ptr<File> self, std::shared_ptr<BlockCach
 }
 
 void File::readAhead(uint64_t from, uint64_t to, SessionId session) {
-  // Pieces that are on their way count against the cache: beyond it they would push each other out
-  // before they are read.
+  // Pieces in flight count against the cache limit. Beyond it they would evict each other before
+  // they are read.
   const uint64_t room = core_.cache.limitBytes() / 2 / kPieceSize;
   for (uint64_t index = from / kPieceSize; index * kPieceSize < to; ++index) {
     if (core_.cache.fillsInFlight() >= room) break;
     if (core_.cache.holds(ino_, index) || core_.cache.filling(ino_, index)) continue;
-    // What is dirty as a whole will not be asked of the OSDs.
+    // Read-ahead also fetches pieces that are entirely dirty; only readHeld() skips dirty ranges.
     startFill(index, 1, session);
   }
 }

@@ -17,10 +17,10 @@ uint32_t chunkOf(uint64_t offset) {
 
 // ---- Attributes and size ----
 
-// Times that are set here must not be overridden by a later commit of older writes: those go first.
+// Commits earlier writes first, so that their commit cannot override the times set here.
 Task<Result<Attr>> File::setattr(AttrChange change) {
   if (!change.size) {
-    // Not under the lease: the MDS may let us wait for others, who wait for our lease.
+    // Stay outside the lease: the MDS may make us wait for clients that wait for our lease.
     CO_TRY(co_await sync(false));
     co_return co_await mutateAttr(std::move(change));
   }
@@ -33,10 +33,10 @@ Task<Result<Attr>> File::setattr(AttrChange change) {
     if (co_await unwanted()) co_return fail(Errc::kCanceled, "who asked for it was killed");
     auto attr = co_await resize(change, session);
     if (attr && uncounted()) {
-      (void)co_await countHeld();  // it stays uncounted
+      (void)co_await countHeld();  // on failure the file stays uncounted
       attr = state_.merged(dirty_.end());
     }
-    // The session was lost on the way, and the size is as it was: once more, in the next one.
+    // If the session was lost before the size changed, retry in the next session.
     if (attr || !leaseWent(attr.error())) co_return attr;
   }
 }
@@ -53,7 +53,7 @@ Task<Result<Attr>> File::mutateAttr(AttrChange change, SessionId session) {
   co_return state_.merged(dirty_.end());
 }
 
-// gate_ is held exclusively and nothing is pending: the MDS knows the size that is cut.
+// Requires: gate_ is held exclusively and nothing is pending, so the MDS knows the current size.
 Task<Result<Attr>> File::resize(AttrChange change, SessionId session) {
   const uint64_t to = *change.size, before = state_.server().size;
   if (to > kMaxFileSize) co_return fail(Errc::kTooBig, "a file holds at most 2^50 bytes");
@@ -63,8 +63,8 @@ Task<Result<Attr>> File::resize(AttrChange change, SessionId session) {
   if (to < before) chunks_.truncated(chunkOf(roundUp(to, kChunkSize)));
   changedOnDisk(std::min(to, before), UINT64_MAX);
   if (to < before && state_.server().tailUnclean) {
-    // Not needed before somebody extends the file, but the space is given back now. Should it fail,
-    // the mark stays.
+    // This could wait until the file is extended, but cleaning at once frees the space. On failure
+    // tailUnclean stays set.
     auto cleaned = co_await cleanTail(session);
     if (!cleaned && cleaned.error().code == Errc::kCanceled) co_return fail(cleaned.error());
   }
@@ -106,7 +106,7 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
   holes_ = true;
   if (what != 0) CO_TRY(co_await punch(offset, end, session));
   if (what != FALLOC_FL_PUNCH_HOLE) {
-    // Before: it takes the chunks behind the end off the file.
+    // Clean before reserving, because cleaning removes the chunks past the end of the file.
     if (tailInTheWay(end)) CO_TRY(co_await cleanTail(session));
     CO_TRY(co_await reserve(offset, end, session));
     if (!keepSize) CO_TRY(co_await extendTo(end, session, handle.opener));
@@ -121,14 +121,14 @@ Task<Result<void>> File::punch(uint64_t from, uint64_t to, SessionId session) {
   auto done = co_await punchStored(from, to, session);
   CO_TRY(stillIn(session));
   changedThrough(done, 0);
-  if (!done) pagesUntrue();  // the kernel drops them only if all is done
+  if (!done) pagesUntrue();  // the kernel drops the pages only on success
   CO_TRY(done);
   co_return co_await commit(false);
 }
 
 Task<Result<void>> File::punchStored(uint64_t from, uint64_t to, SessionId session) {
   const uint64_t size = state_.server().size;
-  // A chunk of which all that the file has is punched goes as a whole.
+  // If the hole covers all of the file's bytes in the last chunk, remove that chunk too.
   if (to >= size) to = roundUp(size, kChunkSize);
   const uint64_t firstWhole = roundUp(from, kChunkSize), endWhole = roundDown(to, kChunkSize);
   if (firstWhole < endWhole) {
@@ -142,14 +142,14 @@ Task<Result<void>> File::punchStored(uint64_t from, uint64_t to, SessionId sessi
   co_return Result<void>{};
 }
 
-// Part of one chunk.
+// Zeroes a range inside one chunk.
 Task<Result<void>> File::zeroStored(uint64_t from, uint64_t to, SessionId session) {
   if (from >= to) co_return Result<void>{};
   auto lock = co_await onDisk_.lock(from, to, true);
   co_return co_await zeroLocked(from, to, session);
 }
 
-// The same, by whoever holds the range.
+// The same. Requires: the range is locked in onDisk_.
 Task<Result<void>> File::zeroLocked(uint64_t from, uint64_t to, SessionId session) {
   for (int tries = 0;;) {
     auto chunk = co_await chunks_.find(chunkOf(from));
@@ -181,8 +181,8 @@ Task<Result<void>> File::removeWhole(uint32_t first, uint32_t count, SessionId s
   co_return Result<void>{};
 }
 
-// Space for [from, to): later writes there do not fail for lack of it. A few chunks at a time, so
-// that what does not fit is noticed before the MDS has made chunks for all of it.
+// Reserves space for [from, to), so that later writes there do not run out of it. Works on a few
+// chunks at a time, to notice a lack of space before the MDS has allocated all chunks.
 Task<Result<void>> File::reserve(uint64_t from, uint64_t to, SessionId session) {
   constexpr uint64_t kStep = 16 * kChunkSize;
   for (uint64_t step = from; step < to; step = roundDown(step, kStep) + kStep) {
@@ -221,7 +221,8 @@ bool File::uncounted() const {
 
 Task<void> File::countBlocks() {
   if (!uncounted()) co_return;
-  // Not asked for here: others may give it only when this has been answered.
+  // Do not wait for the lease here: its holder may be unable to return it before this close
+  // completes.
   if (auto use = tryEnter(LeaseMode::kWrite, Urgency::kCanWait))
     (void)co_await countHeld();
   else
@@ -233,8 +234,8 @@ Task<void> File::countLater(std::shared_ptr<File> self) {
     (void)co_await self->countHeld();
 }
 
-// Under the write lease. Changes that others of this mount make meanwhile are committed later, and
-// then it is uncounted again; or earlier, and what was counted here does not count.
+// Requires: the write lease. If a concurrent change on this mount is committed after the count, the
+// file becomes uncounted again. If it is committed before, the count is discarded.
 Task<Result<void>> File::countHeld() {
   const SessionId session = core_.io.session();
   const uint64_t version = state_.server().changeVersion;
@@ -284,7 +285,7 @@ Task<Result<uint64_t>> File::seek(uint64_t offset, int whence) {
   if (whence != SEEK_DATA && whence != SEEK_HOLE)
     co_return fail(Errc::kInvalid, "seek is for data and holes");
   const bool data = whence == SEEK_DATA;
-  // The kernel does not write back what was stored into mapped pages before it asks this.
+  // The kernel does not write back dirty mapped pages before an lseek request.
   if (mapped()) co_await core_.dropPages(*this);
   while (true) {
     auto use = co_await enter(LeaseMode::kRead);
@@ -313,11 +314,11 @@ Task<Result<uint64_t>> File::seekHeld(uint64_t offset, bool data, SessionId sess
     }
     auto chunk = co_await chunks_.find(**index);
     CO_TRY(chunk);
-    if (!*chunk) continue;  // another client took it away meanwhile
+    if (!*chunk) continue;  // another client removed it meanwhile
     const auto inChunk = static_cast<uint32_t>(at - base);
     auto extents = co_await core_.io.extents(**chunk, inChunk, session, recalled());
     if (!extents && lookAgain(**index, **chunk, extents.error(), tries)) continue;
-    // What is lost was data: who goes there and reads is told.
+    // Report a lost chunk as data, so that a reader gets the error.
     if (!extents && extents.error().code == Errc::kCorrupt)
       extents = ChunkExtents{{{inChunk, kChunkSize - inChunk}}, kChunkSize};
     CO_TRY(extents);

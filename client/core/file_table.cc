@@ -9,23 +9,23 @@
 namespace cairn::client {
 
 namespace {
-// Closed files stay known, so that opening one again finds its cached data: one for each block of
-// Options::cacheBytes, and at least so many.
+// Closed files stay in the table, so that a reopen finds their cached data. The limit is one file
+// per block of Options::cacheBytes, but at least this many.
 constexpr size_t kFewestClosed = 4096;
 // A close waits if so many earlier ones are not stored, or one is this old. That bounds the loss in
 // a crash.
 constexpr size_t kMaxClosing = 64;
 constexpr Duration kLongestClosing = 100ms;
-// Closes that come together go to the MDS together.
+// Releases within this time are sent to the MDS in one batch.
 constexpr Duration kReleaseDelay = 5ms;
 constexpr size_t kMaxReleases = 1024;
-// Between two looks for what is buffered for a pool that is nearly full.
+// The minimum time between two scans for data buffered for a nearly full pool.
 constexpr Duration kPushOutPause = 100ms;
 
 bool writable(int flags) {
   return (flags & O_ACCMODE) != O_RDONLY;
 }
-// Pages can be mapped to be written through it.
+// Whether the flags allow writable mappings.
 bool mappable(int flags) {
   return (flags & O_ACCMODE) == O_RDWR;
 }
@@ -40,7 +40,7 @@ FileTable::FileTable(Core& core)
   core_.onScarceRoom = [this](PoolId pool) { pushOut(pool); };
 }
 
-// ---- What is known ----
+// ---- Known files ----
 
 std::shared_ptr<File> FileTable::find(InodeId ino) const {
   auto it = files_.find(ino);
@@ -130,7 +130,7 @@ Task<Result<Filesystem::Opened>> FileTable::open(InodeId ino, int flags, bool cl
     closed(file, flags);
     if (file->opens == 0) {
       bool gone = known.error().code == Errc::kStale || known.error().code == Errc::kNotFound;
-      if (!gone) queueRelease(ino);  // unknown whether it is open there
+      if (!gone) queueRelease(ino);  // the MDS may have registered the open
       if (!file->loaded()) forget(ino);
     }
     co_return fail(known.error());
@@ -155,13 +155,14 @@ Task<Result<Filesystem::Opened>> FileTable::open(InodeId ino, int flags, bool cl
   co_return opened;
 }
 
-// Counts it as open at the MDS, and learns what it says. True if the data is what this client knew.
+// Opens the file at the MDS and applies the reply. Returns true if the data is unchanged since this
+// client last saw it.
 Task<Result<bool>> FileTable::openThere(std::shared_ptr<File> file, int flags) {
   const bool write = writable(flags);
-  // It is open there, and what we know is what we would hear.
+  // Skip the request if the file is already open at the MDS and the cached state is current.
   if (file->handles != 0 && file->currentUnder(write ? LeaseMode::kWrite : LeaseMode::kRead))
     co_return true;
-  // The MDS must not hear of an earlier close after it heard of this open.
+  // An earlier release must not reach the MDS after this open.
   while (releasing_.contains(file->ino())) co_await released_.wait();
   const File::Asked asked = file->asking();
   auto entry = co_await core_.mds.open(file->ino(), write);
@@ -264,7 +265,7 @@ Task<void> FileTable::sendReleases() {
     if (toRelease_.empty()) releaseWanted_.reset();
     if (batch.empty()) continue;
     releasing_.insert(batch.begin(), batch.end());
-    (void)co_await core_.mds.release(batch);  // should it not get there, the session's end does it
+    (void)co_await core_.mds.release(batch);  // on failure, the session's end releases them
     releasing_.clear();
     released_.fire();
   }
@@ -300,7 +301,7 @@ void FileTable::relieve() {
     asked += it->second->pushOut();
 }
 
-// Every writer asks for it.
+// Rate-limited, because every writer calls it.
 void FileTable::pushOut(PoolId pool) {
   const TimePoint now = core_.env.reactor.now();
   if (core_.budget.idleBytes() == 0 || now < pushOutFrom_) return;

@@ -1,7 +1,6 @@
-// The files that this mount knows: those that are open, and some that were. Keeps the MDS's record
-// of what is open in step, flushes what has been dirty for long, and starts flushing when dirty
-// memory runs short. One reactor thread; `core` outlives it; stop() and the end of its loops come
-// before destruction.
+// The open files of this mount, and a cache of closed ones. Keeps the MDS's table of open files up
+// to date. Flushes dirty data when it gets old or memory runs short. One reactor thread; `core`
+// outlives it; stop() and the end of its loops come before destruction.
 #pragma once
 
 #include <list>
@@ -19,7 +18,8 @@ class FileTable {
   FileTable(const FileTable&) = delete;
   FileTable& operator=(const FileTable&) = delete;
 
-  // Takes over what an answer said of any inode, and gives it with what this client has changed.
+  // Applies the attributes from a reply, for any inode. Returns them merged with this client's
+  // pending changes.
   Attr see(const ServerAttr& a);
   // The file if it is known, or nullptr.
   [[nodiscard]] std::shared_ptr<File> find(InodeId ino) const;
@@ -28,41 +28,41 @@ class FileTable {
   Task<Result<std::shared_ptr<File>>> fetch(InodeId ino);
 
   Task<Result<Filesystem::Opened>> open(InodeId ino, int flags, bool clearSuid, Caller caller);
-  // Of a file that the MDS has made and opened.
+  // Returns a handle for a file that the MDS has created and opened.
   Filesystem::Opened adopt(const ServerEntry& entry, int flags);
   // close(2): starts storing the file. False: the caller has to wait for that itself.
   bool closeEarly(const std::shared_ptr<File>& file);
   void release(Handle& handle);
-  // Counted as open here.
+  // The inodes that this mount counts as open.
   [[nodiscard]] std::vector<InodeId> openInodes() const;
-  // What has no name any more, and is no regular file, counts as open until it is forgotten.
+  // Counts an unlinked inode that is not a regular file as open until forgotten() is called.
   void keep(InodeId ino) { kept_.insert(ino); }
   void forgotten(InodeId ino);
-  // What the cache above has in its pages of open files, at most.
+  // An upper bound on the bytes of open files in the page cache.
   [[nodiscard]] uint64_t shownBytes() const;
 
   // For LeaseTable::Hooks.
   Task<void> writeBack(InodeId ino);
   [[nodiscard]] bool keepsLease(InodeId ino) const;
   [[nodiscard]] bool mapped(InodeId ino) const;
-  // That have something to flush or to commit.
+  // The number of files with changes to flush or commit.
   [[nodiscard]] size_t pendingFiles() const;
-  // Nobody knows what others have read meanwhile.
+  // Marks all cached atimes as stale: reads by other clients may have been missed.
   void doubtAccesses();
   // A client was expired, which may have changed data and not committed it.
   void doubtData();
-  // Unflushed data of all files is lost, and what mappings have changed under the write leases that
-  // were held.
+  // Drops the unflushed data of all files, and the stores into mapped pages of `written`, the files
+  // that had write leases.
   void sessionLost(const std::vector<InodeId>& written);
-  // Flushes and commits everything; the first error that no application was told.
+  // Flushes and commits everything. Returns the first error not yet reported to an application.
   Task<Result<void>> flushAll();
 
   // Run until stop().
   Task<void> flushAging();
   Task<void> sendReleases();
-  // `core.stop` is set.
+  // Call after setting `core.stop`.
   void stop();
-  // Drops what was not flushed, when nothing runs any more.
+  // Drops unflushed data. Requires: no operation is running.
   void abandon();
 
  private:
@@ -83,7 +83,7 @@ class FileTable {
 
   Core& core_;
   std::unordered_map<InodeId, std::shared_ptr<File>> files_;
-  // Closed ones, oldest first, and where each is.
+  // Closed files, oldest first, and an index into that list.
   std::list<InodeId> closed_;
   std::unordered_map<InodeId, std::list<InodeId>::iterator> closedAt_;
   struct Closing {
@@ -95,8 +95,8 @@ class FileTable {
   TimePoint pushOutFrom_{};
   std::map<InodeId, std::shared_ptr<File>> pending_;  // something to flush or to commit, perhaps
   std::set<InodeId> kept_;                            // see keep()
-  std::set<InodeId> toRelease_;                       // the MDS is not told yet
-  std::set<InodeId> releasing_;                       // being told
+  std::set<InodeId> toRelease_;                       // release not yet sent to the MDS
+  std::set<InodeId> releasing_;                       // release in flight
   Event releaseWanted_;
   Pulse released_;
 };

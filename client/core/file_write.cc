@@ -20,12 +20,12 @@ Result<void> checkEnd(uint64_t offset, uint64_t length) {
 }  // namespace
 
 Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Writing how) {
-  // Not of a mapping: nobody is there to be told, and what was stored after the loss would go too.
-  // msync(2) and close(2) come here as well.
+  // Do not fail the write-back of a mapping with an earlier error: no application would see it, and
+  // data stored after the loss would be lost too. msync(2) and close(2) also take this path.
   if (!how.fromMapping)
     if (auto e = errors_.atWrite(handle.seen)) co_return fail(std::move(*e));
   if (data.empty()) co_return Result<void>{};
-  // Which open file pages of a mapping come through is the kernel's choice.
+  // The kernel may write back mapped pages through any open file, so ignore its flags.
   const int flags = how.fromMapping ? 0 : how.flags.value_or(handle.flags);
   const bool append = (flags & O_APPEND) != 0, through = goesThrough(flags);
   Urgency urgency = Urgency::kCanWait;
@@ -36,8 +36,8 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   }
   PageRequest request(*this, pages);
   const uint64_t lossesBefore = losses_;
-  // Before the lease: memory comes free when any file's writes are flushed. What mappings have
-  // changed has to get out when the leases have lapsed; no more can follow then.
+  // Wait for memory before entering the lease; a flush of any file frees some. After the leases
+  // have lapsed, dirty mapped pages are admitted without waiting; no more of them can follow.
   if (!through)
     CO_TRY(co_await core_.budget.admit(core_.stop,
                                        [&leases = core_.leases, fromMapping = how.fromMapping] {
@@ -51,7 +51,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   // A chmod that protects these bytes must be durable before them.
   if (!how.fromMapping && holds()) CO_TRY(co_await sync(false));
   CO_TRY(co_await uncount(accepted));
-  // What comes from a mapping is of a page that was there before, and that may just be dropped.
+  // Write-back of a mapping adds no page: its page was cached before, and may be being dropped.
   if (!how.fromMapping) shown_ += data.size();
   // Two appends must not both start at the same end.
   AsyncMutex::Guard appending;
@@ -70,7 +70,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     }
     mixing =
         co_await mixing_.lock(offset / kBlockSize, roundUp(end, kBlockSize) / kBlockSize, true);
-    // Others may have written, or cut the file off, meanwhile.
+    // Other operations may have written or truncated the file meanwhile.
     if ((!append || offset == size()) && !tailInTheWay(end)) break;
     mixing.unlock();
   }
@@ -78,12 +78,12 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   CO_TRY(handle.usable());
   if (how.lock) CO_TRY(how.lock->usable());
   CO_TRY(stillIn(accepted));
-  // It waited, and others may have written since what it must not undo.
+  // If the caller was killed during a wait, the write must not overwrite newer data.
   if (!how.fromMapping && co_await unwanted())
     co_return fail(Errc::kCanceled, "who asked for it was killed");
   if (roundDown(offset, kBlockSize) > roundUp(size(), kBlockSize)) holes_ = true;
   if (how.intoPages && offset != asked) {
-    // O_APPEND came with fcntl(2): the kernel took the end to be where it knew it last.
+    // O_APPEND was set by fcntl(2), and the kernel cached the bytes at its stale end of file.
     request.misplaced();
     ++foreignGrowth_;
   }
@@ -91,7 +91,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   const PoolId target = chunks_.poolAt(static_cast<uint32_t>(offset / kChunkSize), pool());
   const bool scarce = !through && !how.fromMapping && core_.io.nearlyFull(target);
   if (scarce) {
-    // What was buffered when there was room is not to find that others have taken it since.
+    // Flush data that was buffered while there was space, before newer writes use that space up.
     core_.onScarceRoom(target);
     co_await drain(0, UINT64_MAX);
     if (auto e = errors_.atWrite(handle.seen)) co_return fail(std::move(*e));
@@ -126,15 +126,17 @@ void File::changedThrough(const Result<void>& outcome, uint64_t end) {
   notePending();
 }
 
-// What was stored under a write lease that was lost: others may have changed the file since.
+// Rejects mapped pages that were dirtied under a lost write lease: other clients may have changed
+// the file since.
 Result<void> File::checkMapping(uint64_t lossesBefore) {
   if (losses_ == lossesBefore && losses_ == lossesDropped_) return {};
   errors_.record(Error(Errc::kIo, "the session expired: what mappings have changed is lost"));
   return fail(Errc::kIo, "the session expired under a mapping");
 }
 
-// Before the data changes, and under the lease, by a command that waits for nobody: the kernel may
-// keep a page of the write locked until it is answered, and who gives up the lease waits for that.
+// Runs under the lease, before the data changes. Uses commitWrite, which never waits for other
+// clients: the kernel may keep a page locked until the write's reply, and a recall waits for that
+// page.
 Task<Result<void>> File::clearPrivileges(const Writing& how, SessionId session) {
   const uint32_t mode = state_.server().mode;
   // S_ISGID stays where the group may not execute. A new access control list may have changed that.
@@ -155,8 +157,8 @@ Task<Result<void>> File::clearPrivileges(const Writing& how, SessionId session) 
   co_return Result<void>{};
 }
 
-// Before more is stored in a file whose blocks the MDS has counted: should this client die on the
-// way, it would show too few.
+// Clears the MDS's block count before more data is stored. Otherwise the file would show too few
+// blocks if this client died midway.
 Task<Result<void>> File::uncount(SessionId session) {
   if (!state_.server().blocks) co_return Result<void>{};
   auto attr = co_await core_.mds.commitWrite({.ino = ino_}, session);
@@ -170,14 +172,14 @@ bool File::tailInTheWay(uint64_t end) const {
   return state_.server().tailUnclean && end > size();
 }
 
-// What the last chunk holds beyond the end is of before a truncation: it must be zeros before the
-// file grows over it.
+// Zeroes the bytes that a truncation left past the end of the file in the last chunk. Must run
+// before the file grows over them.
 Task<Result<void>> File::cleanTail(SessionId session) {
   auto lock = co_await tail_.lock();
   if (!state_.server().tailUnclean) co_return Result<void>{};
   uint64_t end = state_.server().size;
   CO_TRY(co_await zeroStored(end, roundUp(end, kChunkSize), session));
-  // Takes the chunks behind that one off the file, if somebody else was its last writer.
+  // Also removes the following chunks if another session was the file's last writer.
   auto attr = co_await core_.mds.tailCleaned(ino_, end, session);
   CO_TRY(attr);
   state_.learnOwn(*attr);
@@ -192,8 +194,7 @@ Task<Result<void>> File::storePiece(std::shared_ptr<File> self, uint64_t offset,
   co_return co_await self->store(offset, std::move(whole), session);
 }
 
-// Durable when it completes: the data. The size if the file has grown, and the time of the change,
-// follow with the next commit.
+// The data is durable on completion. The mtime and any new size follow with the next commit.
 Task<Result<void>> File::writeThrough(uint64_t offset, Buffer data, SessionId session) {
   const uint64_t end = offset + data.size();
   if (dirty_.touches(offset, end)) co_await drain(offset, end);  // older bytes go first
@@ -216,7 +217,7 @@ Task<Result<void>> File::writeThrough(uint64_t offset, Buffer data, SessionId se
     changedOnDisk(offset, end);
     CO_TRY(stillIn(session));
     changedThrough(outcome, end);
-    // What part of it has found room is not to be there when the file grows over it.
+    // Zero any part that was stored past the end, so that it does not appear when the file grows.
     if (!outcome && outcome.error().code == Errc::kNoSpace) {
       for (uint64_t at = std::max(offset, size()); at < end;) {
         const uint64_t next = std::min(end, roundDown(at, kChunkSize) + kChunkSize);

@@ -1,18 +1,17 @@
-// A mounted Cairn filesystem as a library: what client/fuse, and later the C API and the views,
-// stand on. One reactor thread; every operation is a coroutine and many run at once. Metadata goes
-// to the MDS, data to the placement group's primary OSD; failures of daemons are waited out (see
-// Options::requestTimeout), never shown to the application while they may pass.
+// A mounted Cairn filesystem as a library, the base of client/fuse and the views (a C API is
+// planned). One reactor thread; every operation is a coroutine and many run at once. Metadata goes
+// to the MDS, data to the placement group's primary OSD. Transient failures of daemons are retried
+// (see Options::requestTimeout) and never shown to the application.
 //
 // Durability
 //   - Namespace operations are durable when they complete.
-//   - write() into the write-behind buffer is not durable; fsync() is: data on every in-sync copy,
-//   size and times in the MDS log.
-//   - An error of a background flush is kept, and fsync gives it once to each open handle of the
-//     inode (like errseq_t in Linux). Before that the next write and every flush give it too. The
-//     data that could not be written stays out; it is never silently dropped.
-// Coherence: exact, but for times of last access. What one mount has written, made, renamed or
-// changed is what every other mount sees from then on; caches live under leases
-// (common/schema/LEASES.md).
+//   - write() into the write-behind buffer is not durable. After fsync(), the data is on every
+//     in-sync copy, and size and times are in the MDS log.
+//   - An error of a background flush is kept, and fsync reports it once on each open handle of the
+//     inode (like errseq_t in Linux). Until then the next write and every flush report it too. The
+//     affected data is lost, but never silently.
+// Coherence: exact, except for access times. Once a mount has written, created, renamed or changed
+// something, every other mount sees it. All caches are under leases (common/schema/LEASES.md).
 // Audit: each change names its Caller. Changes of data count for the caller that opened the file.
 #pragma once
 
@@ -54,7 +53,7 @@ struct DirEntry {
   InodeId ino;
   uint8_t type = 0;
   uint64_t cookie = 0;
-  std::optional<Attr> attr;  // plus; not of a file that another mount is writing
+  std::optional<Attr> attr;  // with `plus`, unless another mount is writing the file
 };
 
 struct DirPage {
@@ -62,18 +61,18 @@ struct DirPage {
   bool end = false;
 };
 
-// A lock as it is asked for (common/schema/LOCKS.md).
+// A lock request (common/schema/LOCKS.md).
 struct LockRequest {
   LockSpace space = LockSpace::kRange;
-  uint64_t owner = 0;  // the kernel's number
+  uint64_t owner = 0;  // the kernel's lock owner id
   LockPiece piece;     // kNone: unlock. flock: the whole file.
 };
 
-// How a request for a lock is told that its asker does not wait for it any more. An unlock is done
-// all the same, and before anything else that its owner asks for. One reactor thread.
+// Lets the caller interrupt a lock request. An interrupted unlock is still carried out, before any
+// later request of its owner. One reactor thread.
 class LockWait {
  public:
-  // `patient`: it waits for whoever is in the way.
+  // `patient`: the request waits for conflicting locks to be released.
   explicit LockWait(Reactor& reactor, bool patient = true) : changed_(reactor), patient_(patient) {}
   void interrupt() {
     interrupted_ = true;
@@ -87,8 +86,8 @@ class LockWait {
   bool interrupted_ = false;
 };
 
-// An open file. Made by open() and create(), given back by release(). `direct`: O_DIRECT, writes
-// are durable when they complete.
+// An open file, from open() or create() until release(). With O_DIRECT, writes are durable when
+// they complete.
 class Handle;
 
 // What setattr changes; unset fields stay.
@@ -105,7 +104,7 @@ struct AttrChange {
   std::shared_ptr<Handle> through = {};  // the open file of an ftruncate(2)
 };
 
-// Who makes something new. The umask counts unless the directory has a default ACL.
+// The creator of a new inode. The umask applies unless the directory has a default ACL.
 struct Maker {
   uint32_t uid = 0, gid = 0, umask = 0;
   Caller caller = {};
@@ -149,18 +148,19 @@ struct Options {
 
 // How bytes are read.
 struct Reading {
-  bool intoPages = false;  // into pages of the cache above, where mappings see them
+  bool intoPages = false;  // into the page cache, where mappings see them
   bool quiet = false;      // with O_NOATIME
 };
 
-// How bytes came to be written.
+// The origin and side effects of a write.
 struct Writing {
-  bool fromMapping = false;  // they belong at their offset, with O_APPEND too
-  bool intoPages = false;    // the cache above has them too, in pages that it has locked
-  bool clearSuid = false;    // S_ISUID and S_ISGID go, if the file has them,
+  bool fromMapping = false;  // write-back of mapped pages: ignores O_APPEND
+  bool intoPages = false;    // the kernel has the bytes too, in pages that it has locked
+  bool clearSuid = false;    // clear S_ISUID and S_ISGID if set,
   std::function<bool()> mayKeepSuid = {};  // unless this says that the writer may keep them
-  bool dropCapability = false;             // security.capability goes, if the file has one
-  // As open(2) takes them. fcntl(2) may have changed them since, and pwritev2(2) adds to them.
+  bool dropCapability = false;             // remove security.capability if present
+  // The open(2) flags for this write. fcntl(2) may have changed them since the open, and
+  // pwritev2(2) adds to them.
   std::optional<int> flags = {};
   std::shared_ptr<Handle> lock = {};  // see Filesystem::link
   // A write that would end behind this offset fails with kTooBig and writes nothing.
@@ -179,8 +179,8 @@ class Filesystem {
   virtual Task<void> abandon() = 0;
 
   virtual Task<Result<Attr>> lookup(InodeId parent, std::string name) = 0;
-  // Sees this client's unflushed size and mtime. `toRead`: for a read that will show pages of the
-  // cache above, if they are there. The lease under which they are filled is got first.
+  // Includes this client's unflushed size and mtime. `toRead`: the call precedes a read that may be
+  // served from the page cache, so it first acquires the lease under which pages are filled.
   virtual Task<Result<Attr>> getattr(InodeId ino, bool toRead = false) = 0;
   // The size that one open file sees, if it is not the inode's (a draft of client/views).
   [[nodiscard]] virtual std::optional<uint64_t> ownSize(const std::shared_ptr<Handle>& h) const {
@@ -214,8 +214,8 @@ class Filesystem {
                                       uint32_t flags, bool dropSgid, Caller caller = {}) = 0;
   virtual Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) = 0;
   virtual Task<Result<Capacity>> statfs() = 0;
-  // Everything that was written before is durable when it completes, of mapped memory too. Fails
-  // with the first error of a file that none of its handles was told.
+  // Makes all earlier writes durable, including stores into mapped memory. Fails with the first
+  // file error that was not yet reported on any handle.
   virtual Task<Result<void>> sync() = 0;
 
   // Tells the audit trail of an operation that the MDS does not see: on `path` in the view `ino`,
@@ -238,21 +238,21 @@ class Filesystem {
   // truncates, see Writing.
   virtual Task<Result<Opened>> open(InodeId ino, int flags, bool clearSuid = false,
                                     Caller caller = {}) = 0;
-  // What is there already is opened for root if it is a regular file; kStale otherwise: the caller
-  // has to look at what it is, and at the rights to it.
+  // If the name exists, it is opened only if the caller is root and it is a regular file. Otherwise
+  // the result is kStale: the caller must look it up and check its type and permissions.
   virtual Task<Result<Opened>> create(InodeId parent, std::string name, uint32_t mode, Maker maker,
                                       int flags) = 0;
   // O_TMPFILE: a file without a name, gone when it is released; link() gives it one.
   virtual Task<Result<Opened>> tmpfile(InodeId parent, uint32_t mode, Maker maker, int flags) = 0;
-  // The bytes there are, at most `length`: fewer at the end of the file. Parts in order; holes come
-  // as zeros.
+  // Returns `length` bytes, or fewer at the end of the file, as parts in order. Holes read as
+  // zeros.
   virtual Task<Result<std::vector<Buffer>>> read(std::shared_ptr<Handle> h, uint64_t offset,
                                                  uint32_t length, Reading how = {}) = 0;
   // Takes all of `data` (copied if it must be kept). With O_APPEND `offset` is ignored.
   virtual Task<Result<void>> write(std::shared_ptr<Handle> h, uint64_t offset, Buffer data,
                                    Writing how = {}) = 0;
   virtual Task<Result<void>> flush(
-      std::shared_ptr<Handle> h) = 0;  // close(2): data and size are out; errors
+      std::shared_ptr<Handle> h) = 0;  // close(2): stores data and size, reports errors
   virtual Task<Result<void>> fsync(std::shared_ptr<Handle> h) = 0;
   // As fsync(), but the times may follow later: saves the round trip to the MDS when the size is
   // known there.
@@ -265,16 +265,16 @@ class Filesystem {
                                        uint64_t length) = 0;
   // SEEK_DATA / SEEK_HOLE of lseek(2); kNoAttribute for ENXIO.
   virtual Task<Result<uint64_t>> seek(std::shared_ptr<Handle> h, uint64_t offset, int whence) = 0;
-  // For block devices, which open files of the cluster itself; kNotSupported in front of it.
-  // [offset, offset + length) reads as zeros when it completes, and is durable as after a direct
-  // write. Other operations on the file go on. The size stays; the range lies inside it.
-  // `keepSpace`: later writes there find room; else the space is given back.
+  // For block devices, which open the cluster's files directly; layers in front return
+  // kNotSupported. On completion, [offset, offset + length) reads as zeros and is durable as after
+  // a direct write. Other operations on the file continue. The range must lie inside the file,
+  // whose size stays. `keepSpace`: reserve the space for later writes instead of freeing it.
   virtual Task<Result<void>> zeroRange(std::shared_ptr<Handle> h, uint64_t offset, uint64_t length,
                                        bool keepSpace) {
     co_return fail(Errc::kNotSupported);
   }
-  // Where [offset, offset + length) has data: ascending [from, to), complete up to `end`, which is
-  // behind `offset`.
+  // The data ranges in [offset, offset + length), as ascending [from, to). The list is complete up
+  // to `end`, which is greater than `offset`.
   struct DataRanges {
     std::vector<std::pair<uint64_t, uint64_t>> data;
     uint64_t end = 0;
@@ -283,40 +283,42 @@ class Filesystem {
                                               uint64_t length) {
     co_return fail(Errc::kNotSupported);
   }
-  // copy_file_range(2): what was copied, less than `length` also before the end of the source.
-  // Bytes are shared where they can be (client/core/file_copy.h). As durable as after write().
+  // copy_file_range(2). Returns the bytes copied, which may be fewer than `length` even before the
+  // end of the source. Shares blocks where possible (client/core/file_copy.h). As durable as
+  // write().
   virtual Task<Result<uint64_t>> copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
                                            std::shared_ptr<Handle> out, uint64_t outOffset,
                                            uint64_t length) = 0;
 
-  // From now on. Times of last access are told to the MDS about a second later, and lost with this
-  // client; they alone are not exact between mounts.
+  // Sets the atime policy. Access times reach the MDS about a second after the read, and are lost
+  // if this client dies first. They are the only attribute that is not exact between mounts.
   virtual void recordAccesses(AccessPolicy policy) = 0;
 
   // ---- File locks, as exact as on one machine (common/schema/LOCKS.md) ----
-  // Handles through which locks were taken that were lost with the session give kIo from then on.
+  // If locks are lost with the session, the handles that took them fail with kIo from then on.
 
-  // Locks or unlocks. Without a patient `wait`: kWouldBlock if somebody else is in the way. With
-  // it: waits; kDeadlock. kInterrupted if it was interrupted first. kNoLocks: there are too many.
+  // Locks or unlocks. On a conflict it waits if `wait` is patient, else fails with kWouldBlock.
+  // Other errors: kDeadlock if waiting would deadlock, kInterrupted if interrupted before the
+  // grant, kNoLocks if there are too many locks.
   virtual Task<Result<void>> lock(std::shared_ptr<Handle> h, LockRequest what,
                                   std::shared_ptr<LockWait> wait) = 0;
-  // A lock that is in the way of this one, or type kNone. Its pid is known on the same mount only.
+  // Returns a conflicting lock, or type kNone. Its pid is known only on the same mount.
   virtual Task<Result<LockPiece>> testLock(std::shared_ptr<Handle> h, LockRequest what) = 0;
-  // close(2) of a descriptor by this owner: its ranges of the inode are unlocked. What was locked
-  // through the handle by others goes with release().
+  // For close(2): unlocks this owner's ranges on the inode. Locks that other owners took through
+  // the handle are unlocked by release().
   virtual Task<void> unlockRanges(std::shared_ptr<Handle> h, uint64_t owner) = 0;
 
-  // ---- The cache above: the kernel's, kept exact by the FUSE edge ----
+  // ---- The kernel's caches, kept exact by the FUSE edge ----
 
-  // Whether it has an inode. If this is set, what has no name any more since it was removed through
-  // this client, and the cache has, can be used until forgotten() is called of it: a process may be
-  // in a removed directory, or wait at a FIFO. (Files live while they are open.)
+  // Returns whether the kernel references the inode. If this hook is set, a referenced inode that
+  // this client unlinks stays usable until forgotten() is called. A process may be inside a removed
+  // directory, or wait at a FIFO. (Regular files live while they are open.)
   std::function<bool(InodeId)> hasInode;
-  // The cache above has it no longer.
+  // The kernel has dropped its last reference to the inode.
   virtual void forgotten(InodeId ino) = 0;
 
-  // What was answered of an inode is still true while its stamp is the same and not without a
-  // lease: stillTrue().
+  // A reply about an inode stays valid while the inode is under a lease and its stamp is unchanged;
+  // see stillTrue().
   struct Stamp {
     uint64_t lease = 0;  // 0: none
     uint64_t names = 0;
@@ -326,58 +328,56 @@ class Filesystem {
   [[nodiscard]] bool stillTrue(InodeId ino, const Stamp& then) const {
     return then.lease != 0 && then == stamp(ino);
   }
-  // For how long the attributes that were just said of the inode may be kept without asking again,
-  // unless onForget() is called before. Zero: not at all. To be asked when the answer is given,
-  // with no wait in between.
+  // How long the kernel may cache the attributes just returned, unless onForget() is called first.
+  // Zero: not at all. Call it right before replying, with no wait in between.
   virtual Duration mayCache(InodeId ino) = 0;
   // The same for a name of `ino` (0: of any inode), unless onForget() of `dir` has completed
   // before.
   virtual Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) { return {}; }
-  // kUntold: nothing was read or written of an open file since its pages were forgotten, and
-  // nothing said that may be kept. Only what is still being dropped is to be waited for.
+  // kUntold: the file is open, but since its pages were dropped there was no read, no write and no
+  // cacheable reply. Only drops still in progress must be waited for.
   enum class Cached : uint8_t { kAttributes, kPages, kUntold };
-  // What the cache above keeps of the inode's attributes is not true any more when this has been
-  // called; and neither are, when it has completed, the pages of the file (kPages). What was
-  // written into mapped pages is written here (fromMapping) before it completes. It must not wait
-  // for requests that wait for a lease. May be empty. Called on the reactor's thread.
+  // Invalidates the kernel's cache of the inode: the attributes when called and, with kPages, the
+  // pages by completion. Dirty mapped pages are written back (fromMapping) before it completes. It
+  // must not wait for requests that wait for a lease. May be empty. Called on the reactor's thread.
   std::function<Task<void>(InodeId, Cached)> onForget;
-  // Reads end where the cache above believes the file to end. While it writes it takes up no answer
-  // with a size: of what somebody else has appended it may be told in vain. So before attributes
-  // are answered it is made to take up `size`, while there is a doubt.
+  // The kernel cuts reads at its cached size and ignores sizes in replies while it writes, so it
+  // may miss another client's appends. If `growth != 0`, push `size` to it before replying with
+  // attributes.
   struct SizeDoubt {
-    uint64_t growth = 0;  // 0: there is none
+    uint64_t growth = 0;  // 0: the kernel's size is not in doubt
     uint64_t size = 0;
   };
   [[nodiscard]] virtual SizeDoubt sizeDoubt(InodeId ino) const = 0;
-  // It has taken up that size at least.
+  // The kernel's size has been raised to at least `doubt.size`.
   virtual void sizeRaised(InodeId ino, SizeDoubt doubt) = 0;
-  // A request of the cache above, with pages locked, that waits for a lease or will have to, for it
-  // began under one that has lapsed: it fills them, or they are written.
+  // A kernel read or write that keeps pages locked and waits for a lease. Includes requests that
+  // will have to wait because their lease has lapsed.
   struct PageWait {
     uint64_t from = 0, to = 0;
     bool write = false;
   };
   [[nodiscard]] virtual std::vector<PageWait> pageWaits(InodeId ino) const = 0;
-  // There is one more. May be empty. Called on the reactor's thread; it must not wait.
+  // Called for each new PageWait, on the reactor's thread; it must not wait. May be empty.
   std::function<void(InodeId)> onPageWait;
-  // One of them is a write. What it brings is in the pages of the cache above, and is not to be
-  // shown before writesAdmitted() has completed: an answer with attributes waits for that, and what
-  // is kept of them is forgotten when onWriteWait is called. May be empty; on the reactor's thread;
-  // it must not wait.
+  // The data of a waiting write is already in the page cache, but must stay invisible until
+  // writesAdmitted() completes. So replies with attributes wait for that, and onWriteWait
+  // invalidates the cached attributes. The hook may be empty, runs on the reactor's thread and must
+  // not wait.
   virtual Task<void> writesAdmitted(InodeId ino) = 0;
   [[nodiscard]] virtual bool writeWaits(InodeId ino) const = 0;
   std::function<void(InodeId)> onWriteWait;
-  // A write that had to wait for its lease is done, and about to be answered. Its pages may have
-  // been dropped meanwhile, and filled with what was there before: they are to be dropped, and an
-  // answer with attributes waits for that. May be empty; on the reactor's thread; it must not wait.
+  // Called before the reply to a write that had to wait for its lease. Its pages may have been
+  // dropped meanwhile and refilled with old data. The hook must drop them again, and replies with
+  // attributes wait for that. May be empty; on the reactor's thread; it must not wait.
   std::function<void(InodeId, PageWait)> onLateWrite;
-  // Completes when every close of the file that was over when it was called has come here as a
-  // release(): the cache above may tell of it later than those who close. Nothing is waited for
+  // Completes when release() has been called for every close of the file that returned before this
+  // call. The kernel may send a release after close(2) has returned. The hook waits for nothing
   // that could wait for a file lock. May be empty. Called on the reactor's thread.
   std::function<Task<void>(InodeId)> onHearCloses;
-  // Pages of the file that were cached before are not true: an answer with its attributes waits
-  // until they are gone. May be empty. Called on the reactor's thread while a request of that inode
-  // is served, or what was written was lost: it must not wait.
+  // The file's cached pages are stale; replies with its attributes wait until they are dropped.
+  // Called on the reactor's thread while a request for the inode is served, or when written data is
+  // lost. It must not wait. May be empty.
   std::function<void(InodeId)> onDataChanged;
   // The session has expired, and its leases and file locks with it. Others may have them. May be
   // empty. Called on the reactor's thread, before a new session is opened; it must not wait.

@@ -1,4 +1,4 @@
-// A file lock of one owner, as it is named to the MDS. Plain values.
+// A file lock of one owner, as sent to the MDS. Plain values.
 #pragma once
 
 #include "common/base/ids.h"
@@ -9,7 +9,7 @@ namespace cairn::client {
 struct HeldLock {
   InodeId ino;
   LockSpace space = LockSpace::kRange;
-  uint64_t owner = 0;  // the kernel's number
+  uint64_t owner = 0;  // the kernel's lock owner id
   LockPiece piece;
 };
 

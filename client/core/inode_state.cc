@@ -71,15 +71,15 @@ Attr InodeState::merged(uint64_t dirtyEnd) const {
   if (!S_ISREG(a.mode)) return a;
   uint64_t now = size(dirtyEnd);
   if (now > a.size) {
-    // As if what is still here were stored.
+    // Count buffered data as stored.
     a.blocks512 += (roundUp(now, kBlockSize) - roundUp(a.size, kBlockSize)) / 512;
     a.size = now;
   }
   if (mtimeNs_) {
-    // The file may have no chunk yet, and one without blocks passes for a hole.
+    // The file may have no chunk yet, and programs take a file without blocks for one hole.
     if (a.blocks512 == 0) a.blocks512 = roundUp(now, kBlockSize) / 512;
     a.mtimeNs = *mtimeNs_;
-    a.ctimeNs = std::max(a.ctimeNs + 1, a.mtimeNs);  // what commitWrite makes of it
+    a.ctimeNs = std::max(a.ctimeNs + 1, a.mtimeNs);  // as commitWrite will set it
   }
   held_.applyTo(a);
   return a;

@@ -1,10 +1,9 @@
-// The attributes of one inode as this client sees them: what the MDS said last, and what this
-// client's writes have changed since without the MDS knowing. Pure. One reactor thread.
+// The attributes of one inode as this client sees them: the MDS's latest reply, plus the effect of
+// this client's uncommitted writes. Pure. One reactor thread.
 //
-// Size and times go to the MDS after the data ("commit"): at any moment it knows a size of which
-// every byte is durable. dataVersion_ is the version that this client's clean data belongs to.
-// While the inode is under a lease nobody else changes its data; whoever comes under one again
-// compares.
+// Size and times are committed to the MDS after the data, so every byte below the MDS's size is
+// durable. dataVersion_ is the version of this client's clean data. No other client changes the
+// data while a lease is held; takeOver() compares versions when a lease is acquired again.
 #pragma once
 
 #include <algorithm>
@@ -17,16 +16,16 @@ namespace cairn::client {
 
 class InodeState {
  public:
-  // Takes over what an answer says; an older answer than the last changes nothing.
+  // Applies a reply. A reply older than the last one is ignored.
   void learn(const ServerAttr& a);
-  // The answer of a change of the data by this client, under its write lease.
+  // Applies the reply to a data change that this client made under its write lease.
   void learnOwn(const ServerAttr& a);
-  // The inode has come under a lease, and `a` was said under it. True: somebody else changed the
-  // data since we last knew, or may have.
+  // Applies the first reply under a new lease. Returns true if another client has or may have
+  // changed the data meanwhile.
   bool takeOver(const ServerAttr& a);
-  // The data may have changed and kept its version: until takeOver().
+  // Notes, until the next takeOver(), that the data may have changed without a new version.
   void doubtData() { doubted_ = true; }
-  // Whether the data of which `a` tells is what we knew last.
+  // Whether `a` describes the same data that this client last saw.
   [[nodiscard]] bool knows(const ServerAttr& a) const {
     return loaded_ && !doubted_ && a.dataVersion == dataVersion_;
   }
@@ -34,14 +33,14 @@ class InodeState {
   [[nodiscard]] bool loaded() const { return loaded_; }
   [[nodiscard]] const ServerAttr& server() const { return server_; }
 
-  // The MDS has taken over a time of last access.
+  // The MDS has stored this atime.
   void accessed(int64_t atNs) { server_.atimeNs = std::max(server_.atimeNs, atNs); }
 
   // A write was accepted at `nowNs`.
   void wrote(int64_t nowNs);
   // Bytes up to `end` of the file are durable on the OSDs (0: bytes changed, none were added).
   void stored(uint64_t end);
-  // The size changed at the MDS by our doing: what was pending is settled.
+  // This client has set the size at the MDS, which settles the pending changes.
   void resized();
 
   // Shows the change from now on; see HeldChanges.
@@ -54,14 +53,14 @@ class InodeState {
     std::optional<int64_t> mtimeNs;
     uint64_t writes = 0;
   };
-  // Whether the MDS is behind what is durable.
+  // Whether durable changes are not yet committed at the MDS.
   [[nodiscard]] bool uncommitted() const { return uncommitted_ || grown(); }
-  // Whether it is behind in size.
+  // Whether durable data extends past the MDS's size.
   [[nodiscard]] bool grown() const { return storedEnd_ > server_.size; }
   Commit beginCommit();
   void committed(const Commit& commit);
   void commitFailed() { uncommitted_ = true; }
-  // Gives up what could not be committed.
+  // Discards the changes that could not be committed.
   void abandonCommit();
 
   // `dirtyEnd`: the end of the last byte that is not flushed, or 0.
@@ -73,7 +72,7 @@ class InodeState {
   HeldChanges held_;
   bool loaded_ = false, doubted_ = false;
   uint64_t dataVersion_ = 0;
-  uint64_t storedEnd_ = 0;          // of what was flushed beyond the size that the MDS knows
+  uint64_t storedEnd_ = 0;          // end of the data flushed past the MDS's size
   std::optional<int64_t> mtimeNs_;  // of the last write, until committed
   uint64_t writes_ = 0;
   bool uncommitted_ = false;

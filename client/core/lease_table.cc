@@ -7,8 +7,8 @@
 namespace cairn::client {
 
 namespace {
-// From the answer to a page fault to the instruction that it interrupted: a process is woken, which
-// takes some tens of microseconds on a machine that has a processor to spare.
+// Covers the time from the reply to a page fault until the faulting instruction runs again. Waking
+// the process takes some tens of microseconds if a CPU is free.
 constexpr Duration kTouchTime = 1ms;
 constexpr int kDropsWithWrites = 4;
 // The kernel may forget a hundred thousand inodes at once. In one message: 100 KiB, a millisecond
@@ -31,7 +31,7 @@ void LeaseTable::drop(InodeId ino) {
   if (hooks_.dropped) hooks_.dropped(ino);
 }
 
-// ---- What the MDS says ----
+// ---- Messages from the MDS ----
 
 void LeaseTable::granted(InodeId ino, LeaseMode mode, uint64_t serial) {
   if (mode == LeaseMode::kNone) return;
@@ -40,7 +40,7 @@ void LeaseTable::granted(InodeId ino, LeaseMode mode, uint64_t serial) {
   Entry& e = it->second;
   if (isNew) e.at = order_.insert(order_.end(), ino);
   e.serial = std::max(e.serial, serial);
-  // What comes by the way while the lease is being given up goes with it.
+  // A grant that arrives while the lease is being given up is returned with it.
   if (!e.givingUp) {
     if (e.mode == LeaseMode::kNone) e.since = e.stamp = ++lastSince_;
     e.mode = std::max(e.mode, mode);
@@ -66,7 +66,7 @@ void LeaseTable::recalled(InodeId ino, uint64_t serial, bool toRead) {
   }
   Entry& e = it->second;
   e.serial = std::max(e.serial, serial);
-  // What is still used, or being given up, was of the session before.
+  // The entry is left over from the previous session, still in use or being given up.
   if (e.mode == LeaseMode::kNone) {
     give({ino, e.serial, false});
     return;
@@ -114,7 +114,7 @@ Task<void> LeaseTable::watchTime() {
 
 void LeaseTable::lapse() {
   ++lapses_;
-  changed_.fire();  // what comes from mappings may begin
+  changed_.fire();  // write-back of mapped pages may begin
   if (hooks_.lapsed) hooks_.lapsed();
 }
 
@@ -177,10 +177,9 @@ LeaseTable::Use LeaseTable::tryUse(InodeId ino, LeaseMode mode, Urgency urgency)
   return {this, ino};
 }
 
-// Whether the session was renewed does not count: the lease is ours until it is given back, and
-// what is written back under it is not judged by that either. When it was not, the pages are
-// dropped whether the lease is being given up or not, and before giving up has come to what is
-// buffered.
+// Does not require a renewed session: the lease is ours until it is returned, and write-back does
+// not require one either. After a lapse, pages are dropped with or without a recall, and before
+// giveUp() reaches the buffered data.
 bool LeaseTable::admits(const Entry& entry, LeaseMode mode, Urgency urgency) const {
   if (entry.mode < mode) return false;
   if (urgency == Urgency::kFromMapping && !valid()) return true;
@@ -255,9 +254,9 @@ Task<void> LeaseTable::unused(const Entry& entry) {
   while (entry.users != 0 && !stop_.isSet()) co_await changed_.wait();
 }
 
-// What was written into mapped pages is written under the lease while they are dropped. So is what
-// locks pages and comes meanwhile, but it may leave some behind what was dropped already: hence
-// again, until none has come. Who does not stop is made to wait the last time.
+// Drops mapped pages; their dirty data is written under the lease. Writes that lock pages are
+// admitted meanwhile, but may leave pages in the range already dropped. So the drop repeats until
+// no such write has arrived. If writes keep arriving, they must wait during the last round.
 Task<void> LeaseTable::dropMapped(InodeId ino, Entry& entry) {
   while (env_.reactor.now() < entry.keptUntil && !stop_.isSet())
     co_await stop_.waitFor(entry.keptUntil - env_.reactor.now());
@@ -283,12 +282,12 @@ Task<void> LeaseTable::giveUp(InodeId ino) {
   if (mapped) co_await dropMapped(ino, e);
   if (e.mode == LeaseMode::kWrite && !stop_.isSet()) co_await hooks_.writeBack(ino);
   LeaseReturn back{ino, 0, e.toRead && e.mode == LeaseMode::kWrite};
-  // It is ours until the kernel has forgotten: a reclaim that comes meanwhile names it.
+  // The lease is ours until the kernel's cache is invalidated: a reclaim meanwhile lists it.
   if (!back.keepRead && !mapped) co_await forget(ino);
   e.mode = back.keepRead ? LeaseMode::kRead : LeaseMode::kNone;
   back.serial = e.serial;
   e.givingUp = false;
-  // A mount that ends waits for nobody: whoever still uses it drops it then.
+  // A stopping mount does not wait for Uses to end; the last Use then drops the entry.
   if (e.mode == LeaseMode::kNone && e.users == 0) drop(ino);
   if (session == session_) give(back);
   changed_.fire();
@@ -312,8 +311,8 @@ Task<void> LeaseTable::sendReturns() {
   sending_ = false;
 }
 
-// What the kernel was told has run out with the lease's validity at that time, so it need not be
-// told when a lease that was not used since goes.
+// The kernel's cache timeouts end with the lease period in which they were given. So a lease that
+// has been unused since then is returned without an invalidation.
 Task<void> LeaseTable::returnUnused() {
   while (!co_await stop_.waitFor(std::max<Duration>(lease_, 1s))) {
     const TimePoint old = env_.reactor.now() - 2 * lease_;

@@ -2,11 +2,11 @@
 // common/schema/LEASES.md. One reactor thread; everything it is given outlives it; `stop` is set
 // and the scope joined before destruction.
 //
-// Operations that rely on a lease run inside a Use. A recalled lease is given up when the last Use
-// has ended, what the write lease allowed to be buffered has been written back, and the kernel has
-// forgotten what it cached; meanwhile no Use begins, but those that the kernel's forgetting waits
-// for (Urgency). Giving up waits for OSDs and for requests that only a lease's holder sends, never
-// for another operation's request to the MDS: so it always ends, whoever else is waiting there.
+// Operations that rely on a lease run inside a Use. A recalled lease is returned once the last Use
+// has ended, buffered changes are written back, and the kernel's cache is invalidated. Meanwhile a
+// new Use begins only if the invalidation waits for it (Urgency). Giving up a lease waits only for
+// OSDs and for requests reserved for the lease holder, never for another operation's request to the
+// MDS. So it always completes, whichever requests are waiting there.
 #pragma once
 
 #include <functional>
@@ -25,14 +25,17 @@ namespace cairn::client {
 
 enum class LeaseMode : uint8_t { kNone, kRead, kWrite };  // a larger one includes the smaller
 
-// What may still begin under a write lease that is being given up, while mapped pages are dropped.
+// Decides which operations may still begin under a recalled write lease while mapped pages are
+// dropped.
 enum class Urgency : uint8_t {
   kCanWait,
-  kLocksPages,  // it writes pages which the kernel keeps locked until it is done: the first time
-                // that they are dropped
-  kHoldsPages,  // as long as it is not done, what was written into mapped pages does not get out: a
-                // truncation
-  kFromMapping,  // it is just that; also while nothing is heard of the MDS, see Hooks::lapsed
+  // A write whose pages the kernel keeps locked until the reply. Admitted during the first drops
+  // (kDropsWithWrites).
+  kLocksPages,
+  // A truncation, which blocks the write-back of mapped pages until it is done.
+  kHoldsPages,
+  // The write-back of mapped pages. Also admitted while the MDS is unreachable, see Hooks::lapsed.
+  kFromMapping,
 };
 
 struct LeaseReturn {
@@ -44,25 +47,25 @@ struct LeaseReturn {
 class LeaseTable {
  public:
   struct Hooks {
-    // Makes durable what is buffered under the write lease of the inode, and commits it.
+    // Flushes and commits the changes buffered under the inode's write lease.
     std::function<Task<void>(InodeId)> writeBack;
-    // Makes the kernel forget what it knows of the inode; may take a while, but does not wait for
+    // Invalidates the kernel's cache of the inode. May take a while, but does not wait for
     // operations that wait here. May be empty.
     std::function<Task<void>(InodeId)> forget;
-    // Whether pages of it may be changed through mappings, of which nobody is told: until they are
-    // forgotten, and what was changed is written.
+    // Whether the inode may have writable mappings. Stores into them go unnoticed until the pages
+    // are dropped and written back.
     std::function<bool(InodeId)> mapped;
-    // Sends returns until the MDS has them.
+    // Sends lease returns, retrying until the MDS has them.
     std::function<Task<void>(std::vector<LeaseReturn>)> send;
     // Whether the lease is to be kept, used or not: the inode is open, or something is buffered.
     std::function<bool(InodeId)> keep;
-    // Whether what lapsed() begins takes so long that it is to be called at half of its time too.
+    // Whether dropping pages would take so long that lapsed() must also be called halfway through
+    // the lease period.
     std::function<bool()> lapsesEarly;
-    // Nothing was heard of the MDS for the time that leases stand without a word. They are still
-    // ours when it is heard again, unless the session is not; until then nothing that is cached may
-    // be shown. The kernel does not show attributes and names for longer; pages that are mapped it
-    // does, until they are dropped. What was written into them comes as Urgency::kFromMapping
-    // meanwhile, and is kept with the rest that is buffered. Must not wait.
+    // The MDS has not replied for a whole lease period. The leases become valid again with its next
+    // reply, unless the session has expired. Until then nothing cached may be served. The kernel's
+    // attributes and names time out by themselves, but mapped pages must be dropped. Their dirty
+    // data arrives as Urgency::kFromMapping and joins the write buffer. Must not wait.
     std::function<void()> lapsed;
     // The lease of the inode has left the table. May be empty.
     std::function<void(InodeId)> dropped = {};
@@ -93,60 +96,60 @@ class LeaseTable {
     InodeId ino_;
   };
 
-  // ---- What the MDS says ----
-  // In the order of its messages: called by whoever reads a reply, before anything else runs.
+  // ---- Messages from the MDS ----
+  // Call these in message order, right after reading a message and before any other task runs.
   void granted(InodeId ino, LeaseMode mode, uint64_t serial);
   void learnBare(InodeId ino, bool bare);
   void recalled(InodeId ino, uint64_t serial, bool toRead);
-  // Over a new connection all that is held has this serial.
+  // After a reclaim on a new connection, all held leases have this serial.
   void reclaimed(uint64_t serial);
-  // The greatest that was seen.
+  // The highest serial seen.
   [[nodiscard]] uint64_t lastSerial() const { return lastSerial_; }
-  // A request that was sent at `sentAt` was answered; what we hold stands for `lease` from then.
+  // A request sent at `sentAt` got its reply, so all leases are valid until `sentAt + lease`.
   void renewed(TimePoint sentAt, Duration lease);
   // The session has ended: nothing is held any more.
   void sessionLost();
 
   // ---- For operations ----
-  // The mode that stands now, kNone once the session was not renewed in time.
+  // The mode currently held; kNone if the session was not renewed in time.
   [[nodiscard]] LeaseMode held(InodeId ino) const;
-  // A number that changes whenever the inode comes under a lease again; 0 when it is under none.
-  // What was learned under the same number is still true.
+  // A number that changes whenever the inode comes under a lease again; 0 without a lease. State
+  // cached under the same number is still valid.
   [[nodiscard]] uint64_t since(InodeId ino) const;
   // Changes with since(), and when this client changes the inode (changed()). 0 without a lease.
   [[nodiscard]] uint64_t stamp(InodeId ino) const;
   void changed(InodeId ino);
-  // Whether it is known that the inode has no extended attributes, and no access control list.
-  // Inside a Use. Changes of other things leave it: the kernel asks before each write(2).
+  // Whether the inode is known to have no extended attributes and no ACL. Call inside a Use. Other
+  // changes keep the flag, because the kernel asks before each write(2).
   [[nodiscard]] bool bare(InodeId ino) const;
   // Grows when a session is lost with all its leases.
   [[nodiscard]] uint64_t session() const { return session_; }
-  // Grows with it, and before each call of Hooks::lapsed: what an operation found under a lease
-  // before is not to be shown without looking again.
+  // Grows with session(), and before each call of Hooks::lapsed. If it grows during an operation,
+  // the operation must read again before it returns data.
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
-  // Whether leases stand: the session lives, and the MDS was heard in time.
+  // Whether leases are valid: the session is alive and was renewed in time.
   [[nodiscard]] bool standing() const { return valid(); }
-  // Begins a Use if a lease of at least `mode` stands and is not being given up.
+  // Begins a Use if a lease of at least `mode` is valid and not being given up.
   [[nodiscard]] Use tryUse(InodeId ino, LeaseMode mode, Urgency urgency = Urgency::kCanWait);
   [[nodiscard]] bool givingUp(InodeId ino) const;
-  // Until the inode's lease is not being given up any more, or something so urgent may begin.
+  // Waits until the inode's lease is not being given up, or an operation of this urgency may begin.
   Task<void> settled(InodeId ino, Urgency urgency = Urgency::kCanWait);
-  // A page was handed out, which a process is about to touch through a mapping. A write lease is
-  // kept for a moment then: or two mounts could take the page from each other for ever, before
-  // either process has been woken.
+  // A page was handed out that a process is about to touch through a mapping. The write lease is
+  // then kept for a moment. Otherwise two mounts could take the page from each other forever,
+  // before either process wakes up.
   void pageShown(InodeId ino);
-  // For how long the kernel may keep what it is told of the inode now. Zero without a lease.
+  // How long the kernel may cache a reply about the inode that is sent now. Zero without a lease.
   [[nodiscard]] Duration handOut(InodeId ino);
 
-  // For the reclaim: what is held, by mode.
+  // The inodes leased in `mode`, for the reclaim.
   [[nodiscard]] std::vector<InodeId> all(LeaseMode mode) const;
   [[nodiscard]] size_t size() const { return entries_.size(); }
 
-  // Returns leases that nobody has used for a while. Runs until `stop`.
+  // Gives back leases that have been unused for a while. Runs until `stop`.
   Task<void> returnUnused();
-  // Tells when the leases have lapsed, or are about to. Runs until `stop`.
+  // Calls Hooks::lapsed when the leases have lapsed, or are about to. Runs until `stop`.
   Task<void> watchTime();
-  // `stop` is set.
+  // Call after setting `stop`.
   void wake() { changed_.fire(); }
 
  private:
@@ -155,10 +158,10 @@ class LeaseTable {
     bool givingUp = false;
     bool toRead = false;              // of the recall that is being answered
     bool dropping = false;            // mapped pages, while the lease is being given up
-    Urgency admits{};                 // meanwhile, and what is more urgent
+    Urgency admits{};                 // the lowest urgency admitted while dropping
     bool locked = false;              // something that locks pages was admitted
     uint32_t users = 0;               // Uses
-    uint64_t serial = 0;              // the largest seen of it
+    uint64_t serial = 0;              // the highest seen for this inode
     uint64_t since = 0;               // see since()
     uint64_t stamp = 0;               // see stamp()
     bool bare = false;                // see bare()
@@ -173,7 +176,7 @@ class LeaseTable {
   Task<void> giveUp(InodeId ino);
   Task<void> unused(const Entry& entry);
   Task<void> dropMapped(InodeId ino, Entry& entry);
-  // Ends early when the session is lost: then there is nobody to be exact for.
+  // Ends early if the session is lost, because no other client waits for the lease then.
   Task<void> forget(InodeId ino);
   Task<void> forgetThenTell(InodeId ino, std::shared_ptr<bool> done);
   void lapse();
@@ -191,7 +194,7 @@ class LeaseTable {
   bool sending_ = false;
   TimePoint validUntil_{};
   Duration lease_{};
-  bool lapsed_ = true;  // and told, or there is nothing to tell
+  bool lapsed_ = true;  // the lapse was reported, or there is none to report
   uint64_t session_ = 0, lapses_ = 0;
   uint64_t lastSince_ = 0, lastSerial_ = 0;
   Pulse changed_;  // Uses have ended, leases were given up

@@ -48,8 +48,8 @@ Result<void> MapCache::take(const InMessage& reply, bool keepalive) {
 Task<Result<void>> MapCache::refresh() {
   uint64_t before = fetches_;
   auto lock = co_await fetching_.lock();
-  // A fetch that began after this call has ended meanwhile: two were in the queue before us at
-  // most.
+  // If two fetches have ended meanwhile, the second began after this call, so its result is fresh
+  // enough.
   if (fetches_ >= before + 2) co_return Result<void>{};
   auto reply = co_await session_.query(
       [this](schema::MdsRequest::Builder request) { request.setMap(map_->epoch.value); });
@@ -59,7 +59,7 @@ Task<Result<void>> MapCache::refresh() {
 }
 
 Task<void> MapCache::fetchQuietly() {
-  (void)co_await refresh();  // the next answer or push brings the news again
+  (void)co_await refresh();  // on failure, the next reply or push announces the map again
   poked_ = false;
 }
 
@@ -91,7 +91,7 @@ Task<void> MapCache::keepAlive() {
       }
       activity().write(alive.initActivity());
     });
-    if (reply) (void)take(*reply, true);  // an unreadable one is as good as none
+    if (reply) (void)take(*reply, true);  // an unreadable reply is ignored
   }
 }
 

@@ -1,6 +1,6 @@
-// This client's copy of the cluster map, and the beat that keeps the session alive. The map is only
-// a hint here: every data request carries the placement group's epoch, and an OSD with a newer one
-// refuses it. One reactor thread; `session` and `stop` outlive it.
+// This client's copy of the cluster map, and the keepalives of its session. The map is only a hint
+// here: every data request carries the placement group's epoch, and an OSD with a newer one refuses
+// it. One reactor thread; `session` and `stop` outlive it.
 #pragma once
 
 #include <functional>
@@ -26,20 +26,20 @@ class MapCache {
 
   // Never null; empty, with epoch 0, before the first fetch. Immutable: keep it across waits.
   [[nodiscard]] const std::shared_ptr<const ClusterMap>& map() const { return map_; }
-  // Asks the MDS once for a map newer than ours; calls at the same time share one question.
+  // Asks the MDS once for a newer map. Concurrent calls share one request.
   Task<Result<void>> refresh();
   // The same without waiting.
   void poke();
-  // The MDS says that there is epoch `epoch`.
+  // The MDS has announced a map with this epoch.
   void announced(MapEpoch epoch);
   // Fires when the map has changed, and when the client stops.
   [[nodiscard]] Pulse& news() { return news_; }
-  // For how long what the MDS granted stands, from the moment an answered request was sent. Zero
-  // until the MDS has said it.
+  // The lease period, counted from the send time of a request that got a reply. Zero until the MDS
+  // has reported it.
   [[nodiscard]] Duration lease() const { return lease_; }
-  // What the MDS said last: whether the pool has little room left.
+  // Whether the pool is low on space, according to the MDS's latest reply.
   [[nodiscard]] bool nearlyFull(PoolId pool) const { return nearlyFull_.contains(pool); }
-  // Likewise: whether the space of deleted files is still to be given back.
+  // Likewise: whether space of deleted files is still being freed.
   [[nodiscard]] bool freeing() const { return freeing_; }
   // The time of day at the MDS, a little behind it. 0 if the MDS does not tell it.
   [[nodiscard]] int64_t mdsTimeNs() const {
@@ -47,7 +47,7 @@ class MapCache {
   }
   // Asked before each keepalive: which OSDs this client does not reach, and why.
   std::function<std::map<OsdId, std::string>()> unreached;
-  // What each keepalive says of this mount. Set before keepAlive().
+  // The statistics of this mount for each keepalive. Set before keepAlive().
   std::function<Activity()> activity;
   // Sends keepalives until `stop` is set.
   Task<void> keepAlive();
@@ -62,7 +62,7 @@ class MapCache {
   const std::function<void(const ClusterMap&)> onChanged_;
   std::shared_ptr<const ClusterMap> map_;
   AsyncMutex fetching_;
-  uint64_t fetches_ = 0;  // that have ended
+  uint64_t fetches_ = 0;  // completed fetches
   bool poked_ = false;
   Duration lease_{};
   std::set<PoolId> nearlyFull_;

@@ -1,4 +1,4 @@
-// MDS answers to the client's values. May throw kj::Exception: call inside decode().
+// Converts MDS replies to the client's types. May throw kj::Exception: call inside decode().
 #pragma once
 
 #include "client/core/mds_ops.h"

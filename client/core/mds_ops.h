@@ -1,6 +1,5 @@
-// The MDS's operations as functions: plain values in, plain values out. Failures that may pass are
-// waited out by the session; mutations are executed exactly once and are durable when they
-// complete. One reactor thread.
+// The MDS's operations as functions on plain values. The session retries transient failures.
+// Mutations are executed exactly once and are durable when they complete. One reactor thread.
 #pragma once
 
 #include <string>
@@ -18,7 +17,7 @@ namespace cairn::client {
 // Chunks that exist in [first, first + count) of a file.
 struct ChunkList {
   std::vector<std::pair<uint32_t, ChunkAddr>> chunks;  // (index, address), ascending
-  std::vector<ChunkAddr> spares;                       // of those that are frozen, if asked for
+  std::vector<ChunkAddr> spares;                       // for the frozen chunks, if requested
 };
 
 struct ServerEntry {
@@ -35,7 +34,7 @@ struct MakeRequest {
   uint32_t mode = 0, uid = 0, gid = 0, umask = 0;
   uint64_t rdev = 0;
   std::string target;    // symlinks
-  bool open = false;     // regular files: and the session has it open afterwards
+  bool open = false;     // regular files: also open it in this session
   bool unnamed = false;  // O_TMPFILE: in no directory
   Caller caller = {};
 };
@@ -44,14 +43,14 @@ struct CommitRequest {
   InodeId ino;
   uint64_t size = 0;  // the file grows to it
   std::optional<int64_t> mtimeNs = {};
-  // At most kMaxChunksPerCall, in which data is stored now (mds.capnp, CommitWrite).
+  // Chunks that have received data, at most kMaxChunksPerCall (mds.capnp, CommitWrite).
   std::vector<std::pair<uint32_t, ChunkId>> written = {};
-  // At most kMaxChunksPerCall, that take the places of frozen ones.
+  // Chunks that replace frozen ones, at most kMaxChunksPerCall.
   std::vector<std::pair<uint32_t, ChunkAddr>> replaced = {};
-  bool clearSuid = false;  // S_ISUID and S_ISGID go, as Writing::clearSuid says
+  bool clearSuid = false;  // clear S_ISUID and S_ISGID, see Writing::clearSuid
   bool sparse = false;     // see mds.capnp
   std::optional<uint64_t> blocks = {};
-  bool dropCapability = false;  // security.capability goes
+  bool dropCapability = false;  // remove security.capability
   std::vector<Caller> writers = {};
 };
 
@@ -68,7 +67,7 @@ struct AccessTime {
 
 struct ServerPage {
   DirPage page;
-  std::vector<ServerAttr> attrs;  // plus: of its entries, as the MDS has them
+  std::vector<ServerAttr> attrs;  // with `plus`: the entries' attributes at the MDS
   Attr directory;                 // number, type and times
 };
 
@@ -87,14 +86,15 @@ class MdsOps {
   // These two answer from names() if they can.
   Task<Result<ServerAttr>> lookup(InodeId parent, std::string name);
   Task<Result<ServerAttr>> getattr(InodeId ino);
-  // `holder`, with a size: see below. Also with `heldNs`, see mds.capnp.
+  // A change of size needs `holder` (see removeChunks). So does one with `heldNs` (see mds.capnp).
   Task<Result<ServerAttr>> setattr(InodeId ino, AttrChange change, SessionId holder = {},
                                    int64_t heldNs = 0);
   Task<Result<ServerEntry>> make(MakeRequest what);
   // `only`: see Session::mutate.
   Task<Result<ServerAttr>> link(InodeId ino, InodeId parent, std::string name, Caller caller,
                                 std::optional<SessionId> only = {});
-  // With `keep` they give the inode that has no name now and lives until it is released, if any.
+  // With `keep`, these return the inode that lost its last name, if any. It lives until it is
+  // released.
   Task<Result<InodeId>> remove(InodeId parent, std::string name, bool directory, bool keep,
                                Caller caller, std::optional<SessionId> only = {});
   Task<Result<InodeId>> rename(InodeId parent, std::string name, InodeId newParent,
@@ -111,36 +111,36 @@ class MdsOps {
   // Succeeds also with an MDS that has no audit trail.
   Task<Result<void>> audit(Filesystem::Audited what, InodeId ino, std::string path, Caller caller);
 
-  // `write`: it will be written, so that a write lease is welcome.
+  // `write`: the file will be written, so the MDS may grant a write lease.
   Task<Result<ServerEntry>> open(InodeId ino, bool write);
-  // Waits until nobody is in the way of the lease; the answer grants it.
+  // Waits until no other session has a conflicting lease. The reply grants the lease.
   Task<Result<ServerEntry>> lease(InodeId ino, bool write);
   Task<Result<void>> returnLeases(std::vector<LeaseReturn> leases);
   Task<Result<void>> release(std::vector<InodeId> inodes);
-  // Locks or unlocks. `gone`, with an unlock: so is the owner, and what it has asked for is not to
-  // be done. `begin` is called for each attempt and gives the number under which it waits;
-  // 0: it does not. `givenUp`, `early`: see Session::query.
+  // Locks or unlocks. `gone`, with an unlock: the owner is gone, so its outstanding requests are
+  // canceled. `begin` is called for each attempt and returns the id of the wait, or 0 if the
+  // request must not wait. `givenUp`, `early`: see Session::query.
   Task<Result<LockAnswer>> lock(HeldLock what, bool gone, std::function<uint64_t()> begin,
                                 std::function<bool()> givenUp, Event* early);
-  // What is in the way; type kNone: nothing.
+  // Returns a conflicting lock, or type kNone.
   Task<Result<LockPiece>> testLock(HeldLock what);
-  // Tried once, or until it is answered.
+  // Retried until the MDS replies, unless `once`.
   Task<Result<void>> cancelLock(uint64_t id, bool once);
-  // What is held on the inode stands, but for what was unlocked before.
+  // Answers a probe: confirms this mount's locks on the inode, except those unlocked before.
   Task<Result<void>> lockProbed(InodeId ino, uint64_t serial);
   // At most kMaxChunksPerCall.
   Task<Result<ChunkList>> chunks(InodeId ino, uint32_t first, uint32_t count);
-  // These say what is true under the write lease that the session `holder` had when the operation
-  // began: see Session::mutate.
+  // These are valid only under the write lease that session `holder` had when the operation began;
+  // see Session::mutate.
   Task<Result<ServerAttr>> removeChunks(InodeId ino, uint32_t first, uint32_t count,
                                         SessionId holder);
   Task<Result<ServerAttr>> commitWrite(CommitRequest what, SessionId holder);
   Task<Result<ServerAttr>> tailCleaned(InodeId ino, uint64_t size, SessionId holder);
-  // At most kMaxChunksPerCall. `near`: chunks to whose groups the new ones should go, from the
-  // first on (mds.capnp, Chunks). `own`: frozen ones get a spare.
+  // At most kMaxChunksPerCall. The i-th chunk should go to the group of `near[i]` (mds.capnp,
+  // Chunks). `own`: frozen chunks get a spare.
   Task<Result<ChunkList>> allocChunks(InodeId ino, uint32_t first, uint32_t count, SessionId holder,
                                       std::vector<ChunkId> near = {}, bool own = false);
-  // Those that have another time of last access now, ascending.
+  // Returns the inodes whose atime at the MDS differs from the one sent, in ascending order.
   Task<Result<std::vector<InodeId>>> accessed(const std::vector<AccessTime>& accesses, bool always);
 
  private:

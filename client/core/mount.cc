@@ -6,7 +6,7 @@
 namespace cairn::client {
 
 namespace {
-// Pages that the kernel drops: 4 GiB a second were measured on a busy machine.
+// The assumed rate at which the kernel drops pages. 4 GiB/s was measured on a busy machine.
 constexpr uint64_t kDropBytesPerSec = kGiB;
 }  // namespace
 
@@ -145,7 +145,7 @@ Task<Result<void>> Mount::start() {
   const bool later = !opened && opened.error().code == Errc::kIo && options_.connectsLater;
   if (!opened && !later) {
     co_await abandon();
-    // The patience of the start is over: what it waited for is the message.
+    // The connect timeout has passed; the message names the cause.
     if (opened.error().code == Errc::kIo)
       co_return fail(Errc::kUnavailable, opened.error().message);
     co_return opened;
@@ -188,7 +188,7 @@ Activity Mount::activity() const {
   return a;
 }
 
-// After the answers that came before it on the connection: those are on their way to whoever asked.
+// Yields first, so that replies that preceded the recall on the connection are processed before it.
 Task<void> Mount::answerRecall(InodeId ino, uint64_t serial, bool toRead) {
   co_await yield(env_.reactor);
   if (!toRead) access_.hurry(ino);
@@ -202,30 +202,30 @@ Task<void> Mount::closesHeard(InodeId ino) {
 
 Task<void> Mount::answerProbe(InodeId ino, uint64_t serial) {
   co_await closesHeard(ino);
-  (void)co_await mds_.lockProbed(ino, serial);  // fails with the session, whose locks go
+  (void)co_await mds_.lockProbed(ino, serial);  // fails if the session ends, with its locks
 }
 
-// In their turn, like recalls.
+// Yields to keep the message order, like answerRecall().
 Task<void> Mount::noteAccesses(std::vector<InodeId> inodes) {
   co_await yield(env_.reactor);
   access_.readElsewhere(inodes);
 }
 
 void Mount::doubtAccess(InodeId ino) {
-  // The kernel is not told: what it has of the inode it keeps for seconds (mayCache), and an
-  // invalidation has a price (edge.h).
+  // The kernel is not notified: its attributes expire within seconds (mayCache), and an
+  // invalidation has side effects (edge.h).
   if (auto file = files_.find(ino)) file->doubtAccess();
   mds_.names().doubtAttr(ino);
 }
 
 Task<void> Mount::sendReturns(std::vector<LeaseReturn> leases) {
-  (void)co_await mds_.returnLeases(std::move(leases));  // fails with the session, which ends them
+  (void)co_await mds_.returnLeases(std::move(leases));  // fails if the session and leases end
 }
 
 Task<void> Mount::forget(InodeId ino) {
   if (!onForget) co_return;
   auto file = files_.find(ino);
-  // Pages of a file that is closed are judged when it is opened again.
+  // The pages of a closed file are validated at its next open.
   const bool open = file && file->opens != 0;
   const Cached of = !open ? Cached::kAttributes : file->told() ? Cached::kPages : Cached::kUntold;
   const uint64_t losses = open ? file->forgetPages() : 0;
@@ -233,14 +233,15 @@ Task<void> Mount::forget(InodeId ino) {
   if (open) file->pagesDropped(losses);
 }
 
-// From the end of our leases on the MDS keeps others waiting for a quarter of that time. What the
-// kernel may not drop in it goes before, and then what has come back meanwhile.
+// After our leases lapse, the MDS holds other clients back for a quarter of the lease period.
+// Returns true if the kernel may need longer to drop its pages. They are then dropped early, and
+// those cached again are dropped at the lapse.
 bool Mount::muchToForget() const {
   const auto spareMs = static_cast<uint64_t>(maps_.lease() / 4 / Duration(1ms));
   return files_.shownBytes() > kDropBytesPerSec / 1000 * spareMs;
 }
 
-// A file that is mapped is open.
+// Covers all mappings, because a mapped file is open.
 void Mount::leasesLapsed() {
   env_.log.info("the MDS is not heard: what the kernel has of open files is dropped");
   budget_.wake();

@@ -90,7 +90,7 @@ class Mount final : public Filesystem {
   Task<void> shutDown();
   [[nodiscard]] Result<void> unflushed() const;
   [[nodiscard]] Activity activity() const;
-  // What an answer said of an inode, as this mount shows it.
+  // Applies a reply, and returns the attributes as this mount shows them.
   Attr see(const ServerAttr& a) { return access_.shown(files_.see(a)); }
   Task<Result<Attr>> make(MakeRequest what);
   bool hasNoXattrs(InodeId ino);
@@ -99,13 +99,13 @@ class Mount final : public Filesystem {
   Task<Result<void>> sendHeld(InodeId ino);
   Task<Result<void>> storeReplacement(InodeId parent, std::string name, InodeId newParent,
                                       std::string newName);
-  // A change that touches inodes which its answer does not tell of.
+  // Runs a change whose reply does not list all affected inodes.
   Task<Result<void>> changeNames(Task<Result<void>> change);
   Task<Result<void>> dropName(Task<Result<InodeId>> change);
   Task<void> noteAccesses(std::vector<InodeId> inodes);
   void doubtAccess(InodeId ino);
   Task<void> answerRecall(InodeId ino, uint64_t serial, bool toRead);
-  // Locks that go with closes which are over are unlocked.
+  // Waits until the locks of all completed closes are unlocked.
   Task<void> closesHeard(InodeId ino);
   Task<void> answerProbe(InodeId ino, uint64_t serial);
   Task<void> sendReturns(std::vector<LeaseReturn> leases);

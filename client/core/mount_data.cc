@@ -9,7 +9,7 @@
 namespace cairn::client {
 
 namespace {
-// create() without O_EXCL may lose the name to others in both of its steps.
+// create() without O_EXCL can lose a race for the name in both of its steps.
 constexpr int kCreateTries = 8;
 
 // A new file that is open from the start.
@@ -60,8 +60,8 @@ Task<Result<Filesystem::Opened>> Mount::create(InodeId parent, std::string name,
     auto there = co_await mds_.lookup(parent, what.name);
     if (there) {
       files_.see(*there);
-      // Nobody has checked whether the caller may open what others have made there, and what is no
-      // file is not opened here. The kernel takes ESTALE for a reason to look again.
+      // Another client created the name. The caller's permission to open it is unchecked, and only
+      // regular files are opened here. ESTALE makes the kernel repeat the lookup.
       if (maker.uid != 0 || !S_ISREG(there->mode)) co_return fail(Errc::kStale);
       co_return co_await open(there->ino, flags, false, maker.caller);
     }
@@ -89,7 +89,7 @@ Task<Result<Filesystem::Opened>> Mount::createNew(MakeRequest what, int flags) {
   Opened opened = files_.adopt(*entry, flags);
   opened.handle->opener = std::move(caller);
   if (connections != session_.connections()) {
-    // A reclaim in between did not name the new inode: say that it is open.
+    // A reclaim meanwhile did not list the new inode, so open it again.
     auto again = co_await mds_.open(entry->attr.ino, true);
     if (!again) {
       files_.release(*opened.handle);
@@ -190,7 +190,7 @@ Task<Result<void>> Mount::sync() {
 
 Task<void> Mount::release(std::shared_ptr<Handle> h) {
   OpGate::Pass pass(gate_);
-  if (!pass.admitted()) co_return;  // the session goes as a whole
+  if (!pass.admitted()) co_return;  // the end of the session releases everything
   co_await locks_.released(h);
   files_.release(*h);
 }

@@ -1,5 +1,5 @@
-// Names and attributes: the MDS does the work; what this client has not flushed yet is added to
-// what it says.
+// Names and attributes. The MDS does the work; its replies are merged with this client's unflushed
+// changes.
 #include <fcntl.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
@@ -11,7 +11,7 @@
 namespace cairn::client {
 
 namespace {
-// What is learned of an inode while it is being changed may be of before or after.
+// Changes the inode's stamp before and after a mutation: a reply in between may show either state.
 class Changing {
  public:
   Changing(LeaseTable& leases, InodeId ino) : leases_(leases), ino_(ino) { leases_.changed(ino_); }
@@ -68,8 +68,8 @@ Task<Result<Attr>> Mount::getattr(InodeId ino, bool toRead) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   auto file = files_.find(ino);
-  // A write(2) on this machine may put its bytes into a page before it is read: under the lease
-  // they may be seen.
+  // A local write(2) may put its bytes into a page before this read gets to it. They may be seen
+  // only under the write lease.
   if (toRead && file && file->mapped()) {
     CO_TRY(co_await file->holdToMap());
   }
@@ -83,7 +83,7 @@ Task<Result<Attr>> Mount::getattr(InodeId ino, bool toRead) {
   co_return access_.shown(file->attr());
 }
 
-// Whatever is learned between its beginning and its end may be of before or after.
+// A reply that arrives during the change may show the state before or after it.
 Task<Result<void>> Mount::changeNames(Task<Result<void>> change) {
   ++core_.nameChanges;
   auto done = co_await std::move(change);
@@ -91,7 +91,7 @@ Task<Result<void>> Mount::changeNames(Task<Result<void>> change) {
   co_return done;
 }
 
-// What loses its last name, and the cache above has, stays until it is forgotten there.
+// An inode that loses its last name is kept until the kernel forgets it.
 Task<Result<void>> Mount::dropName(Task<Result<InodeId>> change) {
   ++core_.nameChanges;
   auto kept = co_await std::move(change);
@@ -255,8 +255,8 @@ Task<Result<DirPage>> Mount::readdir(InodeId dir, uint64_t cookie, uint32_t limi
   co_return std::move(out);
 }
 
-// Asked of nearly every inode that is used (access control lists, security.capability), and nearly
-// none has any.
+// The kernel asks for xattrs (ACLs, security.capability) of nearly every inode in use, and hardly
+// any inode has one.
 bool Mount::hasNoXattrs(InodeId ino) {
   const auto use = leases_.tryUse(ino, LeaseMode::kRead);
   return use && leases_.bare(ino);
@@ -265,7 +265,7 @@ bool Mount::hasNoXattrs(InodeId ino) {
 Task<Result<std::string>> Mount::getxattr(InodeId ino, std::string name) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
-  // The kernel keeps access control lists, also that there is none, until it is told.
+  // The kernel caches an ACL, or its absence, until the inode is invalidated.
   if (auto file = files_.find(ino); file && name.starts_with("system.posix_acl_"))
     file->attrsKept();
   if (hasNoXattrs(ino)) co_return fail(Errc::kNoAttribute);

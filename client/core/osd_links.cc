@@ -7,7 +7,7 @@ namespace cairn::client {
 namespace {
 // An OSD answers pings while it works, so that this is the time it takes to notice a dead host.
 constexpr Duration kSilence = 3s;
-// The MDS calls a dead OSD down much sooner.
+// The MDS marks a dead OSD as down much sooner.
 constexpr Duration kUnreached = 10s;
 constexpr Duration kRemembered = 1min;
 }  // namespace

@@ -1,5 +1,5 @@
-// One connection to each OSD that was talked to, at the address that the map gives. One reactor
-// thread; close() before destruction.
+// One connection to each OSD in use, at its address in the map. One reactor thread; close() before
+// destruction.
 #pragma once
 
 #include <map>
@@ -19,16 +19,17 @@ class OsdLinks {
   OsdLinks(const OsdLinks&) = delete;
   OsdLinks& operator=(const OsdLinks&) = delete;
 
-  // Whom the OSDs see. A change drops all connections: what is in flight is repeated under the new
-  // name.
+  // Sets the identity presented to the OSDs. A change drops all connections; requests in flight are
+  // retried under the new identity.
   void identify(Uuid cluster, uint64_t session);
-  // kUnavailable when the address of the entry is not one.
+  // Errors: kUnavailable if the entry's address is invalid.
   Result<std::shared_ptr<RpcClient>> to(const OsdEntry& osd);
-  // What came of a call to the OSD. One that is not reached for long is logged.
+  // Records the outcome of a call. An OSD that stays unreachable for long is logged.
   void note(const OsdEntry& osd, const Result<InMessage>& outcome);
   // OSDs that have not been reached for long, and why. An OSD without requests is forgotten.
   [[nodiscard]] std::map<OsdId, std::string> unreached() const;
-  // Lets go of OSDs that the map says are down: whoever waits for one looks for its successor.
+  // Disconnects from OSDs that the map marks as down, so that waiting requests look for the new
+  // primary.
   void follow(const ClusterMap& map);
   Task<void> close();
 

@@ -1,13 +1,13 @@
-// A read or write of the cache above that keeps pages locked until it is answered, from its start
-// to its end. Whoever drops the file's pages goes around it while it waits for a lease, and also
-// when the leases have lapsed since it began: then it may be a long time until a server answers,
-// and what it leaves in its pages is not true any more. A read looks again before it fills its
-// pages; what a write leaves there is dropped when it has ended.
+// Tracks a kernel read or write that keeps pages locked until the reply. A drop of the file's pages
+// skips these pages while the request waits for a lease. It also skips them if the leases have
+// lapsed since the request began: a server may then take long to reply, and the request would leave
+// stale data in its pages. After a lapse, a read is repeated before it fills its pages, and a
+// write's pages are dropped when it ends.
 //
-// What a write brings can be read in its pages from the start, on this machine. It is not to be
-// while the write waits for its lease: another mount may still read, and say, what was there before
-// (File::writesAdmitted). And what it has put there may be dropped meanwhile, and read anew as it
-// was before: hence the pages of a write that had to wait are dropped when it has ended.
+// A write's data is in the local page cache from the start. It must stay invisible while the write
+// waits for its lease, because another mount may still serve the old data (File::writesAdmitted).
+// The pages may also be dropped during the wait and refilled with old data. So the pages of a write
+// that had to wait are dropped when it ends.
 #pragma once
 
 #include "client/core/file.h"
@@ -16,7 +16,7 @@ namespace cairn::client {
 
 class File::PageRequest {
  public:
-  // Without pages it is none.
+  // Does nothing if the range is empty.
   PageRequest(File& file, Filesystem::PageWait pages)
       : file_(file), pages_(pages), lapses_(file.core_.leases.lapses()) {
     if (any()) at_ = file.pageRequests_.insert(file.pageRequests_.end(), this);
@@ -37,13 +37,13 @@ class File::PageRequest {
   [[nodiscard]] const Filesystem::PageWait& pages() const { return pages_; }
   [[nodiscard]] bool inTheWay() const { return waits_ || lapsed(); }
   [[nodiscard]] bool isWaitingWrite() const { return waits_ && pages_.write; }
-  // Since it began, or began anew.
+  // Whether the leases have lapsed since the start or the last beginAnew().
   [[nodiscard]] bool lapsed() const { return any() && lapses_ != file_.core_.leases.lapses(); }
-  // What the write brought lies elsewhere than in its pages.
+  // The data was written at another offset than that of its pages.
   void misplaced() { misplaced_ = true; }
   void beginAnew() { lapses_ = file_.core_.leases.lapses(); }
 
-  // It waits for a lease. `request` may be null.
+  // Marks the request as waiting for a lease. `request` may be null.
   class Waiting {
    public:
     explicit Waiting(PageRequest* request)

@@ -1,5 +1,5 @@
-// What one handle's reads look like, and so what to read before it is asked for. Pure. Reads of a
-// sequential reader may arrive somewhat out of order: the kernel sends several at once.
+// Detects the read pattern of one handle and plans read-ahead. Pure. Reads of a sequential reader
+// may arrive somewhat out of order: the kernel sends several at once.
 #pragma once
 
 #include <cstdint>

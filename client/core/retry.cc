@@ -9,7 +9,7 @@ namespace cairn::client {
 namespace {
 constexpr Duration kFirstPause = 20ms;
 constexpr Duration kLongestPause = 1s;
-// A stall of this length deserves a line in the log: the application sees nothing but slowness.
+// A stall of this length is logged, because the application sees only slowness.
 constexpr Duration kTellAfter = 5s;
 }  // namespace
 

@@ -1,6 +1,6 @@
-// The waiting between the attempts of one operation: 20 ms, doubled up to 1 s, with jitter so that
-// clients that lost the same daemon do not come back at the same instant. One reactor thread; lives
-// in the frame of the operation that it serves.
+// Backoff between the attempts of one operation: 20 ms, doubling up to 1 s. Jitter keeps clients
+// that lost the same daemon from returning at the same instant. One reactor thread; lives in the
+// operation's coroutine frame.
 #pragma once
 
 #include "common/base/env.h"
@@ -20,7 +20,7 @@ class Retry {
   // once patience is over. `early`, when set, ends the wait sooner; its owner sets it also when
   // stopping.
   Task<Result<void>> pause(Error why, Event* early = nullptr);
-  // How long the next attempt may take: `usual`, or what is left of the patience.
+  // The timeout of the next attempt: `usual`, or the remaining patience if that is shorter.
   [[nodiscard]] Duration limit(Duration usual) const;
 
  private:

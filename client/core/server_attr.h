@@ -8,12 +8,12 @@
 
 namespace cairn::client {
 
-// What the MDS says of an inode: what stat(2) shows and what the data path needs.
+// The attributes of stat(2), plus those that the data path needs.
 struct ServerAttr : Attr {
   uint32_t chunkCount = 0;
   bool tailUnclean = false;            // see types.capnp
   uint64_t changeVersion = 0;          // grows with every change of the inode
-  LeaseMode lease = LeaseMode::kNone;  // what the session holds from this answer on
+  LeaseMode lease = LeaseMode::kNone;  // the lease that the session holds from this reply on
   uint64_t leaseSerial = 0;
   bool bare = false;  // no extended attributes, no access control list
   // See types.capnp.

@@ -9,28 +9,28 @@
 namespace cairn::client {
 
 namespace {
-// One attempt. Silence is noticed sooner (RpcClient::Options::silenceTimeout); this bounds a peer
-// that answers others but not us.
+// The timeout of one attempt. A silent peer is noticed sooner (RpcClient::Options::silenceTimeout);
+// this covers a peer that answers other requests but not this one.
 constexpr Duration kAttemptTimeout = 15s;
 constexpr Duration kReclaimTimeout = 5s;
 constexpr size_t kReclaimBatch = 60'000;  // inodes in one message
-constexpr size_t kLockBatch = 8'000;      // locks; both together stay below its limit
+constexpr size_t kLockBatch = 8'000;      // locks; both batches together fit into one message
 constexpr Duration kEndTimeout = 3s;
-// A garbled answer breaks the connection and is asked for again, but not for ever.
+// A garbled reply breaks the connection. The request is retried at most this many times.
 constexpr int kMaxGarbled = 5;
-// Answered mutations behind one that is not are acknowledged in ranges. Not in short ones: those
-// lie between mutations that are on their way together, and are soon part of a longer one.
+// Completed mutations that follow an outstanding one are acknowledged in ranges. Short ranges are
+// left out: they lie between concurrent mutations and soon merge into longer ones.
 constexpr size_t kMaxRanges = 64;
 constexpr uint64_t kShortestRange = 32;
 
 bool worthRepeating(const Error& error, int& garbled) {
   if (error.retryable()) return true;
-  // Its end is shutting down, not ours: the caller checks `stop`.
+  // The peer is shutting down. The caller checks `stop` for our own shutdown.
   if (error.code == Errc::kCanceled) return true;
   return error.code == Errc::kBadMessage && ++garbled <= kMaxGarbled;
 }
 
-// Answers that say that nothing was done.
+// Errors that guarantee that the request was not executed.
 bool refused(const Error& error) {
   return error.code == Errc::kNotLeader || error.code == Errc::kBusyTryLater ||
          error.code == Errc::kSessionExpired;
@@ -83,7 +83,7 @@ Task<Result<void>> Session::reclaim(RpcClient& client) {
     auto request = message.body<schema::MdsRequest>();
     request.setSession(id_.value);
     auto reclaim = request.initReclaim();
-    // The part of each list that lies in [told, end) when they are put in a row.
+    // Send the range [told, end) of the concatenated lists.
     const size_t end = std::min(all, told + kReclaimBatch);
     size_t at = 0;
     auto part = [&](const std::vector<InodeId>& list, auto init) {
@@ -96,7 +96,8 @@ Task<Result<void>> Session::reclaim(RpcClient& client) {
     part(held.open, [&](uint32_t n) { return reclaim.initOpen(n); });
     part(held.read, [&](uint32_t n) { return reclaim.initRead(n); });
     part(held.write, [&](uint32_t n) { return reclaim.initWrite(n); });
-    // Locks take more room: they come by fewer, with the last inodes and behind them.
+    // Locks are larger, so they go in smaller batches, starting in the message with the last
+    // inodes.
     const size_t locks = end < all ? 0 : std::min(kLockBatch, held.locks.size() - locksTold);
     auto list = reclaim.initLocks(static_cast<uint32_t>(locks));
     for (uint32_t i = 0; i < locks; ++i) writeLock(held.locks[locksTold++], list[i]);
@@ -137,8 +138,8 @@ Task<Result<InMessage>> Session::attempt(const Fill& fill, SessionId session, ui
     hooks_.onAnswered(sentAt);
   }
   if (!reply) {
-    // The request may still be on its way: over the connection that replaces this one it cannot be
-    // overtaken by its own repetition (see Hello.peer in rpc.capnp).
+    // The request may still be in flight. Reconnect, so that the retry cannot overtake it (see
+    // Hello.peer in rpc.capnp).
     if (reply.error().code == Errc::kTimeout) members_[asked]->disconnect();
     Errc code = reply.error().code;
     if ((reply.error().retryable() && code != Errc::kBusyTryLater) || code == Errc::kCanceled) {
@@ -148,12 +149,12 @@ Task<Result<InMessage>> Session::attempt(const Fill& fill, SessionId session, ui
   co_return reply;
 }
 
-// So that the MDS can forget its answers, of which it keeps a limited number.
+// Acknowledges replies so that the MDS can discard them; it stores only a limited number.
 void Session::acknowledge(schema::MdsRequest::Builder request) const {
   request.setAckedBelow(unanswered_.empty() ? nextSeq_ : *unanswered_.begin());
   std::vector<std::pair<uint64_t, uint64_t>> ranges;
   uint64_t end = nextSeq_;
-  // From the last one back: the MDS was told of the others before, and remembers.
+  // Newest first: the MDS remembers the older ranges from earlier requests.
   for (auto it = unanswered_.rbegin(); it != unanswered_.rend(); ++it) {
     if (end - *it > kShortestRange) ranges.emplace_back(*it + 1, end);
     if (ranges.size() == kMaxRanges) break;
@@ -197,7 +198,7 @@ Task<Result<InMessage>> Session::query(Fill fill, std::function<bool()> givenUp,
 Task<Result<InMessage>> Session::mutate(Fill fill, Repeat repeat, std::optional<SessionId> only) {
   Retry retry(env_, stop_, options_.requestTimeout, "mds");
   int garbled = 0;
-  SessionId session;  // in which `seq` counts
+  SessionId session;  // the session that `seq` belongs to
   uint64_t seq = 0;
   bool mayHaveHappened = false;
   Result<InMessage> outcome = fail(Errc::kCanceled, "unmounting");
@@ -223,8 +224,8 @@ Task<Result<InMessage>> Session::mutate(Fill fill, Repeat repeat, std::optional<
       seq = nextSeq_++;
       unanswered_.insert(seq);
     }
-    // Others may have done something since that it must not undo. (What a lease's holder sends they
-    // wait for.)
+    // A killed caller's mutation must not undo later changes by others. (A lease holder's mutation
+    // cannot, because others wait for it.)
     const bool gone = !only && co_await unwanted();
     if (gone && !mayHaveHappened) {
       outcome = fail(Errc::kCanceled, "who asked for it was killed");
@@ -284,8 +285,8 @@ Task<Result<void>> Session::renew(SessionId expired, Duration patience) {
 Task<Result<void>> Session::openNew(Duration patience) {
   Retry retry(env_, stop_, patience, "mds");
   int garbled = 0;
-  // Not protected by a sequence number: should an answer be lost, the MDS is left with a session
-  // that nobody uses, and ends it.
+  // This request has no sequence number. If a reply is lost, the MDS is left with an unused
+  // session, which it later ends.
   Fill fill = [this](schema::MdsRequest::Builder request) {
     auto open = request.initMutate().initSessionOpen();
     open.setMount(info_.mountPoint);

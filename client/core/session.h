@@ -1,16 +1,15 @@
-// This mount's session with the MDS: who we are, which member answers, and the guarantee that every
-// mutation is executed exactly once.
+// This mount's session with the MDS. Keeps the session id, tracks which MDS member replies, and
+// ensures that every mutation is executed exactly once.
 //
-// Mutations carry a sequence number and are repeated with the same one, over as many connections as
-// it takes, until they are answered; the MDS answers a repetition with the first answer. Queries
-// are simply repeated. After a connection was made again, the MDS is told which inodes are open
-// ("reclaim") before anything else is sent.
+// A mutation carries a sequence number and is retried with the same number, across reconnects,
+// until it gets a reply. The MDS answers a duplicate with the original reply. Queries are simply
+// retried. After a reconnect, the first request is the reclaim, which lists the open inodes.
 //
-// If the MDS says that the session has expired, the hooks are told (unflushed data is lost, see
-// Errc::kSessionExpired), a new session is opened, and operations go on in it. A mutation whose
-// fate in the old session is unknown fails with kIo, unless it may be repeated harmlessly. One that
-// a lease allowed belongs to the session that had it, and is not sent in another: somebody else may
-// have changed the inode since, also if this mount has the lease again.
+// If the MDS reports that the session has expired, the hooks are called (unflushed data is lost,
+// see Errc::kSessionExpired), and operations continue in a new session. A mutation whose outcome in
+// the old session is unknown fails with kIo, unless repeating it is harmless. A mutation that needs
+// a lease is sent only in the session that had the lease: another client may have changed the inode
+// since, even if this mount has the lease again.
 //
 // One reactor thread. `env`, `options` and `stop` outlive the session; close() before destruction.
 #pragma once
@@ -30,7 +29,7 @@
 
 namespace cairn::client {
 
-// Whether a mutation may be executed again in another session when it is unknown if it was.
+// Whether a mutation with an unknown outcome may be repeated in another session.
 enum class Repeat : uint8_t { kNever, kHarmless };
 
 class Session {
@@ -38,24 +37,25 @@ class Session {
   struct Holdings {
     std::vector<InodeId> open, read, write;  // open inodes, leases
     std::vector<HeldLock> locks;
-    uint64_t serial = 0;  // the greatest of a lease that was seen
+    uint64_t serial = 0;  // the highest lease serial seen
   };
   struct Hooks {
     // What this mount holds, for the reclaim.
     std::function<Holdings()> holdings;
-    // The MDS has taken it, and all those leases have this serial now.
+    // The MDS has accepted the reclaim; all listed leases have this serial.
     std::function<void(uint64_t serial)> onReclaimed;
-    // The old session is gone with its unflushed data. Called once for each, before the new one is
-    // opened.
+    // The session has expired, and its unflushed data is lost. Called once per session, before the
+    // new one is opened.
     std::function<void()> onExpired;
     // A new session is open.
     std::function<void(SessionId)> onOpened;
     // Pushed by the MDS.
     std::function<void(MapEpoch)> onMapChanged;
     std::function<void(InodeId, uint64_t serial, bool toRead)> onRecall;
-    // Called when the push is read: before answers that came with it, or after them, are.
+    // Called when the push is read. Replies that arrived with it may be processed earlier or later.
     std::function<void(uint64_t id, uint64_t serial)> onLockGranted;
-    // Others are about to be refused for locks of this mount on the inode, if they stand.
+    // The MDS asks whether this mount still holds its locks on the inode, before it refuses a
+    // conflicting request.
     std::function<void(InodeId, uint64_t serial)> onLockProbe;
     // Others have read inodes of which this mount holds leases.
     std::function<void(std::vector<InodeId>)> onAccessed;
@@ -74,18 +74,19 @@ class Session {
   // Opens the first session within `patience` (0 = wait for ever).
   Task<Result<void>> open(Duration patience);
   Task<Result<InMessage>> query(Fill fill);
-  // The same, but not repeated once `givenUp` says so: the error is that of the last attempt, after
-  // which the MDS is told all that this mount holds before it hears anything else. `early`, when
-  // set, ends the wait between attempts.
+  // The same, but stops retrying once `givenUp` returns true, and returns the last attempt's error.
+  // The MDS then gets a reclaim before any other request. Setting `early` ends the wait between
+  // attempts.
   Task<Result<InMessage>> query(Fill fill, std::function<bool()> givenUp, Event* early);
-  // `only`, for what only the holder of a lease may send: the session that had the lease. It is
-  // sent in no other. kLeaseLost: that one is over, and nothing was changed, or it may be done
-  // again. kCanceled also: who asked for it has given it up (task.h), and it was not done.
+  // `only`, for requests reserved for a lease holder: the session that had the lease. The request
+  // is sent in no other. Errors: kLeaseLost if that session has ended, and the mutation either was
+  // not applied or is safe to repeat; kCanceled also if the caller gave up (task.h) and the
+  // mutation was not applied.
   Task<Result<InMessage>> mutate(Fill fill, Repeat repeat,
                                  std::optional<SessionId> only = std::nullopt);
   // Tells the MDS that the session is over, if it can be reached soon. Nothing else is sent after.
   Task<void> end();
-  // Ends every call with kCanceled and waits until nothing runs here. `stop` is set.
+  // Ends every call with kCanceled and waits until nothing runs here. Requires: `stop` is set.
   Task<void> close();
 
   [[nodiscard]] SessionId id() const { return id_; }
