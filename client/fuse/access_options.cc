@@ -90,7 +90,7 @@ MountTableWatch::~MountTableWatch() {
 
 Task<void> MountTableWatch::run() {
   while (fd_ >= 0 && !id_.empty() && !ended_) {
-    // The table says "priority" once for each time that it has changed.
+    // The table signals POLLPRI once for each change.
     if (co_await reactor_.pollFd(fd_, POLLPRI) < 0 || ended_) co_return;
     auto mount = findMount([this](const MountLine& m) { return m.id == id_; });
     if (!mount || mount->options == options_) continue;

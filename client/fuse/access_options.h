@@ -1,7 +1,7 @@
-// Which reads change the time of last access: what mount options say, and the kernel's table of
-// mounts. The kernel leaves these times to who serves the file system (FUSE inodes are S_NOATIME),
-// and does not tell it when a remount changes the options: the table is watched for that. Options
-// of bind mounts are not seen: a request does not say which mount it came through.
+// Derives the atime policy from mount options and the kernel's mount table. The kernel leaves atime
+// to the FUSE server (FUSE inodes are S_NOATIME) and does not notify it of a remount, so the table
+// is watched. Options of bind mounts have no effect: a request does not say which mount it came
+// through.
 #pragma once
 
 #include <string>
@@ -16,13 +16,13 @@ namespace cairn::client {
 // The policy that flags of mount(2) ask for.
 AccessPolicy accessPolicyOf(unsigned long flags);
 
-// What the options of a mount in /proc/self/mountinfo ask for.
+// The policy that a mount's options in /proc/self/mountinfo ask for.
 AccessPolicy accessPolicyOf(std::string_view mountOptions);
 
 // Gives the mount at `directory` the options that libfuse cannot pass on. kPermission: not root.
 Result<void> setAccessOptions(const std::string& directory, AccessPolicy policy);
 
-// The mount option nosymfollow: likewise, and without it nothing is to be mounted.
+// The same for the option nosymfollow. If this fails, the mount must fail too.
 Result<void> followNoLinks(const std::string& directory);
 
 // Tells the file system when the options of its mount change. On the reactor's thread.
@@ -40,8 +40,8 @@ class MountTableWatch {
  private:
   UringReactor& reactor_;
   Filesystem& fs_;
-  std::string id_;       // of the mount, in the table; empty: it is not there
-  std::string options_;  // as they were last
+  std::string id_;       // the mount's id in the table; empty if not listed
+  std::string options_;  // as last seen
   int fd_ = -1;
   bool ended_ = false;
 };

@@ -1,6 +1,6 @@
-// Whose request it is, where a right depends on that. Where mounts can map the ids of users (Linux
-// 6.12), the kernel says them only with what is made; otherwise proc(5) is asked, while the process
-// waits for the answer.
+// The credentials behind a request, for permission decisions. With support for id-mapped mounts
+// (Linux 6.12), the kernel sends ids only in requests that create an inode. For other requests they
+// are read from proc(5) while the process waits for the reply.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,8 @@ class Asker {
       : uid_(fuse_req_ctx(request)->uid),
         gid_(fuse_req_ctx(request)->gid),
         pid_(fuse_req_ctx(request)->pid) {}
-  // Requests do not carry CAP_FSETID: root has it. An unknown process has no right.
+  // Requests do not carry CAP_FSETID, so root is assumed to have it. An unknown process has no
+  // privileges.
   [[nodiscard]] bool isRoot() const;
   [[nodiscard]] bool inGroup(uint32_t gid) const;
 

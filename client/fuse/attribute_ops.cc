@@ -84,7 +84,8 @@ void getattr(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
 
 void setattr(fuse_req_t r, fuse_ino_t ino, struct stat* st, int valid, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  // (Pages that are being dropped may wait for the answer, so it does not wait for them.)
+  // Ignore the truncation after a failed write. Do not wait for page drops, which may be waiting
+  // for this reply.
   if ((valid & FUSE_SET_ATTR_SIZE) != 0 && info != nullptr &&
       openFileOf(info).failed.explain(static_cast<uint32_t>(fuse_req_ctx(r)->pid),
                                       static_cast<uint64_t>(st->st_size), e.reactor.now()))
@@ -107,7 +108,7 @@ void setattr(fuse_req_t r, fuse_ino_t ino, struct stat* st, int valid, fuse_file
   e.run(r, "setattr", replyAttr(e, r, e.fs.setattr(InodeId(ino), c)));
 }
 
-// xattr(7): a name outside the namespaces is refused. Who may use which is checked by the kernel.
+// xattr(7): a name outside these namespaces is refused. The kernel checks access to each namespace.
 bool isXattrName(std::string_view name) {
   return name.starts_with("user.") || name.starts_with("trusted.") ||
          name.starts_with("security.") || name.starts_with("system.");
@@ -131,7 +132,8 @@ void listxattr(fuse_req_t r, fuse_ino_t ino, size_t size) {
   e.run(r, "listxattr", replyXattrNames(r, size, e.fs.listxattr(InodeId(ino))));
 }
 
-// Setting an access ACL is a chmod(2): setgid goes if its group is not the caller's.
+// Setting an access ACL acts like chmod(2): it clears setgid unless the caller is in the file's
+// group.
 Task<Result<void>> setAccessAcl(FuseEdge& edge, fuse_req_t request, InodeId ino, std::string name,
                                 std::string value, uint32_t flags) {
   auto attr = co_await edge.fs.getattr(ino);

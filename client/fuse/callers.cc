@@ -10,7 +10,7 @@ namespace cairn::client {
 
 namespace {
 
-// Nobody waits for the answer, or there is none.
+// False for requests that have no reply, or whose reply no process waits for.
 bool counts(uint32_t opcode) {
   switch (opcode) {
     case FUSE_FORGET:
@@ -26,7 +26,7 @@ bool counts(uint32_t opcode) {
   }
 }
 
-// What leaves files and names as they are. An open may truncate.
+// Requests that change no file and no name. OPEN is not one of them: it may truncate.
 bool onlyAsks(uint32_t opcode) {
   switch (opcode) {
     case FUSE_LOOKUP:

@@ -1,15 +1,15 @@
-// Who waits for which request. A process that is killed while a daemon is away must not stay until
-// that is back: Linux sends its request back only if nobody has taken it up, and waits for the
-// answer otherwise. So requests of processes that are being killed, or that end and only close
-// what they had open, are answered with EINTR, and their own answer is swallowed. They are told
-// that they were given up (FuseEdge::onGivenUp): what has not been done by then will not be, for
-// the process may have a successor by then, whose work it must not undo. It may be done already, as
-// with any machine that goes down between question and answer, but nobody is left who could tell
-// the difference.
+// Tracks which thread waits for which request, so that a process can be killed while a daemon is
+// unreachable. Linux cancels a request only if the FUSE server has not read it; otherwise the
+// process waits for the reply. So if a process is being killed, or is closing its files on exit,
+// its request gets EINTR and the real reply is discarded ("swallowed").
 //
-// Signals that leave the process alive do not count: nobody expects EINTR from unlink(2). A thread
-// that is gone does not either: what it has left under way, with io_submit(2) or by reading ahead,
-// is waited for by others.
+// The operation is notified (FuseEdge::onGivenUp) and makes no further change, which could undo the
+// work of a successor process. It may already have taken effect, as when a machine crashes between
+// request and reply, but the caller is not there to notice.
+//
+// Non-fatal signals are ignored: programs do not expect EINTR from unlink(2). A thread that has
+// already exited is ignored too: other threads wait for the io_submit(2) or read-ahead requests
+// that it left behind.
 // One reactor thread.
 #pragma once
 
@@ -30,24 +30,25 @@ class Callers {
  public:
   // A request as it was read from the kernel.
   void asked(std::span<const uint8_t> request, TimePoint now);
-  // An answer is about to be written. If it is to be swallowed: whether it was to change anything,
-  // and the files whose pages may then not be as the kernel believes (or zero); any attributes and
-  // names may not.
+  // Call swallowed() before writing a reply. It returns a value if the reply must be discarded.
+  // `changed`: the request was a mutation, so any attributes and names in the kernel may be stale.
+  // `files`: the files whose pages may be stale (or zero).
   struct Swallowed {
     bool changed = false;
     std::array<InodeId, 2> files;
   };
   [[nodiscard]] std::optional<Swallowed> swallowed(uint64_t unique);
-  // Requests since before `since` whose callers wait no longer, to be answered with EINTR now.
+  // Returns the requests older than `since` whose callers are dying. Reply to them with EINTR at
+  // once.
   [[nodiscard]] std::vector<uint64_t> abandoned(TimePoint since);
 
  private:
   struct Request {
     uint32_t thread = 0;
     uint32_t opcode = 0;
-    InodeId ino, target;  // what is asked about, and of a copy where it goes to
+    InodeId ino, target;  // the request's inode, and the target of a copy
     TimePoint at{};
-    bool given = false;  // the answer that nobody waited for: EINTR
+    bool given = false;  // EINTR was sent in place of the real reply
   };
   std::unordered_map<uint64_t, Request> requests_;  // by the kernel's number
 };

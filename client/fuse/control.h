@@ -1,12 +1,12 @@
-// What tools ask of a mount: ioctl(2) on any file or directory of it. Each has no argument.
+// Commands from tools to a mount: ioctl(2) on any of its files or directories, without an argument.
 #pragma once
 
 #include <sys/ioctl.h>
 
 namespace cairn::client {
 
-// Everything that was written through the mount is durable when it returns. ENOTTY: a mount of
-// before this was there, or not one of Cairn.
+// Makes everything written through the mount durable. Errors: ENOTTY if the mount runs an older
+// version, or is not a Cairn mount.
 constexpr unsigned kSyncMount = _IO(0xCA, 1);
 
 }  // namespace cairn::client

@@ -9,15 +9,16 @@ namespace {
 
 constexpr uint32_t kPageEntries = 1024;
 
-// The kernel has a pointer to one (fuse_file_info.fh), and each listing its own copy: when its
-// process was killed it goes on, and the kernel may release the directory meanwhile.
+// The kernel holds a pointer to one SharedDir (fuse_file_info.fh), and each listing has its own
+// copy. A listing continues after its process is killed, and the kernel may release the directory
+// meanwhile.
 using SharedDir = std::shared_ptr<OpenDir>;
 
 SharedDir dirOf(const fuse_file_info* info) {
   return *reinterpret_cast<SharedDir*>(info->fh);
 }
 
-// Puts `dir` where `offset` says, fetching a page if the entries there are not at hand.
+// Positions `dir` at `offset`, fetching a page if those entries are not cached.
 Task<Result<void>> seekTo(FuseEdge& edge, OpenDir& dir, uint64_t offset, bool plus) {
   bool continues = dir.loaded && offset != 0 && offset == dir.lastCookie && (!plus || dir.plus);
   if (continues && (dir.position < dir.page.entries.size() || dir.page.end))

@@ -31,9 +31,9 @@ constexpr size_t kReceiveBytes = kMaxWrite + 64 * kKiB;  // and room for headers
 constexpr size_t kSliceFrom =
     64 * kKiB;  // smaller writes are copied: a slice pins the whole buffer
 constexpr unsigned kMaxBackground = 256;
-constexpr int kRequestsPerTurn = 32;  // then others of this thread get a turn
+constexpr int kRequestsPerTurn = 32;  // then other tasks of this thread get a turn
 
-// What no process can read, not even the kernel for us.
+// Returns an address that neither this process nor the kernel on its behalf can read.
 void* unreadable() {
   static void* const page = ::mmap(nullptr, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   return page;
@@ -46,17 +46,17 @@ constexpr uint32_t kInitExt = 1u << 30;              // FUSE_INIT_EXT: flags2 co
 constexpr uint32_t kDirectIoAllowMmap = 1u << 4;  // FUSE_DIRECT_IO_ALLOW_MMAP
 constexpr uint32_t kAllowIdmap = 1u << 8;         // FUSE_ALLOW_IDMAP
 
-// libfuse's writev, which answers INIT with flags that libfuse does not know: a file that is opened
-// with FOPEN_DIRECT_IO may be mapped, and mounts may map the ids of users. Older kernels pass over
-// them.
+// The writev hook for libfuse. Adds two flags that libfuse does not know to the INIT reply: one
+// allows mapping files opened with FOPEN_DIRECT_IO, the other id-mapped mounts. Older kernels
+// ignore them.
 ssize_t writeToKernel(int fd, iovec* iov, int count, void* userdata) {
   auto& edge = *static_cast<FuseEdge*>(userdata);
   fuse_out_header header;
   std::memcpy(&header, iov[0].iov_base, sizeof header);
-  // What nobody asked for is written by threads of the pool, too.
+  // Notifications pass straight through, because pool threads write them too.
   if (header.unique == 0) return ::writev(fd, iov, count);
   if (!edge.expected(header.unique)) {
-    errno = ENOENT;  // as the kernel says of requests that it does not know
+    errno = ENOENT;  // the kernel's error for an unknown request
     return -1;
   }
   edge.answering(header.unique);
@@ -78,13 +78,13 @@ ssize_t readFromKernel(int fd, void* to, size_t size, void*) {
 }
 
 void initCallback(void*, fuse_conn_info* conn) {
-  // Splicing lost against copying in every measurement, and the kernel's write-back cache would own
-  // size and mtime, which the MDS must.
+  // Splicing was slower than copying in every measurement. The kernel's write-back cache would own
+  // size and mtime, which belong to the MDS.
   conn->want &= ~static_cast<unsigned>(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE |
                                        FUSE_CAP_SPLICE_MOVE | FUSE_CAP_WRITEBACK_CACHE);
-  // The kernel takes S_ISUID and S_ISGID off what is written, truncated or given away, and says so
-  // with a setattr; libfuse would promise by default that we do it. Where it goes past its pages or
-  // leaves the truncation to open, it is up to us (Writing, open).
+  // Let the kernel clear S_ISUID and S_ISGID on write, truncate and chown, by sending a setattr. By
+  // default libfuse would promise that we do it. We still have to for writes that bypass the page
+  // cache and for a truncating open (Writing, open).
   conn->want &= ~static_cast<unsigned>(FUSE_CAP_HANDLE_KILLPRIV);
   for (unsigned cap :
        {FUSE_CAP_ASYNC_READ, FUSE_CAP_ASYNC_DIO, FUSE_CAP_ATOMIC_O_TRUNC, FUSE_CAP_PARALLEL_DIROPS,
@@ -132,13 +132,13 @@ bool followsLookup(uint32_t opcode) {
          opcode != FUSE_RELEASE && opcode != FUSE_RELEASEDIR;
 }
 
-// For those who may outlive the edge.
+// For waiters that may outlive the edge.
 Task<void> waitFor(std::shared_ptr<Event> event) {
   co_await event->wait();
 }
 
-// libfuse says on standard error what went wrong while it mounts; here that becomes the message of
-// the error. As root; for others fusermount3, a program of its own, writes a line itself.
+// Captures the errors that libfuse would print to standard error while mounting, for our error
+// message. This works for root; for other users the separate program fusermount3 prints its own.
 class FuseSays {
  public:
   FuseSays() {
@@ -146,7 +146,7 @@ class FuseSays {
     fuse_set_log_func([](fuse_log_level, const char* format, va_list arguments) {
       char line[512];
       std::vsnprintf(line, sizeof line, format, arguments);
-      text() += line;  // it says one thing in several pieces
+      text() += line;  // one message may arrive in several parts
       while (!text().empty() && text().back() == '\n') text().pop_back();
     });
   }
@@ -321,13 +321,14 @@ Task<void> FuseEdge::takeAllRequests() {
   }
 }
 
-// Closes that are over have been queued, behind each other, or will be when a read or write of the
-// file is answered. Runs from the loop: nobody is in the middle of taking up a request.
+// The RELEASE of a completed close is either in the kernel's queue, or will be once the file's
+// reads and writes get their replies. Runs from the reactor loop, so no request is in the middle of
+// being dispatched.
 Task<void> FuseEdge::hearCloses(InodeId ino, std::shared_ptr<Event> heard) {
   co_await takeAllRequests();
   co_await underWay_.ended(ino);
   co_await takeAllRequests();
-  co_await yield(reactor);  // behind the start of what was taken up
+  co_await yield(reactor);  // let the dispatched operations start first
   heard->set();
 }
 
@@ -339,7 +340,7 @@ void FuseEdge::run(uint64_t unique, const char* op, Task<Result<void>> task) {
   scope_.spawn(answered(unique, env.metrics.op(op), std::move(task)));
 }
 
-// The errno that is still to be answered; 0: the task has replied.
+// Returns the errno to reply with, or 0 if the task has replied.
 Task<int> FuseEdge::outcome(uint64_t unique, OpMetrics& metrics, Task<Result<void>> task) {
   OpTimer timer(metrics, env.reactor.clock());
   Result<void> result = fail(Errc::kBadMessage, "an answer that cannot be read");
@@ -347,7 +348,7 @@ Task<int> FuseEdge::outcome(uint64_t unique, OpMetrics& metrics, Task<Result<voi
   onGivenUp[unique] = [&gone] { gone = true; };
   try {
     result = co_await std::move(task).unless(gone);
-  } catch (const kj::Exception&) {  // `result` says it
+  } catch (const kj::Exception&) {  // `result` already holds the error
   }
   onGivenUp.erase(unique);
   timer.done(result);
@@ -384,7 +385,8 @@ bool FuseEdge::expected(uint64_t unique) {
   const auto swallowed = callers_.swallowed(unique);
   if (!swallowed) return true;
   if (!swallowed->changed) return false;
-  // The kernel takes it for not done. Links and renames change inodes that they do not name.
+  // The kernel assumes that the request failed. Invalidate all attributes, because links and
+  // renames change inodes that the request does not name.
   for (InodeId ino : swallowed->files)
     if (ino) startDrop(ino);
   doubtAllAttrs();
@@ -392,7 +394,7 @@ bool FuseEdge::expected(uint64_t unique) {
 }
 
 Task<void> FuseEdge::dismissCallers() {
-  constexpr Duration kPatience = 1s;  // with a request, before its caller is looked at
+  constexpr Duration kPatience = 1s;  // age of a request at which its caller is checked
   while (!co_await gone_.waitFor(kPatience))
     for (uint64_t unique : callers_.abandoned(reactor.now() - kPatience)) {
       (void)tell(unique, EINTR, {});
@@ -500,8 +502,8 @@ Task<void> FuseEdge::writeFailed(InodeId ino, OpenFile& file, uint32_t caller, u
   file.failed.failed(caller, size, end, reactor.now());
 }
 
-// The kernel raises the size before it looks at what it is to store as the last byte, and waits for
-// the page before it does: for a request that has it locked.
+// Asks the kernel to store the file's last byte from an unreadable address. The kernel raises the
+// size before it reads the byte. In between it waits for the page, which a request may have locked.
 Task<void> FuseEdge::raiseSize(InodeId ino, uint64_t size) {
   if (!mounted_) co_return;
   co_await offloaded(reactor, [session = session_, ino, size] {
@@ -510,7 +512,7 @@ Task<void> FuseEdge::raiseSize(InodeId ino, uint64_t size) {
       fuse_notify_store_out store;
     } told{{sizeof told + 1, FUSE_NOTIFY_STORE, 0}, {ino.value, size - 1, 1, 0}};
     const iovec parts[] = {{&told, sizeof told}, {unreadable(), 1}};
-    (void)::writev(fuse_session_fd(session), parts, std::size(parts));  // EFAULT, and done
+    (void)::writev(fuse_session_fd(session), parts, std::size(parts));  // EFAULT is expected
   });
 }
 
@@ -518,7 +520,7 @@ Task<void> FuseEdge::raiseSize(InodeId ino, uint64_t size) {
 
 void FuseEdge::entriesForgotten(uint64_t ino, uint64_t count) {
   auto it = known_.find(InodeId(ino));
-  if (it == known_.end()) return;  // the root was never given
+  if (it == known_.end()) return;  // the root has no lookup count
   if (it->second > count) {
     it->second -= count;
     return;
@@ -549,7 +551,7 @@ bool FuseEdge::forgetAttr(InodeId ino) {
 }
 
 Task<void> FuseEdge::attrForgotten(InodeId ino) {
-  constexpr Duration kPause = 100us;  // a process is woken; it has nothing to wait for
+  constexpr Duration kPause = 100us;  // the process only has to wake up
   while (!forgetAttr(ino) && known_.contains(ino)) co_await sleepFor(reactor, kPause);
 }
 
@@ -569,7 +571,7 @@ Task<void> FuseEdge::dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> wal
 }
 
 Task<void> FuseEdge::forget(InodeId ino, Filesystem::Cached what) {
-  // What invalidates makes the kernel disregard answers that no process has taken up yet (edge.h).
+  // An invalidation makes the kernel ignore replies that are not yet consumed (edge.h).
   if (what == Filesystem::Cached::kUntold && !dropping(ino)) co_return;
   co_await names_.runOut(ino);
   co_await attrForgotten(ino);

@@ -1,41 +1,40 @@
-// The FUSE edge: the kernel's requests become calls of client::Filesystem, its results become
-// replies. libfuse3's low-level API parses and formats; the descriptor is polled on the reactor and
-// read without blocking, so that one thread does FUSE, network and timers. The kernel's inode
-// number is the InodeId; of each inode that it has, only the number of its entries is remembered.
+// The FUSE edge: turns kernel requests into calls of client::Filesystem, and results into replies.
+// libfuse3's low-level API parses and formats. The descriptor is polled on the reactor and read
+// without blocking, so one thread handles FUSE, network and timers. The kernel's inode number is
+// the InodeId; the edge keeps only a lookup count for each inode.
 //
-// Permission checks are the kernel's (mount option default_permissions), from the attributes
-// replied here.
+// The kernel checks permissions (mount option default_permissions), using the attributes in our
+// replies.
 //
-// The kernel's caches are exact. It is told for how long it may keep what a lease covers, and to
-// forget when that is recalled:
-//   attributes  by an invalidation that takes no locks. A page in the kernel's cache is shown only
-//               under attributes that are valid, so nothing is read from stale pages either, if
-//               whoever answers with attributes waits for pages that are being dropped, and for
-//               writes that the kernel has put into its pages before they had their lease
-//               (settledAttr).
-//   pages       are dropped on a pool thread, around those that requests which wait here have
-//               locked (page_drops.h).
-//   names       are kept for a moment, and a recall waits until it is over (kernel_names.h). To
-//               invalidate a name would wait for the directory's lock, which a request may hold
-//               that waits for us. It would also take away what is mounted there, and getcwd(2)
-//               from who is inside; so does raising the mount's epoch (Linux 6.16), for all names.
-// The kernel cannot forget the attributes of an inode that it does not have yet: an entry may have
-// been written to it that the process which waited for it has not taken up. The forgetting is then
-// repeated until it is taken up.
-// An answer with attributes to a question that is older than an invalidation of the inode does not
-// change the kernel's idea of its size, where reads and mappings end. So nothing is invalidated
-// again that a recall has invalidated, and an open waits until what it found to be stale is
-// dropped. Older is also a question whose answer is written, as long as the process that asked has
-// not run since: so a recall invalidates nothing of an open file of which the kernel has nothing
-// (File::keepsAttrs).
+// The kernel's caches are exact. Replies under a lease carry a cache timeout, and a recall
+// invalidates them:
+//   - Attributes are invalidated without locks. The kernel serves cached pages only under valid
+//     attributes, so this also prevents stale reads. For that, a reply with attributes must wait
+//     for page drops in progress, and for writes that are in the page cache but still lack their
+//     lease (settledAttr).
+//   - Pages are dropped on a pool thread, skipping those locked by requests that wait here
+//     (page_drops.h).
+//   - Names get a short timeout, and a recall waits for it to expire (kernel_names.h). Invalidating
+//     a name needs the directory's lock, which a request that waits for us may hold. It would also
+//     detach mounts on that name and break getcwd(2) for processes inside. Raising the mount's
+//     epoch (Linux 6.16) does the same to all names.
 //
-// Neither does an answer that meets a write(2) of the same inode, nor one that the kernel has asked
-// for before such a write ended. What another mount has appended would not be there to read, while
-// this one writes. So the kernel's size is raised where that may be so, before it is answered
+// The kernel cannot invalidate an inode that it has not set up yet, because the requesting process
+// has not consumed the entry reply. The invalidation is then repeated until it has.
+//
+// Reads and mappings end at the kernel's cached size. The kernel ignores the size in a reply if the
+// inode was invalidated after the request was sent. So the edge does not repeat a recall's
+// invalidation, and an open waits until stale pages are dropped. The same happens to a reply that
+// is already written, until the requesting process runs. So a recall skips the invalidation of an
+// open file of which the kernel caches nothing (File::keepsAttrs).
+//
+// The kernel also ignores the size if the reply arrives during a write(2) to the inode, or was
+// requested before such a write ended. While this mount writes, it could then not read another
+// mount's appends. Where that can happen, the edge raises the kernel's size before it replies
 // (raiseSize).
 //
-// The kernel tells of the end of an open file when close(2) may have returned already. What it has
-// told nobody yet is heard on demand (hearCloses), so that locks end with the close.
+// The kernel may send RELEASE after close(2) has returned. hearCloses() fetches outstanding
+// releases on demand, so that locks end with the close.
 #pragma once
 
 #define FUSE_USE_VERSION 314
@@ -70,7 +69,7 @@ struct OpenFile {
   OpenFile(std::shared_ptr<Handle> h, int openFlags)
       : handle(std::move(h)), direct((openFlags & O_DIRECT) != 0) {}
   std::shared_ptr<Handle> handle;
-  const bool direct;  // its reads show no pages
+  const bool direct;  // its reads bypass the page cache
   FailedWrites failed;
 };
 
@@ -88,7 +87,7 @@ struct OpenDir {
   DirPage page;
   std::vector<Filesystem::Stamp> stamps;  // of the entries of `page`, with attributes
   size_t position = 0;                    // next entry of `page` to give
-  uint64_t lastCookie = 0;                // the offset with which the kernel goes on there
+  uint64_t lastCookie = 0;                // the offset at which the kernel continues
   bool plus = false;                      // `page` was fetched with attributes
   bool loaded = false;
   bool quiet = false;  // O_NOATIME
@@ -103,18 +102,18 @@ class FuseEdge {
 
   // Mounts. `arguments`: "-o" options for libfuse. The directory was checked before (see mount.h).
   Result<void> mount(const std::string& directory, const std::vector<std::string>& arguments);
-  // Serves until the kernel has let go of the mount, or quit(); then every request that was taken
-  // is answered.
+  // Serves until the kernel ends the mount or quit() is called. Then completes every request that
+  // it has read.
   Task<void> serve();
   // Takes no more requests: when the edge is destroyed, the kernel fails those that are left.
   void quit();
   [[nodiscard]] bool mounted() const { return mounted_; }
 
-  // Once true: for what is written to the kernel first, the answer to INIT.
+  // Returns true once, for the first message to the kernel: the reply to INIT.
   bool firstAnswer() { return std::exchange(unanswered_, false); }
   // Whether the answer to a request is to be written: its caller may have been killed.
   [[nodiscard]] bool expected(uint64_t unique);
-  // It is written now.
+  // Call when the reply is being written.
   void answering(uint64_t unique) { underWay_.answered(unique); }
 
   // ---- for the operations ----
@@ -123,7 +122,7 @@ class FuseEdge {
   Filesystem& fs;
   Processes processes;
 
-  // The caller as far as the kernel names it; and completed from proc(5).
+  // threadOf(): the caller's ids from the kernel. callerOf(): the same, completed from proc(5).
   static Caller threadOf(fuse_req_t request) {
     const fuse_ctx* c = fuse_req_ctx(request);
     return {.uid = c->uid, .gid = c->gid, .pid = static_cast<uint32_t>(c->pid)};
@@ -143,14 +142,14 @@ class FuseEdge {
   static FuseEdge& of(fuse_req_t request) {
     return *static_cast<FuseEdge*>(fuse_req_userdata(request));
   }
-  // Whether the kernel must hand on an open file's reads and writes as they come. With O_APPEND it
-  // would put the bytes into its pages where it believes the end to be, and cut one write(2) into
-  // several where a page begins that it has not read: others could append in between.
+  // Whether an open file's reads and writes must bypass the page cache. With O_APPEND the kernel
+  // would cache the bytes at its own, possibly stale, end of file. It would also split a write(2)
+  // at each page that it has not read, and other clients could append between the parts.
   [[nodiscard]] static bool bypassesPages(int flags) { return (flags & O_APPEND) != 0; }
   static struct stat statOf(const Attr& attr);
   static timespec timeOf(int64_t ns);
-  // The kernel has an open file until it releases it, or the mount is over: a mount that was taken
-  // down by force releases nothing.
+  // Keeps an open file until the kernel releases it or the mount ends. A forced unmount sends no
+  // releases.
   void handedOut(std::shared_ptr<OpenFile> file) {
     OpenFile* const key = file.get();
     open_[key] = std::move(file);
@@ -164,13 +163,13 @@ class FuseEdge {
     auto file = open_.find(reinterpret_cast<OpenFile*>(info->fh));
     return file == open_.end() ? nullptr : file->second;
   }
-  // A write of `caller` around the kernel's pages that would have ended at `end`: see FailedWrites.
-  // When it has completed, the error may be answered.
+  // Records a failed direct write of `caller` that would have ended at `end`; see FailedWrites.
+  // Reply with the error only after this completes.
   Task<void> writeFailed(InodeId ino, OpenFile& file, uint32_t caller, uint64_t end);
-  // The kernel was given an entry of the inode, or gives some of them back.
+  // Raise and lower the kernel's lookup count of the inode.
   void entryGiven(uint64_t ino) { ++known_[InodeId(ino)]; }
   void entriesForgotten(uint64_t ino, uint64_t count);
-  // An entry, with what the kernel may cache of its inode.
+  // An entry reply with a timeout for its attributes.
   [[nodiscard]] fuse_entry_param entryOf(const Attr& attr);
   // The same with a timeout for its name, to be answered to `request` at once.
   [[nodiscard]] fuse_entry_param entryOf(fuse_req_t request, InodeId dir, const std::string& name,
@@ -182,20 +181,20 @@ class FuseEdge {
   // Begins to drop the kernel's pages of the file: they may be wrong.
   void startDrop(InodeId ino);
   [[nodiscard]] bool dropping(InodeId ino) const { return drops_.underWay(ino); }
-  // Of each request, by the kernel's number: how it is told that its caller was killed, or that the
-  // kernel has let go of the mount. Called once at most. Unless it sets another, it is unwanted().
+  // For each request id: called at most once, if the caller is killed or the kernel ends the mount.
+  // The default makes unwanted() true for the operation, which may install its own callback.
   std::unordered_map<uint64_t, std::function<void()>> onGivenUp;
-  // What nobody waits for but the end of serve().
+  // Starts a background task. Only the end of serve() waits for it.
   void start(Task<void> task) { scope_.spawn(std::move(task)); }
-  // The number of the request that is handed to its operation now.
+  // The id of the request that is being dispatched.
   [[nodiscard]] uint64_t taking() const { return taking_; }
   // Waits until no pages of it are being dropped.
   Task<void> dropped(InodeId ino) { return drops_.ended(ino); }
-  // The attributes, when no stale page is left that they would make readable.
+  // Returns the attributes, after waiting until they cannot make a stale page readable.
   Task<Result<Attr>> settledAttr(InodeId ino, bool toRead);
 
  private:
-  // Takes up requests that the kernel has queued, but not too many at once.
+  // Reads and dispatches a limited number of the kernel's queued requests.
   enum class Taken : uint8_t { kAll, kSome, kGone };
   Taken takeRequests();
   Task<void> takeAllRequests();
@@ -206,14 +205,14 @@ class FuseEdge {
                       Task<Result<void>> task);
   Task<void> answered(uint64_t unique, OpMetrics& metrics, Task<Result<void>> task);
   Task<void> forget(InodeId ino, Filesystem::Cached what);
-  // When it has completed, the kernel takes the file to be no shorter.
+  // On completion, the kernel's cached size is at least `size`.
   Task<void> raiseSize(InodeId ino, uint64_t size);
   // False: the kernel does not have the inode.
   [[nodiscard]] bool forgetAttr(InodeId ino);
-  // When it has completed, the kernel does not take the attributes for valid.
+  // On completion, the kernel's cached attributes are invalid.
   Task<void> attrForgotten(InodeId ino);
-  // All that the kernel has of attributes may be wrong. One after the other, however often it is
-  // asked for.
+  // Invalidates the attributes of all inodes in the kernel. Only one pass runs at a time, however
+  // often this is called.
   void doubtAllAttrs();
   Task<void> forgetAllAttrs();
   // Answers callers that were killed. Runs until `gone_`.
@@ -227,13 +226,13 @@ class FuseEdge {
   bool unanswered_ = true;
   bool forgettingAll_ = false, forgetAgain_ = false;
   std::unordered_map<OpenFile*, std::shared_ptr<OpenFile>> open_;
-  std::unordered_map<InodeId, uint64_t> known_;  // entries that the kernel has of each inode
+  std::unordered_map<InodeId, uint64_t> known_;  // the kernel's lookup count of each inode
   Buffer receive_;                               // where the next request lands
   bool receiveTaken_ = false;
   uint64_t taking_ = 0;
   Callers callers_;
   UnderWay underWay_;
-  Event gone_;  // the mount
+  Event gone_;  // the mount has ended
   TaskScope scope_;
   PageDrops drops_;
   KernelNames names_;

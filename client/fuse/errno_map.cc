@@ -64,8 +64,8 @@ int errnoOf(Errc code) {
       return ETIMEDOUT;
     case Errc::kCanceled:
       return ENOTCONN;
-    // A daemon that cannot be reached within the mount's patience, or a lie found out, is an I/O
-    // error to the application.
+    // A daemon that stays unreachable past the request timeout, or data found to be wrong, is an
+    // I/O error to the application.
     case Errc::kIo:
     case Errc::kCorrupt:
     case Errc::kUnavailable:

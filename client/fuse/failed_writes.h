@@ -1,9 +1,9 @@
-// Writes around the kernel's pages that failed, of one open file.
+// The failed direct writes (those that bypass the page cache) of one open file.
 //
-// When such a write would have ended behind the size of the file that Linux knows, Linux truncates
-// the file to that size, by a request like that of ftruncate(2) (fs/fuse/file.c, fuse_direct_IO).
-// Others may have written there since: nothing is cut off for that. So the kernel is told the size
-// before the error, and what the same thread asks for next, if it fits, is not done.
+// If such a write would have ended past the kernel's cached size, Linux truncates the file to that
+// size, with a request that looks like ftruncate(2) (fs/fuse/file.c, fuse_direct_IO). That must not
+// remove data that other clients have written since. So the edge pushes the current size to the
+// kernel before it returns the error, and ignores a matching truncation from the same thread.
 //
 // One reactor thread.
 #pragma once
@@ -18,19 +18,19 @@ namespace cairn::client {
 
 class FailedWrites {
  public:
-  // `caller`: the thread. `size`: of the file; the kernel knows no smaller one, unless it is 0.
+  // `caller`: the thread. `size`: the file size, a lower bound on the kernel's; 0 if unknown.
   // `end`: where the write would have ended.
   void failed(uint32_t caller, uint64_t size, uint64_t end, TimePoint now) {
     std::erase_if(all_, [&](const Failed& f) { return now - f.at > kFollows; });
     all_.push_back({caller, size, std::max(end, size + 1), now});
   }
-  // The caller's write was killed: the kernel may know any size.
+  // The caller was killed during a write: the kernel's cached size may have any value.
   void killed(uint32_t caller, TimePoint now) { failed(caller, 0, UINT64_MAX, now); }
-  // The caller writes again: what the kernel had to say it has said.
+  // The caller writes again, so any truncation for its earlier write has already arrived.
   void writes(uint32_t caller) {
     std::erase_if(all_, [&](const Failed& f) { return f.caller == caller; });
   }
-  // Whether a truncation to `size` is the kernel's. It comes once.
+  // Whether a truncation to `size` results from a failed write. Each failure matches once.
   [[nodiscard]] bool explain(uint32_t caller, uint64_t size, TimePoint now) {
     auto it = std::ranges::find_if(all_, [&](const Failed& f) {
       return f.caller == caller && size >= f.size && size < f.end && now - f.at <= kFollows;
@@ -41,7 +41,7 @@ class FailedWrites {
   }
 
  private:
-  // The kernel does it before the caller goes on.
+  // The kernel sends the truncation before the caller's system call returns.
   static constexpr Duration kFollows = std::chrono::seconds(2);
   struct Failed {
     uint32_t caller;

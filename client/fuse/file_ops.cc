@@ -10,16 +10,16 @@ namespace cairn::client {
 
 namespace {
 
-// Of a write request whose bytes these are. libfuse does not pass this flag on; requests are read
-// into memory as they are, so what it belongs to lies before the bytes.
+// Reads a flag of the write request that libfuse does not pass on. Requests are read into memory
+// unchanged, so fuse_write_in directly precedes the payload `written`.
 bool killsPrivileges(const char* written) {
   fuse_write_in request;
   std::memcpy(&request, written - sizeof request, sizeof request);
   return (request.write_flags & FUSE_WRITE_KILL_SUIDGID) != 0;
 }
 
-// A read or write that goes past the kernel's pages names whose it is (FUSE_READ_LOCKOWNER,
-// FUSE_WRITE_LOCKOWNER), one that goes through them does not.
+// A read or write carries a lock owner (FUSE_READ_LOCKOWNER, FUSE_WRITE_LOCKOWNER) exactly if it
+// bypasses the page cache.
 bool fillsPages(const fuse_file_info& info) {
   return info.lock_owner == 0;
 }
@@ -58,7 +58,7 @@ Task<Result<void>> replyWritten(fuse_req_t request, size_t size, Task<Result<voi
   co_return Result<void>{};
 }
 
-// Around the kernel's pages.
+// A write that bypasses the page cache.
 Task<Result<void>> writeDirectly(FuseEdge& edge, uint64_t unique, uint32_t caller, InodeId ino,
                                  std::shared_ptr<OpenFile> file, uint64_t end,
                                  Task<Result<void>> task) {
@@ -73,8 +73,8 @@ Task<Result<void>> writeDirectly(FuseEdge& edge, uint64_t unique, uint32_t calle
   co_return written;
 }
 
-// close(2): the owner's POSIX locks go, whatever became of the data. Of one that was killed they go
-// when it is let go, for the next process may get its number.
+// close(2) releases the owner's POSIX locks even if the flush fails. A killed caller's locks are
+// released as soon as it gets EINTR, because the next process may reuse its owner id.
 Task<Result<void>> flushFile(FuseEdge& edge, fuse_req_t request, uint64_t unique,
                              std::shared_ptr<Handle> handle, uint64_t owner) {
   edge.onGivenUp[unique] = [&edge, handle, owner] {
@@ -134,8 +134,9 @@ void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t of
   auto& e = FuseEdge::of(r);
   const bool fromMapping = info->writepage != 0;
   const bool intoPages = !fromMapping && fillsPages(*info);
-  // The kernel takes the bits off before it writes through its pages, if it knows of them: not if
-  // another mount has set them since it looked. security.capability it asks for each time.
+  // The kernel clears the set-id bits before a write through the page cache, but misses bits that
+  // another mount has set since it fetched the attributes. It queries security.capability every
+  // time.
   const bool losesSuid = killsPrivileges(data);
   Writing how{.fromMapping = fromMapping,
               .intoPages = intoPages,

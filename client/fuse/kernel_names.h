@@ -4,8 +4,9 @@
 // each directory. A name cannot be invalidated safely (edge.h). So before a directory's lease goes
 // back, the mount stops giving timeouts and waits until the last has run out.
 //
-// A timeout begins when the thread that asked takes the answer up, which is late if it gets no CPU.
-// It has done so when it sends its next request, sleeps, has used CPU time, or is gone.
+// A timeout starts when the requesting thread consumes ("takes up") the reply, which is late if it
+// gets no CPU. It has done so once it sends its next request, sleeps, has used CPU time, or is
+// gone.
 //
 // A wait delays another mount. So the directory's names then get no timeout for 10 s, doubling up
 // to 10 min, and no name gets one for 2 s.
@@ -39,8 +40,8 @@ class KernelNames {
 
  private:
   struct Directory {
-    uint32_t untaken = 0;  // answers
-    TimePoint until{};     // of those that were taken up
+    uint32_t untaken = 0;  // replies not yet consumed
+    TimePoint until{};     // when the consumed ones expire
   };
   struct Untaken {
     std::vector<InodeId> dirs;

@@ -1,5 +1,5 @@
-// getlk, setlk, flock. That an operation of this file is in the table makes libfuse ask the kernel
-// to send it locks. FUSE does not tell POSIX locks from those of open file descriptions.
+// getlk, setlk, flock. Registering these operations makes libfuse ask the kernel to forward locks.
+// FUSE does not distinguish POSIX locks from OFD locks.
 #include <sys/file.h>
 
 #include "client/fuse/edge.h"
@@ -40,8 +40,8 @@ void interrupted(fuse_req_t, void* wait) {
   static_cast<LockWait*>(wait)->interrupt();
 }
 
-// The kernel asks to interrupt a request that it has handed over, and waits for its answer all the
-// same. Only one that waits is interrupted by any signal; see Callers for those who are killed.
+// After the kernel sends an interrupt for a request, it still waits for the reply. Any signal
+// interrupts a blocking request, but not a non-blocking one. See Callers for killed processes.
 Task<Result<void>> lockAndReply(FuseEdge& edge, fuse_req_t request, uint64_t unique,
                                 std::shared_ptr<Handle> handle, LockRequest what, bool waits) {
   auto wait = std::make_shared<LockWait>(edge.reactor, waits);

@@ -26,7 +26,7 @@ namespace cairn::client {
 
 namespace {
 
-// MAJ:MIN of the mount at `directory`: stat(2) would wait for ourselves.
+// MAJ:MIN of the mount at `directory`. Avoids stat(2), which would wait for this process.
 std::string deviceOf(const std::string& directory) {
   std::string device;
   for (const MountLine& m : mountTable())
@@ -34,8 +34,8 @@ std::string deviceOf(const std::string& directory) {
   return device;
 }
 
-// The kernel reads ahead 128 KiB by default, INIT cannot raise it, and this window decides what a
-// sequential reader gets from servers a millisecond away.
+// The kernel reads ahead 128 KiB by default, and INIT cannot raise that. This window limits
+// sequential read throughput when servers are a millisecond away.
 void raiseReadahead(Env& env, const std::string& directory, uint64_t bytes) {
   std::string device = deviceOf(directory);
   if (device.empty()) return;
@@ -47,7 +47,7 @@ void raiseReadahead(Env& env, const std::string& directory, uint64_t bytes) {
                  {{"reason", "only root may write " + path}});
 }
 
-// Nothing finds the mount any more; it goes with its last user.
+// Lazy unmount: the mount leaves the namespace at once, and ends with its last user.
 bool detach(const std::string& directory) {
   if (::umount2(directory.c_str(), UMOUNT_NOFOLLOW | MNT_DETACH) == 0) return true;
   const char* argv[] = {"fusermount3", "-u", "-z", "--", directory.c_str(), nullptr};
@@ -57,8 +57,8 @@ bool detach(const std::string& directory) {
          ::waitpid(pid, &status, 0) == pid && status == 0;
 }
 
-// Whether the process that served the mount is gone. A child asks: a mount that hangs does not
-// answer. Attributes would come from the kernel's cache.
+// Whether the process that served the mount is gone. A child process checks, because a hung mount
+// never replies. It uses statvfs, because attributes would come from the kernel's cache.
 bool isDead(const std::string& directory) {
   constexpr int kAnswersMs = 3000;
   const pid_t pid = ::fork();
@@ -84,7 +84,7 @@ Task<void> takeDown(Reactor& reactor, std::string directory) {
   });
 }
 
-// How long an unmount waits for servers that are away, and for processes that use the mount.
+// How long an unmount waits for unreachable servers, and for processes that use the mount.
 constexpr Duration kPatience = 30s;
 // How long a process that serves no mount any more waits for servers after a signal. The
 // replacement of a failed OSD fits into it.

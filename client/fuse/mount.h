@@ -20,20 +20,20 @@ struct MountOptions {
   Options filesystem;
   GivenOptions given;
   uint64_t kernelReadaheadBytes = 8 * kMiB;
-  // Puts something in front of the filesystem that the kernel is to see. Empty: nothing.
+  // Wraps the filesystem in a layer that the kernel sees instead. May be empty.
   std::function<std::unique_ptr<Filesystem>(Env&, std::unique_ptr<Filesystem>)> inFront;
 };
 
-// Can `directory` be mounted on? It must be an empty-handed directory that is no mount of Cairn
-// already, and /dev/fuse must work. The error says what to do. Also finds a dead mount ("transport
-// endpoint is not connected") and says how to clear it.
+// Checks that `directory` is a directory and not already a Cairn mount, and that /dev/fuse works.
+// The error says what to do. Also detects a dead mount ("transport endpoint is not connected") and
+// says how to clear it.
 Result<void> checkMountPoint(const std::string& directory);
 
-// Takes a mount of Cairn away from `directory` if the process that served it is gone.
+// Unmounts a Cairn mount at `directory` if the process that served it is gone.
 void clearDeadMount(const std::string& directory);
 
-// Connects, mounts, calls `onMounted`, serves until the mount is gone (umount, fusermount3 -u, or
-// `stop` is set, which takes it), flushes and says good-bye to the MDS.
+// Connects, mounts, calls `onMounted`, and serves until the unmount (by umount, fusermount3 -u, or
+// setting `stop`). Then flushes and ends the MDS session.
 Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions options, Event& stop,
                             std::function<void()> onMounted);
 

@@ -12,7 +12,7 @@ constexpr const char* kMountTable = "/proc/self/mountinfo";
 struct MountLine {
   std::string id;
   std::string device;     // MAJ:MIN
-  std::string root;       // what of the filesystem is seen there (bind mounts)
+  std::string root;       // the subtree that is mounted (bind mounts)
   std::string directory;  // where it is mounted
   std::string options;    // those of the mount, then those of the filesystem
   std::string type, source;
@@ -20,7 +20,7 @@ struct MountLine {
   [[nodiscard]] bool isCairn() const { return type == "fuse.cairn"; }
 };
 
-// Of several at one directory the last is on top.
+// If several mounts share a directory, the last one is on top.
 std::vector<MountLine> mountTable();
 
 // `directory` is absolute and without symbolic links.

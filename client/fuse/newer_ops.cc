@@ -108,7 +108,7 @@ struct TmpfileOut {
   fuse_open_out open;
 };
 
-// The answer hands an open file to the kernel: it is let go again if the kernel does not take it.
+// The reply hands an open file to the kernel. The file is released if the kernel rejects the reply.
 Task<Result<void>> tmpfile(FuseEdge& edge, uint64_t unique, InodeId parent, fuse_create_in in,
                            Maker maker) {
   const int flags = static_cast<int>(in.flags);

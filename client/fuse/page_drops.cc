@@ -6,9 +6,9 @@ namespace cairn::client {
 
 namespace {
 
-// Where one request begins to wait, others do: one more walk for all that come in this time.
+// Requests tend to start waiting together. One new walk serves all that start within this time.
 constexpr Duration kGather = 1ms;
-// What a walk takes that is not stuck, and more.
+// Longer than a walk takes unless it is stuck.
 constexpr Duration kWritePatience = 20ms;
 
 bool inTheWay(const std::vector<Filesystem::PageWait>& waits, const PageDrops::Walk& walk) {
@@ -21,7 +21,7 @@ bool inTheWay(const std::vector<Filesystem::PageWait>& waits, const PageDrops::W
 
 }  // namespace
 
-// Not a coroutine itself: it counts from the call on.
+// Not a coroutine, so that underWay() is true from the call on.
 Task<void> PageDrops::drop(InodeId ino, Span span) {
   begin(ino);
   return dropAround(ino, span);
@@ -49,7 +49,7 @@ Task<void> PageDrops::dropAround(InodeId ino, Span span) {
   end(ino);
 }
 
-// Around what the requests have locked that wait now.
+// Starts a walk that skips the pages locked by `waits`.
 std::shared_ptr<PageDrops::Walk> PageDrops::start(InodeId ino, Span span,
                                                   std::vector<Filesystem::PageWait> waits) {
   auto walk = std::make_shared<Walk>();

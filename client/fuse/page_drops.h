@@ -1,15 +1,13 @@
-// Drops what the kernel has of files in its pages. The kernel does so page by page, and waits for
-// each that a request has locked. A request that waits for a lease may wait for just this drop, so
-// nothing here waits for it:
-//   - A page that such a request fills has no content yet, and gets none before its lease: it is
-//     left out.
-//   - What is being written is left out too. The kernel may lock more than that, so a drop that
-//   does
-//     not end while writes wait is not waited for. Who must know that all is dropped lets writes
-//     pass (see LeaseTable).
-// The walk of a drop through the pages blocks a thread. When it may be stuck, at a page that was
-// locked after it had begun, another one begins, around that page; the old one goes no further. So
-// there are as many threads as there were such moments, whatever the number of requests.
+// Drops a file's pages from the kernel's cache. The kernel walks page by page and waits for each
+// locked page. A request that waits for a lease may itself depend on this drop, so the drop must
+// not wait for it:
+//   - The pages of a waiting read are skipped. They stay empty until the read has its lease.
+//   - The pages of a waiting write are skipped too. The kernel may lock more than those, so drop()
+//     stops waiting for a walk that stalls while writes wait. A caller that needs all pages dropped
+//     must admit the writes (see LeaseTable).
+// A walk blocks a thread. If it may be stuck at a page that was locked after it began, a new walk
+// starts that skips this page, and the old one goes no further. So the number of threads depends on
+// the number of such restarts, not on the number of requests.
 // One reactor thread; `scope` is joined before destruction.
 #pragma once
 
@@ -31,7 +29,7 @@ class PageDrops {
   };
   struct Walk {
     std::vector<Span> spans;
-    std::atomic<bool> superseded = false;  // it need not begin with another span
+    std::atomic<bool> superseded = false;  // the walk may skip its remaining spans
     bool ended = false;
   };
   using Waits = std::function<std::vector<Filesystem::PageWait>(InodeId)>;
@@ -44,12 +42,12 @@ class PageDrops {
         drop_(std::move(drop)),
         changed_(reactor) {}
 
-  // Drops all pages that the file has now, in that span. See above for what it does not wait for.
+  // Drops the file's currently cached pages in `span`, with the exceptions above.
   Task<void> drop(InodeId ino, Span span = {0, UINT64_MAX});
-  // Drops of the file are under way, waited for or not; from the moment that drop() is called, not
-  // only started.
+  // Whether a drop of the file is in progress, awaited or not. True from the call of drop(), even
+  // before its task starts.
   [[nodiscard]] bool underWay(InodeId ino) const { return underWay_.contains(ino); }
-  // Until none is.
+  // Waits until no drop of the file is in progress.
   Task<void> ended(InodeId ino);
   // A request has begun to wait.
   void pageWait() { changed_.fire(); }

@@ -1,4 +1,4 @@
-// What proc(5) says of a thread that has sent a request.
+// The state of a requesting thread, from proc(5).
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,6 @@
-// What the kernel lets run in its background, from the moment that it is read until it is answered:
-// reads, writes, and the ends of open files (RELEASE). They decide when such an end can be read:
-// while as many as the kernel allows are under way it keeps the next ones to itself, and while a
-// read or write of an open file is under way it does not say that the file was closed.
+// Tracks the kernel's background requests (reads, writes and RELEASE) from arrival to reply. They
+// can delay a RELEASE in two ways. At its limit of background requests, the kernel holds further
+// ones back. And it does not release an open file while a read or write of it is in flight.
 // One reactor thread.
 #pragma once
 
@@ -23,14 +22,14 @@ class UnderWay {
 
   // A request as it was read from the kernel.
   void asked(std::span<const uint8_t> request);
-  // The kernel hears of its end now.
+  // Call when the reply is being written.
   void answered(uint64_t unique);
 
-  // Unless it is, whatever the kernel has can be read.
+  // Whether the limit is reached. Below it, the kernel holds no request back.
   [[nodiscard]] bool full() const { return requests_.size() >= limit_; }
-  // Until another one is answered.
+  // Waits for the next reply.
   Task<void> nextAnswer() { return answered_.wait(); }
-  // Until the reads and writes of the inode are answered that are under way now.
+  // Waits for the replies to the inode's reads and writes that are in flight at the call.
   Task<void> ended(InodeId ino);
 
  private:
