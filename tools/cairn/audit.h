@@ -1,4 +1,4 @@
-// What the subcommands of `cairn audit` share. See cairn-audit(7).
+// Code shared by the subcommands of `cairn audit`. See cairn-audit(7).
 #pragma once
 
 #include <optional>
@@ -9,7 +9,7 @@ namespace cairn::tools {
 
 void addAuditCommand(CLI::App& app, int& exitCode);
 
-// As they were typed.
+// The command-line arguments, unparsed.
 struct AuditArguments {
   Target target;
   std::string path, user, host, since, until, to, directory;
@@ -18,7 +18,7 @@ struct AuditArguments {
   bool json = false, follow = false;
 };
 
-// Each gives the exit code.
+// Each returns the exit code.
 int searchAudit(AuditArguments arguments, bool exporting);
 int verifyAudit(const AuditArguments& arguments);
 int withAuditServer(const Target& target,

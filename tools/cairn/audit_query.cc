@@ -43,7 +43,7 @@ Result<uint32_t> auditUid(const std::string& user) {
   return fail(Errc::kInvalid, "--user: this machine has no user '" + user + "'; give the uid");
 }
 
-// The path is not looked up: what is searched for is often gone.
+// The path is not looked up, because searches are often for deleted files.
 std::string auditPattern(std::string path, Target& target) {
   std::error_code ec;
   if ((path + "/").starts_with("./") || (path + "/").starts_with("../"))

@@ -1,4 +1,4 @@
-// The conditions of `cairn audit search` and `export`, from what was typed.
+// Builds the query of `cairn audit search` and `export` from the command line.
 #pragma once
 
 #include "common/audit/query.h"

@@ -38,7 +38,7 @@ class AuditCheck {
     return {};
   }
 
-  // The OSDs come first: a seal that they get later would not be in the files as listed.
+  // Queries the OSDs first: a seal that they receive later would be missing from the listed files.
   Task<Result<void>> ofCluster(Env& env, MdsConnection& mds) {
     CO_TRY(co_await askOsds(env, mds));
     auto reply = co_await askAudit(mds, [](auto request) { request.setSeal(); });
@@ -89,7 +89,7 @@ class AuditCheck {
   }
 
  private:
-  // Of a file. The MDS writes smaller ones, so a larger one shows as damaged.
+  // Size limit for one file. The MDS writes smaller files, so a larger one is reported as damaged.
   static constexpr uint64_t kMostBytes = 64 * kMiB;
 
   void add(uint64_t first, const Result<std::string>& bytes) {

@@ -19,7 +19,7 @@ std::string osdList(const std::vector<OsdId>& ids) {
   return out;
 }
 
-// A member in sync, that holds what a member holds.
+// True if `s` is on an in-sync member, and is the shard assigned to that member.
 bool isMembers(const PlacementGroup& pg, const StoredChunk& s) {
   return contains(pg.osds, s.osd) && pg.shardOf(s.osd) == s.shard;
 }
@@ -30,8 +30,8 @@ std::vector<OsdId> holders(const std::vector<StoredChunk>& stored) {
   return ids;
 }
 
-// Of the members in sync: who lacks the chunk; empty if all or none do. Versions are not compared:
-// making a chunk equal leaves a member the greater one that it may have.
+// Describes which in-sync members lack the chunk; empty if all or none do. Versions are not
+// compared, because a member keeps a higher version when its chunk is made equal to the primary's.
 std::string difference(const Pool& pool, const PlacementGroup& pg, const std::set<OsdId>& asked,
                        const std::vector<StoredChunk>& stored) {
   std::vector<OsdId> have, lack;
@@ -42,8 +42,8 @@ std::string difference(const Pool& pool, const PlacementGroup& pg, const std::se
     (holds ? have : lack).push_back(id);
   }
   if (have.empty() || lack.empty()) return {};
-  // What a shard lacks may have been zeros always, also if it is parity. But of data that is not
-  // all zeros, more shards are not than there is parity: any two words of the code differ so far.
+  // A missing shard, even a parity shard, may always have been zeros. But nonzero data has more
+  // than `ecParity` nonzero shards, because any two code words differ in more than that many.
   if (pool.erasureCoded() &&
       (have.size() > pool.ecParity || have.size() + lack.size() < pool.width()))
     return {};
@@ -51,7 +51,7 @@ std::string difference(const Pool& pool, const PlacementGroup& pg, const std::se
          (have.size() == 1 ? "it" : "them");
 }
 
-// Whoever is in sync holds every acknowledged write. Zeroing leaves the chunk, if nothing in it.
+// Every in-sync member holds every acknowledged write. Zeroing keeps the chunk, even if empty.
 bool isLost(const PlacementGroup& pg, const std::set<OsdId>& asked, const KnownChunk& known,
             const std::vector<StoredChunk>& stored) {
   if (pg.osds.empty()) return known.written && pg.emptied;
@@ -60,7 +60,7 @@ bool isLost(const PlacementGroup& pg, const std::set<OsdId>& asked, const KnownC
          std::ranges::none_of(stored, [&](const StoredChunk& s) { return isMembers(pg, s); });
 }
 
-// Whether a member has more blocks than belong to the file. Those of shards are rows.
+// True if a member has more blocks than belong to the file. Each block of a shard is one row.
 bool isTooLong(const Pool& pool, const PlacementGroup& pg, const KnownChunk& known,
                const std::vector<StoredChunk>& stored) {
   if (known.blocks == KnownChunk::kOpen) return false;
@@ -74,7 +74,7 @@ bool isTooLong(const Pool& pool, const PlacementGroup& pg, const KnownChunk& kno
   });
 }
 
-// Of a group that is whole, only members hold chunks: others remove theirs when it becomes so.
+// In a clean group only members hold chunks: other OSDs remove theirs when it becomes clean.
 std::vector<OsdId> strays(const ClusterMap& map, const Pool& pool, const PlacementGroup& pg,
                           const std::vector<StoredChunk>& stored) {
   std::vector<OsdId> ids;
@@ -110,9 +110,9 @@ const char* troubleName(Trouble trouble) {
 
 std::vector<Finding> judgeChunk(const ClusterMap& map, const std::set<OsdId>& asked, ChunkId chunk,
                                 const KnownChunk* known, const std::vector<StoredChunk>& stored) {
-  // What is in the garbage queue is on its way out: anywhere, or nowhere.
+  // A chunk in the garbage queue is being removed, so any OSD may or may not have it.
   if (known != nullptr && !known->ino) return {};
-  // Made ahead of the writer, or of zeros alone.
+  // The chunk was allocated ahead of the writer, or holds only zeros.
   if (stored.empty() && !known->written) return {};
   const PoolId poolId = known != nullptr ? known->pool : stored.front().pool;
   const Pool* pool = map.pool(poolId);

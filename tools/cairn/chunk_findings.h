@@ -1,8 +1,8 @@
-// What is wrong with one chunk, given what the metadata server and every OSD say of it: the
-// judgement of `cairn fsck`. Pure functions; any thread.
+// The checks of `cairn fsck` for one chunk, based on the reports of the MDS and of every OSD. Pure
+// functions; any thread.
 //
-// What the parts say at different moments differs while something is going on, so a finding is one
-// only if it stands still: see Finding::same.
+// The daemons report at different times, so their reports can disagree while a chunk changes. A
+// finding therefore counts only if a second check gives the same result: see Finding::same.
 #pragma once
 
 #include <optional>
@@ -14,15 +14,15 @@
 
 namespace cairn::tools {
 
-// A chunk that the MDS knows: of a file, or (no inode) in the garbage queue.
+// A chunk that the MDS knows. It belongs to a file or, if `ino` is 0, to the garbage queue.
 struct KnownChunk {
   ChunkId id;
   InodeId ino;
   uint32_t index = 0;
   PoolId pool;
-  bool written = false;  // data was stored in it: somebody must have it
-  // So many blocks of it belong to the file, and nothing may lie behind them. kOpen: that is not
-  // known now.
+  bool written = false;  // data was stored in it, so some OSD must have it
+  // The number of its blocks that belong to the file; no data may lie past them. kOpen: currently
+  // unknown.
   static constexpr uint32_t kOpen = UINT32_MAX;
   uint32_t blocks = kOpen;
 };
@@ -33,23 +33,23 @@ struct StoredChunk {
   PoolId pool;  // the placement group that it is stored under
   PgIndex pg;
   ChunkVersion version;
-  uint32_t blocks = 0;  // that have a place
-  uint8_t shard = 0;    // of an erasure-coded pool
-  bool staged = false;  // beside the chunk: changes that are being made
+  uint32_t blocks = 0;  // allocated blocks
+  uint8_t shard = 0;    // in an erasure-coded pool
+  bool staged = false;  // not the chunk itself, but stripe changes staged beside it
   bool operator==(const StoredChunk&) const = default;
 };
 
 enum class Trouble : uint8_t {
-  kLost,        // data was stored in it, and no member in sync has it: reads of it give EIO
-  kLength,      // data lies behind the end of the file, and would come to be seen; fine if it is
-                // only reserved space
-  kLeaked,      // in sync members hold it, and neither a file nor the garbage queue names it
-  kDiffers,     // some members in sync hold it, others do not; fine if it holds nothing but zeros.
-                // Of stripes: some member in sync that holds parity does not
-  kStray,       // stored by an OSD that is no member of its group, which is whole
-  kWrongGroup,  // stored under another placement group than its id and its file's pool say
-  kDamaged,     // bytes of which the last scrub found nothing good left; reads of them give EIO
-  kUnclear,     // it looked wrong, and could not be looked at again (second_look.h)
+  kLost,        // it was written, but no in-sync member has it; reads fail with EIO
+  kLength,      // data lies past the end of the file, and extending the file would expose it;
+                // reserved space does not count
+  kLeaked,      // in-sync members hold it, but neither a file nor the garbage queue refers to it
+  kDiffers,     // only some in-sync members hold it, and it is not all zeros. Erasure-coded:
+                // all members were asked, and at most as many hold it as there are parity shards
+  kStray,       // stored by an OSD outside its group, although the group is clean
+  kWrongGroup,  // stored under a placement group that does not match its id and pool
+  kDamaged,     // the last scrub found unrepairable bytes; reading them fails with EIO
+  kUnclear,     // it was suspect, but could not be rechecked (second_look.h)
 };
 const char* troubleName(Trouble trouble);  // "leaked", ...
 
@@ -63,8 +63,8 @@ struct Finding {
   std::string text;
   std::vector<std::pair<uint64_t, uint64_t>> ranges = {};  // kDamaged: (offset, length) in the file
 
-  // Whether nothing has happened to the chunk between two looks at it. What is left beside it of
-  // changes goes by itself.
+  // True if the chunk has not changed between two checks. Ignores staged changes, which the OSDs
+  // remove on their own.
   [[nodiscard]] bool same(const Finding& other) const {
     auto chunks = [](std::vector<StoredChunk> all) {
       std::erase_if(all, [](const StoredChunk& s) { return s.staged; });
@@ -74,9 +74,9 @@ struct Finding {
   }
 };
 
-// `asked`: OSDs whose chunks are known; others are not judged. `known` is null for a chunk that the
-// MDS does not know and has not handed out since it was asked; then `stored` is not empty. Versions
-// are not compared.
+// `asked`: the OSDs whose chunks were listed; others are not checked. `known` is null if the MDS
+// does not know the chunk and has not allocated it since it was queried; `stored` is then not
+// empty. Versions are not compared.
 std::vector<Finding> judgeChunk(const ClusterMap& map, const std::set<OsdId>& asked, ChunkId chunk,
                                 const KnownChunk* known, const std::vector<StoredChunk>& stored);
 

@@ -1,5 +1,5 @@
-// What `status`, `df`, `osd ls` and `pool ls` show: the MDS's status reply as values and as the
-// JSON of the contract.
+// The status reply of the MDS, as values and in the JSON format that the commands print. Used by
+// `status`, `df`, `osd ls` and `pool ls`.
 #pragma once
 
 #include <map>
@@ -35,14 +35,14 @@ struct ClusterView {
     std::string addr, mount, host;
     uint32_t pid = 0, leases = 0;
     Activity activity;
-    bool heard = false;  // since the MDS was started
+    bool heard = false;  // the MDS has heard from it since the MDS started
   };
   ClusterMap map;
   std::vector<Mds> mds;
   std::vector<PoolView> pools;
   std::vector<Client> clients;
   std::vector<std::string> problems;
-  std::vector<std::string> notices;  // what one should know although nothing is wrong now
+  std::vector<std::string> notices;  // information for the administrator; not problems
   struct Recovery {
     uint64_t chunksLeft = 0, bytesLeft = 0, bytesPerSec = 0;
   };
@@ -52,7 +52,7 @@ struct ClusterView {
     int64_t oldestNs = 0;  // Unix time; 0: never
   };
   Scrub scrub;
-  // To the MDS. Absent from those of older releases.
+  // Connections to the MDS. Older releases do not report them.
   struct Connections {
     uint32_t open = 0, proven = 0, encrypted = 0;  // without the key, with it, and inside TLS
     std::string keyFile;                           // "" = the cluster has no key
@@ -65,17 +65,17 @@ struct ClusterView {
     uint64_t badBlocks = 0;
     int64_t lastBadNs = 0;  // Unix time; 0: never
   };
-  std::map<OsdId, Disk> disks;            // those with bad blocks
-  std::map<OsdId, uint64_t> downMs;       // of those that are down: for how long, as the MDS knows
-  std::map<OsdId, Activity> osdActivity;  // of those that are up
+  std::map<OsdId, Disk> disks;            // only OSDs with bad blocks
+  std::map<OsdId, uint64_t> downMs;       // how long each down OSD has been down, per the MDS
+  std::map<OsdId, Activity> osdActivity;  // only OSDs that are up
 
   static ClusterView read(schema::StatusReply::Reader reply);
   [[nodiscard]] nlohmann::json json() const;
-  // Of that OSD's release; empty if it is down, or does not say it.
+  // The OSD's release; empty if the OSD is down or does not report it.
   [[nodiscard]] std::string versionOf(OsdId id) const;
 };
 
-// Asks the target's MDS. `use` gets the view; its error is the command's.
+// Queries the target's MDS and passes the view to `use`. An error from `use` fails the command.
 int withClusterView(const Target& target,
                     const std::function<Result<void>(const ClusterView&)>& use);
 

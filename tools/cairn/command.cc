@@ -74,9 +74,9 @@ std::string Target::keyFile() const {
 }
 
 namespace {
-// A mount lets the kernel drop pages on these, and the kernel may wait there for requests that wait
-// for other mounts, which must not keep other files' pages from being dropped. They are started
-// when needed.
+// A mount invalidates the kernel's pages on these threads. An invalidation can block on requests
+// that wait for other mounts, and must not delay the invalidation of other files. The threads start
+// on demand.
 constexpr unsigned kOffloadThreads = 256;
 }  // namespace
 
@@ -104,7 +104,7 @@ int runInWorld(const std::function<Task<Result<void>>(Env&, UringReactor&)>& bod
       fail(Errc::kBadMessage, "the server's answer cannot be read: is it of the same release?");
   try {
     result = (*reactor)->run(body(env, **reactor));
-  } catch (const kj::Exception&) {  // `result` says it
+  } catch (const kj::Exception&) {  // `result` already holds the error
   }
   if (result) return 0;
   printError(result.error());
@@ -152,7 +152,7 @@ std::string resolved(const std::string& path) {
   char buf[PATH_MAX];
   if (::realpath(path.c_str(), buf) != nullptr) return buf;
   const int why = errno;
-  // Of a mount whose process is gone nothing can be asked, but where it lies can.
+  // A mount whose process has died cannot be resolved, but its parent directory can.
   const std::filesystem::path point = path.ends_with('/') ? path.substr(0, path.size() - 1) : path;
   const std::string parent = point.has_parent_path() ? point.parent_path().string() : ".";
   if (why != ENOTCONN || ::realpath(parent.c_str(), buf) == nullptr) return path;

@@ -1,4 +1,4 @@
-// What the commands of `cairn` share: which cluster they talk to, how they ask it, how they fail.
+// Code shared by the commands of `cairn`: cluster selection, MDS requests and error reporting.
 #pragma once
 
 #include <functional>
@@ -24,10 +24,10 @@ namespace cairn::tools {
 struct Target {
   std::string data;     // --data DIR: an embedded cluster
   std::string cluster;  // --cluster ADDR[,ADDR...]: any other
-  // Where the embedded cluster is that is meant: --data, or the default data directory if there is
-  // one and nothing else is named. Empty: another cluster is meant.
+  // The directory of the selected embedded cluster: --data, or the default data directory if it
+  // holds a cluster and no other is named. Empty if the target is not an embedded cluster.
   [[nodiscard]] std::string embedded() const;
-  // The MDS addresses: of --cluster, of embedded(), or of what findCluster() finds.
+  // The MDS addresses, from --cluster, embedded() or findCluster().
   [[nodiscard]] Result<std::vector<Endpoint>> endpoints() const;
   std::string key;  // --key FILE: a copy of the cluster's key
   // --key, or the key of the embedded cluster in --data; empty: the file that the servers name.
@@ -35,29 +35,28 @@ struct Target {
 };
 std::string defaultDataDirectory();  // ~/.local/share/cairn
 
-// Adds --data and --cluster.
+// Adds --data, --cluster and --key.
 void addTargetOptions(CLI::App& app, Target& target);
 
-// Runs `body` in a fresh world (reactor, network, ...) and gives the exit code: 0, or 1 after
-// printing "cairn: error" to standard error.
-// `keyFile`: see Target.
+// Runs `body` in a new Env (reactor, network, ...). Returns the exit code: 0, or 1 after printing
+// "cairn: error" to standard error. `keyFile`: see Target.
 int runInWorld(const std::function<Task<Result<void>>(Env&, UringReactor&)>& body,
                const std::string& keyFile = {});
 
 // Unix time as 2026-01-31T23:59:59Z.
 std::string timeText(int64_t ns);
 
-// One line per failure, the same shape everywhere.
+// Prints one line, in the same format for all commands.
 void printError(const Error& error);
 
 // For the audit trail.
 void nameThisProcess(schema::Caller::Builder caller);
 
-// A connection to the metadata servers for asking. close() before it dies.
+// A connection for requests to the metadata servers. Call close() before destroying it.
 class MdsConnection {
  public:
   MdsConnection(Env& env, std::vector<Endpoint> servers);
-  // Tries the servers in turn; kUnavailable names them all and says what to look at.
+  // Tries the servers in turn. The message of kUnavailable lists them all and suggests a check.
   Task<Result<InMessage>> ask(std::function<void(schema::MdsRequest::Builder)> fill,
                               Duration timeout = 5s);
   Task<void> close();
@@ -68,7 +67,7 @@ class MdsConnection {
   std::vector<std::unique_ptr<RpcClient>> clients_;
 };
 
-// `path` without symbolic links, if something is there.
+// Resolves the symbolic links in `path`, if it exists.
 std::string resolved(const std::string& path);
 
 // The inode that PATH names on a mounted Cairn filesystem, and the servers of that mount.

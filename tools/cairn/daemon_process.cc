@@ -51,8 +51,8 @@ int remainingMs(std::chrono::steady_clock::time_point deadline) {
   ::_exit(127);
 }
 
-// Whether the process is ending: of one that was killed the first thread may be gone while others
-// still hold its files, and the locks on them.
+// True if the process is exiting. The main thread of a killed process may be gone while other
+// threads still hold its files and their locks.
 bool isEnding(int pid) {
   std::ifstream in("/proc/" + std::to_string(pid) + "/stat");
   std::string stat;
@@ -62,7 +62,7 @@ bool isEnding(int pid) {
          stat[name + 2] == 'X';
 }
 
-// Whether the last thread of the process has ended by then.
+// True if the last thread of the process exits within `seconds`.
 bool endsWithin(int pid, int seconds) {
   const int fd = static_cast<int>(::syscall(SYS_pidfd_open, pid, 0));
   if (fd < 0) return true;  // it is gone
@@ -86,8 +86,8 @@ std::optional<int> DaemonProcess::running() const {
   int fd = ::open(pidFile_.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) return std::nullopt;
   std::optional<int> pid;
-  // The daemon inherited a descriptor that holds the lock; it cannot outlive the process, as a
-  // number in a file can.
+  // The daemon inherited a descriptor that holds the lock. Unlike a pid in a file, the lock cannot
+  // outlive the process.
   if (::flock(fd, LOCK_SH | LOCK_NB) != 0) {
     char buf[32] = "";
     ssize_t n = ::read(fd, buf, sizeof buf - 1);

@@ -161,12 +161,12 @@ EmbeddedLock::~EmbeddedLock() {
   if (fd_ >= 0) ::close(fd_);
 }
 
-// Below those that Linux gives to outgoing connections (ip_local_port_range), of which one could
-// have it when a daemon that was down is started again.
+// Picks a port below the ephemeral range (ip_local_port_range). Inside that range, an outgoing
+// connection could occupy the port when a stopped daemon restarts.
 Result<uint16_t> freePort() {
   constexpr uint16_t kFirst = 10000, kPorts = 22000;
   constexpr int kTries = 200;
-  static uint64_t tries = 0;  // each call finds another one
+  static uint64_t tries = 0;  // static, so that each call finds a different port
   int err = 0;
   for (int i = 0; i < kTries; ++i) {
     const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);

@@ -1,7 +1,7 @@
 // An embedded cluster: all daemons of a small cluster as processes of this machine, kept in one
 // directory.
 //
-//   DIR/embedded.json   what `up` decided: ports, number of OSDs, copies, mount point
+//   DIR/embedded.json   the plan made by `up`: ports, number of OSDs, copies, mount point
 //   DIR/key             the cluster's secret key; clusters of older releases have none
 //   DIR/mds/ osd1/ ...  the daemons' data
 //   DIR/backup/         dumps of the metadata
@@ -27,10 +27,10 @@ struct EmbeddedOsd {
 
 class Embedded {
  public:
-  // kNotFound with what to do if there is no cluster in `directory`.
+  // Errors: kNotFound, with advice, if there is no cluster in `directory`.
   static Result<Embedded> load(const std::string& directory);
   static bool exists(const std::string& directory);
-  // A new one; nothing is written until save().
+  // Describes a new cluster; nothing is written until save().
   static Embedded make(std::string directory);
   // Durable when it returns.
   [[nodiscard]] Result<void> save() const;
@@ -45,22 +45,22 @@ class Embedded {
 
   // The UUID that the metadata in the directory names; "" if there is none.
   [[nodiscard]] std::string storedCluster() const;
-  // Whether the metadata that belongs to this cluster is there. A new cluster has none yet.
-  // kNotFound: it is missing. kWrongCluster: another cluster's lies in its place.
+  // Checks that this cluster's metadata exists. A new cluster needs none yet.
+  // Errors: kNotFound if it is missing, kWrongCluster if it belongs to another cluster.
   [[nodiscard]] Result<void> checkMetadata() const;
 
   [[nodiscard]] Endpoint mdsEndpoint() const { return {"127.0.0.1", mdsPort}; }
   [[nodiscard]] std::string path(const std::string& name) const { return directory + "/" + name; }
-  // DIR/key, which both ends of every connection prove; empty: this cluster has none.
+  // DIR/key, which authenticates both ends of every connection; empty if the cluster has no key.
   [[nodiscard]] std::string keyFile() const;
 };
 
-// Whoever changes an embedded cluster holds this from before it loads the plan until it has saved
-// it, so that two commands at once do not undo each other's changes. The directory itself is
-// locked: a new one has to be empty. Daemons do not inherit it.
+// A command that changes an embedded cluster holds this lock from before it loads the plan until it
+// has saved it, so that concurrent commands do not undo each other's changes. The lock is on the
+// directory itself, because a new cluster's directory must be empty. Daemons do not inherit it.
 class EmbeddedLock {
  public:
-  // Waits for whoever has it, and says so. kNotFound: there is no such directory.
+  // If the lock is held, prints a message and waits. kNotFound: there is no such directory.
   static Result<EmbeddedLock> take(const std::string& directory);
   EmbeddedLock(EmbeddedLock&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
   EmbeddedLock& operator=(EmbeddedLock&&) = delete;
@@ -80,20 +80,19 @@ class DaemonProcess {
   DaemonProcess(const Embedded& cluster, std::string name);
   // The process id if it runs.
   [[nodiscard]] std::optional<int> running() const;
-  // Starts `argv` in a session of its own, with its output in the log, and waits for its line
-  // "ready ...". If it ends before, the error is the last line that it wrote.
+  // Starts `argv` in a new session, with its output in the log, and waits for its "ready ..." line.
+  // If the process exits first, the error is the last line that it wrote.
   [[nodiscard]] Result<void> start(const std::vector<std::string>& argv, int timeoutSec) const;
-  // Sends `signal` and waits for the end. kTimeout if it has not come.
+  // Sends `signal` and waits for the process to exit. kTimeout if it does not.
   [[nodiscard]] Result<void> stop(int signal, int timeoutSec) const;
-  // Waits for the end of a process that was told otherwise.
+  // Waits for the exit of a process that was told to stop by other means.
   [[nodiscard]] Result<void> awaitEnd(int timeoutSec) const;
 
  private:
   std::string name_, pidFile_, logFile_;
 };
 
-// Where a sibling binary ("cairn-mds") of this program is: beside it, in the build tree, or on
-// PATH.
+// Finds another Cairn binary ("cairn-mds"): beside this program, in the build tree, or on PATH.
 Result<std::string> siblingBinary(const std::string& name);
 // This program's own path.
 std::string ownPath();

@@ -1,4 +1,4 @@
-// "4+2", as people write an erasure code: data and parity shards.
+// Parses the usual notation of an erasure code: "4+2" means 4 data and 2 parity shards.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ struct ErasureCode {
   bool operator==(const ErasureCode&) const = default;
 };
 
-// kInvalid: not two numbers. Which numbers there may be is for the metadata server to say.
+// kInvalid if the text is not two numbers. The metadata server checks their range.
 Result<ErasureCode> parseErasureCode(std::string_view text);
 
 }  // namespace cairn::tools

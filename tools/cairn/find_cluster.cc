@@ -21,7 +21,7 @@ std::string workingDirectory() {
   return ::getcwd(path, sizeof path) == nullptr ? "" : path;
 }
 
-// Empty: nothing of Cairn is mounted here.
+// Empty if no Cairn filesystem is mounted on this machine.
 Result<std::string> mountedCluster() {
   const std::string here = workingDirectory() + "/";
   std::map<std::string, std::string> mounts;  // servers -> a mount point
@@ -41,7 +41,7 @@ Result<std::string> mountedCluster() {
                                   "); name one with --cluster, or work in its mount");
 }
 
-// What a daemon's settings say; empty if they are not there or cannot be read.
+// The MDS address in a settings file; empty if the file is missing or unreadable.
 std::string serverIn(const std::string& file) {
   auto config = Config::load(mdsSettings(), file);
   if (!config) return "";

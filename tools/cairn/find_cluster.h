@@ -1,5 +1,5 @@
-// Which cluster a command means that names none: the environment, the mounts and the settings of
-// this machine say it.
+// Finds the cluster for a command that names none, from the environment, the mounts and the
+// settings of this machine.
 #pragma once
 
 #include <string>
@@ -13,9 +13,9 @@ namespace cairn::tools {
 // CAIRN_CLUSTER; empty if it is not set.
 std::string clusterOfEnvironment();
 
-// The metadata servers of, in this order, CAIRN_CLUSTER, the mount that holds the working
-// directory, the only cluster that is mounted here, and the settings of daemons in `settings`.
-// kNotFound or kInvalid with what to do.
+// Returns the metadata servers from the first source that has any: CAIRN_CLUSTER, the mount that
+// holds the working directory, the only cluster mounted here, the daemons' files in `settings`.
+// Errors: kNotFound or kInvalid, with advice.
 Result<std::vector<Endpoint>> findCluster(const std::string& settings = "/etc/cairn");
 
 }  // namespace cairn::tools

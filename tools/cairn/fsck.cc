@@ -1,17 +1,16 @@
-// `cairn fsck`: what the metadata server knows against what the OSDs store. It needs no quiet:
-// files may be made, written and deleted meanwhile. It changes nothing unless it is told to mend
-// what it has found (fsck_repair.h).
+// `cairn fsck`: compares the chunks that the MDS knows with those that the OSDs store. Files may be
+// created, written and deleted meanwhile. It changes nothing without --repair (fsck_repair.h).
 //
-// How that is exact. First the MDS is asked for all chunks that it knows, in an order in which none
-// can slip by (ChunkListPlace), and from which id on it has handed out none yet. Then the OSDs are
-// asked what they store. A chunk they store now, below that id, was known to the MDS at some moment
-// of the walk, or else nobody has known it since the walk began. What looks wrong is looked at
-// again later, and counts if nothing has changed (second_look.h).
+// Why the result is exact: first the MDS lists all its chunks, in an order that cannot miss any
+// (ChunkListPlace), and reports the first id that it has not allocated. Then the OSDs list their
+// chunks. A stored chunk below that id either was known to the MDS at some time during the walk, or
+// has been unreferenced since the walk began. A suspect chunk is rechecked later, and counts if it
+// has not changed (second_look.h).
 //
-// The other way round, a chunk in which data was stored and that no OSD has is lost if its file has
-// it still when all members of its group have been asked: it goes from the file first.
+// Conversely, a written chunk that no OSD has is lost if it still belongs to its file after all
+// members of its group were queried. A deletion would have removed it from the file first.
 //
-// Memory: 32 bytes a chunk that the MDS knows, and a page of each OSD.
+// Memory: 32 bytes per chunk that the MDS knows, and one page of the list of each OSD.
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <iostream>
@@ -40,11 +39,11 @@ struct FsckOptions {
 
 struct KnownChunks {
   std::vector<KnownChunk> chunks;  // ascending by id
-  ChunkId below;                   // ids from here on are younger than the walk
+  ChunkId below;                   // ids from here on were allocated after the walk began
   uint64_t garbage = 0;
-  IntervalSet foreign;  // ids that belong to newer metadata, of which the MDS has an older copy
+  IntervalSet foreign;  // ids allocated by newer metadata than the copy that the MDS runs on
 
-  // Null: the MDS does not know it. `from` is where the search before ended.
+  // Null if the MDS does not know the chunk. `from` is where the previous search ended.
   [[nodiscard]] const KnownChunk* find(ChunkId id, size_t& from) const {
     while (from < chunks.size() && chunks[from].id < id) ++from;
     return from < chunks.size() && chunks[from].id == id ? &chunks[from] : nullptr;
@@ -82,7 +81,7 @@ Task<Result<KnownChunks>> askKnown(MdsConnection& connection) {
     place = {next.getIno(), next.getPosition(), next.getIndex(), next.getGarbage()};
     end = page.getEnd();
   }
-  // A chunk that was deleted on the way is there twice, and garbage.
+  // A chunk that was deleted during the walk is listed twice; keep its garbage entry.
   std::ranges::sort(known.chunks, {}, [](const KnownChunk& c) { return std::pair(c.id, c.ino); });
   const auto twice = std::ranges::unique(known.chunks, {}, &KnownChunk::id);
   known.chunks.erase(twice.begin(), twice.end());
@@ -96,8 +95,8 @@ struct Checked {
   uint64_t foreign = 0;  // of those, stored under newer metadata
   std::vector<OsdId> looked, away;
   std::vector<Finding> findings;
-  bool more = false;            // than are named
-  std::vector<Repair> repairs;  // of each finding, if they were to be mended
+  bool more = false;            // there are more findings than are listed
+  std::vector<Repair> repairs;  // one per finding, with --repair
 
   [[nodiscard]] size_t left() const {
     return findings.size() - static_cast<size_t>(std::ranges::count_if(repairs, &Repair::done));
@@ -126,7 +125,7 @@ class Daemons : public SecondLook::Witnesses {
   OsdCalls& calls_;
 };
 
-// Looks at everything, and again at what looks wrong.
+// Checks all chunks, then rechecks the suspects.
 Task<Result<Checked>> compare(Env& env, MdsConnection& connection, OsdCalls& calls,
                               const ClusterMap& map, const KnownChunks& known) {
   Checked out;
@@ -166,7 +165,7 @@ Task<Result<Checked>> compare(Env& env, MdsConnection& connection, OsdCalls& cal
   co_return out;
 }
 
-// What the scrubs found lost, of chunks that files have. An OSD that leads a group knows of it.
+// Asks the primaries for the unrepairable blocks that scrubs found in the chunks of files.
 Task<Result<std::vector<Finding>>> askDamaged(OsdCalls& calls, const ClusterMap& map,
                                               const KnownChunks& known) {
   std::vector<Finding> findings;
@@ -201,7 +200,7 @@ Task<Result<std::vector<Finding>>> askDamaged(OsdCalls& calls, const ClusterMap&
   co_return findings;
 }
 
-// One directory of the way down to where a walk through the namespace is.
+// One directory on the current path of a walk through the namespace.
 struct DirectoryStep {
   InodeId ino;
   std::string path;
@@ -212,7 +211,7 @@ struct DirectoryStep {
 
 using Paths = std::unordered_map<uint64_t, std::string>;  // by inode; empty: none is found yet
 
-// Inodes in snapshots have numbers of their own: the upper bits, the view, say the snapshot.
+// Inodes in snapshots have their own numbers: the upper bits (the view) identify the snapshot.
 constexpr unsigned kViewShift = 48;
 constexpr uint64_t kListView = 0x7fff;  // of the directories `.snap`
 
@@ -255,7 +254,7 @@ Task<Result<void>> readPage(MdsConnection& connection, DirectoryStep& step, Path
   co_return Result<void>{};
 }
 
-// One name of each inode that the findings are about.
+// Finds one path for each inode in the findings.
 Task<Result<Paths>> pathsOf(MdsConnection& connection, const std::vector<Finding>& findings) {
   constexpr uint64_t kRootDirectory = 1;
   Paths paths;
@@ -369,7 +368,7 @@ Task<Result<void>> checkAll(Env& env, MdsConnection& connection, OsdCalls& calls
   CO_TRY(known);
   auto checked = co_await compare(env, connection, calls, *map, *known);
   CO_TRY(checked);
-  map = co_await askMap(connection);  // who is up now, minutes later
+  map = co_await askMap(connection);  // minutes may have passed: refresh which OSDs are up
   CO_TRY(map);
   auto damaged = co_await askDamaged(calls, *map, *known);
   CO_TRY(damaged);

@@ -9,9 +9,9 @@ namespace cairn::tools {
 
 namespace {
 
-// The metadata server walks through all that it knows.
+// To verify leaks, the metadata server scans all its chunks.
 constexpr Duration kLeaksTimeout = 1h;
-// Strays are removed ten seconds after their group is whole; a scrub says how far it is.
+// Strays are removed ten seconds after their group becomes clean; a scrub reports its progress.
 constexpr Duration kNoProgress = 30s;
 constexpr Duration kLookEvery = 1s;
 
@@ -83,18 +83,18 @@ Task<Result<void>> doubtTails(MdsConnection& connection, const std::vector<Findi
   co_return Result<void>{};
 }
 
-// Whether a scrub by the group's primary gives the others the chunk, or takes it from them.
+// True if the primary's scrub would copy the chunk to the other members rather than remove theirs.
 bool scrubWouldMend(const ClusterMap& map, const Finding& f, OsdId primary) {
   return map.pool(f.pool)->erasureCoded() ||
          std::ranges::any_of(f.stored, [&](const StoredChunk& s) { return s.osd == primary; });
 }
 
-// A scrub is one of all groups that an OSD leads: so those that lack anything which others have are
-// not asked for any.
+// A scrub covers all groups of a primary. A primary that lacks any chunk that other members hold is
+// therefore not asked to scrub at all.
 Task<Result<void>> startScrubs(OsdCalls& calls, const ClusterMap& map,
                                const std::vector<Finding>& findings, std::vector<Repair>& repairs,
                                std::vector<size_t>& waiting) {
-  std::map<size_t, OsdId> scrubs;  // of which finding
+  std::map<size_t, OsdId> scrubs;  // index of a finding -> its primary
   std::map<OsdId, std::string> refused;
   for (size_t i = 0; i < findings.size(); ++i) {
     if (findings[i].trouble != Trouble::kDiffers) continue;
@@ -130,7 +130,7 @@ Task<Result<void>> startScrubs(OsdCalls& calls, const ClusterMap& map,
   co_return Result<void>{};
 }
 
-// Until none of them is found any more, or nothing has got better for a while.
+// Waits until all findings in `waiting` are gone, or nothing has improved for kNoProgress.
 Task<Result<void>> awaitThem(Env& env, MdsConnection& connection, OsdCalls& calls,
                              const std::vector<Finding>& findings, std::vector<Repair>& repairs,
                              std::vector<size_t> waiting) {

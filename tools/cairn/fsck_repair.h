@@ -1,15 +1,15 @@
-// Mends what `cairn fsck` has found, where it is certain what is right, by asking those whose work
-// it is. Nothing is removed here or because this program says so: the metadata server looks itself
-// whether a chunk is leaked, and members are made equal by the scrub of the one that leads them.
+// Repairs the findings of `cairn fsck` whose correct state is certain, through requests to the
+// responsible daemons. This program never decides to remove data: the MDS verifies that a chunk is
+// leaked, and the primary's scrub makes the members equal.
 //
 //   leaked       goes to the garbage queue of the metadata server, which removes it from the OSDs
-//   wrong length the metadata server has what lies behind the end zeroed before anybody sees it
-//   differs      the group's primary scrubs what it leads and makes the others equal; not if there
-//                is anything that it lacks and others hold, which its scrub would take from them
-//   stray        is removed by its OSD; that is waited for
-//   wrong group  stays: where it lies nobody looks, and nobody knows what it is
-//   damaged      stays: nothing good is left
-//   lost         stays: nothing is left
+//   wrong length the MDS marks the tail unclean, so that it is zeroed before it becomes visible
+//   differs      the primary scrubs all its groups and makes the other members equal; skipped if
+//                it lacks a chunk that they hold, because its scrub would remove their copies
+//   stray        its OSD removes it; the repair waits for that
+//   wrong group  stays: reads never find it there, and its origin is unknown
+//   damaged      stays: no valid copy exists
+//   lost         stays: no copy exists
 #pragma once
 
 #include <string>
@@ -19,15 +19,15 @@
 
 namespace cairn::tools {
 
-// What became of one finding.
+// The outcome for one finding.
 struct Repair {
   bool done = false;
   std::string text;
 };
 
-// One for each finding, when there is nothing more to wait for. What could not be asked for is not
-// done; an error is one of asking what is so now. `all`: there are no others; nothing is scrubbed
-// as long as an OSD may lack something that is not among them.
+// Waits for the repairs and returns one outcome per finding. If an OSD cannot be asked to scrub,
+// its repairs are not `done`. Fails if an MDS request or a query of the current state fails.
+// `all`: `findings` is complete. Otherwise no scrub starts: a primary may lack an unlisted chunk.
 Task<Result<std::vector<Repair>>> repairAll(Env& env, MdsConnection& connection, OsdCalls& calls,
                                             const std::vector<Finding>& findings, bool all);
 

@@ -12,7 +12,7 @@ int main(int argc, char** argv) {
   using namespace cairn::tools;
   std::string_view name = argv[0];
   name = name.substr(name.rfind('/') + 1);
-  // The second name is the one that mount(8) derives from what is mounted already.
+  // mount(8) derives the second name from the type of an existing mount.
   if (name == "mount.cairn" || name == "mount.fuse.cairn") return mountHelperMain(argc, argv);
 
   CLI::App app("Cairn: a distributed filesystem that people mount and trust with their data",

@@ -1,4 +1,4 @@
-// `cairn mds dump` and `cairn mds restore`: the metadata as one file, and back.
+// `cairn mds dump` and `cairn mds restore`: save the metadata to one file, and restore it.
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -16,10 +16,10 @@ namespace cairn::tools {
 
 namespace {
 
-constexpr Duration kMakeTimeout = 6h;  // of a very large namespace
+constexpr Duration kMakeTimeout = 6h;  // enough to dump a very large namespace
 constexpr Duration kReadTimeout = 1min;
 
-// A file that is there whole, durably, or not at all.
+// Writes a file atomically: it gets its name only after all its data is durable.
 class WholeFile {
  public:
   explicit WholeFile(std::string path) : path_(std::move(path)), fresh_(path_ + ".new") {}
@@ -59,7 +59,7 @@ class WholeFile {
 
 Task<Result<void>> fetchDump(MdsConnection& connection, const std::string& path) {
   WholeFile file(path);
-  CO_TRY(file.open());  // before anything is made in vain
+  CO_TRY(file.open());  // fail early, before the MDS makes a dump
   auto made = co_await connection.ask([](auto b) { b.initDump(); }, kMakeTimeout);
   CO_TRY(made);
   const auto dump = made->body<schema::MdsReply>().getDump();
@@ -97,7 +97,7 @@ struct RestoreOptions {
   std::string dump, data, config;
 };
 
-// Done by cairn-mds itself, which knows its files.
+// Delegates to cairn-mds, which knows the layout of its files.
 Result<int> restore(const RestoreOptions& o) {
   auto binary = siblingBinary("cairn-mds");
   TRY(binary);

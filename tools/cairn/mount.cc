@@ -36,16 +36,16 @@ constexpr const char* kDefaultConfig = "/etc/cairn/client.conf";
 struct MountArguments {
   std::string source, directory;
   std::vector<std::string> options;
-  std::string configFile;  // "" = kDefaultConfig if it is there
+  std::string configFile;  // "" = kDefaultConfig if it exists
   std::vector<std::string> settings;
   std::string logFile;
   bool foreground = false;
-  bool tolerant = false;  // mount -s: options that are not known are left out
+  bool tolerant = false;  // mount -s: ignore unknown options
   int readyFd = -1;
 };
 
-// Where the log of a background mount goes unless said otherwise: /var/log/cairn for root,
-// ~/.local/state/cairn for others.
+// The default log of a background mount is in /var/log/cairn for root, and in ~/.local/state/cairn
+// for other users.
 std::string defaultLogFile(const std::string& directory) {
   std::string name = directory;
   for (char& c : name)
@@ -65,7 +65,7 @@ int openLog(const std::string& file) {
   return ::open(file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
 }
 
-// How the process that serves a mount meets the one that asked for it.
+// How the process that serves a mount logs, and reports to the process that started it.
 struct Serving {
   LogLevel level = LogLevel::kInfo;
   int readyFd = -1;          // -1 = no process waits for a line
@@ -76,13 +76,13 @@ struct Serving {
 
 Task<void> stopOnSignal(UringReactor& reactor, Event& stop, const Serving& s) {
   while (int signal = co_await reactor.nextSignal()) {
-    // Nothing is mounted yet, and the servers forget a client that they do not hear from.
+    // Nothing is mounted yet, and the servers expire a silent client.
     if (!s.mounted) std::_Exit(128 + signal);
     stop.set();
   }
 }
 
-// The mount is there: leave the terminal, and tell who waits.
+// Called once mounted: detaches from the terminal and notifies the waiting process.
 void detach(Env& env, Serving& s) {
   s.mounted = true;
   env.log.setLevel(s.level);
@@ -125,8 +125,8 @@ int serve(const client::MountOptions& options, Serving serving) {
       serving.keyFile);
 }
 
-// Forks before anything else exists (an io_uring belongs to the thread that made it) and returns in
-// the parent when the mount is there.
+// Forks before any other setup, because an io_uring belongs to the thread that created it. Returns
+// in the parent when the filesystem is mounted.
 int serveInBackground(const client::MountOptions& options, Serving serving) {
   int ready[2];
   if (::pipe2(ready, O_CLOEXEC) != 0) {
@@ -150,11 +150,11 @@ int serveInBackground(const client::MountOptions& options, Serving serving) {
   }
   if (n == 1) return 0;
   int status = 0;
-  ::waitpid(pid, &status, 0);  // it has said why on our standard error
+  ::waitpid(pid, &status, 0);  // the child has printed the reason to our standard error
   return 1;
 }
 
-// What the [client] section of the configuration and the settings given with it say.
+// Applies the [client] section of the configuration and the overrides from the command line.
 Result<Serving> applyConfig(const MountArguments& a, client::MountOptions& o) {
   std::map<std::string, std::string> overrides;
   for (const auto& word : a.settings) {
@@ -181,8 +181,8 @@ Result<Serving> applyConfig(const MountArguments& a, client::MountOptions& o) {
   return serving;
 }
 
-// `mount -o remount`: the kernel changes the flags of the mount that is there. All else stays as it
-// is until the filesystem is mounted anew; the options of /etc/fstab come along and are accepted.
+// `mount -o remount`: the kernel changes the flags of the existing mount. Other options change only
+// with a new mount, but are accepted because mount(8) passes those of /etc/fstab along.
 Result<void> remount(const std::string& directory, unsigned long flags) {
   if (::mount(nullptr, directory.c_str(), nullptr, flags, nullptr) == 0) return {};
   switch (const int err = errno; err) {

@@ -1,4 +1,4 @@
-// `cairn osd`: what an administrator does with object storage daemons.
+// `cairn osd`: administration of object storage daemons.
 #include <signal.h>
 
 #include <CLI/CLI.hpp>
@@ -33,7 +33,7 @@ Task<Result<void>> mutateMds(Env& env, std::vector<Endpoint> servers, FillMutati
   co_return Result<void>{};
 }
 
-// Asks for a change, and says `done` when it is made.
+// Sends a mutation to the MDS, and prints `done` if it succeeds.
 int changeCluster(const Target& target, const FillMutation& fill, const std::string& done) {
   auto servers = target.endpoints();
   if (!servers) {
@@ -67,7 +67,7 @@ int setIn(const OsdOptions& o, bool in) {
                "watch with: cairn status --watch");
 }
 
-// 1 is 1 TiB, which is what the sizes of OSDs are weighed in.
+// A weight of 1 corresponds to an OSD of 1 TiB.
 Result<uint32_t> parseWeight(const std::string& text) {
   if (text == "auto") return 0;
   char* end = nullptr;
@@ -99,8 +99,8 @@ int reweight(const OsdOptions& o) {
           "; data moves accordingly");
 }
 
-// The daemon of an embedded cluster behind an OSD of the map, by its port. It may serve another OSD
-// by now: one that got a new store keeps its port and has a new id.
+// Finds the embedded daemon of an OSD by its port. Null if the daemon serves a newer OSD: a daemon
+// with a new store keeps its port but gets a new id.
 const EmbeddedOsd* daemonOf(const Embedded& e, const ClusterMap& map, const OsdEntry& osd) {
   for (const auto& [id, other] : map.osds)
     if (other.id > osd.id && other.addr == osd.addr) return nullptr;
@@ -123,8 +123,8 @@ Task<Result<ClusterMap>> fetchMap(MdsConnection& connection) {
   co_return ClusterMap::read(reply->body<schema::MdsReply>().getStatus().getMap());
 }
 
-// Of an embedded cluster, whose daemons are ours: one that holds nothing any more is stopped, and
-// is waited for to be called down.
+// For an embedded cluster, whose daemons this program manages: stops an OSD that holds no more
+// data, and waits until the MDS marks it down.
 Task<Result<void>> retire(Env& env, const Embedded& e, OsdId id) {
   MdsConnection connection(env, {e.mdsEndpoint()});
   Result<void> outcome;
@@ -138,14 +138,14 @@ Task<Result<void>> retire(Env& env, const Embedded& e, OsdId id) {
     }
     const OsdEntry* osd = map->osd(id);
     const EmbeddedOsd* daemon = osd == nullptr ? nullptr : daemonOf(e, *map, *osd);
-    if (daemon == nullptr || !osd->up || listed(*map, id)) break;  // the MDS has the last word
+    if (daemon == nullptr || !osd->up || listed(*map, id)) break;  // the MDS decides
     if (!std::exchange(stopped, true)) {
       DaemonProcess process(e, "osd" + std::to_string(daemon->number));
       outcome = process.stop(SIGTERM, kOsdStopSec);
       if (!outcome) break;
     }
     if (env.reactor.now() > deadline) break;
-    co_await sleepFor(env.reactor, 100ms);  // between two looks
+    co_await sleepFor(env.reactor, 100ms);  // polling interval
   }
   co_await connection.close();
   co_return outcome;

@@ -1,4 +1,4 @@
-// Questions to OSDs, over one connection to each. close() before it dies.
+// Requests to OSDs, over one connection to each. Call close() before destroying the object.
 #pragma once
 
 #include <map>
@@ -14,7 +14,7 @@ class OsdCalls {
  public:
   explicit OsdCalls(Env& env) : env_(env) {}
 
-  // Answers, or fails, within `timeout`. `to` is read before the first wait only.
+  // Returns a reply or an error within `timeout`. `to` is read only before the first suspension.
   Task<Result<InMessage>> ask(const OsdEntry& to, OutMessage request, Duration timeout);
   Task<void> close();
 

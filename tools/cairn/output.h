@@ -1,4 +1,4 @@
-// How commands print names: those of files are any bytes (common/base/text.h).
+// Prints file names, which can contain any bytes (common/base/text.h).
 #pragma once
 
 #include <nlohmann/json.hpp>
@@ -6,16 +6,16 @@
 
 namespace cairn::tools {
 
-// Standard output takes it as it is if it is no terminal and the name is printable text; otherwise
-// it is quoted as ls(1) does.
+// Returns the name unchanged if it is printable and standard output is not a terminal. Otherwise
+// quotes it as ls(1) does.
 std::string shownName(const std::string& name);
 
-// j[key] = the closest text, and if that is not the name, j[key + "_base64"] = its bytes.
+// Sets j[key] to the closest UTF-8 text. If that differs, j[key + "_base64"] gets the exact bytes.
 void setName(nlohmann::json& j, const std::string& key, const std::string& name);
-// What setName() has stored; empty if there is nothing.
+// The name that setName() stored; empty if there is none.
 std::string nameIn(const nlohmann::json& j, const std::string& key);
 
-// With indentation and a line feed. Texts that are not UTF-8 are replaced by the closest ones.
+// Prints with indentation and a final newline. Invalid UTF-8 is replaced by the closest valid text.
 void printJson(const nlohmann::json& j);
 
 }  // namespace cairn::tools

@@ -15,7 +15,7 @@ namespace cairn::tools {
 namespace {
 
 using Names = std::deque<std::string>;
-constexpr int kMaxLinks = 40;  // as the kernel follows
+constexpr int kMaxLinks = 40;  // the kernel's limit
 constexpr uint64_t kRoot = 1;
 
 void putInFront(Names& names, const std::string& path) {
@@ -54,8 +54,8 @@ Task<Result<WalkedFile>> attributes(MdsConnection& connection, InodeId ino) {
   co_return fileOf(reply->body<schema::MdsReply>().getAttr());
 }
 
-// A lookup of a file that is being written waits until its writer gives it back, which may be the
-// very thing that hangs. A listing answers with what the MDS knows.
+// Uses a listing, which the MDS serves from its own state. A lookup of a file that is being written
+// would wait for the writer's lease, and that writer may be the one that hangs.
 Task<Result<WalkedFile>> findName(MdsConnection& connection, InodeId dir, const std::string& name) {
   constexpr uint32_t kPage = 1024;
   uint64_t cookie = 0;
@@ -121,7 +121,7 @@ Result<MountEntry> enterMount(const std::string& path) {
     }
     const std::string next = (at == "/" ? "" : at) + "/" + name;
     char target[PATH_MAX];
-    // Nothing is asked of a mount point, whose filesystem would have to answer.
+    // Makes no system call on a mount point, because its filesystem would have to reply.
     if (mounts.contains(next)) {
       at = next;
       continue;

@@ -1,6 +1,5 @@
-// Where a path on a mounted Cairn filesystem leads, found without a system call that the mount
-// would have to answer: from /proc and the metadata servers alone. So it works while the mount
-// hangs, and no client is asked to give anything back for it.
+// Resolves a path on a mounted Cairn filesystem using only /proc and the metadata servers. No
+// system call reaches the mount, so this works while the mount hangs. It recalls no leases.
 #pragma once
 
 #include "tools/cairn/command.h"
@@ -11,14 +10,14 @@ namespace cairn::tools {
 struct MountEntry {
   std::string point;  // the mount point
   std::vector<Endpoint> servers;
-  std::vector<std::string> rest;  // the names behind it, not looked at
+  std::vector<std::string> rest;  // the path components below it, not yet resolved
 };
 
 // Follows symbolic links up to the mount point. kInvalid if the path leads to no mounted Cairn
 // filesystem.
 Result<MountEntry> enterMount(const std::string& path);
 
-// What the MDS knows of an inode. Of a file that a client is writing, size and times may be old.
+// An inode as the MDS knows it. Size and times may be stale while a client writes the file.
 struct WalkedFile {
   InodeId ino;
   PoolId pool;
@@ -26,8 +25,8 @@ struct WalkedFile {
   uint64_t size = 0;
 };
 
-// The rest of the walk. `elsewhere` is set instead where a symbolic link, or a "..", leads out of
-// the filesystem: a path to begin with anew.
+// The result of the walk inside the mount. If a symbolic link or ".." leads out of the filesystem,
+// `elsewhere` is set instead of `file`, and the caller starts again with that path.
 struct Walked {
   WalkedFile file;
   std::string elsewhere;

@@ -31,8 +31,8 @@ struct PoolOptions {
 
 struct Redundancy {
   uint16_t replicas = 0;
-  ErasureCode code;         // unless there are replicas
-  uint32_t stripeUnit = 0;  // 0: what is usual
+  ErasureCode code;         // used if `replicas` is 0
+  uint32_t stripeUnit = 0;  // 0: the default
 
   [[nodiscard]] std::string text() const {
     if (replicas != 0) return std::to_string(replicas) + (replicas == 1 ? " copy" : " copies");
@@ -86,7 +86,7 @@ Task<Result<void>> createPool(Env& env, std::vector<Endpoint> servers, const Poo
   co_return Result<void>{};
 }
 
-// What the MDS knows of one inode.
+// An inode as the MDS knows it.
 struct FileView {
   ClusterView cluster;
   PoolId pool;
@@ -171,8 +171,8 @@ struct ChunkView {
   PoolId pool;
   PgIndex pg;
   std::vector<OsdId> osds;
-  std::vector<unsigned> shards;       // which each of them holds; none in a pool of copies
-  std::vector<std::string> versions;  // as each of them says
+  std::vector<unsigned> shards;       // the shard of each OSD; empty in a replicated pool
+  std::vector<std::string> versions;  // as reported by each OSD
 };
 
 // Asks every OSD of the chunk's group for its version.
@@ -248,7 +248,7 @@ Task<Result<void>> statPath(Env& env, MountedPath at, std::string path, bool asJ
   if (f) {
     auto held = co_await connection.ask(
         [&](schema::MdsRequest::Builder b) { b.setSnapshotsOf(at.ino.value); });
-    // A server from before there were snapshots has none.
+    // A server of a release without snapshots has none to list.
     if (held)
       for (auto s : held->body<schema::MdsReply>().getSnapshots())
         snapshots.emplace_back(s.getName().asChars().begin(), s.getName().size());
@@ -318,8 +318,7 @@ Task<Result<void>> statPath(Env& env, MountedPath at, std::string path, bool asJ
   co_return Result<void>{};
 }
 
-// Runs `body` with the inode behind `path`; with --data or --cluster those servers are asked
-// instead of the mount's.
+// Runs `body` with the inode at `path`. --data and --cluster override the mount's servers.
 int onPath(const std::string& path, const Target& target,
            const std::function<Task<Result<void>>(Env&, MountedPath)>& body) {
   auto at = mountedPath(path);

@@ -1,4 +1,4 @@
-// `cairn scrub`: verifies what is stored, and mends it.
+// `cairn scrub`: verifies and repairs the stored data.
 #include <CLI/CLI.hpp>
 #include <iostream>
 

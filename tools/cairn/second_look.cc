@@ -20,7 +20,7 @@ Task<Result<void>> SecondLook::look() {
   co_return Result<void>{};
 }
 
-// Leaves those of which it is not clear, unless this is the last look.
+// Keeps undecided suspects for the next round, unless `last` is set.
 Task<Result<void>> SecondLook::lookOnce(bool last) {
   auto map = co_await witnesses_.map();
   CO_TRY(map);
@@ -42,7 +42,7 @@ Task<Result<void>> SecondLook::lookOnce(bool last) {
     }
     if (!stands.error().retryable()) co_return fail(std::move(stands).error());
     isUnclear(std::move(finding), stands.error().text());
-    // Or a daemon that has died would be waited for again and again.
+    // Refresh the map, or each query would wait again for a daemon that has died.
     if (env_.reactor.now() - asked < 1s) continue;
     map = co_await witnesses_.map();
     CO_TRY(map);

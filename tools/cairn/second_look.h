@@ -1,7 +1,7 @@
-// The second look at what looks wrong. The parts of a cluster are not asked at one moment, so on a
-// busy one much looks wrong that is only on its way: what was deleted meanwhile, what a group is
-// moving. A finding is one if it stands after longer than a mutation or a removal may take, and its
-// group has not changed while it was looked at.
+// Rechecks suspect chunks. The daemons are queried at different times, so on a busy cluster many
+// chunks look wrong only because they are being deleted or moved. A finding is confirmed if it
+// lasts longer than a mutation or a removal may take, and its group did not change during the
+// recheck.
 #pragma once
 
 #include <vector>
@@ -14,28 +14,28 @@ namespace cairn::tools {
 
 class SecondLook {
  public:
-  // Who is asked.
+  // The queries to the cluster.
   class Witnesses {
    public:
     virtual ~Witnesses() = default;
     virtual Task<Result<ClusterMap>> map() = 0;
-    // Whether it is as it was found.
+    // True if the finding is unchanged.
     virtual Task<Result<bool>> stands(const ClusterMap& map, const Finding& finding) = 0;
   };
-  // Both outlive it.
+  // `env` and `witnesses` must outlive this object.
   SecondLook(Env& env, Witnesses& witnesses) : env_(env), witnesses_(witnesses) {}
 
-  // There can be any number of suspects: look() when there are many, and at the end.
+  // The number of suspects is unbounded: call look() whenever many() is true, and at the end.
   void suspect(Finding finding) {
     if (!more_) suspects_.push_back(std::move(finding));
   }
   [[nodiscard]] bool many() const { return suspects_.size() >= kMost; }
-  // Takes seconds, or half a minute where groups change. What cannot be judged even then is a
-  // finding of its own (kUnclear).
+  // Takes seconds, or half a minute if groups change. A suspect that is still undecided then
+  // becomes a kUnclear finding.
   Task<Result<void>> look();
 
   [[nodiscard]] std::vector<Finding>& standing() { return standing_; }
-  // More than kMost stand; the others were dropped.
+  // True if more than kMost findings were confirmed; the excess was dropped.
   [[nodiscard]] bool more() const { return more_; }
 
   static constexpr size_t kMost = 10'000;

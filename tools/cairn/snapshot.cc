@@ -1,5 +1,5 @@
-// `cairn snapshot`: directories and files as they were, from the administrator's side. Users find
-// them in DIR/.snap.
+// `cairn snapshot`: administration of snapshots of directories and files. Users find them in
+// DIR/.snap.
 #include <CLI/CLI.hpp>
 #include <filesystem>
 #include <iostream>
@@ -16,13 +16,13 @@ namespace cairn::tools {
 
 namespace {
 
-// Clients write back what they have buffered first, and one that is silent is expired.
+// Allows time for clients to write back their buffered data, and for a silent client to expire.
 constexpr Duration kSnapshotPatience = 90s;
 
 struct SnapshotOptions {
   Target target;
   std::string path;
-  std::string dir, file;         // `path` taken apart; no file if it is a directory
+  std::string dir, file;         // the parts of `path`; `file` is empty for a directory
   std::optional<Error> missing;  // `path` does not exist, but a file there may have snapshots
   std::vector<std::string> names;
   std::string every, keep = "24h7d4w";
@@ -38,7 +38,7 @@ std::string nameText(capnp::Data::Reader data) {
   return {data.asChars().begin(), data.size()};
 }
 
-// A server from before there were snapshots says that it does not know the request.
+// A server of a release without snapshots rejects the request as unknown.
 Error explained(Error error) {
   if (error.code == Errc::kNotSupported)
     error.message = "the metadata server is older than snapshots: update cairn-mds";
@@ -49,7 +49,7 @@ std::string pathIn(const std::string& dir, const std::string& name) {
   return name.empty() ? dir : (std::filesystem::path(dir) / name).string();
 }
 
-// Of the snapshots in a directory's `.snap`, whether the command's path means this one.
+// True if the command's path selects `s` among the snapshots in the directory's `.snap`.
 bool isMeant(const SnapshotOptions& o, schema::SnapshotInfo::Reader s) {
   return o.file.empty() || nameText(s.getFile()) == o.file;
 }
@@ -127,7 +127,7 @@ Task<Result<void>> removeSnapshots(Env&, MdsConnection& mds, const SnapshotOptio
   co_return Result<void>{};
 }
 
-// What the removal of one snapshot alone would give back, as users count: each byte once.
+// The bytes that removing only this snapshot would free, not counting redundancy.
 Task<Result<uint64_t>> bytesUnique(MdsConnection& mds, OsdCalls& calls, const ClusterMap& map,
                                    uint64_t number) {
   double bytes = 0;
@@ -175,7 +175,7 @@ Task<Result<uint64_t>> bytesUnique(MdsConnection& mds, OsdCalls& calls, const Cl
 
 Task<Result<std::map<uint64_t, uint64_t>>> sizes(Env& env, MdsConnection& mds,
                                                  const std::vector<uint64_t>& numbers) {
-  constexpr int kMapChanges = 10;  // groups may move while they are asked
+  constexpr int kMapChanges = 10;  // groups may move during the queries
   OsdCalls calls(env);
   std::map<uint64_t, uint64_t> out;
   Result<void> outcome = fail(Errc::kStaleEpoch);
@@ -340,7 +340,7 @@ int runSnapshot(SnapshotOptions& o, SnapshotAction action) {
       o.target.keyFile());
 }
 
-// Beside the units of settings, those of --keep: minutes, days and weeks.
+// Accepts the units of settings, and those of --keep for minutes, days and weeks.
 Result<Duration> parseInterval(const std::string& text) {
   for (auto [letter, minutes] : {std::pair('m', 1), {'d', 24 * 60}, {'w', 7 * 24 * 60}}) {
     if (!text.ends_with(letter)) continue;

@@ -1,4 +1,4 @@
-// `cairn status`, `cairn df`, `cairn osd ls`, `cairn pool ls`: what the cluster looks like now.
+// `cairn status`, `cairn df`, `cairn osd ls`, `cairn pool ls`: the current state of the cluster.
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -71,7 +71,7 @@ std::vector<std::vector<std::string>> poolTable(const ClusterView& v) {
   return rows;
 }
 
-// What is said of the cluster's key, and what is left to do.
+// Describes the state of the cluster's key, and the remaining steps to secure the cluster.
 std::string keyText(const ClusterView::Connections& c) {
   if (c.keyFile.empty())
     return "none: every user and machine that reaches the ports can read and change all files.\n"
@@ -177,14 +177,14 @@ struct ShowOptions {
   bool json = false, watch = false, check = false;
 };
 
-// For monitoring: one line that says it all.
+// For monitoring: prints the health and all problems on one line.
 void showHealth(const ClusterView& v) {
   std::string line = v.health;
   for (size_t i = 0; i < v.problems.size(); ++i) line += (i == 0 ? ": " : "; ") + v.problems[i];
   std::cout << printable(line) << "\n";
 }
 
-// How far recovery has come since it had most to do, as long as it is being watched.
+// The progress of recovery, relative to the largest backlog seen while watching (`most`).
 std::string progress(const ClusterView& v, uint64_t& most) {
   constexpr size_t kBar = 40;
   const auto& r = v.recovery;
@@ -200,7 +200,7 @@ std::string progress(const ClusterView& v, uint64_t& most) {
   return line;
 }
 
-// On a terminal a page that is drawn again; elsewhere a line each time, or a JSON document.
+// Redraws the page on a terminal. Elsewhere prints one line or one JSON document per update.
 int watchStatus(const ShowOptions& o) {
   const bool terminal = ::isatty(STDOUT_FILENO) == 1;
   uint64_t most = 0;

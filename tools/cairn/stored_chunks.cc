@@ -86,7 +86,7 @@ Task<Result<std::vector<StoredChunk>>> storedOf(Env& env, OsdCalls& calls, const
 
 namespace {
 
-// Whether an OSD that is in sync holds anything but zeros of the chunk.
+// True if an in-sync OSD holds nonzero data of the chunk.
 Task<Result<bool>> holdsData(OsdCalls& calls, const ClusterMap& map, const Finding& f) {
   constexpr uint64_t kStretch = 4u << 20;
   auto group = map.group(f.pool, f.pg);
@@ -157,7 +157,7 @@ KnownChunk knownChunk(schema::ChunkListReply::Known::Reader c) {
 Task<Result<bool>> isBehindEnd(Env& env, MdsConnection& connection, OsdCalls& calls,
                                const ClusterMap& map, const Finding& finding) {
   const KnownChunk& chunk = *finding.file;
-  // The place just before it in the list.
+  // Start the listing just before this chunk.
   auto reply = co_await connection.ask(
       [&](schema::MdsRequest::Builder b) {
         auto p = b.initChunkList();
@@ -173,7 +173,7 @@ Task<Result<bool>> isBehindEnd(Env& env, MdsConnection& connection, OsdCalls& ca
   auto group = map.group(finding.pool, finding.pg);
   CO_TRY(group);
   if ((*group)->osds.empty()) co_return false;
-  // Reserved space is no data.
+  // Reserved space does not count as data.
   OutMessage m;
   auto body = m.body<schema::OsdRequest>();
   body.setPool(finding.pool.value);
@@ -185,7 +185,7 @@ Task<Result<bool>> isBehindEnd(Env& env, MdsConnection& connection, OsdCalls& ca
   auto extents = co_await calls.ask(*map.osd((*group)->osds.front()), std::move(m), kListTimeout);
   CO_TRY(extents);
   if (extents->body<schema::OsdReply>().getExtents().getData().size() == 0) co_return false;
-  // Nothing has been written since the first look: so it was there when nobody was writing.
+  // If the chunk is unchanged since the first check, the data existed while the file had no writer.
   auto found = co_await findAgain(env, calls, map, finding);
   CO_TRY(found);
   co_return std::ranges::any_of(*found, [&](const Finding& f) { return f.same(finding); });

@@ -1,5 +1,5 @@
-// What OSDs store, chunk by chunk: a walk through all of it, or a look at one chunk. Any OSD that
-// cannot be asked is an error: what it stores would seem not to be there.
+// Lists all chunks that the OSDs store, or queries one chunk. An unreachable OSD is an error,
+// because its chunks would appear to be missing.
 #pragma once
 
 #include <set>
@@ -14,7 +14,7 @@ namespace cairn::tools {
 
 inline constexpr Duration kListTimeout = 30s;
 
-// What one OSD may store chunks as.
+// A form in which an OSD can store a chunk.
 struct StoredKind {
   uint8_t shard = 0;
   bool staged = false;
@@ -30,7 +30,7 @@ class StoredWalk {
              uint32_t limit = 4096)
       : calls_(calls), osd_(osd), kind_(kind), last_(after), limit_(limit) {}
 
-  // Until it has a chunk to show, or there are no more.
+  // Fetches pages until a chunk is available or the list ends.
   Task<Result<void>> fill();
   [[nodiscard]] bool has() const { return at_ < page_.size(); }
   [[nodiscard]] ChunkId id() const { return page_[at_].first; }
@@ -48,25 +48,25 @@ class StoredWalk {
 };
 
 Task<Result<void>> fillAll(Env& env, std::vector<StoredWalk>& walks);
-// All walks have a chunk to show or are over. Gives the lowest that any of them shows; empty at the
-// end of all.
+// Requires: each walk has a chunk available or has ended. Takes the chunk with the lowest id among
+// them. The result is empty when all walks have ended.
 std::pair<ChunkId, std::vector<StoredChunk>> takeNext(std::vector<StoredWalk>& walks);
 
-// What all OSDs that are up store of one chunk.
+// The copies or shards of one chunk on all OSDs that are up.
 Task<Result<std::vector<StoredChunk>>> storedOf(Env& env, OsdCalls& calls, const ClusterMap& map,
                                                 ChunkId chunk);
 
-// What is found now of the kind of an earlier finding, of the same chunk. Where members lack it,
-// only if others hold more than zeros: zeros and reserved space are not carried over to who is
-// rebuilt.
+// Checks the chunk of `earlier` again, and returns the findings of the same kind. A chunk that some
+// members lack counts only if others hold nonzero data, because a rebuild copies neither zeros nor
+// reserved space.
 Task<Result<std::vector<Finding>>> findAgain(Env& env, OsdCalls& calls, const ClusterMap& map,
                                              const Finding& earlier);
 
-// Whether a file has the chunk still.
+// True if the chunk still belongs to its file.
 Task<Result<bool>> hasChunk(MdsConnection& connection, const KnownChunk& chunk);
 
-// Whether data that a chunk has behind the end of its file, and has had since the finding, belongs
-// to nobody who is writing: so it is not on its way into the file.
+// True if the chunk has data past the end of its file, is unchanged since the finding, and the file
+// has no writer. Such data is not part of a write in progress.
 Task<Result<bool>> isBehindEnd(Env& env, MdsConnection& connection, OsdCalls& calls,
                                const ClusterMap& map, const Finding& finding);
 

@@ -1,4 +1,4 @@
-// `cairn sync [PATH]`: makes durable what mounts on this machine have buffered. sync(2) and
+// `cairn sync [PATH]`: makes the buffered data of this machine's mounts durable. sync(2) and
 // syncfs(2) do not reach a filesystem that is served through FUSE.
 #include <fcntl.h>
 #include <unistd.h>
@@ -29,7 +29,7 @@ Result<void> syncMount(const std::string& directory) {
   return fail(errnoError(err, directory + ": not everything that was written is durable"));
 }
 
-// By filesystem: the same one may be seen at several places.
+// Returns one mount point per filesystem; a filesystem may be mounted in several places.
 Result<std::vector<std::string>> mountsToSync() {
   std::map<std::string, std::string> byDevice;
   for (const client::MountLine& m : client::mountTable())
@@ -48,7 +48,7 @@ Result<std::vector<std::string>> mountOf(const std::string& path) {
   return std::vector<std::string>{found->mount};
 }
 
-// Each is tried, whatever became of those before it.
+// Tries every mount, even after a failure.
 int syncMounts(const std::string& path) {
   auto mounts = path.empty() ? mountsToSync() : mountOf(path);
   int exitCode = 0;

@@ -54,7 +54,7 @@ Task<Result<void>> unpin(Link& link, const Request& request) {
   return change(link, request, [](auto set) { set.setUnpin(); });
 }
 
-// `lasts`: if --for is not given; 0 for ever.
+// `lasts`: the default for --for; 0 means for ever.
 Task<Result<void>> pinAndMove(Link& link, const Request& request, PoolId pool, Duration lasts) {
   if (!request.lasts.empty()) lasts = *tiering::parseAge(request.lasts);
   const tiering::Pin pin{pool, lasts == 0s ? 0 : link.now() + lasts.count()};
@@ -100,7 +100,7 @@ Task<Result<void>> setPaused(Link& link, const Request&) {
   co_return Result<void>{};
 }
 
-// Mistakes that show without the cluster.
+// Finds the usage errors that can be detected without the cluster.
 Result<void> checkUsage(const Request& request) {
   for (size_t i = 0; i < request.stages.size(); ++i) {
     const std::string& text = request.stages[i];

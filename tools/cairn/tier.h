@@ -1,4 +1,4 @@
-// What the subcommands of `cairn tier` share.
+// Code shared by the subcommands of `cairn tier`.
 #pragma once
 
 #include <nlohmann/json_fwd.hpp>
@@ -10,24 +10,24 @@
 namespace cairn::tools::tier {
 
 struct Request {
-  // As given.
+  // From the command line.
   Target target;
   std::string path, pool, lasts, at, heatPeriod;
   std::vector<std::string> stages;
   unsigned high = tiering::Rule().highPercent, low = 0, heatReads = tiering::Rule().heatReads;
   bool overflow = false, json = false, dryRun = false, noWait = false;
-  // Of `path`.
+  // Resolved from `path`.
   InodeId ino, directory;
 };
 
-// The link has the cluster's state when these are called.
+// Requires: `link` has fetched the cluster's state.
 Task<Result<void>> list(tiering::Link& link, const Request& request);
 Task<Result<void>> status(tiering::Link& link, const Request& request);
 Task<Result<void>> run(tiering::Link& link, const Request& request);
 
 // The rule that --stage and the other options describe. kNotFound: no such pool.
 Result<tiering::Rule> ruleOf(const ClusterMap& map, const Request& request);
-// The directory in which the file at `path` lies; a file with several names does not know it.
+// The parent directory of `path`. The inode of a file with several names does not identify it.
 InodeId directoryOf(const std::string& path);
 
 // For `cairn layout get`: adds the rule and the pin that apply to `path`, as JSON and as lines.

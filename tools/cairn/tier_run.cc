@@ -99,7 +99,7 @@ Task<Result<WallNs>> walkRequested(tiering::Link& link, Event& stop, const Reque
   co_return co_await walker.walk(std::move(root), at, std::move(visit));
 }
 
-// Whether a dry run at `at` may have seen the file otherwise.
+// True if the file may have changed since a dry run at `at`.
 bool changedSince(const tiering::Policy& policy, const tiering::FileInfo& file, WallNs at) {
   const auto byAtime = [](const tiering::Stage& s) { return s.after != 0s && !s.byMtime; };
   return file.ctimeNs > at ||

@@ -33,7 +33,7 @@ nlohmann::json policyJson(const ClusterMap& map, const tiering::Policy& policy) 
   return j;
 }
 
-// A rule as the options of `cairn tier set` that make it.
+// Formats a rule as the options of `cairn tier set` that create it.
 std::string policyLines(const ClusterMap& map, const tiering::Policy& policy) {
   const auto& [ino, rule, pin] = policy;
   std::string text;

@@ -1,5 +1,5 @@
-// `cairn top`: what the daemons and mounts do now. They count and say it with every heartbeat; here
-// two looks give rates.
+// `cairn top`: the current load of daemons and mounts. They report counters with every heartbeat,
+// and this command computes rates from two samples.
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -27,10 +27,10 @@ struct TopOptions {
 
 struct Load {
   bool known = false;
-  double ops = 0, latencyMs = 0, readBytes = 0, writtenBytes = 0;  // a second; of one operation
+  double ops = 0, latencyMs = 0, readBytes = 0, writtenBytes = 0;  // per second; latency per op
 };
 
-// The last two different things that something has said of itself.
+// The last two distinct samples of one daemon or mount.
 class Looks {
  public:
   void note(const Activity& a) {
@@ -38,7 +38,7 @@ class Looks {
     before_ = std::exchange(now_, a);
   }
   [[nodiscard]] Load load() const {
-    // Counts begin anew with the daemon, and the clock with the machine.
+    // The counters reset when the daemon restarts, and the clock when the machine does.
     if (before_.clockMs == 0 || before_.clockMs >= now_.clockMs || before_.ops > now_.ops)
       return {};
     const double seconds = static_cast<double>(now_.clockMs - before_.clockMs) / 1000;
@@ -137,7 +137,7 @@ void printLoad(const ClusterView& v, const AllLooks& looks, size_t mostMounts) {
     std::cout << "and " << busiest.size() - mostMounts << " less busy ones\n";
 }
 
-// On a terminal until it is interrupted, elsewhere once, unless told otherwise.
+// Without --count, repeats until interrupted on a terminal, and prints once elsewhere.
 int top(const TopOptions& o) {
   const bool terminal = ::isatty(STDOUT_FILENO) == 1 && !o.json;
   const unsigned count = o.count != 0 ? o.count : terminal ? 0 : 1;

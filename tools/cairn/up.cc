@@ -1,5 +1,5 @@
-// `cairn up` and `cairn down`: an embedded cluster from nothing to a healthy mount, and back to
-// files at rest.
+// `cairn up` creates or starts an embedded cluster and mounts it. `cairn down` unmounts and stops
+// it.
 #include <signal.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
@@ -29,7 +29,7 @@ namespace cairn::tools {
 
 namespace {
 
-using Words = std::vector<std::string>;  // of a command
+using Words = std::vector<std::string>;  // a command line
 
 constexpr int kStartSec = 60;  // creating a store zeroes its log
 constexpr int kServesSec = 60;
@@ -42,7 +42,7 @@ struct UpOptions {
   std::string data, mount, osdSize;
   unsigned osds = 0, replicas = 0, mds = 1;
   bool secure = false;  // give a key to a cluster that has none
-  Words classes;        // of the OSDs in their order; repeated if there are more OSDs
+  Words classes;        // one per OSD, in order; repeated if there are more OSDs
 };
 
 void step(const std::string& text) {
@@ -88,8 +88,8 @@ Result<void> addOsds(Embedded& e, unsigned wanted, const Words& classes) {
   return {};
 }
 
-// Whether the cluster is mounted at `e.mount`. Whoever served a mount that is gone may still write
-// data back, and is waited for.
+// True if the cluster is mounted at `e.mount`. After an unmount, waits for the mount's process,
+// which may still be writing data back.
 Result<bool> isMounted(const Embedded& e) {
   DaemonProcess process(e, "mount");
   if (!process.running()) return false;
@@ -179,14 +179,14 @@ Result<void> makeKey(const Embedded& e, bool fresh, bool asked) {
                                  ": the cluster runs without a key; stop it first: cairn down "
                                  "--data " +
                                  e.directory + ", then run this again");
-  // What the metadata server stores names every file.
+  // The data of the metadata server contains the name of every file.
   if (::chmod(e.path("mds").c_str(), 0700) != 0) return fail(errnoError(errno, e.path("mds")));
   TRY(makeKeyFile(e.path("key")));
   if (!fresh) step("made the cluster's key " + e.path("key"));
   return {};
 }
 
-// The words that name the key to a daemon with settings in `section`.
+// The arguments that pass the key file to a daemon whose settings are in `section`.
 Words keySetting(const Embedded& e, const std::string& section) {
   if (e.keyFile().empty()) return {};
   return {"--set", section + ".key=" + e.keyFile()};
@@ -247,9 +247,9 @@ std::string joined(const std::vector<std::string>& problems) {
   return out;
 }
 
-// Waits until every group has all its members, or serves with fewer and nothing changes any more,
-// or has served for kServesSec. Gives what is wrong with the cluster all the same: lost blocks, for
-// one, do not come back by waiting.
+// Waits until every group has all its members, or the cluster serves with fewer and has stopped
+// changing, but at most kServesSec. kTimeout if it does not serve by then. `problems` receives the
+// remaining problems, such as lost blocks, which waiting does not solve.
 Task<Result<void>> started(Env& env, Endpoint mds, unsigned osds,
                            std::vector<std::string>& problems) {
   MdsConnection connection(env, {mds});
@@ -268,7 +268,7 @@ Task<Result<void>> started(Env& env, Endpoint mds, unsigned osds,
       for (const PoolView& p : v.pools) {
         whole += p.pgs.clean + p.pgs.recovering;
         degraded += p.pgs.degraded;
-        // What waits for OSDs that there never were keeps nobody waiting.
+        // An empty pool may be waiting for OSDs that never existed; it does not block the start.
         (p.chunks == 0 ? empty : unavailable) += p.pgs.unavailable;
       }
       problems = v.problems;
@@ -289,16 +289,16 @@ Task<Result<void>> started(Env& env, Endpoint mds, unsigned osds,
                                            std::to_string(kServesSec) + " s: " + joined(problems));
       break;
     }
-    co_await sleepFor(env.reactor, 50ms);  // between two looks at a daemon that is starting
+    co_await sleepFor(env.reactor, 50ms);  // polling interval
   }
   co_await connection.close();
   co_return outcome;
 }
 
-// Of a cluster that serves: a mount that lives answers.
+// Requires: the cluster serves, so that a live mount responds.
 Result<void> mountHere(const Embedded& e) {
   DaemonProcess process(e, "mount");
-  // Killed a moment ago, it may still be there.
+  // A mount process that was just killed may not have exited yet.
   if (struct statvfs v{}; process.running() && ::statvfs(e.mount.c_str(), &v) != 0 &&
                           (errno == ENOTCONN || errno == ECONNABORTED))
     TRY(process.awaitEnd(kStopSec));
@@ -310,7 +310,7 @@ Result<void> mountHere(const Embedded& e) {
                        kStartSec);
 }
 
-// Starts the OSDs that do not run, and mounts. Gives what is wrong with the cluster.
+// Starts the OSDs that are not running, and mounts. Returns the cluster's problems.
 Result<std::vector<std::string>> startAll(const Embedded& e, bool fresh) {
   std::vector<std::string> problems;
   unsigned osds = 0;
@@ -319,7 +319,7 @@ Result<std::vector<std::string>> startAll(const Embedded& e, bool fresh) {
     osds += running ? 1 : 0;
     if (running) continue;
     if (fresh) return fail(running.error());
-    step(running.error().message);  // others may have all that it holds
+    step(running.error().message);  // other OSDs may have all its data
   }
   int code = runInWorld(
       [&](Env& env, UringReactor&) { return started(env, e.mdsEndpoint(), osds, problems); },
@@ -335,13 +335,13 @@ Result<std::vector<std::string>> startAll(const Embedded& e, bool fresh) {
   if (struct statvfs v{}; !e.mount.empty() && ::statvfs(e.mount.c_str(), &v) != 0)
     return fail(errnoError(
         errno, e.mount + ": mounted, but does not answer; see " + e.path("log/mount.log")));
-  // The cluster serves without it.
+  // The cluster can serve without cairn-tierd.
   if (auto running = startTierd(e); !running) step("no tiering: " + running.error().message);
   return problems;
 }
 
-// A cluster that could not be made: its daemons end, and the directory is empty as before. Nobody
-// has stored anything in it.
+// Cleans up after a failed creation: kills the daemons and empties the directory again. The cluster
+// holds no user data yet.
 void abandon(const Embedded& e) {
   for (const auto& o : e.osds)
     (void)DaemonProcess(e, "osd" + std::to_string(o.number)).stop(SIGKILL, kStopSec);
@@ -351,7 +351,7 @@ void abandon(const Embedded& e) {
     std::filesystem::remove_all(entry.path(), ec);
 }
 
-// Adds storage daemons to a cluster that runs. One that does not start leaves no trace in the plan.
+// Adds storage daemons to a running cluster. A daemon that fails to start is dropped from the plan.
 Result<void> addRunning(Embedded& e, unsigned count, const Words& classes) {
   for (; count > 0; --count) {
     Embedded before = e;
@@ -387,7 +387,7 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
   if (!e.mount.empty() && !*mounted) {
     client::clearDeadMount(resolved(e.mount));
     std::error_code ec;
-    std::filesystem::create_directories(e.mount, ec);  // what is wrong with it, the check says
+    std::filesystem::create_directories(e.mount, ec);  // the check below reports any problem
     TRY(client::checkMountPoint(e.mount));
   }
   auto outcome = [&]() -> Result<std::vector<std::string>> {
@@ -414,8 +414,8 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
     return startAll(e, fresh);
   }();
   if (!outcome) {
-    // What took too long may be tried again, and of a daemon that ended without a word the log is
-    // all there is.
+    // Keep the directory after a timeout, which can be retried, and after a daemon has exited
+    // without a message, because its log is the only evidence.
     const Errc code = outcome.error().code;
     if (fresh && code != Errc::kTimeout && code != Errc::kCanceled && code != Errc::kIo) abandon(e);
     return fail(outcome.error());
@@ -437,7 +437,7 @@ Result<void> up(const UpOptions& o) {
     const bool made = std::filesystem::create_directories(directory, ec);
     if (ec) return fail(errnoError(ec.value(), directory));
     auto lock = EmbeddedLock::take(directory);
-    if (!lock && lock.error().code == Errc::kNotFound) continue;  // whoever had it has removed it
+    if (!lock && lock.error().code == Errc::kNotFound) continue;  // the lock's holder removed it
     TRY(lock);
     auto outcome = upLocked(o, directory);
     if (made) ::rmdir(directory.c_str());  // if it is still empty
@@ -460,7 +460,7 @@ Result<void> unmountAt(const std::string& mount, const DaemonProcess& process) {
         return fail(
             Errc::kBusy,
             mount + ": fusermount3 could not unmount it; close what uses it, then run this again");
-    } else if (errno != EINVAL && errno != ENOENT) {  // those: not mounted (any more)
+    } else if (errno != EINVAL && errno != ENOENT) {  // both mean that it is not mounted
       return fail(errnoError(errno, mount));
     }
   }
@@ -479,7 +479,7 @@ Result<void> down(const std::string& data) {
   TRY(volume::stopExports(e));
   TRY(unmountAt(e.mount, DaemonProcess(e, "mount")));
   TRY(DaemonProcess(e, "tierd").stop(SIGTERM, kStopSec));
-  // First who would have the groups of each OSD taken over by those that stop next.
+  // Stop the MDS first, or it would hand the groups of each stopped OSD to those that stop next.
   DaemonProcess mds(e, "mds");
   if (mds.running()) step("stopping the metadata server");
   TRY(mds.stop(SIGTERM, kStopSec));

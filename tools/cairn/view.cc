@@ -31,7 +31,7 @@ bool isView(const std::string& directory) {
   return ::getxattr(directory.c_str(), kMark, nullptr, 0) > 0;
 }
 
-// A mount with views does not list the mark. Any other mount keeps it like every attribute.
+// A mount with views hides the mark from listxattr. Other mounts list it like any attribute.
 bool listsMark(const std::string& directory) {
   std::string names(XATTR_LIST_MAX, '\0');
   return ::listxattr(directory.c_str(), names.data(), names.size()) > 0 && names.contains(kMark);
@@ -111,7 +111,7 @@ struct Found {
   std::string path, kind;
 };
 
-// Reads what the MDS answers to a question about an inode.
+// Sends a request about an inode to the MDS, and returns the reply.
 template <class Fill>
 Task<Result<InMessage>> ask(MdsConnection& mds, Fill fill) {
   return mds.ask([fill](schema::MdsRequest::Builder b) { fill(b); });
@@ -121,7 +121,7 @@ std::string textOf(capnp::Data::Reader data) {
   return {reinterpret_cast<const char*>(data.begin()), data.size()};
 }
 
-// The name of `ino` in `parent`; kNotFound if it has just gone.
+// The name of `ino` in `parent`; kNotFound if it was just removed from there.
 Task<Result<std::string>> nameIn(MdsConnection& mds, uint64_t parent, uint64_t ino) {
   uint64_t cookie = 0;
   while (true) {
@@ -142,7 +142,7 @@ Task<Result<std::string>> nameIn(MdsConnection& mds, uint64_t parent, uint64_t i
   }
 }
 
-// From the root of the filesystem.
+// The path of `ino` from the root of the filesystem.
 Task<Result<std::string>> pathOf(MdsConnection& mds, uint64_t ino) {
   std::string path;
   while (ino != kRootInode.value) {
@@ -157,7 +157,7 @@ Task<Result<std::string>> pathOf(MdsConnection& mds, uint64_t ino) {
   co_return path;
 }
 
-// The root directory has an attribute for each view. One that was just removed is passed over.
+// The root directory has an attribute for each view. Skips a view that was just removed.
 Task<Result<void>> findViews(MdsConnection& mds, std::vector<Found>& out) {
   auto reply =
       co_await ask(mds, [](schema::MdsRequest::Builder b) { b.setListxattr(kRootInode.value); });

@@ -53,7 +53,7 @@ Task<Result<void>> inSession(Env& env, const VolumeCommand& o, const Body& body)
   co_return ended;
 }
 
-// "10G" is what other tools for disks understand.
+// Also accepts short units such as "10G", as other disk tools do.
 Result<uint64_t> parseSize(const std::string& text) {
   const bool shortUnit = !text.empty() && std::string_view("KMGT").contains(text.back());
   auto bytes = parseBytes(shortUnit ? text + "iB" : text);
@@ -78,7 +78,7 @@ Task<Result<InodeId>> makeDirectory(Filesystem& fs) {
       co_await fs.mkdir(kRootInode, std::string(kDirectory), 0700, {.caller = client::ownCaller()});
   if (made) co_return made->ino;
   if (made.error().code != Errc::kExists) co_return fail(made.error());
-  co_return co_await findDirectory(fs);  // another command was quicker
+  co_return co_await findDirectory(fs);  // another command created it first
 }
 
 struct Found {
@@ -111,7 +111,7 @@ Task<Result<void>> setPool(Session s, InodeId ino, const std::string& pool) {
   co_return Result<void>{};
 }
 
-// The file has no name until it is whole.
+// The file gets its name only when it is fully set up.
 Task<Result<void>> shape(Session s, const VolumeCommand& o, uint64_t size, InodeId directory,
                          const Filesystem::Opened& file) {
   const InodeId ino = file.attr.ino;
@@ -120,7 +120,7 @@ Task<Result<void>> shape(Session s, const VolumeCommand& o, uint64_t size, Inode
   change.caller = client::ownCaller();
   CO_TRY(co_await s.fs.setattr(ino, change));
   if (!o.pool.empty()) {
-    // The MDS makes the first chunk with the file: in the pool of other new files.
+    // The MDS creates the first chunk together with the file, in the default pool for new files.
     CO_TRY(co_await s.fs.fallocate(file.handle, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0,
                                    std::min(size, kChunkSize)));
     CO_TRY(co_await setPool(s, ino, o.pool));
@@ -148,7 +148,7 @@ Task<Result<void>> create(Session s, const VolumeCommand& o) {
   co_return Result<void>{};
 }
 
-// While others have it: changes that would take data from a guest.
+// Locks the volume for a change that would take data from a guest. Fails if it is attached.
 Task<Result<std::shared_ptr<client::Handle>>> takeAlone(Session s, const std::string& name,
                                                         InodeId ino) {
   auto opened = co_await s.fs.open(ino, O_WRONLY);

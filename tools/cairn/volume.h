@@ -1,5 +1,5 @@
-// What the commands of `cairn volume` share. A volume is a sparse file below /.volumes, a directory
-// that only root may enter.
+// Code shared by the subcommands of `cairn volume`. A volume is a sparse file below /.volumes, a
+// directory that only root may enter.
 #pragma once
 
 #include <string>
@@ -12,13 +12,13 @@ namespace cairn::tools::volume {
 
 inline constexpr std::string_view kDirectory = ".volumes";
 
-// kInvalid unless it can be a file's name, an export's and a service's.
+// kInvalid unless `name` is valid for a file, an export and a service.
 Result<void> checkName(const std::string& name);
 
 void addExportCommands(CLI::App& volume, int& exitCode);
 
-// The exports of an embedded cluster, one file DIR/nbd/NAME.conf each: `up` starts them and `down`
-// stops them. What does not start is told as a problem of the cluster.
+// Each export of an embedded cluster has a file DIR/nbd/NAME.conf. `up` starts the exports and
+// `down` stops them. An export that fails to start is reported as a problem of the cluster.
 std::vector<std::string> startExports(const Embedded& cluster);
 Result<void> stopExports(const Embedded& cluster);
 

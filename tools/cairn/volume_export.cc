@@ -1,9 +1,9 @@
-// `cairn volume export` and `unexport`: a cairn-nbd process for each volume that this machine has.
+// `cairn volume export` and `unexport`: one cairn-nbd process per volume attached to this machine.
 //
 //   BASE/nbd/NAME.conf      its settings, cairn.conf(5), for as long as it is exported
 //   BASE/run/nbd-NAME.*     process id; the socket, unless --socket names another place
 //   BASE/log/nbd-NAME.log
-// BASE is the directory of an embedded cluster, or of this machine for all others.
+// BASE is the directory of an embedded cluster. For all other clusters it is machineBase().
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/stat.h>
@@ -28,7 +28,7 @@ namespace cairn::tools::volume {
 
 namespace {
 
-constexpr int kAttachSec = 60;  // a dead owner is expired first
+constexpr int kAttachSec = 60;  // the session of a dead owner must expire first
 constexpr int kDetachSec = 60;
 
 struct ExportCommand {
@@ -37,7 +37,7 @@ struct ExportCommand {
   bool readOnly = false, shared = false;
 };
 
-// What is exported, and the cluster that has it.
+// An exported file and its cluster.
 struct Exported {
   std::string name, file, base, mds, key;
   [[nodiscard]] std::string config() const { return base + "/nbd/" + name + ".conf"; }
@@ -56,7 +56,7 @@ std::string listOf(const std::vector<Endpoint>& endpoints) {
   return out;
 }
 
-// A file on a mount, as the cluster names it; and its servers.
+// The path within the cluster of a file on a mount, and the servers of that mount.
 struct OnMount {
   std::string file, servers;
 };
@@ -76,7 +76,7 @@ Result<OnMount> onMount(const std::string& path) {
   return OnMount{file, best.source};
 }
 
-// A volume's name, or the path of any other file: on a mount, or in the cluster that is named.
+// Accepts a volume's name, or the path of any other file on a mount or in the named cluster.
 Result<Exported> locate(const ExportCommand& o) {
   Exported e;
   const bool named = !o.target.data.empty() || !o.target.cluster.empty();
@@ -115,7 +115,7 @@ Result<void> writeConfig(const Exported& e, const ExportCommand& o) {
     std::filesystem::create_directories(e.base + "/" + sub, ec);
     if (ec) return fail(errnoError(ec.value(), e.base + "/" + sub));
   }
-  // A JSON string is one of TOML too.
+  // A JSON string is also a valid TOML string.
   auto quoted = [](const std::string& text) { return nlohmann::json(text).dump(); };
   std::string text = "[nbd]\nmds = " + quoted(e.mds) + "\nfile = " + quoted(e.file) +
                      "\nname = " + quoted(e.name) + "\n";
@@ -139,7 +139,7 @@ Result<void> writeConfig(const Exported& e, const ExportCommand& o) {
   return {};
 }
 
-// `takeOver`: a person asks for it. What starts by itself must not go on after another machine.
+// `takeOver` is set on a user's request. An automatic start must not take over from another host.
 Result<void> startExport(const Exported& e, bool takeOver) {
   auto binary = siblingBinary("cairn-nbd");
   TRY(binary);
@@ -148,7 +148,7 @@ Result<void> startExport(const Exported& e, bool takeOver) {
   return e.process().start(command, kAttachSec);
 }
 
-// As in the path of a URI.
+// Percent-encodes `text` for the path of a URI.
 std::string encoded(const std::string& text) {
   std::string out;
   for (const char c : text) {
@@ -161,7 +161,7 @@ std::string encoded(const std::string& text) {
   return out;
 }
 
-// How clients attach it, and wait out a restart.
+// Prints how clients attach the volume and survive a restart of the server.
 void printUse(const Exported& e, const Config& config) {
   const std::string &socket = config.text("nbd.socket"), &listen = config.text("nbd.listen");
   std::string uri, qemu, libvirt, kernel;
@@ -204,7 +204,7 @@ Result<void> exportIt(const ExportCommand& o) {
                                  "volume unexport " +
                                  o.what);
   if (!running) {
-    // One that was killed comes back as it was.
+    // A killed export restarts with its previous settings.
     const bool known = ::access(e->config().c_str(), F_OK) == 0;
     if (!known || otherwise) TRY(writeConfig(*e, o));
     if (auto started = startExport(*e, true); !started) {

@@ -1,5 +1,5 @@
-// `cairn why PATH`: what an operation on PATH waits on, and since when. It asks the daemons, never
-// the mount, so it answers while the mount does not.
+// `cairn why PATH`: shows why an operation on PATH waits, and since when. It queries the daemons,
+// never the mount, so it works while the mount hangs.
 #include <sys/stat.h>
 
 #include <CLI/CLI.hpp>
@@ -31,14 +31,14 @@ struct WhyOptions {
 struct NeededGroup {
   PoolId pool;
   PgIndex pg;
-  ChunkId chunk;  // one of the file's there; 0: it has none yet
+  ChunkId chunk;  // a chunk of the file in this group; 0: the file has none yet
   std::string waits;
 };
 
-// A mount that holds what others wait for at the inode.
+// A mount whose lease or file lock on the inode blocks other requests.
 struct Blocker {
   std::string host, mount;
-  uint32_t pid = 0, process = 0;  // of the mount; the one that has the file lock
+  uint32_t pid = 0, process = 0;  // the mount's process; the process that holds the file lock
   uint64_t forMs = 0;
   bool lock = false;
 };
@@ -78,14 +78,14 @@ std::string allDown(const ClusterView& view) {
   return inWords(down);
 }
 
-// What counts as in sync: copies, or different shards.
+// Formats a count of in-sync parts: copies, or distinct shards.
 std::string partsText(const Pool& pool, size_t n) {
   const char* parts =
       pool.erasureCoded() ? (n == 1 ? " shard" : " shards") : (n == 1 ? " copy" : " copies");
   return std::to_string(n) + parts;
 }
 
-// What the map says that operations in the group wait on; empty: nothing.
+// The reason, according to the map, why operations in the group wait; empty if there is none.
 std::string mapSays(const ClusterView& view, const Pool& pool, const PlacementGroup& pg) {
   if (pg.osds.empty())
     return "it has no OSDs yet: pool " + pool.name + " needs " + std::to_string(pool.width());
@@ -112,8 +112,8 @@ std::string mapSays(const ClusterView& view, const Pool& pool, const PlacementGr
          (away.empty() ? "" : "; " + away);
 }
 
-// Asks the primary for what it answers only when it serves the group, and when no change of the
-// chunk is stuck. Nothing is read.
+// Probes the primary with a request that reads no data. It succeeds only if the primary serves the
+// group and no change of the chunk is stuck.
 Task<Result<void>> tryPrimary(OsdCalls& osds, const ClusterView& view, const NeededGroup& g) {
   auto group = view.map.group(g.pool, g.pg);
   OutMessage m;
@@ -124,13 +124,13 @@ Task<Result<void>> tryPrimary(OsdCalls& osds, const ClusterView& view, const Nee
   body.initExtents().setChunk(g.chunk.value);
   auto reply =
       co_await osds.ask(*view.map.osd((*group)->osds.front()), std::move(m), kAnswerWithin);
-  // A newer map is on its way to us or to it: whoever is the primary there serves.
+  // kStaleEpoch: this process or the OSD is about to get a newer map, whose primary serves.
   if (!reply && reply.error().code != Errc::kStaleEpoch) co_return fail(reply.error());
   co_return Result<void>{};
 }
 
-// A group in which writes wait for more copies: a primary that was not one before they were lost
-// cannot tell what was acknowledged.
+// For a group whose writes wait for more copies, tests whether reads wait too. A primary that took
+// over after the copies were lost cannot tell which writes were acknowledged.
 Task<void> askForReads(OsdCalls& osds, const ClusterView& view, NeededGroup& g) {
   const auto served = co_await tryPrimary(osds, view, g);
   g.waits += served ? "; reads go on" : "; reads wait too";
@@ -164,7 +164,7 @@ Task<void> askPrimary(OsdCalls& osds, const ClusterView& view, NeededGroup& g) {
 }
 
 Task<Result<std::vector<Blocker>>> askBlockers(MdsConnection& connection, InodeId ino) {
-  constexpr uint64_t kUsualMs = 500;  // to give a lease back
+  constexpr uint64_t kUsualMs = 500;  // normal time to return a lease
   auto reply =
       co_await connection.ask([ino](schema::MdsRequest::Builder b) { b.setBlockers(ino.value); });
   CO_TRY(reply);
@@ -194,7 +194,7 @@ Task<Result<std::vector<NeededGroup>>> neededGroups(MdsConnection& connection,
   const uint64_t last = (f.size + kChunkSize - 1) / kChunkSize;
   constexpr uint32_t kPage = 1024;
   uint64_t seen = 0;
-  // Chunks may lie behind the end of what the MDS knows, and a file may be sparse.
+  // Chunks may lie past the file size that the MDS knows, and a file may be sparse.
   for (uint64_t first = 0; (first == 0 || first < last) && seen < f.chunkCount; first += kPage) {
     auto reply = co_await connection.ask([&](schema::MdsRequest::Builder b) {
       auto c = b.initChunks();
@@ -232,7 +232,7 @@ std::string groupsText(const ClusterMap& map, const std::vector<const NeededGrou
          inWords(names) + " of pool " + map.pool(groups.front()->pool)->name;
 }
 
-// A line for each thing that is waited for, with all groups that wait for it.
+// Prints one line per reason, with all groups that wait for that reason.
 void printWaits(const ClusterMap& map, const std::vector<NeededGroup>& groups) {
   std::map<std::pair<PoolId, std::string>, std::vector<const NeededGroup*>> byReason;
   for (const auto& g : groups)
