@@ -7,10 +7,10 @@
 namespace cairn::nbd {
 
 namespace {
-// A request counts at least this much, so that those without data are bounded too.
+// The minimum charge per request, which also bounds the number of requests without data.
 constexpr uint64_t kLeastCharge = 4 * kKiB;
 constexpr uint64_t kRoom = kMaxPayload;
-constexpr size_t kMaxParts = 1000;  // of one system call
+constexpr size_t kMaxParts = 1000;  // iovecs per system call
 
 Status statusOf(Errc code) {
   switch (code) {
@@ -114,7 +114,7 @@ Task<Result<void>> Connection::sendText(const std::string& text) {
   co_return co_await stream_.write({&part, 1});
 }
 
-// True: the transmission begins.
+// Returns true if the transmission phase begins.
 Task<Result<bool>> Connection::negotiate(Handshake& handshake) {
   CO_TRY(co_await sendText(Handshake::greeting()));
   while (handshake.state() == Handshake::State::kNegotiating) {
@@ -152,8 +152,8 @@ Task<Result<void>> Connection::transmit() {
       CO_TRY(co_await in_.fill(r.data.bytes()));
     }
     if (over_) co_return Result<void>{};
-    // Tasks begin in the order in which they are spawned, over all connections: so they take the
-    // volume's order in that in which they were read.
+    // Tasks start in spawn order across all connections, so requests take the volume's order() lock
+    // in the order in which they were read.
     ++begun_;
     scope_.spawn(handle(std::move(r)));
   }
@@ -188,7 +188,7 @@ Task<void> Connection::answer(Request r) {
       order = co_await volume_.order().lock(r.offset, r.end(), true);
     done = co_await perform(r, reply);
   }
-  // Whether it was done is for the next session to say: the client repeats it.
+  // After a lost session the outcome is unknown. Send no reply, so that the client resends it.
   if (volume_.lost()) {
     shutdown();
     room_.release(r.charge);
@@ -264,7 +264,7 @@ Task<Result<void>> Connection::perform(Request& r, Reply& reply) {
   co_return fail(Errc::kInvalid, "an unknown command");
 }
 
-// What is ready together goes with one system call.
+// Sends the queued replies together in one system call.
 Task<void> Connection::send(Reply reply) {
   outgoing_.push_back(std::move(reply));
   if (std::exchange(sending_, true)) co_return;
@@ -277,7 +277,7 @@ Task<void> Connection::send(Reply reply) {
       Reply& next = batch.emplace_back(std::move(outgoing_.front()));
       outgoing_.pop_front();
       charge += next.charge;
-      parts.push_back({});  // below: strings move with the batch
+      parts.push_back({});  // the header, set below: its string moves when `batch` grows
       for (const Buffer& b : next.data) parts.push_back(b.iov());
     }
     size_t at = 0;
@@ -287,7 +287,7 @@ Task<void> Connection::send(Reply reply) {
     }
     const auto sent = co_await stream_.write(parts);
     room_.release(charge);
-    if (!sent) shutdown();  // what follows fails too, and is let go
+    if (!sent) shutdown();  // the remaining replies fail too, and are dropped
   }
   sending_ = false;
 }

@@ -1,5 +1,5 @@
-// One client's connection: negotiation, then requests, many at a time, answered in any order. One
-// reactor thread; volume and stream outlive run().
+// One client's connection: negotiation, then concurrent requests with replies in any order. One
+// reactor thread. The volume and the stream must outlive run().
 #pragma once
 
 #include <deque>
@@ -14,19 +14,19 @@ namespace cairn::nbd {
 
 class Connection {
  public:
-  // `what` without the size, which is asked for. `beforeServing` is waited for before the client is
-  // told that it may begin.
+  // The size in `what` is ignored; run() gets it from the volume. `beforeServing` completes before
+  // the client is told that it may send requests.
   Connection(Env& env, Volume& volume, Stream& stream, Export what,
              std::function<Task<void>(const Connection&)> beforeServing);
   ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
-  // Until the client has gone, or shutdown(), and every request that was begun has ended.
+  // Returns after a disconnect or shutdown(), once all started requests have finished.
   Task<void> run();
-  // Closes the connection. Requests that were not begun are not done.
+  // Closes the connection. Requests that have not started are dropped.
   void shutdown();
-  // The same, after those that were begun have been answered.
+  // Like shutdown(), but first replies to the started requests.
   void finish();
   [[nodiscard]] bool over() const { return over_; }
   [[nodiscard]] bool peerGone() const { return over_ || stream_.peerGone(); }
@@ -52,8 +52,8 @@ class Connection {
   std::shared_ptr<client::Handle> reader_;
   bool structured_ = false, allocation_ = false;
   bool over_ = false;
-  size_t begun_ = 0;  // requests that have not ended
-  Semaphore room_;    // bytes of requests and of answers that are not sent
+  size_t begun_ = 0;  // requests in progress
+  Semaphore room_;    // limits the bytes of requests and of unsent replies
   std::deque<Reply> outgoing_;
   bool sending_ = false;
   TaskScope scope_;

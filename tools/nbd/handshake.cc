@@ -92,7 +92,7 @@ uint16_t Handshake::exportFlags() const {
   return flags | (export_.readOnly ? kReadOnly : kSendTrim | kSendWriteZeroes | kSendFastZero);
 }
 
-// The oldest way to begin. It has no answer that says no.
+// The oldest way to select an export. The protocol has no error reply for it.
 std::string Handshake::exportName(Bytes data) {
   if (!offers({reinterpret_cast<const char*>(data.data()), data.size()})) {
     state_ = State::kEnded;

@@ -19,7 +19,7 @@ struct Export {
 
 class Handshake {
  public:
-  // kServing: what take() gave ends with the answer that starts the transmission.
+  // kServing: the last output of take() ends with the reply that starts the transmission phase.
   enum class State : uint8_t { kNegotiating, kServing, kEnded };
 
   explicit Handshake(Export what) : export_(std::move(what)) {}
@@ -28,10 +28,10 @@ class Handshake {
   [[nodiscard]] State state() const { return state_; }
   // How many bytes take() needs next; at most 64 KiB.
   [[nodiscard]] size_t wants() const { return wants_; }
-  // Exactly that many. Gives the answer, which may be empty.
+  // Requires: exactly wants() bytes. Returns the reply, which may be empty.
   std::string take(Bytes bytes);
 
-  // What was agreed on. Valid while kServing.
+  // The negotiated features. Valid in kServing.
   [[nodiscard]] bool structured() const { return structured_; }
   [[nodiscard]] bool allocation() const { return structured_ && allocation_; }
 

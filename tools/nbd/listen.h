@@ -1,5 +1,5 @@
-// Where cairn-nbd meets its clients: a socket of the service manager, a Unix socket, or a TCP port
-// of this machine. Before the reactor runs, or on its thread.
+// The listening socket of cairn-nbd: one passed by the service manager, a Unix socket, or a local
+// TCP port. Use it before the reactor runs, or on the reactor's thread.
 #pragma once
 
 #include <memory>
@@ -12,23 +12,23 @@ namespace cairn::nbd {
 
 class Door {
  public:
-  // kInvalid: no place is named, or one that other machines reach.
+  // kInvalid if no address is configured, or if other machines could reach it.
   static Result<std::unique_ptr<Door>> open(UringNetwork& network, const Config& config);
-  ~Door();  // a Unix socket that was not shown is removed
+  ~Door();  // removes the Unix socket if show() was not called
   Door(const Door&) = delete;
   Door& operator=(const Door&) = delete;
 
   [[nodiscard]] Listener& listener() { return *listener_; }
   [[nodiscard]] const std::string& name() const { return name_; }
-  // A Unix socket takes the place of an older one of its name only now, so that clients meet a
-  // daemon that serves.
+  // Gives a Unix socket its final name, replacing any older socket. This is a separate step so that
+  // clients connect only to a daemon that is ready.
   Result<void> show();
 
  private:
   Door() = default;
   std::unique_ptr<Listener> listener_;
   std::string name_;           // "unix:PATH", "HOST:PORT"
-  std::string hidden_, path_;  // of a Unix socket, until show()
+  std::string hidden_, path_;  // temporary and final path of a Unix socket, until show()
 };
 
 }  // namespace cairn::nbd

@@ -11,7 +11,7 @@
 namespace cairn::nbd {
 namespace {
 
-// Tells the service manager not to start it again.
+// This exit status tells the service manager not to restart the daemon.
 constexpr int kTakenElsewhere = 3;
 
 std::string machineId(const Config& config) {

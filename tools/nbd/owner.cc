@@ -12,7 +12,7 @@ using client::LockWait;
 
 constexpr Duration kAskEvery = 100ms, kNameOwnerWithin = 5s;
 
-// Of those that others wait for, the one with a file lock: "host H, process P (MOUNT)"; or nothing.
+// Describes the client whose file lock blocks a request: "host H, process P (MOUNT)", or empty.
 Task<std::string> ownerOf(Env& env, const std::vector<Endpoint>& mds, InodeId ino) {
   std::string owner;
   for (const Endpoint& at : mds) {
@@ -48,8 +48,8 @@ Task<void> waitFor(client::Filesystem& fs, std::shared_ptr<client::Handle> handl
 
 }  // namespace
 
-// The MDS names only those that somebody waits for. So a refused request is followed by one that
-// waits, until the owner is known.
+// The MDS reports a lock's holder only while a request waits for it. After a refusal, a blocking
+// request therefore stays pending until the owner is known.
 Task<Result<void>> own(Env& env, client::Filesystem& fs, const std::vector<Endpoint>& mds,
                        InodeId ino, std::shared_ptr<client::Handle> handle, bool shared) {
   LockRequest what;

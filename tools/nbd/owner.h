@@ -7,9 +7,9 @@
 
 namespace cairn::nbd {
 
-// Locks the whole file for this session, or, `shared`, its first byte for reading. kBusy if another
-// has it; the message names that one's host and process. A dead owner is expired first, which takes
-// some seconds.
+// Locks the whole file for this session. With `shared`, takes a read lock on its first byte
+// instead. The session of a dead owner must expire first, which takes a few seconds.
+// Errors: kBusy if another session holds the lock; the message names its host and process.
 Task<Result<void>> own(Env& env, client::Filesystem& fs, const std::vector<Endpoint>& mds,
                        InodeId ino, std::shared_ptr<client::Handle> handle, bool shared);
 

@@ -1,5 +1,5 @@
-// The NBD protocol as numbers: fixed newstyle negotiation, simple and structured replies. All of
-// it is big-endian. Source: doc/proto.md of the NetworkBlockDevice project.
+// Constants of the NBD protocol: fixed newstyle negotiation, simple and structured replies. All
+// numbers are big-endian. Source: doc/proto.md of the NetworkBlockDevice project.
 #pragma once
 
 #include <bit>
@@ -78,12 +78,12 @@ enum class Chunk : uint16_t {
   kError = 0x8001,
 };
 
-// The one metadata context there is, and its flags.
+// The only supported metadata context, and its flags.
 inline constexpr std::string_view kAllocation = "base:allocation";
 inline constexpr uint32_t kAllocationId = 1;
 inline constexpr uint32_t kStateHole = 1, kStateZero = 2;
 
-// Errors as the protocol numbers them, whatever this machine's errno.h says.
+// The protocol's error numbers, which are independent of this machine's errno.h.
 enum class Status : uint32_t {
   kOk = 0,
   kPermission = 1,
@@ -99,7 +99,7 @@ T bigEndian(T value) {
   return std::endian::native == std::endian::little ? std::byteswap(value) : value;
 }
 
-// Reads numbers off the front; past the end it gives zeros, and `ok` becomes false.
+// Reads numbers from the front. Past the end it returns zeros, and `ok` becomes false.
 class Reader {
  public:
   explicit Reader(Bytes bytes) : rest_(bytes) {}
@@ -123,7 +123,7 @@ class Reader {
     const Bytes raw = bytes(n);
     return {raw.begin(), raw.end()};
   }
-  // Nothing is missing and nothing is left.
+  // True if exactly all bytes were read.
   [[nodiscard]] bool complete() const { return ok && rest_.empty(); }
   bool ok = true;
 

@@ -9,7 +9,7 @@ namespace cairn::nbd {
 namespace {
 constexpr size_t kMaxClients = 16;
 constexpr Duration kRetryEvery = 500ms;
-// How long a stop waits for servers that are away.
+// How long a shutdown waits for unreachable servers.
 constexpr Duration kPatience = 30s;
 }  // namespace
 
@@ -35,7 +35,7 @@ Task<Result<void>> Server::run(std::function<void()> onReady) {
   for (bool first = true; outcome && !stopping_.isSet();) {
     auto volume = co_await Volume::attach(env_, options_);
     if (!volume) {
-      // Servers that are away are waited for, but not by the start of the daemon.
+      // Retry while servers are unreachable, except at the start of the daemon.
       if (first || !volume.error().retryable())
         outcome = fail(volume.error());
       else
@@ -43,7 +43,7 @@ Task<Result<void>> Server::run(std::function<void()> onReady) {
       continue;
     }
     volume_ = std::move(*volume);
-    options_.takeOver = false;  // only the start was asked for
+    options_.takeOver = false;  // applies only to the first attach
     if (std::exchange(first, false)) {
       scope_.spawn(acceptClients());
       onReady();
@@ -68,7 +68,7 @@ Task<Result<void>> Server::serveVolume() {
   watch.spawn(awaitNone(none));
   if (!co_await none.waitFor(kPatience)) co_await volume_->abandon();
   co_await watch.join();
-  // What is left of a lost session is not ours to store.
+  // Data left from a lost session must not be stored.
   const bool lost = volume_->lost();
   auto detached = co_await volume_->detach();
   volume_.reset();
@@ -81,8 +81,8 @@ Task<void> Server::awaitNone(Event& none) {
   none.set();
 }
 
-// A client that has lost its connection repeats on another one what was not answered. What it had
-// sent on the first must not be done after that.
+// After losing its connection, a client resends the unanswered requests on a new one. Requests from
+// the old connection must not run after those.
 Task<void> Server::endGone(const Connection& newcomer) {
   auto gone = [&](const Connection* c) { return c != &newcomer && c->peerGone(); };
   while (!newcomer.over() && std::ranges::any_of(clients_, gone)) {

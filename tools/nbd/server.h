@@ -1,6 +1,6 @@
-// Serves one volume to NBD clients from a listening socket. A volume whose session is lost is
-// attached anew; clients that wait or connect meanwhile see a stall. One reactor thread; everything
-// it is given outlives it.
+// Serves one volume to NBD clients from a listening socket. If the session is lost, the server
+// attaches the volume again; clients that wait or connect meanwhile see a stall. One reactor
+// thread. All references passed to the server must outlive it.
 #pragma once
 
 #include <functional>
@@ -14,14 +14,13 @@ namespace cairn::nbd {
 
 class Server {
  public:
-  // `name`: of the export.
+  // `name`: the name of the export.
   Server(Env& env, VolumeOptions options, std::string name, Listener& listener, Event& stopping);
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
-  // Serves until `stopping` is set; then what was begun is answered. `onReady` is called when the
-  // volume is attached for the first time. Fails if it cannot be attached. `stopping` is set when
-  // it returns.
+  // Serves until `stopping` is set, then replies to the started requests. Calls `onReady` when the
+  // volume is first attached, and fails if it cannot be attached. `stopping` is set on return.
   Task<Result<void>> run(std::function<void()> onReady);
 
  private:
@@ -41,7 +40,7 @@ class Server {
   bool attached_ = false;  // clients may begin
   std::list<Connection*> clients_;
   size_t streams_ = 0;
-  Pulse news_;  // something of the above has changed, or `stopping`
+  Pulse news_;  // signals a change of the fields above, or of `stopping`
   TaskScope scope_;
 };
 

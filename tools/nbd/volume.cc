@@ -15,7 +15,7 @@ namespace {
 constexpr const char* kAttachedBy = "trusted.cairn.attached";  // "MACHINE-ID HOST"
 constexpr Duration kEndWithin = 30s;
 
-// Symbolic links are not followed: what a volume is must not change under it.
+// Does not follow symbolic links: a volume's path must keep referring to the same file.
 Task<Result<client::Attr>> find(client::Filesystem& fs, std::string path) {
   auto at = co_await fs.getattr(kRootInode);
   CO_TRY(at);
@@ -33,7 +33,7 @@ Task<Result<client::Attr>> find(client::Filesystem& fs, std::string path) {
   co_return at;
 }
 
-// Servers that are away do not keep a daemon from its end.
+// Bounds the shutdown, so that unreachable servers cannot keep the daemon from exiting.
 Task<void> endInTime(client::Filesystem& fs, Event& ended) {
   if (!co_await ended.waitFor(kEndWithin)) co_await fs.abandon();
 }
@@ -75,8 +75,8 @@ Task<Result<void>> Volume::open() {
   co_return Result<void>{};
 }
 
-// A guest that goes on after another machine has written would destroy what that one made. So each
-// machine that may write leaves its id on the file, under the lock.
+// A guest that resumes after another machine has written would destroy that machine's data. Each
+// machine that may write therefore records its id on the file, while it holds the lock.
 Task<Result<void>> Volume::claim() {
   auto last = co_await fs_->getxattr(ino_, kAttachedBy);
   if (!last && last.error().code != Errc::kNoAttribute) co_return fail(last.error());

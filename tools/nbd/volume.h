@@ -1,11 +1,11 @@
-// A file of the cluster as a disk that one host has: a session of its own, a lock on the file, and
-// what NBD requests become. One reactor thread.
+// A file of the cluster as a disk attached to one host. It has its own session and a lock on the
+// file, and translates NBD requests into file operations. One reactor thread.
 //
-// Durability: a write is on every in-sync copy when it completes. So flush() has nothing to do, and
-// a daemon that is killed loses no write that it has answered.
+// Durability: a write is on every in-sync copy when it completes. So flush() has nothing to write,
+// and a killed daemon loses no acknowledged write.
 //
-// Order: the owner of requests runs those that change data under order(), taken in the order in
-// which they were read. A request that a client repeats then waits for its first copy.
+// Order: the caller runs requests that change data under order(), and takes that lock in the order
+// in which it read them. A request that a client resends then waits for the original.
 #pragma once
 
 #include <functional>
@@ -24,7 +24,7 @@ struct VolumeOptions {
   bool readOnly = false;
   bool shared = false;    // several hosts at once, for a live migration
   std::string machine;    // id of this machine; no blanks
-  bool takeOver = false;  // go on with what another machine has written
+  bool takeOver = false;  // attach even if another machine was the last writer
 };
 
 struct Extent {
@@ -35,25 +35,25 @@ struct Extent {
 class Volume {
  public:
   // Opens the file and locks it. kBusy: it is attached elsewhere; the message names the owner.
-  // kStale: another machine has had it since this one had, and it is not to be taken over.
+  // kStale: another machine was the last to attach it for writing, and `takeOver` is not set.
   static Task<Result<std::unique_ptr<Volume>>> attach(Env& env, VolumeOptions options);
   ~Volume();  // after detach()
   Volume(const Volume&) = delete;
   Volume& operator=(const Volume&) = delete;
   // Requires: no operation runs, and all readers are closed.
   Task<Result<void>> detach();
-  // Ends every operation with an error that says nothing about it. As lost().
+  // Fails every running operation, leaving its outcome unknown. Afterwards lost() is true.
   Task<void> abandon();
 
-  // The session is over and the lock with it: another host may have the volume. What completes from
-  // now on must not be answered.
+  // True once the session and its lock have ended; another host may have attached the volume. The
+  // caller must not reply to requests that complete after that.
   [[nodiscard]] bool lost() const { return lost_; }
-  // Called when that happens; must not wait. May be empty.
+  // Called when lost() becomes true; must not wait. May be empty.
   std::function<void()> onLost;
 
-  // The file's size now.
+  // The file's current size.
   Task<Result<uint64_t>> size();
-  // Each connection has a reader of its own, so that sequential ones are read ahead of.
+  // Each connection has its own reader, so that read-ahead detects its sequential reads.
   Task<Result<std::shared_ptr<client::Handle>>> openReader();
   Task<void> closeReader(std::shared_ptr<client::Handle> reader);
 
@@ -61,12 +61,12 @@ class Volume {
                                          uint32_t length);
   Task<Result<void>> write(uint64_t offset, Buffer data);
   Task<Result<void>> flush();
-  // Blocks that lie in the range as a whole are given back, and read as zeros.
+  // Frees the blocks that lie entirely in the range; they then read as zeros.
   Task<Result<void>> trim(uint64_t offset, uint32_t length);
-  // `keepSpace`: later writes there find room.
+  // `keepSpace`: reserve the space for later writes to the range.
   Task<Result<void>> zero(uint64_t offset, uint32_t length, bool keepSpace);
-  // At least one extent, the first from `offset` on; `one`: no more than that. May end before the
-  // range does.
+  // Returns at least one extent, starting at `offset`; with `one`, exactly one. The extents may
+  // cover only the start of the range.
   Task<Result<std::vector<Extent>>> extents(std::shared_ptr<client::Handle> reader, uint64_t offset,
                                             uint32_t length, bool one);
 
