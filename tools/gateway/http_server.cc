@@ -98,8 +98,8 @@ Result<HttpHead> parseHttpHead(std::string_view text) {
   return head;
 }
 
-// One peer, request after request. The timer ends whatever the coroutine waits on when the peer is
-// too slow.
+// Serves the requests of one peer in sequence. If the peer is too slow, the timer shuts down the
+// stream, which ends the coroutine's wait.
 class HttpServer::Connection final : Timer {
  public:
   Connection(HttpServer& server, Stream& stream)
@@ -108,7 +108,7 @@ class HttpServer::Connection final : Timer {
   }
   ~Connection() override { server_.connections_.erase(at_); }
   void fire() override { stream_.shutdown(); }
-  // Ends it, unless a request is being answered: then after that.
+  // Closes the connection, after the reply if a request is being handled.
   void end() {
     if (!answering_) stream_.shutdown();
   }
@@ -116,8 +116,8 @@ class HttpServer::Connection final : Timer {
   Task<void> talk() {
     bool goesOn = true;
     while (goesOn && !server_.stopped_.isSet()) goesOn = co_await request();
-    // The peer may still be sending the body of a request that was refused. To end here with its
-    // bytes unread would reset the connection, and take the answer away from it.
+    // The peer may still be sending the body of a refused request. Closing with unread bytes would
+    // reset the connection, and the peer would lose the reply.
     constexpr size_t kMostDiscarded = 1 * kMiB;
     within(1s);
     for (size_t total = in_.size(); total < kMostDiscarded; total += in_.size()) {
@@ -129,7 +129,7 @@ class HttpServer::Connection final : Timer {
  private:
   void within(Duration time) { arm(server_.env_.reactor.now() + time); }
 
-  // False: the peer has ended, or was too slow.
+  // Returns false if the peer has disconnected or was too slow.
   Task<bool> more() {
     constexpr size_t kStep = 64 * kKiB;
     const size_t had = in_.size();
@@ -143,7 +143,7 @@ class HttpServer::Connection final : Timer {
   Task<bool> send(const HttpAnswer& answer, bool keepAlive) {
     std::string out =
         "HTTP/1.1 " + std::to_string(answer.status) + " " + phraseOf(answer.status) + "\r\n";
-    if (answer.status != 204)  // which has neither (RFC 9110, section 8.6)
+    if (answer.status != 204)  // 204 has neither header (RFC 9110, section 8.6)
       out += "Content-Type: " + answer.type +
              "\r\nContent-Length: " + std::to_string(answer.body.size()) + "\r\n";
     if (!answer.encoding.empty()) out += "Content-Encoding: " + answer.encoding + "\r\n";
@@ -156,7 +156,7 @@ class HttpServer::Connection final : Timer {
     co_return sent&& keepAlive;
   }
 
-  // One line of the chunked coding, without its end; nullopt: the peer has ended.
+  // Reads one line of the chunked coding, without its line ending; nullopt after a disconnect.
   Task<std::optional<std::string>> line() {
     size_t end;
     while ((end = in_.find('\n')) == std::string::npos) {
@@ -168,7 +168,7 @@ class HttpServer::Connection final : Timer {
     co_return out;
   }
 
-  // Status 0: `body` is there. -1: the peer has ended.
+  // Status 0: `body` is complete. -1: the peer has disconnected.
   Task<HttpAnswer> chunks(std::string& body) {
     while (true) {
       auto size = co_await line();
@@ -223,7 +223,7 @@ class HttpServer::Connection final : Timer {
     co_return HttpAnswer{.status = 0};
   }
 
-  // False: the connection ends.
+  // Returns false if the connection must close.
   Task<bool> request() {
     within(kIdleTime);
     size_t end;
@@ -236,7 +236,7 @@ class HttpServer::Connection final : Timer {
     auto head = parseHttpHead(std::string_view(in_).substr(0, end + 4));
     in_.erase(0, end + 4);
     if (!head) co_return co_await send(refusal(400, head.error().message), false);
-    // A refusal before the body is read ends the connection: the body is on its way.
+    // A refusal at this point closes the connection, because the unread body is still arriving.
     if (HttpAnswer no = server_.hooks_.admit(*head); no.status != 0)
       co_return co_await send(no, false);
     size_t reserved = kMaxBodyBytes;
@@ -248,7 +248,7 @@ class HttpServer::Connection final : Timer {
     HttpAnswer answer = co_await readBody(*head, body);
     bool goesOn = answer.status == 0 && head->keepAlive;
     if (answer.status == 0) {
-      disarm();  // the peer waits for us now
+      disarm();  // no timeout while the peer waits for the reply
       answering_ = true;
       answer = co_await server_.hooks_.answer(std::move(*head), std::move(body));
       within(kRequestTime);
@@ -261,7 +261,7 @@ class HttpServer::Connection final : Timer {
 
   HttpServer& server_;
   Stream& stream_;
-  std::string in_;  // arrived, and not looked at
+  std::string in_;  // received, not yet parsed
   bool answering_ = false;
   std::list<Connection*>::iterator at_;
 };

@@ -1,7 +1,7 @@
-// HTTP/1.1 for programs that send data: kept connections, bodies by length or in chunks, and a
-// bound on the memory of all bodies together. Nothing here trusts the peer.
+// An HTTP/1.1 server for programs that send data. It supports keep-alive and bodies with a length
+// or chunked encoding, and limits the total memory of all bodies. It does not trust the peer.
 //
-// One reactor thread. close() before it dies.
+// One reactor thread. Call close() before the server is destroyed.
 #pragma once
 
 #include <functional>
@@ -27,10 +27,10 @@ struct HttpHead {
   };
   std::vector<Field> fields;
   bool keepAlive = true;
-  // Empty if it is not there.
+  // Empty if the field is absent.
   [[nodiscard]] std::string_view field(std::string_view name) const;
 };
-// `text`: everything up to the blank line. kInvalid says what is wrong.
+// `text`: everything up to the blank line. Errors: kInvalid, with the reason.
 Result<HttpHead> parseHttpHead(std::string_view text);
 
 struct HttpAnswer {
@@ -43,19 +43,19 @@ struct HttpAnswer {
 class HttpServer {
  public:
   struct Hooks {
-    // Before the body is read: status 0 lets the request go on.
+    // Called before the body is read. Status 0 admits the request.
     std::function<HttpAnswer(const HttpHead&)> admit;
     std::function<Task<HttpAnswer>(HttpHead, std::string body)> answer;
   };
-  // What `env` refers to outlives the server.
+  // The objects that `env` refers to must outlive the server.
   HttpServer(const Env& env, Endpoint at, Hooks hooks);
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
 
-  // kBusy names a port in use.
+  // Errors: kBusy if the port is in use.
   Result<void> start();
-  // Requests that are being answered end; nothing new is taken.
+  // Completes the requests that are being handled, and accepts no new ones.
   Task<void> close();
   [[nodiscard]] uint16_t port() const { return listener_ ? listener_->port() : 0; }
 

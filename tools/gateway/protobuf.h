@@ -1,5 +1,5 @@
-// Protobuf messages of peers. A field of another type than it should have is an exception here,
-// like all else that is wrong with a message, and not a failed assertion.
+// Parsing of protobuf messages from peers. A field of the wrong type throws an exception, like any
+// other malformed input, instead of failing an assertion.
 #pragma once
 
 #define protozero_assert(x) ((x) ? void() : throw ::protozero::exception())

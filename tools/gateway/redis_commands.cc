@@ -27,7 +27,7 @@ Result<void> checkReplySize(size_t bytes) {
   return fail(Errc::kTooBig, "the reply is larger than 128 MiB: ask for fewer keys");
 }
 
-// `form` is a command or an option: P in front means milliseconds, AT behind means a Unix time.
+// `form` is a command or an option: the prefix P means milliseconds, the suffix AT a Unix time.
 Result<uint64_t> expiryMs(std::string_view form, std::string_view word, uint64_t nowMs) {
   auto count = integerIn(word);
   TRY(count);

@@ -16,7 +16,7 @@ class RedisServer {
 
   // `paths`: see RedisViews. Returns the address with its port. kBusy names a port in use.
   Task<Result<Endpoint>> start(Endpoint at, std::string paths);
-  // Requests that are running are answered.
+  // Replies to the running requests first.
   Task<void> close();
 
  private:

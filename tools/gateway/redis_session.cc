@@ -8,7 +8,7 @@ namespace {
 
 constexpr size_t kMaxRedisRequestBytes = 8 * kMiB, kMaxBytesBeforeAuth = 4 * kKiB;
 constexpr size_t kRequestsAtOnce = 100;
-// Clients choose their commands by it. The commands here behave as in that release.
+// Clients choose their commands by this version. The commands here behave as in that release.
 constexpr std::string_view kRedisVersion = "7.0.0";
 constexpr const char* kNoAuth = "NOAUTH Authentication required.";
 

@@ -62,7 +62,7 @@ Result<ReadQuery> readQuery(protozero::pbf_reader message) {
   return query;
 }
 
-// The labels with that of the metric, in the order of their names.
+// All labels, including the metric's name, sorted by label name.
 std::vector<Label> allLabels(std::string_view series) {
   std::vector<Label> labels = timeseries::labelsOf(series);
   labels.push_back({timeseries::kMetricLabel, timeseries::metricOf(series)});
@@ -98,7 +98,7 @@ Result<std::vector<ReadQuery>> readReadRequest(std::string_view body) {
     protozero::pbf_reader request(message);
     while (request.next()) {
       if (request.tag() != 1) {
-        request.skip();  // which kinds of answers are accepted: samples always are
+        request.skip();  // the accepted response types; samples are always accepted
         continue;
       }
       auto query = readQuery(request.get_message());
@@ -127,7 +127,7 @@ std::string writeReadResponse(std::vector<std::vector<timeseries::Selected>> res
           a.labels, b.labels, {}, [](const Label& l) { return std::pair(l.name, l.value); },
           [](const Label& l) { return std::pair(l.name, l.value); });
     });
-    // One result a query, also if it is empty: a pbf_writer leaves an empty message out.
+    // Each query needs a result, even an empty one, but a pbf_writer omits empty messages.
     if (all.empty()) response.add_message(1, std::string());
     protozero::pbf_writer result(response, 1);
     for (const Sorted& s : all) writeSeries(result, s.labels, *s.points);

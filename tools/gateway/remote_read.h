@@ -12,16 +12,16 @@ namespace cairn::gateway {
 
 namespace timeseries = client::views::timeseries;
 
-// Which samples are asked for.
+// Selects the requested samples.
 struct ReadQuery {
   timeseries::Selector selector;
   timeseries::TimeRange range{0, 0};
 };
 
-// kInvalid: no such message, or a regular expression that RE2 does not take.
+// Errors: kInvalid if the body is not a ReadRequest, or if RE2 rejects a regular expression.
 Result<std::vector<ReadQuery>> readReadRequest(std::string_view body);
 
-// The answer to the queries, in their order. Series are sorted by their labels, which Prometheus
+// Encodes the results in the order of the queries. Sorts series by their labels, as Prometheus
 // requires.
 std::string writeReadResponse(std::vector<std::vector<timeseries::Selected>> results);
 

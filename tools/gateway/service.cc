@@ -27,7 +27,7 @@ HttpAnswer says(int status, std::string why) {
   return {.status = status, .body = std::move(why) + "\n"};
 }
 
-// 5xx: the sender is to try again. What can never succeed is a 400.
+// 5xx tells the sender to retry. A request that can never succeed gets 400.
 HttpAnswer failure(const Error& error) {
   const bool wrong = error.code == Errc::kInvalid || error.code == Errc::kTooBig;
   return says(wrong ? 400 : 503, error.text());
@@ -104,7 +104,7 @@ Result<std::map<std::string, std::string>> parseViews(const std::string& text) {
   return views;
 }
 
-// Other machines would hear the token and everything else.
+// Loopback only: on a network, other machines could read the token and all data.
 Result<Endpoint> parseLoopback(const std::string& text) {
   auto at = parseEndpoint(text);
   TRY(at);
@@ -189,7 +189,7 @@ Task<HttpAnswer> Service::answer(HttpHead head, std::string body) {
     done = co_await storeSamples(**database, std::move(body), path == kText);
   }
   if (done) co_return std::move(*done);
-  // The view was removed, and perhaps made anew.
+  // The view was removed, and perhaps recreated.
   if (done.error().code == Errc::kStale && view->second.database == *database) {
     view->second.database = nullptr;
     co_await (*database)->close();

@@ -1,5 +1,5 @@
-// What the gateway answers: the requests to the views that its configuration names. One reactor
-// thread; close() before it dies.
+// Handles HTTP requests to the views in the gateway's configuration. One reactor thread. Call
+// close() before the object is destroyed.
 #pragma once
 
 #include <map>
@@ -12,8 +12,8 @@
 
 namespace cairn::gateway {
 
-// "NAME=PATH[,NAME=PATH...]": the first part of a URL's path, and where the view lies in the
-// filesystem.
+// Parses "NAME=PATH[,NAME=PATH...]". NAME is the first component of a URL's path, and PATH is the
+// view's path in the filesystem.
 Result<std::map<std::string, std::string>> parseViews(const std::string& text);
 
 // The address of gateway.listen. kInvalid: other machines could connect to it.
@@ -21,13 +21,13 @@ Result<Endpoint> parseLoopback(const std::string& text);
 
 class Service {
  public:
-  // All outlive it.
+  // `env` and `fs` must outlive the service.
   Service(Env& env, client::Filesystem& fs, std::map<std::string, std::string> views,
           std::string token);
 
-  // Opens the views, so that a wrong path is told at the start.
+  // Opens the views, so that a wrong path is reported at startup.
   Task<Result<void>> open();
-  // Status 0: the request may go on.
+  // Status 0 admits the request.
   [[nodiscard]] HttpAnswer admit(const HttpHead& head) const;
   Task<HttpAnswer> answer(HttpHead head, std::string body);
   Task<void> close();
@@ -44,7 +44,7 @@ class Service {
   client::Filesystem& fs_;
   const std::string token_;
   std::map<std::string, View, std::less<>> views_;
-  // Also those of removed views: requests may still use them.
+  // Includes the databases of removed views, which requests may still use.
   std::vector<std::unique_ptr<timeseries::Database>> databases_;
   AsyncMutex opening_;
   Semaphore readers_;

@@ -25,7 +25,7 @@ struct Descriptor {
   const int fd;
 };
 
-// Whole or not at all: a half-written token would be refused at the next start.
+// Writes the file atomically: a partial token would be refused at the next start.
 Result<void> make(const std::string& path) {
   char token[65];
   for (int i = 0; i < 4; ++i)

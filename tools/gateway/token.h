@@ -1,5 +1,5 @@
-// The word that every request must carry, so that other users of the machine have no access to what
-// the gateway serves.
+// The secret token that every request must carry, so that other users of the machine cannot access
+// the gateway's views.
 #pragma once
 
 #include <string>
@@ -9,11 +9,11 @@
 
 namespace cairn::gateway {
 
-// What is in the file. If there is none, a new token is made there, for its owner alone. kAccess:
-// others may read the file.
+// Reads the token. If the file does not exist, creates it with a new token, readable only by its
+// owner. Errors: kAccess if other users can read the file.
 Result<std::string> loadToken(const std::string& path);
 
-// Whether `authorization`, as the header says it, is "Bearer TOKEN". Takes as long for any token.
+// True if the header value `authorization` is "Bearer TOKEN". Compares in constant time.
 bool admits(std::string_view authorization, std::string_view token);
 
 }  // namespace cairn::gateway
