@@ -17,7 +17,7 @@ Result<void> Administrator::setPool(const std::function<void(schema::PoolSet::Bu
 
 void Administrator::setClass() {
   const uint64_t which = load_.cluster.world.random().below(3);
-  // Refused where there are too few of them.
+  // Refused if the class has too few OSDs.
   (void)setPool([which](schema::PoolSet::Builder set) {
     set.setSetClass(true);
     set.setAnyClass(which == 0);
@@ -58,7 +58,7 @@ void Administrator::replace(size_t osd) {
   pause(false);
   const OsdId old = c.osd(osd).id();
   c.putIn(old, false);
-  // Not while there is no other place for what it holds.
+  // Keep the OSD if its data has no other place to go.
   if (!c.world.runUntil([&] { return load_.over() || !c.uses(old); }, 20s) || c.uses(old)) {
     out_.insert(osd);
     return;

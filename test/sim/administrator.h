@@ -1,6 +1,5 @@
-// An administrator who changes a cluster while it works: OSDs go out and in, get other weights,
-// come new and go for good, pools get other classes, sizes and numbers of copies, moving data is
-// paused.
+// Simulates an administrator of a cluster under load. Marks OSDs out and in, reweights, adds and
+// removes them; changes the class, sizes and copy count of pools; pauses rebalancing.
 #pragma once
 
 #include <set>
@@ -13,9 +12,10 @@ class Administrator {
  public:
   explicit Administrator(Load& load) : load_(load) {}
 
-  // One command, whatever comes to mind. What the cluster cannot do is refused.
+  // Issues one random command. The cluster may refuse it.
   void act();
-  // Everything is as at the beginning, but that OSDs may have been replaced.
+  // Resumes rebalancing, marks all OSDs in, and restores the pool's class and copy count. Replaced
+  // OSDs stay replaced.
   void finish();
 
  private:
@@ -23,7 +23,7 @@ class Administrator {
   void setSizes();
   void weigh(size_t osd, uint32_t weight);
   void pause(bool paused);
-  // Put out, empty, removed, and a new one in its place.
+  // Marks the OSD out, drains and removes it, and starts a new one in its place.
   void replace(size_t osd);
   Result<void> setPool(const std::function<void(schema::PoolSet::Builder)>& fill);
 

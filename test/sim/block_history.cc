@@ -23,7 +23,7 @@ std::string text(const BlockHistory::Content& content, uint8_t cells) {
 
 }  // namespace
 
-// ---- As it happens ----
+// ---- Recording ----
 
 void BlockHistory::restart(const Content& initial) {
   initial_ = initial;
@@ -57,9 +57,9 @@ void BlockHistory::durable(Id id) {
   ops_.at(id).durable = true;
 }
 
-// ---- All orders at once ----
+// ---- Exploring all orders ----
 
-// Reads that find what they have returned are done: that takes nothing from anybody.
+// Marks the pending reads whose result matches `s` as done. This rules out no other order.
 void BlockHistory::lookAround(State& s) const {
   for (size_t place = 0; place < open_.size(); ++place) {
     if (open_[place] == kNever || (s.done & uint64_t{1} << place) != 0) continue;
@@ -72,7 +72,7 @@ void BlockHistory::lookAround(State& s) const {
   }
 }
 
-// What may come next: any change that is under way.
+// The successor states of `s`: any pending change may take effect next.
 std::vector<BlockHistory::State> BlockHistory::steps(const State& s) const {
   std::vector<State> next;
   for (size_t place = 0; place < open_.size(); ++place) {
@@ -106,8 +106,8 @@ std::vector<BlockHistory::State> BlockHistory::steps(const State& s) const {
   return next;
 }
 
-// All in which the operation at this place is done; or that are possible without it, if it only may
-// be. It leaves the place.
+// All reachable states in which the operation at open_[place] has taken effect. With `maybe`, also
+// those in which it has not. The operation is removed from the returned states.
 BlockHistory::States BlockHistory::after(size_t place, bool maybe) const {
   const uint64_t bit = uint64_t{1} << place;
   States seen = states_, out;
@@ -156,7 +156,7 @@ std::string BlockHistory::check() {
 
 // ---- Crashes ----
 
-// Something durable was certainly written to the cell after what had ended then.
+// True if a durable change of the cell began after event `ended` and ended before event `before`.
 bool BlockHistory::overtaken(size_t cell, size_t ended, size_t before) const {
   return std::ranges::any_of(ops_, [&](const Done& d) {
     return d.durable && d.op.kind != Kind::kRead && has(d.op.cells, cell) && d.ended < before &&
@@ -165,7 +165,7 @@ bool BlockHistory::overtaken(size_t cell, size_t ended, size_t before) const {
 }
 
 bool BlockHistory::mayHold(size_t cell, uint64_t number) const {
-  // What was there at first is older than all.
+  // The initial content is older than every operation.
   const bool overwritten = std::ranges::any_of(ops_, [&](const Done& d) {
     return d.durable && d.op.kind != Kind::kRead && has(d.op.cells, cell);
   });
@@ -174,7 +174,7 @@ bool BlockHistory::mayHold(size_t cell, uint64_t number) const {
     if (d.op.kind == Kind::kRead || !has(d.op.cells, cell)) return false;
     if (overtaken(cell, d.ended, kNever)) return false;
     if (d.op.kind == Kind::kWrite) return d.op.number == number;
-    // Whatever the source held while it was copied.
+    // A copy may have written any value that the source held before the copy ended.
     const size_t source = cell - kTo;
     return initial_.at(source) == number || std::ranges::any_of(ops_, [&](const Done& w) {
              return w.op.kind == Kind::kWrite && has(w.op.cells, source) && w.op.number == number &&

@@ -1,12 +1,11 @@
-// What was done to one block of 4 KiB, by whoever shares it, and whether that is linearizable:
-// every read must have returned what some order of the operations allows, in which none comes
-// before one that had ended when it began. Of what nobody heard the end of either may be true: it
-// happened, at any time since, or never.
+// Records the operations on one shared 4 KiB block and checks that they are linearizable. Some
+// order of the operations must explain every read, and no operation in it may precede one that had
+// ended when it began. An operation without a reply may have taken effect at any time since it
+// began, or never.
 //
-// A history is of a *place*: the same block of two files, because the second is also copied to from
-// the first. It is checked afterwards, by following all orders at once (G. Lowe, "Testing for
-// linearizability", 2017: just in time, an operation takes effect when another one needs that).
-// Pure.
+// A history covers the same block of two files, because the first file is also copied to the
+// second. The check runs afterwards and follows all orders at once. An operation takes effect just
+// in time, when another one depends on it (G. Lowe, "Testing for linearizability", 2017). No I/O.
 #pragma once
 
 #include <array>
@@ -22,10 +21,10 @@ namespace cairn::sim::test {
 
 class BlockHistory {
  public:
-  // Parts of a block, each of which holds a number, or zeros: 0.
+  // A cell is a part of a block and holds one number. 0 stands for zeros.
   static constexpr size_t kCells = 4;
   static constexpr uint64_t kCellBytes = kBlockSize / kCells;
-  // Of both blocks: the second's cells behind the first's.
+  // The cells of the first file's block, followed by those of the second's.
   using Content = std::array<uint64_t, 2 * kCells>;
   static constexpr size_t kFrom = 0, kTo = kCells;
 
@@ -34,24 +33,24 @@ class BlockHistory {
   enum class Kind : uint8_t { kRead, kWrite, kCopy };
   struct Op {
     Kind kind = Kind::kRead;
-    uint8_t cells = 0;    // the bits of those that it reads, or changes
-    uint64_t number = 0;  // what a write puts into them
+    uint8_t cells = 0;    // bit mask of the cells that it reads or changes
+    uint64_t number = 0;  // the value that a write stores in them
   };
   using Id = size_t;
 
-  // ---- As it happens ----
+  // ---- Recording ----
   Id begin(Op op, std::string who);
-  void end(Id id);  // it was done
-  // `seen`: those of its cells that the file has.
+  void end(Id id);  // the operation succeeded
+  // `seen`: bit mask of the cells that lie within the file.
   void endRead(Id id, const Content& found, uint8_t seen = 0xff);
-  void refuse(Id id);   // it was done by now, or never will be
-  void durable(Id id);  // it was done, and no crash undoes it
+  void refuse(Id id);   // it failed: it has already taken effect, or never will
+  void durable(Id id);  // it succeeded and survives any crash
 
-  // ---- Afterwards: nothing, or what is wrong ----
+  // ---- Checks: return the violation, or an empty string ----
   [[nodiscard]] std::string check();
-  // The whole machinery, or all mounts, died, and this was found. If all that had ended was durable
-  // the history goes on as if nothing had happened. Otherwise each cell may hold whatever was
-  // written there since what is certainly the newest that was durable. A new history begins.
+  // Checks the content `found` after a crash of the whole cluster or of all mounts, and starts a
+  // new history. If all completed changes were durable, the check is as strict as without a crash.
+  // Otherwise each cell may hold any value not certainly overwritten by a durable change.
   [[nodiscard]] std::string crashed(const Content& found);
 
  private:
@@ -59,15 +58,15 @@ class BlockHistory {
   struct Done {
     Op op;
     std::string who;
-    size_t begun = 0, ended = kNever;  // events
+    size_t begun = 0, ended = kNever;  // positions in events_
     bool refused = false, durable = false;
     Content found{};
   };
-  // What may have happened until now.
+  // One possible outcome of the events so far.
   struct State {
     Content now{};
-    uint64_t done = 0;  // of the operations under way, by their places in `open`
-    // What copies have read and not yet written.
+    uint64_t done = 0;  // pending operations that took effect; one bit per index of open_
+    // Values that pending copies have read and not yet written.
     std::vector<std::pair<size_t, std::array<uint64_t, kCells>>> copied = {};
     auto operator<=>(const State&) const = default;
   };
@@ -79,13 +78,13 @@ class BlockHistory {
   [[nodiscard]] States after(size_t place, bool maybe) const;
   [[nodiscard]] bool mayHold(size_t cell, uint64_t number) const;
   [[nodiscard]] bool overtaken(size_t cell, size_t ended, size_t before) const;
-  // The last of the first `count` events.
+  // Formats an error message that lists the most recent of the first `count` events.
   [[nodiscard]] std::string story(const std::string& what, size_t count) const;
 
   Content initial_{};
   std::vector<Done> ops_;
   std::vector<Id> events_;  // an operation begins, or ends
-  std::vector<Id> open_;    // while it is checked: those under way; kNever: a free place
+  std::vector<Id> open_;    // pending operations during the check; kNever: a free entry
   States states_;
 };
 

@@ -1,4 +1,4 @@
-// The judge of histories, judged: what it must let pass, and what it must not.
+// Tests the linearizability checker itself, with histories that it must accept or reject.
 #include "test/sim/block_history.h"
 
 #include <doctest/doctest.h>
@@ -33,7 +33,7 @@ TEST_CASE("block history: writes at once may come in any order, but in one") {
     CHECK(reads(h, kFirst, of(0)));
     CHECK(reads(h, kFirst, of(2)));
     CHECK(reads(h, kFirst, of(1)));
-    CHECK_FALSE(reads(h, kFirst, of(2)));  // it was there before
+    CHECK_FALSE(reads(h, kFirst, of(2)));  // 2 has been overwritten
   }
   SUBCASE("when they have ended") {
     h.end(a);

@@ -1,6 +1,6 @@
-// Scenarios in which all mounts write, copy and read the same blocks, in pools of copies and of
-// shards, while everything fails, again and again. What each block has seen is linearizable, and
-// what was acknowledged as durable outlives every crash.
+// Scenarios in which all mounts write, copy and read the same blocks under repeated failures, in
+// replicated and erasure-coded pools. Each block's history must be linearizable, and writes
+// acknowledged as durable must survive every crash.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 
@@ -14,7 +14,7 @@
 namespace cairn::sim::test {
 namespace {
 
-// Few groups, so that changes of different chunks meet in them.
+// Uses few groups, so that changes of different chunks share a group.
 ClusterOptions fewGroups(uint64_t seed, size_t more) {
   ClusterOptions o = copiesOrShards(seed, more);
   o.clients = 3;
@@ -24,7 +24,7 @@ ClusterOptions fewGroups(uint64_t seed, size_t more) {
 
 constexpr const char* kBallast = "ballast";
 
-// Takes all the room that there is.
+// Fills all free space.
 Task<void> fill(Env& env, client::Filesystem& fs) {
   auto made = co_await fs.create(kRootInode, kBallast, 0644, {}, O_RDWR | O_CREAT | O_DIRECT);
   if (!made) co_return;
@@ -38,7 +38,7 @@ Task<void> fill(Env& env, client::Filesystem& fs) {
 
 TEST_CASE("blocks: daemons, network and mounts fail, and others before that is mended") {
   forSeeds(6, [](uint64_t seed) {
-    // What a mount has not stored goes with it, unless all of it is direct.
+    // A killed mount loses its buffered writes, unless all writes are direct.
     const bool direct = seed / 2 % 2 == 0;
     BlocksRun run(seed, fewGroups(seed, seed / 2 % 2), {.direct = direct});
     SimWorld& world = run.cluster.world;
@@ -122,8 +122,8 @@ TEST_CASE("blocks: all disks are full") {
       if (c.world.chance(0.5)) c.world.chance(0.5) ? killInTurn(run) : disturb(run, 2s);
     run.finish();
     refused += run.refused();
-    // What was shared between files is not on a disk that is filled again: that may take more room
-    // than there is.
+    // Blocks shared between files may be stored separately on a rebuilt disk, which can take more
+    // space than is free.
     REQUIRE(c.world.await(c.clientNode(0), c.fs(0).unlink(kRootInode, kBallast))->has_value());
     c.world.run(5s);
     c.waitForService();

@@ -1,5 +1,5 @@
-// Scenarios in which clocks are wrong. Wall clocks may jump: nothing but times of files follows
-// them. Clocks of leases may run at different rates, as far as the margins of the leases go.
+// Scenarios with wrong clocks. Wall clocks may jump: only file timestamps depend on them. The
+// clocks that time leases may run at different rates, within the margins of the leases.
 #include <doctest/doctest.h>
 
 #include "test/sim/failures.h"
@@ -9,7 +9,7 @@
 namespace cairn::sim::test {
 namespace {
 
-// Each process has its wall clock set by up to two days, or by minutes, to what comes or what was.
+// Sets the wall clocks of random processes forward or back, by minutes or by up to two days.
 void jump(SimWorld& world) {
   for (const auto& node : world.nodes()) {
     if (!node->alive() || world.chance(0.3)) continue;
@@ -19,7 +19,7 @@ void jump(SimWorld& world) {
   }
 }
 
-// An OSD that the MDS has given up, while it still may serve.
+// True if an OSD that the MDS has marked down still holds its lease.
 bool anyServesThatIsDown(SimCluster& c) {
   const auto& osds = c.mds().state().map().osds;
   for (size_t i = 0; i < c.osds(); ++i) {
@@ -45,7 +45,7 @@ TEST_CASE("clocks: they jump by minutes and days, and nobody cares") {
     run.finish();
     world.run(5s);
     c.waitForService();
-    // Nor do scrubs wait for what the clock said before.
+    // Clock jumps must not delay scrubs either.
     for (int round = 0; round < 3; ++round) {
       c.rot(world.random().below(c.osds()));
       jump(world);
@@ -55,8 +55,8 @@ TEST_CASE("clocks: they jump by minutes and days, and nobody cares") {
   });
 }
 
-// The MDS waits a quarter longer than a lease lasts, and an OSD takes a twentieth off: 1.1 to 0.9
-// is just less than that.
+// The MDS waits for 1.25 times the lease, and an OSD uses 0.95 of it. Clock rates of 1.1 and 0.9
+// are just within that margin.
 TEST_CASE("clocks: they run at different rates, and no two OSDs ever serve the same") {
   forSeeds(4, [](uint64_t seed) {
     ClusterOptions options = fewOsds(seed);
@@ -76,7 +76,7 @@ TEST_CASE("clocks: they run at different rates, and no two OSDs ever serve the s
       return !twice && !run.over();
     };
     while (go(upTo(world, 1s))) {
-      // One of them does not hear the MDS, or is not heard, or stands still.
+      // Cut one OSD off from the MDS, in one direction or both, or pause it.
       const std::string osd = SimCluster::osdHost(world.random().below(c.osds()));
       switch (world.random().below(4)) {
         case 0:

@@ -74,7 +74,7 @@ std::string readRange(SimCluster& cluster, size_t osd, ChunkId chunk, uint32_t f
   return {reinterpret_cast<const char*>((*read)->data.data()), (*read)->data.size()};
 }
 
-// Everything that either stores, of the first `bytes`.
+// Compares the first `bytes` of the chunk on two OSDs, wherever either has data.
 bool sameContent(SimCluster& cluster, size_t a, size_t b, ChunkId chunk, uint64_t bytes) {
   for (size_t side : {a, b}) {
     auto extents = cluster.osd(side).store().extents(chunk, 0, SIZE_MAX);
@@ -93,10 +93,10 @@ bool sameContent(SimCluster& cluster, size_t a, size_t b, ChunkId chunk, uint64_
   return true;
 }
 
-// What all OSDs store.
+// The chunks of all OSDs.
 struct Stored {
   std::map<OsdId, size_t> indexOf;
-  std::vector<std::map<ChunkId, osd::ChunkInfo>> chunks;  // by their names there
+  std::vector<std::map<ChunkId, osd::ChunkInfo>> chunks;  // by their ids in the store
 };
 
 Stored listAll(SimCluster& cluster) {
@@ -111,8 +111,8 @@ Stored listAll(SimCluster& cluster) {
   return all;
 }
 
-// A chunk that an OSD stores belongs to a file, lies in a group of which the OSD is a member, and
-// is of the shard that it holds there.
+// Checks that a stored chunk belongs to a file and to a group of which the OSD is a member, and
+// that it is the OSD's shard in that group.
 void checkPlace(SimCluster& cluster, const std::map<ChunkId, Known>& known, size_t osd,
                 ChunkId stored, const osd::ChunkInfo& info) {
   const ClusterMap& map = cluster.mds().state().map();
@@ -142,7 +142,7 @@ void checkPlace(SimCluster& cluster, const std::map<ChunkId, Known>& known, size
   CHECK_MESSAGE(info.blocks == 0, what, ": something is left in it");
 }
 
-// The members of a group of copies hold the same.
+// Checks that the members of a replicated group hold identical copies.
 void checkCopies(SimCluster& cluster, const Stored& stored, const PlacementGroup& group, ChunkId id,
                  const Known& chunk, Equality equality) {
   const size_t first = stored.indexOf.at(group.osds.front());
@@ -163,8 +163,8 @@ void checkCopies(SimCluster& cluster, const Stored& stored, const PlacementGroup
   }
 }
 
-// Row by row, what the members of an erasure-coded group hold is a word of the code. That holds of
-// all bytes, whoever died: a change of a stripe is made on all shards or on none.
+// Checks that each row of an erasure-coded chunk is a valid code word. This holds for all bytes
+// after any crash, because a stripe changes on all shards or on none.
 void checkWords(SimCluster& cluster, const Stored& stored, const Pool& pool,
                 const PlacementGroup& group, ChunkId id, const Known& chunk) {
   constexpr uint32_t kStretch = 64 * kKiB;
@@ -213,7 +213,7 @@ void checkWords(SimCluster& cluster, const Stored& stored, const Pool& pool,
 
 void checkDrained(SimCluster& cluster) {
   mds::StateMachine& state = cluster.mds().state();
-  // The names in stores are of the shards that the map says, in groups that it says.
+  // True if the map assigns the stored group and its shard to this OSD.
   auto belongs = [&](osd::GroupId stored, OsdId self) {
     const osd::GroupId id = osd::onWire(stored);
     auto group = state.map().group(id.pool, id.pg);
@@ -230,14 +230,14 @@ void checkDrained(SimCluster& cluster) {
     why = "groups are not whole";
     if (!cluster.whole()) return false;
     for (size_t i = 0; i < cluster.osds(); ++i) {
-      // What moved away, or was of another shard, is removed where it was.
+      // An OSD must have dropped the groups and shards that it does not hold in the map.
       why = SimCluster::osdHost(i) + " keeps a group that it does not belong to";
       auto groups = cluster.osd(i).store().groups();
       if (!groups) return false;
       for (osd::GroupId id : *groups)
         if (!belongs(id, cluster.osd(i).id())) return false;
     }
-    // The last rounds of changes of stripes follow what they acknowledged.
+    // The last rounds of a stripe change run after its acknowledgement.
     const auto staged = cluster.withStaged();
     if (staged) why = SimCluster::osdHost(*staged) + " has changes staged";
     return !staged;

@@ -1,5 +1,5 @@
-// What must hold of a whole cluster at rest: no mount is left, all daemons are up. Called from the
-// test's main flow; what does not hold fails the test.
+// Checks of a whole cluster at rest. Requires: no mount is left and all daemons are up. Call them
+// from the test's main flow; a violation fails the test.
 #pragma once
 
 #include "test/sim/sim_cluster.h"
@@ -7,19 +7,19 @@
 namespace cairn::sim::test {
 
 enum class Equality : uint8_t {
-  kExact,      // every block and version: nothing was ever left half done
-  kBelowSize,  // the bytes of files: a mount died, and what it wrote behind an end may differ
+  kExact,      // compare every block and version: no operation was interrupted
+  kBelowSize,  // compare up to end of file: a killed mount's writes past it may differ
 };
 
-// Deleted chunks are gone, orphans too, every group has all its copies or shards and what OSDs hold
-// of others is removed, and no change of a stripe is staged, soon.
+// Waits until deleted chunks and orphans are gone, every group has all its copies or shards, OSDs
+// have dropped the groups that they left, and no stripe change is staged. Fails on a timeout.
 void checkDrained(SimCluster& cluster);
 // The MDS's invariants hold.
 void checkState(SimCluster& cluster);
-// OSDs store what the MDS knows of and nothing else, and all members of a group the same, or each
-// its own shard of the same.
+// OSDs store exactly the chunks that the MDS knows. The members of a group hold identical copies,
+// or each its own shard of the same data.
 void checkReplicas(SimCluster& cluster, Equality equality);
-// The daemons end, and the offline checker finds nothing.
+// Stops the daemons and runs the offline checker, which must find nothing.
 void checkStores(SimCluster& cluster);
 
 }  // namespace cairn::sim::test

@@ -1,5 +1,5 @@
-// Scenarios: random work on a whole cluster while the world does its worst. README.md says what
-// each must survive, and how to replay a seed.
+// Scenarios with a random workload on a whole cluster under injected faults. README.md describes
+// them and how to replay a seed.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 
@@ -19,7 +19,7 @@ struct TailFile {
   std::shared_ptr<client::Handle> handle;
 };
 
-// A file of one synced block, with more written behind it, also into the next chunk.
+// Creates a file of one synced block, then writes past its end, also into the next chunk.
 Task<void> writeBehindEnd(Env& env, client::Filesystem& fs, TailFile& out) {
   auto made = co_await fs.create(kRootInode, "f", 0644, {}, O_RDWR | O_CREAT);
   if (!made) co_return;
@@ -32,7 +32,7 @@ Task<void> writeBehindEnd(Env& env, client::Filesystem& fs, TailFile& out) {
   (void)co_await fs.write(out.handle, 2 * kBlockSize, data);
 }
 
-// The file is made longer; how many of its bytes behind the first block are not zeros.
+// Extends the file and returns the number of nonzero bytes after its first block.
 Task<Result<size_t>> bytesAfterExtending(client::Filesystem& fs, InodeId ino) {
   auto before = co_await fs.getattr(ino);
   CO_TRY(before);
@@ -61,7 +61,7 @@ TEST_CASE("cluster: what a dead mount wrote behind the end of a file does not co
   c.mount(0);
   TailFile file;
   REQUIRE(c.world.await(c.clientNode(0), writeBehindEnd(c.clientEnv(0), c.fs(0), file)));
-  // Killed between the data and the size.
+  // Kill the mount after the data is stored and before the size is committed.
   const bool stored = c.world.runUntil(
       [&] {
         for (size_t i = 0; i < c.osds(); ++i) {
@@ -108,7 +108,7 @@ TEST_CASE("cluster: partitions, resets, slow links and pauses") {
     run.begin(100);
     while (run.go(upTo(run.cluster.world, 1s))) disturb(run, 3s);
     run.finish();
-    run.cluster.world.run(5s);  // whatever was disturbed last is over
+    run.cluster.world.run(5s);  // let the last fault end
     run.cluster.waitForService();
     run.check(Equality::kBelowSize);
   });
@@ -160,13 +160,13 @@ TEST_CASE("cluster: mounts are killed; what was acknowledged is there") {
       run.go(upTo(c.world, 4s));
       c.killMounts();
       run.judge();
-      c.world.run(10s);  // what they had sent has been done, or never will be
+      c.world.run(10s);  // their requests have completed, or never will
       run.mountAgain();
       run.verify();
     }
     run.begin(40);
     run.finish();
-    c.world.run(70s);  // the sessions of the dead have expired: their open files can go
+    c.world.run(70s);  // the killed mounts' sessions expire, which frees their open files
     run.check(Equality::kBelowSize);
   });
 }
@@ -176,7 +176,7 @@ TEST_CASE("cluster: all mounts write the same files") {
     SharedRun run(seed, fewOsds(seed));
     SimWorld& world = run.cluster.world;
     run.begin(60);
-    // Connections break, too: what is recalled then is recalled again.
+    // Reset connections too, so that recalls have to be resent.
     while (run.go(upTo(world, 2s)))
       if (world.chance(0.5))
         world.network().reset(SimCluster::clientHost(world.random().below(2)),
@@ -215,7 +215,7 @@ TEST_CASE("cluster: all mounts lock the same file, while connections, MDS and mo
         world.runUntil([&] { return shared.done(); }, upTo(world, 1s));
         c.startMds();
       } else if (world.chance(0.2)) {
-        // Others wait for what it had until it is expired.
+        // Kill a mount. The others wait for its locks until its session expires.
         const size_t m = world.random().below(kMounts);
         std::vector<size_t> dead;
         for (size_t i = m; i < SharedLocks::kAgents; i += kMounts)
@@ -236,11 +236,11 @@ TEST_CASE("cluster: all mounts lock the same file, while connections, MDS and mo
     all.deadlocks += seen.deadlocks;
     all.interrupted += seen.interrupted;
     for (size_t m = 0; m < kMounts; ++m) c.unmount(m);
-    c.world.run(70s);  // and the sessions of the dead have expired
+    c.world.run(70s);  // the killed mounts' sessions expire
     CHECK(c.mds().server().locks().table().size() == 0);
     CHECK(c.mds().server().locks().table().waiting() == 0);
   });
-  if (numberOf("CAIRN_SEED")) return;  // of one run, some may be missing
+  if (numberOf("CAIRN_SEED")) return;  // a single run may miss some outcomes
   for (size_t n : {all.granted, all.waited, all.refused, all.deadlocks, all.interrupted})
     CHECK(n > 0);
 }

@@ -1,5 +1,5 @@
-// Scenarios in which the disk of one OSD goes wrong. Nobody sees a wrong byte or an error: what
-// others hold, or what can be made from it, takes the place of what is damaged.
+// Scenarios in which the disk of one OSD is faulty. Applications see no wrong byte and no error:
+// damaged data is replaced by other copies, or rebuilt from other shards.
 #include <doctest/doctest.h>
 
 #include "test/sim/failures.h"
@@ -18,7 +18,7 @@ TEST_CASE("disks: one of them lies, and nobody sees a wrong byte") {
     c.diskOf(liar) = lies(c, liar);
     run.begin(150);
     while (run.go(upTo(world, 1s))) {
-      // Where more can fail than that one, another does, and the next when all are there again.
+      // If the pool tolerates a second failure, take an OSD away too, one at a time.
       if (c.options().striped && mayBeAway(c.options()) == 1) continue;
       if (world.chance(0.3)) longAbsence(run, 1);
       c.waitForService();

@@ -19,7 +19,7 @@ void killDaemon(Load& load) {
   const bool isMds = which == c.osds();
   SimNode& node = isMds ? c.mdsNode() : c.osdNode(which);
   if (world.chance(0.3)) {
-    // In the middle of the database's work, if it does some soon.
+    // Crash in the middle of a database operation, if one happens soon.
     world.crashDuringKv(node, world.random().below(20), Crash::kProcess);
     world.runUntil([&node] { return !node.alive(); }, upTo(world, 2s));
   }
@@ -91,19 +91,18 @@ void untilStaged(Load& load) {
   SimCluster& c = load.cluster;
   if (!c.options().striped) return;
   if (c.world.runUntil([&c] { return c.withStaged().has_value(); }, 2s))
-    c.world.run(upTo(c.world, 2ms));  // into a later one of its rounds
+    c.world.run(upTo(c.world, 2ms));  // reach a later round of the change
 }
 
 namespace {
 
-// Short ones as often as long ones: from 10 us to 300 ms.
+// A random duration from 10 us to 300 ms. Each order of magnitude is equally likely.
 Duration ofAnyOrder(SimWorld& world) {
   return upTo(world, 20us * (1u << world.random().below(15)));
 }
 
-// Most often one disk takes its time for a moment with what it is to write: the changes that wait
-// for it keep all that come after them from being known as committed, and so leave much to whoever
-// takes over.
+// Usually slows the writes of one disk for a moment. The changes that wait for it hold back the
+// committed number, which leaves many later changes for the next primary to resolve.
 void holdBack(SimCluster& c) {
   if (c.world.chance(0.3)) return;
   DiskOptions& disk =
@@ -113,7 +112,7 @@ void holdBack(SimCluster& c) {
   c.world.run(upTo(c.world, 300ms));
 }
 
-// As runUntil(), for what costs too much to be asked after every event.
+// Like runUntil(), for a predicate that is too expensive to evaluate after every event.
 void lookUntil(SimWorld& world, Duration every, Duration limit,
                const std::function<bool()>& found) {
   const TimePoint end = world.now() + limit;
@@ -125,7 +124,7 @@ void intoTakingOver(SimCluster& c, const std::function<bool()>& over) {
   const size_t staged = c.staged();
   if (staged == 0 || c.world.chance(0.5))
     c.world.run(ofAnyOrder(c.world));
-  else  // what was left is being cleared away
+  else  // wait until the leftover slots are being cleared
     lookUntil(c.world, 20us, 50ms, [&] { return over() || c.staged() < staged; });
 }
 
@@ -149,7 +148,7 @@ void killInTurn(Load& load) {
       c.endOsd(next);
       dead.push_back(next);
     }
-    // Not so many at once that all stand still, mostly.
+    // Limit the number of dead OSDs, so that the cluster usually keeps serving.
     if (dead.size() > mayBeAway(c.options()) || world.chance(0.3)) {
       c.startOsd(dead.front());
       dead.erase(dead.begin());

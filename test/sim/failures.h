@@ -1,4 +1,4 @@
-// What the world does to the daemons of a cluster and to the network between all of it.
+// Fault injection for the daemons and the network of a simulated cluster.
 #pragma once
 
 #include <functional>
@@ -11,29 +11,30 @@ namespace cairn::sim::test {
 Duration upTo(SimWorld& world, Duration most);
 // SIGKILL of a daemon at a random moment, and its restart some time later.
 void killDaemon(Load& load);
-// A fault of the network, a slow disk, or a process that stands still, for up to `most`.
+// Injects a network fault, slows a disk or pauses a process, for up to `most`.
 void disturb(Load& load, Duration most);
 
-// In the middle of a change of a stripe, if one is made soon; at once in a cluster without them.
+// Runs until a stripe change is in progress, if one starts soon. Returns at once in a cluster
+// without erasure coding.
 void untilStaged(Load& load);
-// In the middle of the work of an OSD that takes over from another one, if one does soon.
+// Runs until a new primary is in the middle of taking over a group, if that happens soon.
 void untilTakingOver(Load& load);
-// Different ones, at random.
+// Picks `count` distinct OSDs at random.
 std::vector<size_t> someOsds(SimCluster& cluster, size_t count);
-// These OSDs die or stand still, each one or the other, while `meanwhile` goes on, and return.
+// Kills or pauses each of these OSDs, runs `meanwhile`, and brings them back.
 void sendAway(SimCluster& cluster, const std::vector<size_t>& which,
               const std::function<void()>& meanwhile);
-// Up to `most` OSDs at once are away for longer than their lease, while the rest goes on.
+// Takes up to `most` OSDs away at once for longer than their lease, while the load continues.
 void longAbsence(Load& load, size_t most);
 
-// Daemons are killed one after the other, each in the middle of what the one before has caused.
+// Kills daemons one after the other, each during the recovery from the previous kill.
 void killInTurn(Load& load);
-// Power is lost everywhere, and most often once or twice again before the cluster is in service.
-// All mounts are gone then.
+// Cuts the power of all machines, and usually once or twice more before the cluster is back in
+// service. No mount is left afterwards.
 void losePowerInTurn(SimCluster& cluster);
 
-// One or several of what disks do without a word. What is wrong stays so until it is written again:
-// a read that is wrong once in a while would be wrong again when the block has been mended.
+// A random set of silent disk faults. Damage persists until the block is rewritten. There are no
+// transient read errors, because they could recur after the block has been repaired.
 DiskFaults lies(SimCluster& cluster, size_t osd);
 
 }  // namespace cairn::sim::test

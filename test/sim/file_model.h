@@ -1,6 +1,5 @@
-// What one regular file must hold: exactly, while its client lives; and within bounds, after its
-// client died: every byte is the one that was last made durable, or one that was written there
-// since, never anything else. Pure.
+// The expected contents of one regular file. The model is exact while the client lives. After a
+// client crash, every byte must have its last durable value or a value written since. No I/O.
 //
 // Only bytes from `base` on are ever written (`base` may be far into the file); those below are a
 // hole.
@@ -18,10 +17,10 @@ class FileModel {
 
   [[nodiscard]] uint64_t base() const { return base_; }
   [[nodiscard]] uint64_t size() const { return size_; }
-  // What a read returns: cut at the end of the file.
+  // The expected result of a read, cut at the end of the file.
   [[nodiscard]] std::string read(uint64_t offset, uint64_t length) const;
 
-  // ---- Changes. A change is noted before it begins; that it became durable, when it has ended. --
+  // ---- Changes: record each before it begins, and its durability after it has ended ----
   void write(uint64_t offset, const std::string& data);
   void written(uint64_t offset, const std::string& data);  // durable: O_DIRECT
   void truncate(uint64_t size);
@@ -30,10 +29,10 @@ class FileModel {
   void extend(uint64_t size);  // no effect when shorter
   void synced();               // all of it is durable
 
-  // Whether a crash could show anything but what is here.
+  // Whether the file could differ from the model after a crash.
   [[nodiscard]] bool uncertain() const { return !layers_.empty() || sizeLow_ != sizeHigh_; }
-  // After a crash: what was found, from base() on. Empty, or what is wrong with it. Taken over as
-  // what the file holds, durable.
+  // Checks the contents `found` after a crash, from base() on, and adopts them as durable. Returns
+  // the violation, or an empty string.
   [[nodiscard]] std::string adopt(uint64_t size, std::string found);
 
  private:
@@ -41,7 +40,7 @@ class FileModel {
   struct Layer {
     uint64_t from, to;
     std::string data;  // empty: zeros
-    bool certain;      // nothing older can be found there
+    bool certain;      // no older data can appear in this range
     [[nodiscard]] char at(uint64_t i) const { return data.empty() ? '\0' : data[i - from]; }
   };
   void resize(uint64_t size);
@@ -49,9 +48,9 @@ class FileModel {
   const uint64_t base_;
   uint64_t size_ = 0;
   std::string bytes_;   // from base_ on
-  std::string stable_;  // the same, as of the last sync; zeros behind it
+  std::string stable_;  // the same, as of the last sync; zeros past its end
   std::vector<Layer> layers_;
-  uint64_t sizeLow_ = 0, sizeHigh_ = 0;  // what a crash may leave
+  uint64_t sizeLow_ = 0, sizeHigh_ = 0;  // range of possible sizes after a crash
 };
 
 }  // namespace cairn::sim::test

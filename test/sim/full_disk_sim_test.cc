@@ -1,5 +1,5 @@
-// Scenarios in which the disks of OSDs are full. Who writes is told; what was acknowledged stays,
-// what was refused has changed nothing or is there, and room that is given back can be used again.
+// Scenarios with full OSD disks. The writer gets an error, acknowledged writes are kept, a refused
+// write either took effect or changed nothing, and freed space can be reused.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 
@@ -15,10 +15,10 @@
 namespace cairn::sim::test {
 namespace {
 
-constexpr uint32_t kStretch = 16 * kBlockSize;  // what is written at once
+constexpr uint32_t kStretch = 16 * kBlockSize;  // bytes per write
 constexpr size_t kStretches = 160;
 
-// An application that writes past all caches and knows what each block may hold.
+// An application that writes with O_DIRECT and tracks the possible contents of each block.
 class Filler {
  public:
   Filler(Env& env, client::Filesystem& fs, size_t number, uint64_t seed)
@@ -51,10 +51,10 @@ class Filler {
   [[nodiscard]] size_t refused() const { return refused_; }
 
  private:
-  // Numbers, each of which fills a block; 0 is a hole.
+  // Each block is filled with one number; 0 is a hole.
   struct Block {
     uint64_t now = 0;
-    std::optional<uint64_t> orElse = {};  // a write of it was refused
+    std::optional<uint64_t> orElse = {};  // the number of a refused write
   };
 
   Task<void> write(std::shared_ptr<client::Handle> h, size_t stretch) {
@@ -86,7 +86,7 @@ class Filler {
     }
     std::string got;
     for (const Buffer& b : *parts) got.append(reinterpret_cast<const char*>(b.data()), b.size());
-    got.resize(kStretch, '\0');  // the end of the file
+    got.resize(kStretch, '\0');  // pad past the end of the file
     for (size_t i = 0; i < 16; ++i) {
       Block& block = blocks_[stretch * 16 + i];
       uint64_t number = 0;
@@ -111,7 +111,7 @@ class Filler {
       failure_ = "truncate: " + done.error().text();
     blocks_.assign(blocks_.size(), {});
     refusedInTurn_ = 0;
-    co_await sleepFor(env_.reactor, 1s);  // in which room is given back
+    co_await sleepFor(env_.reactor, 1s);  // let the OSDs free the space
   }
 
   Env& env_;

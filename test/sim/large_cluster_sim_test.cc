@@ -1,5 +1,5 @@
-// A cluster of up to 30 OSDs on ten hosts in five racks, with pools of copies and of shards spread
-// over hosts and over racks. Whole hosts go; OSDs are put out and in, removed and added.
+// A cluster of up to 30 OSDs on ten hosts in five racks, with replicated and erasure-coded pools
+// spread over hosts and racks. Whole hosts fail; OSDs are marked out and in, removed and added.
 #include <doctest/doctest.h>
 
 #include <array>
@@ -69,15 +69,15 @@ void checkDomains(SimCluster& c) {
   }
 }
 
-// All OSDs of a host are away for longer than their lease; every pool that spreads over hosts goes
-// on.
+// Takes all OSDs of a host away for longer than their lease. Every pool that spreads over hosts
+// must stay available.
 void loseHost(Run& run, size_t host) {
   SimCluster& c = run.cluster;
   std::vector<size_t> there;
   for (size_t i = 0; i < c.osds(); ++i)
     if (c.hostOf(i) == host) there.push_back(i);
   sendAway(c, there, [&] {
-    run.go(6s);  // they are called down, and others have taken over
+    run.go(6s);  // they are marked down, and others take over
     const ClusterMap& map = c.mds().state().map();
     for (const PoolOf& pool : kPools)
       CHECK_MESSAGE(countPgs(map, *map.poolByName(pool.name)).unavailable == 0, pool.name,
@@ -87,7 +87,7 @@ void loseHost(Run& run, size_t host) {
   c.waitForService();
 }
 
-// Drained, removed, and in its place a new one.
+// Drains and removes an OSD, and starts a new one in its place.
 void replaceOsd(Run& run, size_t which) {
   SimCluster& c = run.cluster;
   const OsdId old = c.osd(which).id();
@@ -126,7 +126,7 @@ TEST_CASE("large: hosts go and OSDs come, with pools of every kind") {
           break;
         default:
           disturb(run, 3s);
-          // Whoever was paused may be away still, unnoticed, and one host is all that may be.
+          // A paused OSD may still be away unnoticed, and only one host may be away at a time.
           world.run(5s);
           c.waitForService();
       }

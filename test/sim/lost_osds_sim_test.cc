@@ -1,6 +1,6 @@
-// More OSDs are gone for good than the data can spare, while files are written, and an
-// administrator gives up what is lost. Whoever asks then gets what was written last, or an error:
-// never something older, of an OSD that was away, nor a part without the rest.
+// While files are written, more OSDs are lost than the redundancy covers, and an administrator
+// gives up the lost data. A read then returns the latest data or an error. It never returns stale
+// data from an OSD that was away, or only a part of the data.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 
@@ -17,11 +17,11 @@ namespace {
 constexpr size_t kFilesRewritten = 16;
 constexpr uint64_t kHalfBytes = 96 * kKiB;
 
-// A file that is written as a whole again and again, every word with the number of the time.
+// A file that is rewritten as a whole repeatedly. Every word holds the number of the pass.
 struct Rewritten {
   InodeId ino;
   uint64_t begun = 0, durable = 0;
-  std::string failure;  // that is none of those which are to be expected
+  std::string failure;  // an unexpected error
   bool ended = false, lost = false;
 };
 
@@ -106,7 +106,7 @@ TEST_CASE("OSDs: what is lost with them gives errors once it is given up, and no
     SimWorld& world = c.world;
     for (size_t m = 0; m < c.options().clients; ++m) c.mount(m);
     bool stop = false;
-    bool stopFirst = false;  // a third of them is not written any more when it happens
+    bool stopFirst = false;  // stops writing a third of the files before the loss
     std::vector<Rewritten> files(kFilesRewritten);
     const auto nameOf = [](size_t i) { return "rewritten" + std::to_string(i); };
     for (size_t i = 0; i < files.size(); ++i)
@@ -116,7 +116,7 @@ TEST_CASE("OSDs: what is lost with them gives errors once it is given up, and no
 
     const size_t width = c.options().width();
     const auto& striped = c.options().striped;
-    const bool goesOn = !striped || striped->minSize < width;  // without one of a group
+    const bool goesOn = !striped || striped->minSize < width;  // with one member missing
     const auto which = someOsds(c, 2 + width - (striped ? striped->data : 1));
     const std::vector<size_t> away(which.begin(), which.begin() + 1),
         gone(which.begin() + 1, which.end());

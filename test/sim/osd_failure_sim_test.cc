@@ -1,6 +1,6 @@
-// Scenarios in which OSDs go for long, go for good, come new, and data moves. Whatever happens,
-// applications see nothing but delays, and in the end every group has all its copies, equal, or
-// its shards, which are words of the code.
+// Scenarios in which OSDs are away for long, are lost or are added, and data moves. Applications
+// see only delays. In the end every group has all its copies, which are identical, or all its
+// shards, which form valid code words.
 #include <doctest/doctest.h>
 
 #include <utility>
@@ -56,7 +56,7 @@ TEST_CASE("OSDs: disks are lost, and what they held is made from the others") {
     run.begin(120);
     for (int round = 0; round < 2; ++round) {
       run.go(upTo(c.world, 2s));
-      // As many as the rest can replace at once, or as many as may be.
+      // Lose one OSD, which the others can replace at once, or as many as the pool tolerates.
       const bool one = mayBeAway(c.options()) == 1 || c.world.chance(0.5);
       const auto lost = someOsds(c, one ? 1 : mayBeAway(c.options()));
       untilStaged(run);
@@ -70,7 +70,7 @@ TEST_CASE("OSDs: disks are lost, and what they held is made from the others") {
       if (one)
         REQUIRE_MESSAGE(c.world.runUntil([&] { return c.whole(); }, 120s),
                         "what was lost is not made again");
-      // Groups that take no changes without them keep them in mind.
+      // Groups that accept no writes without these OSDs still list them, so removal needs force.
       for (OsdId id : gone) c.removeOsd(id, !one);
       for (size_t i : lost) c.startOsd(i);  // a new disk
       c.waitForService();

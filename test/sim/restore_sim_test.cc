@@ -1,6 +1,6 @@
-// The metadata goes back to an earlier moment, while the OSDs keep what was stored since. What a
-// file gives then is what was written to it, or an error; never the bytes of another file, and
-// never zeros where data was.
+// The metadata is restored from an earlier dump, while the OSDs keep their newer data. A read then
+// returns data written to that file, or an error. It never returns the bytes of another file, or
+// zeros in place of data.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 
@@ -18,7 +18,7 @@ constexpr uint64_t kFileBytes = 64 * kKiB;
 
 struct Written {
   std::string name;
-  uint64_t word = 0;  // all of its contents
+  uint64_t word = 0;  // repeated throughout the file
 };
 
 Task<Result<void>> writeFile(Env& env, client::Filesystem& fs, Written file) {
@@ -90,7 +90,7 @@ TEST_CASE("restore: files are as they were or fail, and the newest copies count"
         done(c, writeFile(c.clientEnv(0), c.fs(0), {nameOf(kind, i), i}));
     c.dumpMds("dumps/one");
 
-    // One OSD is away from here on, and what it has gets old.
+    // One OSD is away from here on, so its data becomes stale.
     c.world.kill(c.osdNode(0));
     c.endOsd(0);
     for (uint64_t i = 1; i <= kFiles; ++i) {
@@ -98,7 +98,7 @@ TEST_CASE("restore: files are as they were or fail, and the newest copies count"
       done(c, c.fs(0).unlink(kRootInode, nameOf("deleted", i)));
       done(c, writeFile(c.clientEnv(0), c.fs(0), {nameOf("later", i), 200 + i}));
     }
-    c.world.run(2s);  // the OSDs remove what was deleted
+    c.world.run(2s);  // the OSDs remove the deleted chunks
     c.killMounts();
     c.endMds();
     for (size_t i = 1; i < c.osds(); ++i) c.endOsd(i);

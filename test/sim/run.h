@@ -1,5 +1,5 @@
-// Random work on a whole cluster, and what every scenario asks of it: it goes on, and at rest
-// everything is as it should be.
+// Random workloads on a whole cluster, and the checks common to all scenarios: the workload makes
+// progress, and the cluster is consistent at rest.
 #pragma once
 
 #include <memory>
@@ -14,7 +14,7 @@
 
 namespace cairn::sim::test {
 
-// Work that goes on while the world does its worst.
+// A workload that runs while faults are injected.
 class Load {
  public:
   virtual ~Load() = default;
@@ -23,20 +23,20 @@ class Load {
 
   SimCluster& cluster;
 
-  // Runs the world for a while. False when the work is done, or something was wrong.
+  // Runs the world for `duration`. Returns false once the workload has finished or failed.
   bool go(Duration duration);
-  // The work is done, or something was wrong.
+  // True if the workload has finished or failed.
   [[nodiscard]] bool over() const { return done() || !failure().empty(); }
-  // Until the work is done.
+  // Runs the world until the workload has finished.
   void finish();
-  // Nothing was wrong so far.
+  // Fails the test if the workload has recorded a failure.
   void judge() const;
 
  protected:
   explicit Load(SimCluster& c) : cluster(c) {}
   void mountAll();
   void unmountAll();
-  // No mount is left: at rest everything must be as the files say.
+  // Checks that the cluster at rest is consistent with its files. Requires: no mount is left.
   void checkAtRest(Equality equality);
 
  private:
@@ -51,9 +51,9 @@ class Run : public Load {
 
   // Starts `steps` operations of every worker.
   void begin(uint64_t steps);
-  // What was found must be what was done.
+  // Compares each worker's directory with its model.
   void verify();
-  // After mounts were killed: they are there again, and nobody may hold the lock.
+  // Remounts after the mounts were killed, and releases the workers' lock.
   void mountAgain();
   void check(Equality equality);
 
@@ -95,9 +95,9 @@ class BlocksRun : public Load {
   BlocksRun(uint64_t seed, ClusterOptions options, SharedBlocks::Options how);
 
   void begin(uint64_t steps);
-  // One mount dies with what it has under way, and comes back.
+  // Kills one mount with its operations in flight, and restarts it.
   void killMount(uint64_t steps);
-  // After all mounts have died: they are there again, and find what was acknowledged as durable.
+  // Remounts after all mounts have died, and checks that all durable writes survived.
   void mountAgain();
   void check(Equality equality);
 

@@ -12,12 +12,12 @@
 namespace cairn::sim::test {
 namespace {
 
-constexpr size_t kHot = 8;             // blocks that most operations are about
-constexpr size_t kCopiedAtLeast = 32;  // blocks: less is not shared between files
+constexpr size_t kHot = 8;             // blocks that most operations touch
+constexpr size_t kCopiedAtLeast = 32;  // blocks; a smaller copy is not cloned
 constexpr size_t kPerBlock = BlockHistory::kCells;
 constexpr uint64_t kCellBytes = BlockHistory::kCellBytes;
 
-// What each word of a cell says: who wrote it, and where it belongs.
+// The word that fills a cell. It identifies the write and the cell's position.
 uint64_t wordOf(uint64_t number, size_t cell) {
   return number == 0 ? 0 : number << 16 | cell;
 }
@@ -35,7 +35,7 @@ bool SharedBlocks::failed(const Agent& a, const char* what, const Error& error) 
   return fail("agent " + std::to_string(a.number) + ": " + what + ": " + error.text());
 }
 
-// ---- What is done ----
+// ---- Operations ----
 
 SharedBlocks::Cells SharedBlocks::some() {
   const size_t from = random_.below(random_.chance(3, 4) ? kHot * kPerBlock : kCells);
@@ -173,7 +173,7 @@ Task<bool> SharedBlocks::readAll(Agent& a) {
 }
 
 Task<bool> SharedBlocks::fsync(Agent& a, File file) {
-  // Of what others do meanwhile, some may be left out.
+  // The fsync need not cover writes that other agents make while it runs.
   Noted before = std::exchange(unsynced_[{a.mount, file}], {});
   auto done = co_await a.fs->fsync(a.files[file]);
   if (!done) co_return failed(a, "fsync", done.error());
@@ -198,7 +198,7 @@ Task<bool> SharedBlocks::step(Agent& a) {
       return options_.full ? zero(a, kTo, some()) : truncate(a);
     case 9:
     case 10: {
-      // Mostly so much that it is cloned.
+      // Usually copy enough to be cloned.
       const size_t from = random_.below(kBlocks - kCopiedAtLeast);
       if (random_.chance(1, 4)) return copy(a, some());
       return copy(a, {from * kPerBlock, kCells});
@@ -210,7 +210,7 @@ Task<bool> SharedBlocks::step(Agent& a) {
   }
 }
 
-// ---- Who does it ----
+// ---- Agents ----
 
 Task<bool> SharedBlocks::open(Agent& a) {
   a.direct = options_.direct || random_.chance(1, 3);
@@ -238,7 +238,7 @@ Task<void> SharedBlocks::prepare(Env& env, client::Filesystem& fs) {
     inodes_.at(file) = made->attr.ino;
     a.files.at(file) = made->handle;
   }
-  // The second begins as a copy: its chunks are where those of the first are.
+  // The second file starts as a copy, so that its chunks are in the same groups as the first's.
   if (failure_.empty() && co_await write(a, kFrom, {0, kCells}))
     (void)co_await copy(a, {0, kCells});
   for (auto& h : a.files)
@@ -253,7 +253,7 @@ Task<void> SharedBlocks::run(size_t agent, size_t mount, Env& env, client::Files
   bool going = co_await open(a);
   for (uint64_t i = 0; i < steps && going && failure_.empty(); ++i) {
     going = co_await step(a);
-    // So that there is never much that may be or not.
+    // Read everything after a refused write, so that few outcomes are uncertain at a time.
     if (going && std::exchange(a.refused, false)) going = co_await readAll(a);
     if (going && random_.chance(1, 6)) co_await sleepFor(env.reactor, 1ms * random_.below(200));
   }

@@ -1,6 +1,6 @@
-// Applications on all mounts that write, zero, copy and read the same few blocks at once: whole
-// ones, parts of them, several together. Every block has a history (block_history.h), which must be
-// linearizable, and after a crash hold what was acknowledged as durable.
+// Applications on all mounts that concurrently write, zero, copy and read the same few blocks:
+// whole, in part, or several together. Each block's history (block_history.h) must be linearizable,
+// and writes acknowledged as durable must survive a crash.
 //
 // There are two files. Both are written; the first is also copied to the second, and the second
 // truncated.
@@ -22,28 +22,28 @@ namespace cairn::sim::test {
 class SharedBlocks {
  public:
   struct Options {
-    // All writes go past the caches: each is durable when it has ended, and what is left after a
-    // crash is judged as strictly as what is read without one.
+    // All writes use O_DIRECT, so each is durable when it returns. Contents after a crash are then
+    // checked as strictly as ordinary reads.
     bool direct = false;
-    // Writes may find no room; `direct` is set. The second file is not truncated: it could not be
-    // extended again.
+    // Writes may fail with kNoSpace. Requires `direct`. The second file is not truncated, because
+    // it could not be extended again.
     bool full = false;
   };
   SharedBlocks(uint64_t seed, Options options) : random_(seed), options_(options) {}
 
-  // Makes the files. Once.
+  // Creates the files. Call once.
   Task<void> prepare(Env& env, client::Filesystem& fs);
   // `steps` operations of one agent. It ends early when its mount is killed.
   Task<void> run(size_t agent, size_t mount, Env& env, client::Filesystem& fs, uint64_t steps);
-  // Reads all of it, at rest, also what lies behind the end of the second file; `crashed`: all
+  // Reads all blocks at rest, including those past the end of the second file. `crashed`: all
   // mounts have died since the last operation.
   Task<void> verify(Env& env, client::Filesystem& fs, bool crashed);
-  // All histories, until now.
+  // Checks all histories recorded so far.
   void judge();
 
   [[nodiscard]] const std::string& failure() const { return failure_; }
   [[nodiscard]] bool done() const { return running_ == 0; }
-  // Writes that found no room.
+  // The number of writes that failed with kNoSpace.
   [[nodiscard]] uint64_t refused() const { return refused_; }
 
  private:
@@ -59,7 +59,7 @@ class SharedBlocks {
     size_t number = 0, mount = 0;
     std::array<std::shared_ptr<client::Handle>, 2> files = {};
     bool direct = false;
-    bool refused = false;  // its last operation
+    bool refused = false;  // its last operation failed with kNoSpace
   };
   // One operation, in the histories of all blocks that it touches.
   using Noted = std::vector<std::pair<size_t, BlockHistory::Id>>;
@@ -73,12 +73,12 @@ class SharedBlocks {
   Task<bool> read(Agent& a, File file, Cells cells);
   Task<bool> readAll(Agent& a);
   Task<bool> fsync(Agent& a, File file);
-  // Less at the end of the file.
+  // Returns fewer cells at the end of the file.
   Task<bool> readCells(Agent& a, File file, Cells cells, std::vector<uint64_t>& out);
 
   Noted note(const Agent& a, const char* what, BlockHistory::Kind kind, File file, Cells cells,
              uint64_t number = 0);
-  // Its end, if it was heard of. False: the agent is to stop.
+  // Records the outcome of a change, if it is known. Returns false if the agent must stop.
   bool changed(Agent& a, const char* what, File file, const Noted& noted, const Result<void>& done,
                bool durable);
   bool fail(const std::string& what);
@@ -91,10 +91,10 @@ class SharedBlocks {
   SeededRandom random_;
   const Options options_;
   std::string failure_;
-  uint64_t base_ = 0;  // of the blocks in either file
+  uint64_t base_ = 0;  // offset of the blocks in both files
   std::array<InodeId, 2> inodes_;
   std::vector<BlockHistory> histories_;
-  // What each mount has written to each file and not synced.
+  // The unsynced writes, by mount and file.
   std::map<std::pair<size_t, File>, Noted> unsynced_;
   uint64_t numbers_ = 0, refused_ = 0;
   size_t running_ = 0;

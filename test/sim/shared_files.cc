@@ -134,7 +134,7 @@ Task<bool> SharedFiles::readSlot(Agent& a, Slot& slot) {
   const uint64_t least = slot.seen;
   std::string got;
   if (!co_await readAll(a, a.slots, slot.offset, slot.length, got)) co_return false;
-  // Nobody has written behind the end of the file yet.
+  // A slot that was never written may lie past the end of the file.
   if (got.size() < slot.length && least == 0 && slot.begun == 0) co_return true;
   uint64_t number = 0;
   if (got.size() >= 8) std::memcpy(&number, got.data(), 8);

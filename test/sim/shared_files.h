@@ -1,10 +1,10 @@
 // Applications on all mounts that work on the same two files at once, without closing them.
 //
-// In one file everybody overwrites *slots*. A slot holds one number, repeated; every write raises
-// it. A read must return a number that was there at some moment while it ran, whole, and never one
-// that is older than what a read before it has returned: reads and writes of a slot are
-// linearizable. To the other file everybody appends records: each is there once, whole, and in its
-// author's order, and whoever looks sees all that were appended before.
+// In one file all agents overwrite *slots*. A slot holds one number, repeated; every write raises
+// it. Reads and writes of a slot must be linearizable: a read returns, untorn, a number that the
+// slot held during the read, and never one older than an earlier read returned.
+// To the other file all agents append records. Each record must appear once, whole, and in its
+// author's order, and a reader must see all records appended before the read.
 #pragma once
 
 #include <array>
@@ -23,11 +23,11 @@ class SharedFiles {
   static constexpr size_t kAgents = 4;
   explicit SharedFiles(uint64_t seed) : random_(seed) {}
 
-  // Makes the files. Once.
+  // Creates the files. Call once.
   Task<void> prepare(Env& env, client::Filesystem& fs);
   // `steps` operations of one agent.
   Task<void> run(size_t agent, Env& env, client::Filesystem& fs, uint64_t steps);
-  // All slots and records, at rest.
+  // Checks all slots and records, at rest.
   Task<void> verify(Env& env, client::Filesystem& fs);
 
   [[nodiscard]] const std::string& failure() const { return failure_; }
@@ -38,7 +38,7 @@ class SharedFiles {
     uint64_t offset = 0;
     uint32_t length = 0;
     uint64_t begun = 0;  // the largest number whose write has begun
-    uint64_t seen = 0;   // whose write has ended, or that a read has returned
+    uint64_t seen = 0;   // the largest whose write has ended, or that a read has returned
     bool writing = false;
   };
   struct Agent {

@@ -86,7 +86,7 @@ Task<bool> SharedLocks::step(Agent& a) {
     what.piece.start = first;
     what.piece.end = last;
   }
-  // Nobody finds a circle of waits that goes through both spaces: none is made.
+  // Deadlocks that span both lock spaces are not detected, so avoid creating one.
   const bool flock = what.space == LockSpace::kFlock;
   const auto& mine = has_[a.number];
   const bool elsewhere =
@@ -98,8 +98,8 @@ Task<bool> SharedLocks::step(Agent& a) {
     a.later->spawn(interruptLater(*a.env, waits, 1ms * random_.below(200)));
 
   const Bytes before = has_[a.number];
-  // What may be given up by the request is not counted on while it runs. An flock is converted by
-  // giving the old one up.
+  // While the request runs, do not count on locks that it may release. Converting an flock releases
+  // the old lock first.
   Bytes meanwhile = before, after = before;
   for (size_t b = first; b <= last; ++b) {
     const bool converts = b == kBytes && before[b] != what.piece.type;
@@ -126,14 +126,14 @@ Task<bool> SharedLocks::step(Agent& a) {
     case Errc::kDeadlock: {
       ++seen_.deadlocks;
       if (flock) co_return fail(a, "flock finds a deadlock");
-      // The way out of it.
+      // Resolve the deadlock by releasing all range locks.
       has_[a.number] = {};
       has_[a.number][kBytes] = before[kBytes];
       co_await a.fs->unlockRanges(a.handle, a.number + 1);
       co_return true;
     }
     case Errc::kIo: {
-      // Locks were lost: not with the session, but in a request that failed across a restart.
+      // The session is alive, but locks were lost in a request that failed across a restart.
       has_[a.number] = {};
       co_await a.fs->unlockRanges(a.handle, a.number + 1);
       co_await a.fs->release(a.handle);
@@ -145,7 +145,7 @@ Task<bool> SharedLocks::step(Agent& a) {
     default:
       co_return fail(a, "lock: " + locked.error().text());
   }
-  // Of ranges all is had as before; a flock may be lost.
+  // A refused request keeps all range locks, but may lose the flock.
   Bytes still = before;
   if (flock) still = meanwhile;
   co_return note(a, still, "refused,");

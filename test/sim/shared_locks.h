@@ -1,7 +1,7 @@
 // Applications on all mounts that lock the same file: ranges and flock, waiting or not, interrupted
-// or not. A referee, who sees all of them at once, notes what each has: from the answer that gave
-// it to the request that gives it up. No two may have what excludes each other, what a request
-// that failed does not touch is still had, and everybody who waits comes to an end.
+// or not. A global table records each agent's locks, from the reply that grants a lock to the
+// request that releases it. No two agents may hold conflicting locks, a failed request must keep
+// the locks that it does not touch, and every wait must end.
 #pragma once
 
 #include <array>
@@ -20,18 +20,18 @@ class SharedLocks {
   static constexpr size_t kAgents = 6;
   explicit SharedLocks(uint64_t seed) : random_(seed) {}
 
-  // Makes the file. Once.
+  // Creates the file. Call once.
   Task<void> prepare(client::Filesystem& fs);
-  // `steps` operations of one agent. Agents of one mount are owners of their own.
+  // Runs `steps` operations of one agent. Agents on the same mount are separate lock owners.
   Task<void> run(size_t agent, Env& env, client::Filesystem& fs, uint64_t steps);
-  // The agent's mount was killed while it ran: what it had is nobody's, and its coroutine ends as
-  // it may.
+  // Call when a running agent's mount is killed. Its locks count as released, and the outcome of
+  // its coroutine is ignored.
   void killed(size_t agent);
   [[nodiscard]] bool running(size_t agent) const { return runs_[agent]; }
 
   [[nodiscard]] const std::string& failure() const { return failure_; }
   [[nodiscard]] bool done() const { return running_ == 0; }
-  // What was seen: grants, of them after a wait, refusals, deadlocks, interruptions.
+  // Counts of outcomes. `waited` counts the grants that followed a wait.
   struct Seen {
     size_t granted = 0, waited = 0, refused = 0, deadlocks = 0, interrupted = 0;
   };
@@ -45,12 +45,12 @@ class SharedLocks {
     client::Filesystem* fs;
     TaskScope* later;
     std::shared_ptr<client::Handle> handle;
-    uint64_t life;  // the agent was not killed since
+    uint64_t life;  // differs from lives_[number] once the agent is killed
   };
   using Bytes = std::array<LockType, kBytes + 1>;  // the last one is the flock
   Task<bool> step(Agent& a);
   Task<void> interruptLater(Env& env, std::shared_ptr<client::LockWait> wait, Duration after);
-  // Notes what the agent has from now on.
+  // Records the locks that the agent holds from this point on.
   bool note(const Agent& a, const Bytes& has, const char* when);
   [[nodiscard]] bool dead(const Agent& a) const { return lives_[a.number] != a.life; }
   bool fail(const Agent& a, const std::string& what);

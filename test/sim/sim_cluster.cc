@@ -78,7 +78,7 @@ void SimCluster::startMds() {
   o.server.gcInterval = 200ms;
   auto started = world.await(*mds_.node, mds::Mds::start(*mds_.env, std::move(o)));
   REQUIRE_MESSAGE(started.has_value(), "the MDS does not come up");
-  if (!mds_.node->alive()) return;  // killed on its way up
+  if (!mds_.node->alive()) return;  // killed during startup
   REQUIRE_MESSAGE(started->has_value(), started->error().text());
   mds_.daemon = std::move(**started);
   mdsMade_ = true;
@@ -124,7 +124,7 @@ osd::StoreOptions SimCluster::storeOptions(size_t i) const {
   osd::StoreOptions o;
   o.directory = "osd" + std::to_string(osds_[i].disk);
   o.sizeBytes = options_.storeBytes;
-  o.walBytes = 4 * kMiB;  // the smallest, so that it laps
+  o.walBytes = 4 * kMiB;  // the minimum, so that it wraps
   o.cacheBytes = 64 * kKiB;
   o.reserveBytes = 4 * kMiB;
   return o;
@@ -141,11 +141,11 @@ void SimCluster::startOsd(size_t i) {
   o.link.mds = {{mdsHost(), kMdsPort}};
   o.link.host = "host" + std::to_string(hostOf(i));
   o.link.rack = "rack" + std::to_string(hostOf(i) / options_.hostsPerRack);
-  o.replace = osd::Replace::kAlways;  // loseOsd() means it
+  o.replace = osd::Replace::kAlways;  // loseOsd() intends the replacement
   if (i >= options_.ssds) o.link.deviceClass = schema::DeviceClass::HDD;
   auto started = world.await(*p.node, osd::Osd::start(*p.env, std::move(o), *p.stopping));
   REQUIRE_MESSAGE(started.has_value(), osdHost(i), " does not come up");
-  if (!p.node->alive() && !*started) return;  // killed on its way up
+  if (!p.node->alive() && !*started) return;  // killed during startup
   REQUIRE_MESSAGE(started->has_value(), osdHost(i), ": ", started->error().text());
   p.daemon = std::move(**started);
 }
@@ -233,7 +233,7 @@ void SimCluster::removeOsd(OsdId osd, bool force) {
 }
 
 SimCluster::Scrubbed SimCluster::scrubbed() {
-  world.run(1s);  // a few heartbeats, which tell it
+  world.run(1s);  // a few heartbeats, which carry the scrub state
   OutMessage message;
   message.body<schema::MdsRequest>().setStatus();
   const InMessage answer = ask({mdsHost(), kMdsPort}, std::move(message));
@@ -257,7 +257,7 @@ uint64_t SimCluster::scrub() {
 }
 
 void SimCluster::rot(size_t i) {
-  endOsd(i);  // all that it has in memory is in its place then
+  endOsd(i);  // flushes its data from memory to its final location
   const DiskFaults data = dataOnly(i);
   auto file = world.machine(osdHost(i)).disk.find(data.file);
   for (uint64_t at = data.from; at < file->size(); at += kBlockSize)
@@ -319,7 +319,7 @@ void SimCluster::unmount(size_t i) {
   world.kill(*m.node);
 }
 
-// All of them before any is freed: one task may use several.
+// Abandons all mounts before freeing any, because one task may use several.
 void SimCluster::abandonMounts() {
   for (auto& m : mounts_)
     if (m.fs) CHECK_MESSAGE(world.await(*m.node, m.fs->abandon()), "abandon hangs");
@@ -423,7 +423,7 @@ std::optional<size_t> SimCluster::takingOver() const {
 
 size_t SimCluster::stagedOn(size_t i) const {
   if (!osds_[i].daemon) return 0;
-  // The names of all that is staged come behind those of chunks.
+  // The ids of staged chunks sort after those of ordinary chunks.
   auto list = osds_[i].daemon->store().list(ChunkId{osd::staged(ChunkId{}).value - 1}, SIZE_MAX);
   REQUIRE(list.has_value());
   return static_cast<size_t>(
@@ -452,8 +452,8 @@ void SimCluster::waitForService() {
     return true;
   };
   auto ended = [](const auto& p) { return p.daemon && p.daemon->failed().isSet(); };
-  // An OSD ends when it is to settle what its own disk has lost, so that others lead. Its
-  // supervisor starts it again when they do, so many times.
+  // An OSD exits if it has to reconcile data that its own disk has lost, so that another becomes
+  // primary. Restart it after that, as a supervisor would, a limited number of times.
   for (int starts = 0; starts < 10; ++starts) {
     const bool done =
         world.runUntil([&] { return ready() || std::ranges::any_of(osds_, ended); }, 60s);

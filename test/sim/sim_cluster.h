@@ -1,8 +1,8 @@
-// A whole Cairn cluster in one simulated world: one MDS, some OSDs with small stores, some mounts,
-// each on a host of its own. Everything is the real thing; only the world below is simulated.
+// A whole Cairn cluster in one simulated world: one MDS, some OSDs with small stores and some
+// mounts, each on its own host. They run the production code; only their environment is simulated.
 //
-// Called from the test's main flow, never from a coroutine: every function here runs the world
-// until what it does is done. A daemon that does not start or end as it should fails the test.
+// Call from the test's main flow, never from a coroutine: every function runs the world until its
+// work is done. A daemon that does not start or stop properly fails the test.
 #pragma once
 
 #include <deque>
@@ -31,14 +31,14 @@ struct ClusterOptions {
   uint16_t replicas = 3;
   size_t clients = 2;
   Duration outAfter = 10min;                // of OSDs that are down
-  std::optional<StripedPool> striped = {};  // all files lie in it, and none in that of copies
+  std::optional<StripedPool> striped = {};  // if set, all files are in this pool
   uint32_t stripedGroups = 16;              // few, so that files share them
   uint64_t storeBytes = 128 * kMiB;         // of an OSD
-  // What failure domains are told: OSD i is on host i / osdsPerHost, and so on.
+  // The failure domains that OSDs report: OSD i is on host i / osdsPerHost, and so on.
   size_t osdsPerHost = 1, hostsPerRack = 1;
-  size_t ssds = SIZE_MAX;  // the OSDs behind so many have hard disks
-  // How much faster than the world's the monotonic clocks run of the MDS, of every second OSD and
-  // of every second mount. The others are as much slower.
+  size_t ssds = SIZE_MAX;  // the first so many OSDs are SSDs, the others HDDs
+  // The monotonic clocks of the MDS, every second OSD and every second mount run this much faster
+  // than the world's. The others run this much slower.
   int64_t driftPpm = 0;
 
   // Members of a group.
@@ -64,10 +64,10 @@ class SimCluster {
 
   // ---- The MDS ----
   void startMds();
-  void endMds();  // in order, or what a crash left
-  // All metadata as it is now, to a file on the MDS's machine.
+  void endMds();  // stops it cleanly, or cleans up after a crash
+  // Dumps all metadata to a file on the MDS's machine.
   void dumpMds(const std::string& path);
-  // The next start begins with what that file holds.
+  // Makes the next start restore the metadata from that dump.
   void restoreMds(std::string path) { restoreFrom_ = std::move(path); }
   [[nodiscard]] mds::Mds& mds() { return *mds_.daemon; }
   [[nodiscard]] SimNode& mdsNode() { return *mds_.node; }
@@ -76,36 +76,36 @@ class SimCluster {
   void startOsd(size_t i);
   void endOsd(size_t i);
   [[nodiscard]] bool running(size_t i) const { return osds_[i].daemon != nullptr; }
-  // One more, which runs; its number.
+  // Starts an additional OSD and returns its index.
   size_t addOsd();
   [[nodiscard]] size_t osds() const { return osds_.size(); }
   [[nodiscard]] size_t hostOf(size_t i) const { return i / options_.osdsPerHost; }
-  // Killed, and its disk with it: the next start makes a new store, which is another OSD.
+  // Kills the OSD and discards its disk. The next start creates a new store, and so a new OSD.
   void loseOsd(size_t i);
-  // Where new files go.
+  // The pool of new files.
   [[nodiscard]] const char* poolName() const;
-  // A command of an administrator; it must succeed.
+  // Runs an administrative command, which must succeed.
   void administer(const std::function<void(schema::Mutation::Builder)>& fill);
-  // The same, which may be refused.
+  // Runs an administrative command that may be refused.
   Result<void> tryToAdminister(const std::function<void(schema::Mutation::Builder)>& fill);
   void putIn(OsdId osd, bool in);
   void removeOsd(OsdId osd, bool force = false);
-  // A deep scrub of everything, until it is done; how many errors it has found. All are mended.
+  // Runs a full deep scrub and returns the number of errors found. All must have been repaired.
   uint64_t scrub();
-  // A bit flips in each block of an OSD's data while it is stopped for a moment.
+  // Stops the OSD, flips a bit in each of its data blocks, and restarts it.
   void rot(size_t i);
-  // What goes wrong with an OSD's disk: with all of it, or with the data of chunks alone.
+  // The faults of an OSD's disk. dataOnly() returns settings that limit faults to chunk data.
   DiskFaults& diskOf(size_t i) { return world.machine(osdHost(i)).disk.faults; }
   [[nodiscard]] DiskFaults dataOnly(size_t i) const;
   [[nodiscard]] osd::Osd& osd(size_t i) { return *osds_[i].daemon; }
   [[nodiscard]] SimNode& osdNode(size_t i) { return *osds_[i].node; }
-  // Of an OSD that has ended, by the offline checker: its findings.
+  // Runs the offline checker on a stopped OSD and returns its findings.
   [[nodiscard]] std::vector<std::string> checkStoreOf(size_t i);
 
   // ---- Mounts, from 0 ----
   void mount(size_t i);
   void unmount(size_t i);    // everything is flushed
-  void killMount(size_t i);  // SIGKILL, and what is left of it cleaned up
+  void killMount(size_t i);  // SIGKILL, then cleanup
   void killMounts();         // all of them
   [[nodiscard]] client::Filesystem& fs(size_t i) { return *mounts_[i].fs; }
   [[nodiscard]] SimNode& clientNode(size_t i) { return *mounts_[i].node; }
@@ -115,20 +115,20 @@ class SimCluster {
   void startDaemons();
   // The same, without waiting until they serve.
   void startAll();
-  // All machines at once, and what is left of them cleaned up.
+  // Cuts the power of all machines at once, and cleans up their processes.
   void losePower();
-  // Every placement group has all its members, in sync and nobody else.
+  // True if every placement group has exactly its full set of members, all in sync.
   [[nodiscard]] bool whole() const;
-  // Some group lists it.
+  // True if some group lists the OSD.
   [[nodiscard]] bool uses(OsdId osd) const;
-  // The first OSD that leads a group and does not serve it yet, although nobody else does: it makes
-  // good what the last one left.
+  // The first OSD that is taking over a group: the previous primary has stopped serving, and this
+  // one is still resolving the changes that were in flight.
   [[nodiscard]] std::optional<size_t> takingOver() const;
-  // The first OSD that has a change of a stripe staged, of those that run.
+  // The first running OSD that has a stripe change staged.
   [[nodiscard]] std::optional<size_t> withStaged() const;
-  // How many staged chunks OSDs have that are not empty.
+  // The number of non-empty staged chunks on all OSDs.
   [[nodiscard]] size_t staged() const;
-  // Until every OSD has joined, and that.
+  // Runs until every OSD has joined and whole() is true.
   void waitForService();
 
  private:
@@ -143,7 +143,7 @@ class SimCluster {
     SimNode* node = nullptr;
     std::optional<Env> env;
     std::unique_ptr<Event> stopping;
-    size_t disk = 0;  // the how many-th
+    size_t disk = 0;  // counts the replacements of its disk
     std::unique_ptr<osd::Osd> daemon;
   };
   struct Mounted {
@@ -157,9 +157,9 @@ class SimCluster {
     return i % 2 == 0 ? -options_.driftPpm : options_.driftPpm;
   }
   Result<InMessage> tryToAsk(const Endpoint& daemon, OutMessage message);
-  // The answer of a daemon, which must be a good one.
+  // Sends a request to a daemon and returns the reply, which must be a success.
   InMessage ask(const Endpoint& daemon, OutMessage message);
-  // What the OSDs have told of their scrubs.
+  // The scrub state that the OSDs have reported.
   struct Scrubbed {
     uint64_t groupsLeft = 0, found = 0;
   };
@@ -173,7 +173,7 @@ class SimCluster {
   bool mdsMade_ = false;
   std::string mdsDirectory_ = "mds", restoreFrom_;
   MdsProcess mds_;
-  std::deque<OsdProcess> osds_;  // which stay where they are
+  std::deque<OsdProcess> osds_;  // a deque keeps their addresses stable
   std::vector<Mounted> mounts_;
 };
 

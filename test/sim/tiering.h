@@ -1,5 +1,5 @@
-// Tiering in a simulated cluster: an administrator, and cairn-tierd. Called from the test's main
-// flow, like SimCluster; both classes die before the cluster.
+// Tiering in a simulated cluster: an administrator, and cairn-tierd. Call from the test's main
+// flow, like SimCluster. Destroy objects of both classes before the cluster.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -23,17 +23,17 @@ class TierAdmin {
   explicit TierAdmin(SimCluster& cluster);
   ~TierAdmin();
 
-  // Of two copies, or of a 2+1 code. Without a class it lies on all OSDs.
+  // Creates a pool with two copies or a 2+1 code. Without a class it uses all OSDs.
   PoolId makePool(const char* name, bool striped, std::optional<schema::DeviceClass> on = {});
   void setRule(InodeId dir, const tiering::Rule& rule);
-  // For an hour, so that the layout stays. May fail while the MDS is away.
+  // Pins for an hour, so that the layout stays. May fail while the MDS is down.
   Result<void> pin(InodeId ino, PoolId pool);
-  // The steps of a move of the file's first chunk: begins it and copies, and finishes it.
+  // Move the file's first chunk in two steps: copy() begins the move and copies, finish() ends it.
   uint64_t copy(InodeId ino, PoolId pool);
   Errc finish(uint64_t move);
   // How full the pool is.
   double percent(PoolId pool);
-  // Of all daemons, in one text.
+  // The problems of all daemons, in one text.
   std::string problems();
 
   SimNode& node;

@@ -26,7 +26,7 @@ struct Tiers {
   T must(Task<Result<T>> task) {
     return succeeded(c.clientNode(0), std::move(task));
   }
-  // Durable. Inside the file the MDS is not told of it.
+  // Writes durably. An overwrite within the file does not by itself contact the MDS.
   void write(InodeId ino, char byte, bool commit = true) {
     auto opened = must(c.fs(0).open(ino, O_WRONLY | O_DIRECT));
     Buffer data = c.clientEnv(0).buffers.get(kBytes);
@@ -50,7 +50,7 @@ struct Tiers {
   }
   PoolId poolOf(InodeId ino) { return c.mds().state().chunks(ino, 0, 1)->at(0).pool; }
   InodeId snapshots() { return must(c.fs(0).lookup(kRootInode, ".snap")).ino; }
-  // The first file, in a new snapshot.
+  // Takes a snapshot and returns the first file in it.
   InodeId snapshot(const char* name) {
     return must(c.fs(0).lookup(must(c.fs(0).mkdir(snapshots(), name, 0755, {})).ino, "0")).ino;
   }

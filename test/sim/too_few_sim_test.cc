@@ -1,5 +1,5 @@
-// With fewer OSDs than the data needs nothing is served, neither read nor written, and all of it is
-// there again when they return.
+// With fewer OSDs than the data needs, reads and writes wait. All data is available again when the
+// OSDs return.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 
@@ -12,7 +12,7 @@
 namespace cairn::sim::test {
 namespace {
 
-// What a client has asked while nothing was served.
+// The state of a request that a client made during the outage.
 struct Asked {
   bool done = false;
   std::string failure;
@@ -26,7 +26,7 @@ Buffer pattern(Env& env, char c) {
   return data;
 }
 
-// A file whose first part is written, past all caches.
+// Creates a file and writes its first part with O_DIRECT.
 Task<Result<std::shared_ptr<client::Handle>>> makeFile(Env& env, client::Filesystem& fs) {
   auto made = co_await fs.create(kRootInode, "asked", 0644, {}, O_RDWR | O_CREAT | O_DIRECT);
   CO_TRY(made);
@@ -86,7 +86,7 @@ TEST_CASE("OSDs: with too few of them nothing is served, and all is there again"
             },
             10s);
         REQUIRE_MESSAGE(noticed, "the MDS does not see who is away");
-        world.run(2s);  // and the others know
+        world.run(2s);  // the other OSDs learn of it
         c.clientNode(0).spawn(askWrite(c.clientEnv(0), fs, **file, written, write));
         c.clientNode(0).spawn(askRead(fs, **file, 0, 'a', read));
         world.run(2s + upTo(world, 8s));

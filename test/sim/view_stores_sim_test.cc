@@ -160,7 +160,7 @@ Task<Result<void>> commitTexts(documents::Collection& collection, Texts texts) {
   co_return co_await collection.commit(changes, {});
 }
 
-// The documents by their files. Checks that the index of the field "v" agrees.
+// Reads the documents from their files. Checks that the index of the field "v" agrees.
 Texts textsOn(SharedCollection& view, size_t mount) {
   const auto totals = view.must(mount, view.on(mount).settle());
   client::Filesystem& fs = view.cluster.fs(mount);

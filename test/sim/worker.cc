@@ -15,7 +15,7 @@ namespace {
 constexpr uint64_t kSpace = 300'000;  // bytes of a file that are touched
 constexpr const char* kLock = "lock";
 
-// Nothing if equal; otherwise where they differ first. `at`: of the first byte in the file.
+// Describes the first difference; empty if equal. `at` is the file offset of the first byte.
 std::string difference(const std::string& got, const std::string& wanted, uint64_t at) {
   if (got == wanted) return {};
   if (got.size() != wanted.size())
@@ -31,7 +31,7 @@ std::string difference(const std::string& got, const std::string& wanted, uint64
 Worker::Worker(Shared& shared, int number, uint64_t seed)
     : shared_(shared), number_(number), random_(seed) {}
 
-// ---- Judging results ----
+// ---- Checking results ----
 
 bool Worker::wrong(const std::string& what) {
   shared_.fail("worker " + std::to_string(number_) + ": " + what);
@@ -214,7 +214,7 @@ Task<bool> Worker::closeAll() {
 
 Task<bool> Worker::makeFile() {
   const std::string name = anyName();
-  // Some files lie around the end of their first chunk.
+  // Some files have their data around the end of the first chunk.
   const uint64_t base = random_.chance(1, 4) ? kChunkSize - kSpace / 2 : 0;
   auto o = std::make_shared<Object>(Kind::kFile, base);
   const Errc wanted = names_.contains(name) ? Errc::kExists : Errc::kOk;
@@ -500,8 +500,8 @@ Task<bool> Worker::allocate() {
   co_return expect("fallocate", co_await fs_->fallocate(o->handle, mode, at, n));
 }
 
-// copy_file_range between two files, mostly to the same place of a chunk, often as cp(1) does: all
-// of it, to a file that was emptied.
+// copy_file_range between two files, mostly to the same offset within a chunk. Often copies the
+// whole file to an emptied one, as cp(1) does.
 Task<bool> Worker::copySome() {
   ObjectPtr from = anyFile(), to = anyFile();
   if (!from || from == to) co_return true;
@@ -542,9 +542,9 @@ Task<bool> Worker::fsync() {
   co_return true;
 }
 
-// ---- With others ----
+// ---- Other mounts and workers ----
 
-// What was done here, closed or not, is what is seen there.
+// The other mount must see all changes made on this one, whether the file is closed or not.
 Task<bool> Worker::lookAsOther() {
   ObjectPtr o = anyFile();
   if (!o || links(*o) == 0) co_return true;

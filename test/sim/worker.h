@@ -1,10 +1,10 @@
-// One application on one mount: a coroutine that does random operations in a directory of its own,
-// one after the other, and compares every result with what its model of that directory says. Many
-// run at once, on all mounts.
+// One application on one mount: a coroutine that runs random operations in its own directory, one
+// at a time, and compares every result with its model of that directory. Many workers run at once,
+// on all mounts.
 //
-// A worker outlives its mount. When the mount is killed, run() ends, and the operation that was
-// under way may have happened or not; verify(), on a new mount, finds out which, and fails if the
-// directory is neither as before nor as after. What was acknowledged must be there either way.
+// A worker outlives its mount. When the mount is killed, run() ends, and the operation in flight
+// may or may not have taken effect. verify(), on a new mount, finds out which, and fails if the
+// directory matches neither state. Acknowledged changes must be present either way.
 #pragma once
 
 #include <map>
@@ -20,9 +20,9 @@
 
 namespace cairn::sim::test {
 
-// What all workers of a cluster share.
+// State shared by all workers of a cluster.
 struct Shared {
-  std::string failure;  // the first; everybody stops
+  std::string failure;  // the first failure; it stops all workers
   int lockHolders = 0;  // of the directory that serves as a lock
   uint64_t operations = 0;
 
@@ -35,13 +35,13 @@ class Worker {
  public:
   Worker(Shared& shared, int number, uint64_t seed);
 
-  // Makes its directory. Once, before the first run().
+  // Creates the worker's directory. Call once, before the first run().
   Task<void> prepare(Env& env, client::Filesystem& fs);
-  // `steps` operations on `fs`. `other` is another mount of the same cluster, or `fs` again: what
-  // was closed on one is looked at through it. Nothing stays open.
+  // Runs `steps` operations on `fs`, and checks files through `other`: another mount of the same
+  // cluster, or `fs` itself. Leaves no file open.
   Task<void> run(Env& env, client::Filesystem& fs, client::Filesystem& other, uint64_t steps);
-  // Compares everything with the model. What was uncertain after a crash is taken as found, and
-  // written again, so that it no longer is.
+  // Compares everything with the model. Contents left uncertain by a crash are adopted as found,
+  // and rewritten to make them certain.
   Task<void> verify(Env& env, client::Filesystem& fs);
 
   [[nodiscard]] InodeId directory() const { return directory_; }
@@ -54,11 +54,11 @@ class Worker {
   struct Object {
     Object(Kind k, uint64_t base) : kind(k), content(base) {}
     const Kind kind;
-    InodeId ino;  // 0: not known, its making was interrupted
+    InodeId ino;  // 0: unknown, because its creation was interrupted
     FileModel content;
     std::string target;
     Xattrs xattrs;
-    std::optional<Xattrs> xattrsOr;  // after an interrupted change
+    std::optional<Xattrs> xattrsOr;  // the alternative after an interrupted change
     std::shared_ptr<client::Handle> handle;
     bool direct = false;
   };
@@ -97,17 +97,17 @@ class Worker {
   Task<bool> setSize(ObjectPtr o, uint64_t size);
   bool matches(const std::map<std::string, InodeId>& found, const Names& names) const;
 
-  // ---- Judging results ----
-  // True if `got` is what was expected (kOk for success). Interruption and surprises end the run.
+  // ---- Checking results ----
+  // True if `got` is `wanted` (kOk for success). An interruption or a mismatch ends the run.
   bool expect(const char* what, Errc got, Errc wanted, const std::string& detail);
   template <class T>
   bool expect(const char* what, const Result<T>& r, Errc wanted = Errc::kOk) {
     return expect(what, r ? Errc::kOk : r.error().code, wanted, r ? "" : r.error().text());
   }
   bool wrong(const std::string& what);
-  // For the log of a replay.
+  // Logs the start of an operation, for replays.
   void begin(const char* what, const Object& o, uint64_t at, uint64_t n);
-  // The directory may be as now or as `after` until commitNames().
+  // Until commitNames(), the directory may match either names_ or `after`.
   void intend(Names after) { namesOr_ = std::move(after); }
   void commitNames() {
     names_ = std::move(*namesOr_);
@@ -130,7 +130,7 @@ class Worker {
   std::optional<Names> namesOr_;
   std::vector<ObjectPtr> removed_;  // open, without a name
 
-  // Of the run.
+  // State of the current run.
   Env* env_ = nullptr;
   client::Filesystem* fs_ = nullptr;
   client::Filesystem* other_ = nullptr;

@@ -1,4 +1,4 @@
-// What a worker finds on a mount, against what its model allows.
+// Compares a worker's directory on a mount with its model.
 #include <fcntl.h>
 
 #include <algorithm>
@@ -109,9 +109,9 @@ Task<bool> Worker::setSize(ObjectPtr o, uint64_t size) {
   co_return expect("truncate", co_await fs_->setattr(o->ino, change));
 }
 
-// Bytes whose last write was never acknowledged may differ between replicas until they are written
-// again (osd/README.md), and what a dead mount wrote behind an end may lie there still (README.md):
-// all is freed and written again.
+// Frees and rewrites the whole file. Bytes whose last write was never acknowledged may differ
+// between replicas until rewritten (osd/README.md), and a killed mount may have left data past the
+// end of the file (README.md).
 Task<bool> Worker::settle(ObjectPtr o) {
   const uint64_t base = o->content.base(), size = o->content.size();
   const std::string all = o->content.read(base, UINT64_MAX - base);
