@@ -1,5 +1,4 @@
-// Times of last access as a mount keeps them: what it shows at once, and what it tells the MDS
-// when.
+// Access times on a mount: it shows them at once and reports them to the MDS later.
 #include "client/core/access_times.h"
 
 #include <doctest/doctest.h>
@@ -73,7 +72,7 @@ TEST_CASE("access times: shown at once, told soon, all in one message; then only
     CHECK(c.read(h, 0, 100) == "some data");
     CHECK(shown(c, name) == at[name]);
   }
-  CHECK(asked == 0);  // what was told is known
+  CHECK(asked == 0);  // the reported time is cached
   c.world.run(5s);
   CHECK(c.mds.executed["accessed"] == 1);
   REQUIRE(c.write(handles["a"], 0, "more"));

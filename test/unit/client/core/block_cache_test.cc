@@ -36,7 +36,7 @@ TEST_CASE("block cache: a fill that a change overtook is neither kept nor joined
   CHECK(f.cache.filling(InodeId{1}, 3) == nullptr);
   auto newer = f.cache.begin(InodeId{1}, 3);
   f.cache.finish(fill, f.node.buffers().zeroed(kMiB));
-  CHECK(fill->done.isSet());  // those who wait for it since before may have it
+  CHECK(fill->done.isSet());  // existing waiters may still use the data
   CHECK_FALSE(f.cache.holds(InodeId{1}, 3));
   CHECK(f.cache.filling(InodeId{1}, 3) == newer);
   f.cache.finish(newer, f.node.buffers().zeroed(kMiB));

@@ -1,4 +1,4 @@
-// In whose name data requests go out, and what becomes of them when that session is over.
+// The session that data requests carry, and their outcome when that session ends.
 #include "client/core/chunk_io.h"
 
 #include <fcntl.h>
@@ -13,7 +13,7 @@ using namespace cairn::client::test;
 
 namespace {
 
-// Counts what the OSDs are asked, by session, and refuses the one that is fenced.
+// Counts the requests to OSDs by session, and refuses those of the fenced session.
 struct Watch {
   explicit Watch(FakeCluster& c) {
     c.eachOsd([this](FakeOsd& o) {
@@ -56,7 +56,7 @@ TEST_CASE("chunk io: a write of an expired session is not sent in the next one")
   CHECK_FALSE(c.run(c.fs->fsync(h)));
   c.world.run(5s);
   CHECK(watch.writes == std::map<uint64_t, size_t>{{old, sent}});
-  // Told once, and on it goes.
+  // The error is reported once; later operations succeed.
   CHECK(c.run(c.fs->fsync(h)));
   REQUIRE(c.write(h, 0, "kept"));
   CHECK(c.run(c.fs->fsync(h)));
@@ -97,7 +97,7 @@ TEST_CASE("chunk io: what is flushed when the session ends is not written in the
     if (r.isGetattr()) c.mds.expire(old);
     return Fault::kNone;
   };
-  // Both answers come at once: after the first a flush is begun, the second ends the session.
+  // Both replies arrive together: the first starts a flush, the second ends the session.
   struct Racer {
     static Task<void> write(FakeCluster& c, std::shared_ptr<Handle> h) {
       (void)co_await c.fs->lookup(kRootInode, "f");

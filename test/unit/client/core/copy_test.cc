@@ -1,4 +1,4 @@
-// copy_file_range: what is cloned by the OSDs and what is moved, and that both read right.
+// copy_file_range: which ranges the OSDs clone and which are copied, and that both read correctly.
 #include <fcntl.h>
 #include <linux/falloc.h>
 
@@ -21,7 +21,7 @@ Result<uint64_t> copy(FakeCluster& c, const HandlePtr& in, uint64_t from, const 
   return c.run(c.fs->copyRange(in, from, out, to, length));
 }
 
-// As cp(1): until nothing more comes.
+// Repeats the call until it copies nothing, as cp(1) does.
 uint64_t copyAll(FakeCluster& c, const HandlePtr& in, uint64_t from, const HandlePtr& out,
                  uint64_t to, uint64_t length) {
   uint64_t done = 0;
@@ -41,7 +41,7 @@ uint64_t written(const FakeCluster& c) {
   return bytes;
 }
 
-// Some of a file's bytes here and there, in three chunks and a bit.
+// Writes scattered ranges of a file that is slightly longer than three chunks.
 void scatter(FakeCluster& c, const HandlePtr& h, uint64_t seed) {
   for (uint64_t at :
        {uint64_t{0}, kChunkSize - 100'000, 2 * kChunkSize + 500'000, 3 * kChunkSize + 12'345})
@@ -91,7 +91,7 @@ TEST_CASE("copy: a file is cloned chunk by chunk, and only the end of its last b
     from = c.open("from");
     to = c.open("to");
   }
-  // And apart.
+  // The two files change independently.
   REQUIRE(c.write(from, 5000, "from"));
   REQUIRE(c.write(to, 5000, "to"));
   REQUIRE(c.run(c.fs->fsync(from)));
@@ -228,7 +228,7 @@ TEST_CASE(
   auto got = c.stored("to");
   CHECK((got.substr(0, length) == expected));
   CHECK(got.substr(3 * kChunkSize) == "end");
-  // To a new file nothing is stored for them.
+  // Copying holes to a new file stores nothing for them.
   auto fresh = c.create("fresh");
   const size_t before = c.storage.blocks();
   CHECK(copyAll(c, from, 0, fresh, 0, length) == length);
@@ -295,7 +295,7 @@ TEST_CASE("copy: a chunk of the source that is removed meanwhile is looked up ag
   auto from = c.create("from"), to = c.create("to");
   REQUIRE(c.write(from, 0, pattern(kMiB, 1)));
   REQUIRE(c.run(c.fs->fsync(from)));
-  // Another client has replaced the file's data, which the MDS says when it is asked again.
+  // Another client has replaced the file's data. The next query to the MDS shows it.
   auto& file = c.mds.file("from");
   const uint64_t old = file.chunks[0];
   bool replaced = false;
@@ -371,7 +371,7 @@ TEST_CASE("copy: waiting for the target's lease keeps nobody waiting for the sou
   c.mds.recall("to");
   const InodeId source = inoOf(c, "from"), target = inoOf(c, "to");
   REQUIRE(c.world.runUntil([&] { return !c.mds.leases.contains(target.value); }, 5s));
-  c.mds.delay = 1s;  // somebody is in the way of the target's lease
+  c.mds.delay = 1s;  // as if another client held the target's lease
   std::optional<Result<uint64_t>> done;
   auto run = [](FakeCluster& cluster, HandlePtr in, HandlePtr out,
                 std::optional<Result<uint64_t>>& result) -> Task<void> {
@@ -427,7 +427,7 @@ TEST_CASE("copy: random copies between two files leave what a copy of bytes woul
     const uint64_t base = seed % 3 == 0 ? kChunkSize - kSpace / 2 : 0;
     std::string names[2] = {"a", "b"};
     HandlePtr handles[2] = {c.create("a"), c.create("b")};
-    std::string model[2];  // from `base` on; before it nothing is
+    std::string model[2];  // from `base` on; before it is a hole
     for (int step = 0; step < 150; ++step) {
       const size_t i = random.below(2);
       uint64_t at = random.below(kSpace);

@@ -76,7 +76,7 @@ TEST_CASE("dirty map: what has piled up leaves together, if it is one piece of o
   CHECK(run(4 * kMiB) == Ranges{{kMiB, 2 * kMiB}, {2 * kMiB, 3 * kMiB}});
   CHECK(run(4 * kMiB) == Ranges{{5, kMiB}});
 
-  // Not what is not asked for, has a gap before it, or must wait for its elder.
+  // A run excludes an extent that is not wanted, follows a gap, or waits for an older one.
   f.write(0, kMiB);
   f.write(kMiB, 100);
   CHECK(run(4 * kMiB) == Ranges{{0, kMiB}});
@@ -130,7 +130,7 @@ TEST_CASE("dirty map: what is being flushed does not change, and newer bytes fol
   f.write(100, 50, 2);
   CHECK(first->bytes().data()[120] == 1);
   f.map->want(0, UINT64_MAX, f.map->cut());
-  CHECK(f.next() == nullptr);  // not beside its elder
+  CHECK(f.next() == nullptr);  // not while the older extent is in flight
   auto pieces = f.map->overlay(0, kMiB);
   REQUIRE(pieces.size() == 2);
   CHECK(pieces[1].offset == 100);
@@ -164,7 +164,7 @@ TEST_CASE("dirty map: what is dropped is gone at once, also if its flush has not
   f.write(0, kMiB, 1);
   auto lost = f.next();
   f.write(0, kMiB, 2);
-  REQUIRE(f.next() == nullptr);  // it waits for its elder
+  REQUIRE(f.next() == nullptr);  // it waits for the older extent
   f.map->drop();
   CHECK(f.map->empty());
   CHECK(f.map->end() == 0);

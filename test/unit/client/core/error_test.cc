@@ -1,4 +1,4 @@
-// What fails, how it is waited out or reported.
+// How the client retries or reports failures.
 #include <fcntl.h>
 #include <linux/falloc.h>
 
@@ -121,7 +121,7 @@ TEST_CASE("errors: where room is scarce each write says itself that there is non
     c.mds.nearlyFull = kPool;
     c.world.run(3s);
   }
-  // What was buffered before does not wait until others have filled the room.
+  // Data buffered earlier is flushed too, before other writers use up the space.
   REQUIRE(c.write(h, piece.size(), piece));
   CHECK(onDisk("f", 2 * piece.size()) == piece + piece);
   CHECK(c.mds.file("f").size < 2 * piece.size());
@@ -130,7 +130,7 @@ TEST_CASE("errors: where room is scarce each write says itself that there is non
   CHECK(c.write(h, 2 * piece.size(), piece).error().code == Errc::kNoSpace);
   CHECK(c.run(c.fs->fsync(h)));
   CHECK(c.mds.file("f").size == 2 * piece.size());
-  // There is room again, and nobody has to ask.
+  // Space is free again, and the client learns it without asking.
   osdSays(false, Errc::kOk);
   c.mds.nearlyFull.reset();
   c.world.run(15s);
@@ -231,7 +231,7 @@ TEST_CASE("errors: no space for a chunk at the MDS is an error of the flush") {
 TEST_CASE("errors: a stale map is fetched and the write done at the new primary") {
   FakeCluster c;
   auto h = c.create("f");
-  c.movePrimaries();  // nobody tells the client
+  c.movePrimaries();  // the client is not notified
   REQUIRE(c.write(h, 0, pattern(3 * kMiB, 1)));
   auto before = c.world.now();
   REQUIRE(c.run(c.fs->fsync(h)));

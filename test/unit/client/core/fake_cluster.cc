@@ -60,7 +60,7 @@ FakeCluster::FakeCluster(uint64_t seed, Options wanted, bool mountNow)
 }
 
 FakeCluster::~FakeCluster() {
-  // What tests put in may refer to their locals, which are gone.
+  // Hooks set by tests may refer to local variables that are already destroyed.
   mds.fault = nullptr;
   mds.refuse = nullptr;
   eachOsd([](FakeOsd& o) {

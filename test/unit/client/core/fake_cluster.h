@@ -34,14 +34,14 @@ class FakeCluster {
   Buffer bytes(const std::string& data) { return env.buffers.copyOf({u8(data), data.size()}); }
   void remount();
 
-  // Writes are received, but neither done nor answered, until letWrites().
+  // OSDs receive writes, but neither apply nor acknowledge them until letWrites().
   void holdWrites();
   void letWrites();
   // A new epoch, in which another OSD is primary of every group.
   void movePrimaries();
   [[nodiscard]] size_t indexOf(const std::string& event, size_t from = 0) const;
   [[nodiscard]] size_t count(const std::string& prefix) const;
-  std::string stored(const std::string& name);  // what the OSDs have, cut at the MDS's size
+  std::string stored(const std::string& name);  // the OSDs' data, cut at the MDS's size
 
   sim::SimWorld world;
   Events events;
@@ -89,7 +89,7 @@ inline bool returned(FakeCluster& c, InodeId ino) {
   return c.world.runUntil([&] { return !c.mds.leases.contains(ino.value); }, 5s);
 }
 
-// Of an operation that may have to wait.
+// Starts an operation that may block, and runs for 100 ms. The result is set when it completes.
 template <class T>
 std::shared_ptr<std::optional<T>> started(FakeCluster& c, Task<T> task) {
   auto out = std::make_shared<std::optional<T>>();

@@ -164,7 +164,7 @@ FakeMds::Answer FakeMds::answer(schema::MdsRequest::Reader r) {
     case schema::MdsRequest::LEASE_RETURN:
       events_.push_back("mds leases back");
       for (auto back : r.getLeaseReturn()) {
-        if (back.getSerial() < reclaimedAs_) continue;  // of what was granted again since
+        if (back.getSerial() < reclaimedAs_) continue;  // granted again since
         ++leaseReturns;
         leases.erase(back.getIno());
         if (back.getKeepRead()) leases[back.getIno()] = schema::Lease::READ;
@@ -197,7 +197,7 @@ FakeMds::Answer FakeMds::answer(schema::MdsRequest::Reader r) {
       std::set<uint64_t> inodes;
       for (uint64_t ino : r.getReclaim().getOpen()) inodes.insert(ino);
       CHECK(r.getReclaim().getSerial() <= leaseSerial_);
-      reclaimedAs_ = leaseSerial_ + 1;  // the answer's
+      reclaimedAs_ = leaseSerial_ + 1;  // the serial of the reply
       reclaimedRead.clear();
       reclaimedWrite.clear();
       for (uint64_t ino : r.getReclaim().getRead()) reclaimedRead.insert(ino);
@@ -440,7 +440,7 @@ void FakeMds::writeAttr(uint64_t ino, schema::Attr::Builder a) {
 
 FakeMds::Answer FakeMds::attr(uint64_t ino) {
   if (!files.contains(ino)) return {Errc::kStale, {}};
-  // Frozen: a repetition gets the first answer.
+  // Copy the attributes, so that a retry gets the original reply.
   auto frozen = std::make_shared<capnp::MallocMessageBuilder>();
   writeAttr(ino, frozen->initRoot<schema::Attr>());
   return {Errc::kOk,

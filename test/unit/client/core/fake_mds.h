@@ -1,6 +1,5 @@
-// A metadata server in memory: one directory, the root, and files in it. Answers as mds.capnp says,
-// with sessions and answers that are kept for repeated mutations, and fails when a test asks for
-// it.
+// An in-memory metadata server with files in one directory, the root. It follows mds.capnp,
+// including sessions and stored replies for retried mutations. Tests can inject faults.
 #pragma once
 
 #include <deque>
@@ -20,15 +19,15 @@ namespace cairn::client::test {
 inline constexpr Uuid kCluster{0x1234, 0x5678};
 inline constexpr PoolId kPool{1};
 
-// What happened in the whole cluster, in order: "osd write CHUNK OFFSET LENGTH", "mds commit SIZE"…
+// The cluster's events, in order: "osd write CHUNK OFFSET LENGTH", "mds commit SIZE"…
 using Events = std::vector<std::string>;
 
 // What a fault does to one request.
 enum class Fault : uint8_t {
   kNone,
-  kDropBefore,  // the connection breaks, and nothing was done
-  kDropAfter,   // it was done, the answer is lost
-  kRefuse,      // kUnavailable, and nothing was done
+  kDropBefore,  // the connection breaks before the request is executed
+  kDropAfter,   // the request is executed, but the reply is lost
+  kRefuse,      // kUnavailable; the request is not executed
 };
 
 struct FakeFile {
@@ -60,10 +59,10 @@ class FakeMds final : public RpcHandler {
   // Pushes a recall of the lease on the file; `leases` shows when it was given back.
   void recall(const std::string& name, bool toRead = false);
 
-  // Another client has read the file, and the holder of a lease is told.
+  // Simulates a read by another client, and notifies the lease holder.
   void readByOther(const std::string& name, int64_t atNs);
 
-  // A lock as it was asked for, or reclaimed. `id` 0: it does not wait.
+  // A requested or reclaimed lock. `id` is 0 if the request does not wait.
   struct AskedLock {
     uint64_t ino = 0, owner = 0;
     schema::LockSpace space{};
@@ -71,38 +70,38 @@ class FakeMds final : public RpcHandler {
     uint64_t start = 0, end = 0, id = 0;
     bool gone = false;
   };
-  std::vector<AskedLock> asked, reclaimedLocks;  // reclaimed: the latest
+  std::vector<AskedLock> asked, reclaimedLocks;  // reclaimedLocks: of the latest reclaim
   std::vector<uint64_t> canceled;
-  // Answers them; empty: all are granted.
+  // Decides lock requests. If empty, all are granted.
   std::function<schema::LockReply::Outcome(const AskedLock&)> onLock;
-  std::function<void(uint64_t id)> onCancel;  // before the answer
+  std::function<void(uint64_t id)> onCancel;  // called before the reply
   void grantLock(uint64_t id);
-  // Pushes a probe of what is locked on the file.
+  // Pushes a probe of the locks on the file.
   void probeLocks(const std::string& name, uint64_t serial);
-  std::vector<uint64_t> probed;  // serials, as they were answered
+  std::vector<uint64_t> probed;  // serials of answered probes, in order
   size_t askedWhenProbed = 0;    // size of `asked`
 
   ClusterMap map;
-  std::set<uint64_t> written;  // chunks that were said to hold data
+  std::set<uint64_t> written;  // chunks reported to hold data
   std::map<std::string, uint64_t> names;
   std::map<uint64_t, FakeFile> files;
   std::function<void(uint64_t chunk)> onChunkGone;
-  // Asked for every request; empty: no faults.
-  std::optional<PoolId> nearlyFull;  // which it says is
-  bool freeing = false;              // it says that it is
+  // Injected conditions. `fault` is called for every request; if empty, there are no faults.
+  std::optional<PoolId> nearlyFull;  // the pool reported as nearly full
+  bool freeing = false;              // reported as MapReply.freeing
   std::function<Fault(schema::MdsRequest::Reader)> fault;
-  std::function<Errc(schema::Mutation::Reader)> refuse;  // a mutation's final answer
+  std::function<Errc(schema::Mutation::Reader)> refuse;  // a mutation's final result
   Duration delay{};
   uint64_t barrier = 0;     // in every reply, see MdsReply.barrier
   std::set<uint64_t> open;  // inodes, of any session
-  // There is one client, so nobody is ever in its way: it is granted what it asks for.
+  // There is only one client, so every lease request is granted.
   std::map<uint64_t, schema::Lease> leases;  // by inode
-  bool openBringsWrite = true;               // to who opens for writing, the write lease
+  bool openBringsWrite = true;               // an open for writing grants the write lease
   size_t leaseRequests = 0, leaseReturns = 0;
   std::set<uint64_t> reclaimedRead, reclaimedWrite;  // the latest reclaim's
   std::vector<std::set<uint64_t>> reclaims;
-  std::map<std::string, uint64_t> executed;  // mutations by kind, repetitions not counted
-  std::map<std::string, uint64_t> received;  // repetitions counted
+  std::map<std::string, uint64_t> executed;  // mutations by kind, without retries
+  std::map<std::string, uint64_t> received;  // including retries
   uint64_t lastSession = 0, ackedBelow = 0;
 
  private:
@@ -125,7 +124,7 @@ class FakeMds final : public RpcHandler {
   Reactor& reactor_;
   Events& events_;
   std::vector<RpcPeer*> peers_;
-  std::map<uint64_t, std::map<uint64_t, Answer>> sessions_;  // answers by sequence number
+  std::map<uint64_t, std::map<uint64_t, Answer>> sessions_;  // replies by sequence number
   uint64_t nextIno_ = 2, nextChunk_ = 100, nextSession_ = 7;
   int64_t clock_ = 1'000;
   uint64_t leaseSerial_ = 0, reclaimedAs_ = 0, lockSerial_ = 0;

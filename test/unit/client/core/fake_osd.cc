@@ -98,7 +98,7 @@ Result<OutMessage> FakeOsd::answer(schema::OsdRequest::Reader r, const InMessage
     events_.push_back(std::string("osd ") + what + " " + std::to_string(chunk) + " " +
                       std::to_string(offset) + " " + std::to_string(length));
   };
-  // What was written has a chunk.
+  // A chunk that the client marks as written must exist.
   auto lost = [&](uint64_t chunk) { return r.getWritten() && !storage_.chunks.contains(chunk); };
   switch (r.which()) {
     case schema::OsdRequest::READ: {

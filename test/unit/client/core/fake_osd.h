@@ -1,5 +1,5 @@
-// OSDs in memory. All of them share one store, as if every copy were in step, so that a test may
-// move a primary by changing the map alone. Checks the epoch and the checksums that clients send.
+// In-memory OSDs. They share one store, as if all copies were in sync, so a test can move a primary
+// just by changing the map. They check the epoch and the checksums that clients send.
 #pragma once
 
 #include <functional>
@@ -27,7 +27,7 @@ struct FakeStorage {
 
 class FakeOsd final : public RpcHandler {
  public:
-  // All outlive it. Writes wait until `writesMayGo` is set.
+  // All arguments must outlive the OSD. Writes wait until `writesMayGo` is set.
   FakeOsd(Reactor& reactor, OsdId id, const ClusterMap& map, FakeStorage& storage, Events& events,
           Event& writesMayGo)
       : reactor_(reactor),
@@ -41,11 +41,11 @@ class FakeOsd final : public RpcHandler {
   Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) override;
 
   std::function<Fault(schema::OsdRequest::Reader)> fault;
-  std::function<Errc(schema::OsdRequest::Reader)> refuse;  // a final answer
+  std::function<Errc(schema::OsdRequest::Reader)> refuse;  // a final result
   std::function<Duration()> delay;
-  bool nearlyFull = false;     // it says so
-  int damageReads = 0;         // so many answers are damaged on the way
-  uint64_t clientSession = 0;  // whom the last request came from
+  bool nearlyFull = false;     // reported in replies
+  int damageReads = 0;         // number of read replies to corrupt in transit
+  uint64_t clientSession = 0;  // the session of the last request
 
  private:
   Result<OutMessage> answer(schema::OsdRequest::Reader r, const InMessage& message);

@@ -1,4 +1,4 @@
-// File locks as a mount keeps them, against an MDS that answers what a test says.
+// File locks on a mount, against an MDS whose replies the test controls.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 
@@ -49,7 +49,7 @@ struct Locker {
     auto r = c.run(c.fs->lock(handle, what, nullptr));
     return r ? Errc::kOk : r.error().code;
   }
-  // One that waits.
+  // A blocking lock request.
   struct Waiting {
     std::shared_ptr<LockWait> wait;
     std::optional<Errc> result;
@@ -68,7 +68,7 @@ struct Locker {
   bool ends(const std::shared_ptr<Waiting>& w, Duration limit = 5s) {
     return c.world.runUntil([&] { return w->result.has_value(); }, limit);
   }
-  // The connection breaks, and another is there.
+  // Breaks the connection and lets the client reconnect.
   void reconnect() {
     bool once = true;
     c.mds.fault = [&](schema::MdsRequest::Reader) {
@@ -128,7 +128,7 @@ TEST_CASE("locks: a close ends the closer's ranges, a release what was locked th
   l.c.run(l.c.fs->unlockRanges(g, kOwner));
   CHECK(l.lock(range(kUnlock, 0, 9)) == Errc::kOk);
   l.c.run(l.c.fs->release(std::exchange(l.h, nullptr)));
-  CHECK(l.c.mds.asked.empty());  // nothing is there, and nobody is asked
+  CHECK(l.c.mds.asked.empty());  // no lock is left, so no request is sent
   l.c.run(l.c.fs->release(std::exchange(g, nullptr)));
   CHECK(show(l.c.mds.asked) == "flock 11 -0-, range 12 -0-");
 }
@@ -143,7 +143,7 @@ TEST_CASE("locks: a probe is answered when what closed files held is unlocked") 
   CHECK(l.lock(range(kWrite)) == Errc::kOk);
   l.c.mds.asked.clear();
   REQUIRE(probed(1));
-  CHECK(l.c.mds.asked.empty());  // it stands
+  CHECK(l.c.mds.asked.empty());  // the lock is still held
   l.c.fs->onHearCloses = [&](InodeId ino) -> Task<void> {
     CHECK(ino == l.ino);
     l.c.spawn(l.c.fs->release(std::exchange(l.h, nullptr)));
@@ -158,7 +158,7 @@ TEST_CASE("locks: a probe is answered when what closed files held is unlocked") 
   l.c.fs->onHearCloses = {};
   CHECK(show(l.c.mds.asked) == "flock 11 -0-, range 11 -0-");
   CHECK(l.c.mds.askedWhenProbed == 2);
-  // What is to be unlocked on other files is not waited for.
+  // A probe does not wait for pending unlocks of other files.
   l.h = l.c.open("f");
   auto g = l.c.create("g");
   CHECK(l.lock(g, whole(kWrite)) == Errc::kOk);
@@ -195,7 +195,7 @@ TEST_CASE("locks: a wait ends with its grant") {
   l.c.mds.onLock = [](const Asked&) { return Outcome::WAITING; };
   auto w = l.start(range(kWrite, 0, 9));
   CHECK_FALSE(l.ends(w, 1h));
-  l.c.mds.grantLock(l.c.mds.asked.at(0).id + 1);  // another's
+  l.c.mds.grantLock(l.c.mds.asked.at(0).id + 1);  // the id of another request
   CHECK_FALSE(l.ends(w, 1s));
   CHECK(l.reclaimed().empty());
   REQUIRE(l.c.mds.asked.size() == 2);
@@ -230,7 +230,7 @@ TEST_CASE("locks: what an owner's threads do is taken over in the order in which
       waits = a.id;
       return Outcome::WAITING;
     }
-    // The grant was made before this, and goes out before the answer to this.
+    // The grant predates this request, so it is sent before the reply.
     l.c.mds.grantLock(waits);
     return Outcome::GRANTED;
   };
@@ -272,7 +272,7 @@ TEST_CASE("locks: a wait can be interrupted while there is no MDS") {
   w->wait->interrupt();
   REQUIRE(l.ends(w, 1s));
   CHECK(w->result == Errc::kInterrupted);
-  // One that was never answered.
+  // A request that never got a reply.
   auto v = l.start(range(kWrite));
   CHECK_FALSE(l.ends(v, 3s));
   v->wait->interrupt();
@@ -296,7 +296,7 @@ TEST_CASE("locks: a request that does not wait can be given up while there is no
   away = false;
   CHECK(l.reclaimed().empty());
   CHECK(l.c.mds.asked.empty());
-  // It does not wait.
+  // A non-blocking request.
   l.c.mds.onLock = [](const Asked& a) { return a.id != 0 ? Outcome::WAITING : Outcome::CONFLICT; };
   w = l.start(range(kWrite), false);
   REQUIRE(l.ends(w, 1s));
@@ -315,7 +315,7 @@ TEST_CASE("locks: what is granted to somebody who is gone is unlocked, and no pr
   l.c.mds.delay = {};
   w->wait->interrupt();
   v->wait->interrupt();
-  // One closes it, the other one's descriptor was the last.
+  // One owner closes the file; the other's descriptor was the last.
   l.c.run(l.c.fs->unlockRanges(l.h, kOther));
   l.c.spawn(l.c.fs->release(std::exchange(l.h, nullptr)));
   l.c.mds.probeLocks("f", 1);
@@ -376,14 +376,14 @@ TEST_CASE("locks: of what is unanswered the reclaim lists the weaker, and the re
     if (number == 2) seen = show(l.c.mds.reclaimedLocks);
     return number == 2 ? Outcome::CONFLICT : Outcome::GRANTED;
   };
-  // Reading where it writes, over what it does not have.
+  // Request a read lock over both write-locked and unlocked bytes.
   CHECK(l.lock(range(kRead, 5, 25)) == Errc::kWouldBlock);
   CHECK(seen == "range 11 w0-4, range 11 r5-9, range 11 r20-29");
   REQUIRE(l.c.mds.asked.size() == 5);
   CHECK(show({l.c.mds.asked[4]}) == "range 11 w5-9");
   CHECK(l.reclaimed() == "range 11 w0-9, range 11 r20-29");
 
-  // Somebody else has it by now: the handle is of no use any more.
+  // Another client has taken the lock meanwhile, so the handle becomes unusable.
   once = true;
   number = 0;
   l.c.mds.fault = [&](schema::MdsRequest::Reader r) {
@@ -427,7 +427,7 @@ TEST_CASE("locks: those of a session that expired are lost, and the handles know
   CHECK(l.c.write(l.h, 0, "x").error().code == Errc::kIo);
   CHECK(l.c.run(l.c.fs->read(l.h, 0, 10)).error().code == Errc::kIo);
   CHECK(l.c.run(l.c.fs->fallocate(l.h, 0, 0, 10)).error().code == Errc::kIo);
-  // Those through which nothing was locked are as they were.
+  // Handles that held no locks are unaffected.
   CHECK(l.c.write(other, 0, "x"));
   CHECK(l.lock(other, range(kWrite, 0, 9, kOther)) == Errc::kOk);
   l.c.run(l.c.fs->release(std::exchange(l.h, nullptr)));

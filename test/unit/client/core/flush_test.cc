@@ -161,8 +161,8 @@ TEST_CASE("flush: opening again tells whether the data is what this client knows
   CHECK(c.reopen(ino).dataUnchanged);
 }
 
-// An invalidation makes the kernel disbelieve the attributes that it has just asked for, and with
-// them the new size: a read would end at the old one.
+// An invalidation makes the kernel discard the attributes that it has just requested, including the
+// new size. A read would then stop at the old size.
 TEST_CASE(
     "flush: pages are dropped once for each change by others, and not while it is asked for") {
   FakeCluster c;
@@ -192,7 +192,7 @@ TEST_CASE(
   CHECK(c.run(c.fs->getattr(ino))->size == 5);
   CHECK(changed == 0);
 
-  // Of a file that nobody has open the pages stay, and whoever opens it drops them.
+  // The pages of a file that is not open stay cached; the next open drops them.
   CHECK(c.read(h, 0, 1).size() == 1);
   c.run(c.fs->release(h));
   byAnother();

@@ -1,4 +1,4 @@
-// Leases that have lapsed because nothing is heard of the MDS: what becomes of what the kernel has.
+// The kernel's caches when leases lapse because the MDS is unreachable.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 
@@ -10,7 +10,7 @@ using namespace cairn::client::test;
 
 namespace {
 
-// An MDS that is not heard from `cut()` on, for longer than leases stand (2 s), until `heal()`.
+// Makes the MDS unreachable from `cut()` until `heal()`, for longer than a lease lasts (2 s).
 struct Silence {
   explicit Silence(FakeCluster& cluster) : c(cluster) {
     c.mds.fault = [this](schema::MdsRequest::Reader) {
@@ -27,7 +27,7 @@ struct Silence {
   }
   void heal() {
     away = false;
-    c.world.run(3s);  // an attempt comes every second at least
+    c.world.run(3s);  // the client retries at least once a second
   }
   FakeCluster& c;
   bool away = false;
@@ -46,7 +46,7 @@ TEST_CASE("lapse: the kernel's pages of open files are dropped, once") {
   Silence silence(c);
   (void)c.fs->mayCache(open);
   c.world.run(20s);
-  CHECK(silence.forgotten.empty());  // while the MDS is heard
+  CHECK(silence.forgotten.empty());  // while the MDS is reachable
   for (size_t i = 1; i <= 2; ++i) {
     silence.cut();
     c.world.run(10s);
@@ -56,7 +56,7 @@ TEST_CASE("lapse: the kernel's pages of open files are dropped, once") {
     CHECK(c.fs->mayCache(open) > 0s);
   }
   CHECK(c.read(h, 0, 10) == "text");
-  CHECK(c.mds.leaseRequests == 0);  // it is ours all the time
+  CHECK(c.mds.leaseRequests == 0);  // the mount held the lease throughout
 }
 
 TEST_CASE("lapse: pages are dropped before others can have been let on") {
@@ -117,7 +117,7 @@ TEST_CASE("lapse: what was written into mapped pages is taken without the MDS, a
     REQUIRE(c.write(h, 0, pattern(8192, 1)));
     REQUIRE(c.run(c.fs->fsync(h)));
     Silence silence(c);
-    // The buffer is full, and OSDs are away too. One was waiting before, one comes for the drop.
+    // The buffer is full and the OSDs stall too. One write already waits; the drop causes another.
     c.holdWrites();
     auto full = c.create("full");
     REQUIRE(c.write(full, 0, pattern(kMiB, 2)));
@@ -130,13 +130,13 @@ TEST_CASE("lapse: what was written into mapped pages is taken without the MDS, a
     CHECK(**before);
     CHECK(**after);
     auto plain = started(c, c.fs->write(full, 0, c.bytes("x"), {.intoPages = true}));
-    CHECK_FALSE(plain->has_value());  // it is told when it is known what becomes of it
+    CHECK_FALSE(plain->has_value());  // it returns only when its outcome is known
     c.letWrites();
     silence.heal();
     CHECK(plain->has_value());
     CHECK(c.run(c.fs->fsync(h)));
     CHECK(c.stored("f") == pattern(4096, 3) + pattern(4096, 4));
-    CHECK(c.mds.leaseRequests == 1);  // of the plain one
+    CHECK(c.mds.leaseRequests == 1);  // for the plain write
   }
 }
 
@@ -153,12 +153,12 @@ TEST_CASE("lapse: what was written into mapped pages is lost with the session, a
   c.mds.expire(c.mds.lastSession);
   silence.heal();
   c.world.run(1s);
-  // A page that is filled and changed in the next session is not lost with the one before, nor is
-  // its write told what only whoever stored can make use of.
+  // A page filled and changed in the new session is not lost with the old one. Its write-back does
+  // not consume the error, which is useful only to the application that wrote the data.
   CHECK(c.run(c.fs->read(h, 0, 4096, {.intoPages = true})));
   CHECK(c.run(c.fs->write(h, 2, c.bytes("NEXT"), {.fromMapping = true})));
   CHECK(c.run(c.fs->fsync(h)).error().code == Errc::kIo);
-  CHECK(c.run(c.fs->fsync(h)));  // told once
+  CHECK(c.run(c.fs->fsync(h)));  // reported once
   CHECK(c.read(h, 0, 10) == "teNEXT");
   CHECK(c.stored("f") == "teNEXT");
 }
@@ -232,7 +232,7 @@ TEST_CASE("lapse: a read that is under way looks again before it fills pages") {
   CHECK(asked == 2);
   CHECK(c.fs->pageWaits(ino).empty());  // it will be answered: a drop waits for it
   silence.cut();
-  // It was answered meanwhile, but not under a lease that stands.
+  // The reply arrived meanwhile, but not under a valid lease.
   CHECK(direct->has_value());
   CHECK_FALSE(pages->has_value());
   const auto waits = c.fs->pageWaits(ino);
@@ -240,7 +240,7 @@ TEST_CASE("lapse: a read that is under way looks again before it fills pages") {
   CHECK(waits[0].from == 0);
   CHECK(waits[0].to == 8192);
   CHECK_FALSE(waits[0].write);
-  // Somebody else wrote the file, and the session is another.
+  // Another client has written the file, and this mount gets a new session.
   c.eachOsd([](FakeOsd& o) { o.delay = nullptr; });
   c.mds.expire(c.mds.lastSession);
   c.storage.write(c.mds.file("f").chunks.at(0), 0,

@@ -1,5 +1,5 @@
-// Leases as a mount keeps them, against an MDS that grants what it is asked for and recalls when a
-// test says so; and the table by itself.
+// Leases on a mount, against an MDS that grants every request and recalls when the test says so.
+// Also tests the lease table alone.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 
@@ -12,7 +12,7 @@ using namespace cairn::client::test;
 
 namespace {
 
-// By another mount; and what this one is told of it.
+// Simulates a resize by another mount, and returns this mount's SizeDoubt.
 Filesystem::SizeDoubt resizedElsewhere(FakeCluster& c, uint64_t size) {
   const InodeId ino = inoOf(c, "f");
   c.mds.recall("f");
@@ -38,7 +38,7 @@ TEST_CASE("lease: what one covers is answered here; nothing is asked twice") {
     if (!r.isKeepalive()) ++asked;
     return Fault::kNone;
   };
-  CHECK(c.fs->mayCache(ino) == 0s);  // the first answer may not have been taken up
+  CHECK(c.fs->mayCache(ino) == 0s);  // the kernel may not have applied the first reply
   c.world.run(1s);
   for (int i = 0; i < 10; ++i) {
     CHECK(c.run(c.fs->getattr(ino))->size == 4);
@@ -151,18 +151,18 @@ TEST_CASE("lease: nothing is invalidated that answers under way would seem older
     REQUIRE(returned(c, ino));
     return forgotten.back();
   };
-  // Whoever opened it may have attributes from before.
+  // A process that opened the file may have older attributes.
   CHECK(recalled() == Filesystem::Cached::kPages);
-  // Answers are given, and nobody has taken them up yet.
+  // Replies have been sent, but the kernel has not applied them yet.
   c.mds.leases[ino.value] = schema::Lease::READ;
   REQUIRE(c.run(c.fs->getattr(ino)));
   CHECK(c.fs->mayCache(ino) == 0s);
   CHECK(recalled() == Filesystem::Cached::kUntold);
-  // What was read was asked for by a process that had.
+  // A read comes from a process that has received the attributes.
   c.mds.leases[ino.value] = schema::Lease::READ;
   (void)c.read(h, 0, 10);
   CHECK(recalled() == Filesystem::Cached::kPages);
-  // And in a second all have.
+  // After a second, all processes have received them.
   c.mds.leases[ino.value] = schema::Lease::READ;
   REQUIRE(c.run(c.fs->getattr(ino)));
   CHECK(c.fs->mayCache(ino) == 0s);
@@ -184,7 +184,7 @@ TEST_CASE("lease: what others have appended is doubtful until the kernel has tak
   CHECK(longer.size == 10);
   c.fs->sizeRaised(ino, longer);
   CHECK(c.fs->sizeDoubt(ino).growth == 0);
-  // Cut off and appended to while the kernel is told: what it was told may be gone again.
+  // The file is truncated and extended while the size is pushed: the kernel may lose it again.
   const auto again = becomes(20);
   CHECK(becomes(0).size == 0);
   const auto last = becomes(20);
@@ -208,7 +208,7 @@ TEST_CASE("lease: who asked for it gets something done before it is given back")
   const InodeId ino = inoOf(c, "f");
   c.mds.recall("f");
   REQUIRE(returned(c, ino));
-  // Each grant is followed by a recall on the heels of its answer.
+  // A recall immediately follows each reply that grants a lease.
   c.mds.fault = [&](schema::MdsRequest::Reader r) {
     if (r.isLease())
       c.spawn([](FakeCluster& cluster) -> Task<void> {
@@ -250,7 +250,7 @@ TEST_CASE("lease: a file that is open is opened again without asking, while its 
   CHECK(asked == 1);
   for (auto& o : {again, third}) c.run(c.fs->release(o->handle));
   REQUIRE(c.world.runUntil([&] { return !c.mds.open.contains(ino.value); }, 5s));
-  // It is not open there any more, whatever lease stands.
+  // The file is closed at the MDS, whichever lease the mount holds.
   auto fourth = c.run(c.fs->open(ino, O_RDONLY));
   CHECK(asked == 2);
   CHECK(c.mds.open.contains(ino.value));
@@ -267,7 +267,7 @@ TEST_CASE("lease: a write that takes S_ISUID off does not hold up a recall") {
     AttrChange change;
     change.mode = mode;
     REQUIRE(c.run(c.fs->setattr(ino, change)));
-    // Behind the lease request of another mount, which waits for our lease.
+    // The setattr queues behind another mount's lease request, which waits for our lease.
     c.mds.fault = [&](schema::MdsRequest::Reader r) {
       return r.isMutate() && r.getMutate().isSetattr() && c.mds.leases.contains(ino.value)
                  ? Fault::kRefuse
@@ -306,7 +306,7 @@ TEST_CASE("lease: a read that an OSD does not answer holds up no recall for long
   SUBCASE("in the next one") {
     c.mds.expire(c.mds.lastSession);
     REQUIRE(c.run(c.fs->lookup(kRootInode, "f")));
-    c.world.run(15s);  // it has begun anew
+    c.world.run(15s);  // the read has restarted
     REQUIRE(c.mds.leases.contains(ino.value));
   }
   const size_t before = c.mds.leaseReturns;
@@ -465,7 +465,7 @@ TEST_CASE(
   world.run(30s);
   CHECK(table.size() == 0);
   CHECK(all == 50'000);
-  CHECK(most <= 5'000);  // a frame takes 43,690
+  CHECK(most <= 5'000);  // a frame holds 43,690
   stop.set();
   world.await(node, scope.join());
 }

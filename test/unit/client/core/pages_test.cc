@@ -54,7 +54,7 @@ TEST_CASE("pages: what a write has put into pages is not to be shown before it h
   CHECK(c.fs->mayCache(ino) > 0s);
   size_t told = 0;
   c.fs->onWriteWait = [&](InodeId i) { told += i == ino; };
-  // And what was read into them meanwhile is dropped when it is done.
+  // Data read into those pages meanwhile is dropped when the write completes.
   std::vector<std::pair<uint64_t, uint64_t>> late;
   c.fs->onLateWrite = [&](InodeId i, Filesystem::PageWait pages) {
     CHECK(i == ino);
@@ -83,7 +83,7 @@ TEST_CASE("pages: what a write has put into pages is not to be shown before it h
   CHECK_FALSE(c.fs->writeWaits(ino));
   c.world.run(1s);
   CHECK(c.fs->mayCache(ino) > 0s);
-  // Under the lease nothing is to wait for, and nothing to forget.
+  // With the lease held, the write does not wait and nothing is invalidated.
   CHECK(c.run(c.fs->write(h, 0, c.bytes(page), {.intoPages = true})));
   CHECK(told == 1);
   CHECK(late == std::vector<std::pair<uint64_t, uint64_t>>{{0, 4096}});
@@ -101,7 +101,7 @@ TEST_CASE("pages: a read of what can be mapped has its lease before it looks at 
   REQUIRE(c.run(c.fs->getattr(ino, true)));
   CHECK(c.mds.leaseRequests == 1);
   CHECK(c.mds.leases.at(ino.value) == schema::Lease::WRITE);
-  // Nobody waits for ever when the mount ends.
+  // No request waits forever when the mount ends.
   c.mds.recall("f");
   REQUIRE(returned(c, ino));
   c.mds.fault = [](schema::MdsRequest::Reader r) {
@@ -137,8 +137,8 @@ TEST_CASE("pages: pages that may be written through a mapping are filled under t
   REQUIRE(reader);
   CHECK(c.run(c.fs->read(reader->handle, 0, 4096, {.intoPages = true})));
   CHECK(c.mds.leases.at(ino.value) == schema::Lease::READ);
-  // Pages are there, and not under the write lease: they are dropped before anybody can map them to
-  // write, however many open it at once.
+  // Pages are cached without the write lease. They must be dropped before a process can map them
+  // writable, however many open the file at once.
   c.mds.openBringsWrite = false;
   size_t drops = 0;
   Event dropped(c.env.reactor);
@@ -161,7 +161,7 @@ TEST_CASE("pages: pages that may be written through a mapping are filled under t
   REQUIRE(c.world.runUntil([&] { return writers.size() == 2; }, 1s));
   CHECK(drops == 1);
   CHECK(c.run(c.fs->read(reader->handle, 0, 4096, {.intoPages = true})));
-  CHECK(c.mds.leases.at(ino.value) == schema::Lease::WRITE);  // whoever reads
+  CHECK(c.mds.leases.at(ino.value) == schema::Lease::WRITE);  // for any reader
   for (auto& o : writers) c.run(c.fs->release(std::exchange(o.handle, nullptr)));
   c.run(c.fs->release(std::exchange(reader->handle, nullptr)));
 }
@@ -187,11 +187,11 @@ TEST_CASE("pages: what was written into mapped pages goes out under the lease th
       CHECK(co_await c.fs->setattr(ino, change));
     }
     if (drops < 5) {
-      // One that keeps pages locked which are to be dropped is let through too, and then all are
+      // A write that holds the pages to be dropped locked is let through too. Then all pages are
       // dropped again.
       CHECK(co_await put(6, "!", {.intoPages = true}));
     } else {
-      // But not for ever.
+      // That does not repeat forever.
       CHECK(co_await put(7, "?", {.fromMapping = true}));
       c.spawn([](Task<Result<void>> task, bool& done) -> Task<void> {
         done = (co_await std::move(task)).has_value();
@@ -206,7 +206,7 @@ TEST_CASE("pages: what was written into mapped pages goes out under the lease th
   c.fs->onForget = {};
   REQUIRE(c.world.runUntil([&] { return plain; }, 1s));
   CHECK(c.read(h, 0, 20) == std::string_view("MAPPED!?+", 9));
-  CHECK(c.mds.leaseRequests == 1);  // of the last
+  CHECK(c.mds.leaseRequests == 1);  // for the last write
 }
 
 TEST_CASE("pages: what mappings have changed under a lease that was lost is not written") {
@@ -223,9 +223,9 @@ TEST_CASE("pages: what mappings have changed under a lease that was lost is not 
   REQUIRE(c.run(c.fs->lookup(kRootInode, "f")));
   REQUIRE(c.world.runUntil([&] { return late.has_value(); }, 10s));
   CHECK(late->error().code == Errc::kIo);
-  CHECK(c.run(c.fs->fsync(h)).error().code == Errc::kIo);  // told once
+  CHECK(c.run(c.fs->fsync(h)).error().code == Errc::kIo);  // reported once
   CHECK(c.read(h, 0, 10) == "text");
-  // What is mapped and changed from now on is under the next lease.
+  // Later changes through a mapping fall under the next lease.
   c.fs->onForget = {};
   CHECK(c.run(c.fs->read(h, 0, 4096, {.intoPages = true})));
   CHECK(c.run(c.fs->write(h, 0, c.env.buffers.copyOf(std::vector<uint8_t>(4, 'Y')),

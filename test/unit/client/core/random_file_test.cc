@@ -142,7 +142,7 @@ class Exerciser {
   std::string model_;
 };
 
-// One of several that work on the same file at once, each in a range of its own.
+// Several workers use the same file at once, each in its own range.
 struct Worker {
   FakeCluster& c;
   std::shared_ptr<Handle> handle;
@@ -186,7 +186,7 @@ struct Worker {
         CHECK(parts);
         if (!parts) break;
         std::string got = join(*parts);
-        got.resize(n);  // beyond the end, where nobody has written yet
+        got.resize(n);  // pad the unwritten range past end of file
         bool same = got == w.model.substr(at, n);
         CHECK_MESSAGE(same, "read " << at << "+" << n << " of the range from " << w.from);
       }
@@ -210,7 +210,7 @@ TEST_CASE("random file: many at once do not disturb each other") {
     });
     auto h = c.create("f"), direct = c.open("f", O_RDWR | O_DIRECT);
     std::vector<std::unique_ptr<Worker>> workers;
-    constexpr uint64_t kRange = 700'001;  // cuts pieces and blocks
+    constexpr uint64_t kRange = 700'001;  // not aligned to pieces or blocks
     for (uint64_t i = 0; i < 6; ++i) {
       workers.push_back(std::unique_ptr<Worker>(new Worker{c, i % 3 == 2 ? direct : h,
                                                            kChunkSize - 2 * kRange + i * kRange,

@@ -114,7 +114,7 @@ TEST_CASE("read: a write that is flushed while a read is on its way does not dis
   std::string data = pattern(kMiB, 1);
   auto h = coldFile(c, data, O_RDWR);
   REQUIRE(c.write(h, 1000, "WRITTEN"));
-  // The read's answer is old by the time it comes, the write has left the client meanwhile.
+  // The read's reply is stale when it arrives: a write has been flushed meanwhile.
   bool slow = true;
   c.eachOsd([&](FakeOsd& o) {
     o.fault = [&](schema::OsdRequest::Reader) { return Fault::kNone; };
@@ -128,7 +128,7 @@ TEST_CASE("read: a write that is flushed while a read is on its way does not dis
   REQUIRE(**got);
   data.replace(1000, 7, "WRITTEN");
   CHECK((join(***got) == data));
-  CHECK((c.read(h, 0, kMiB) == data));  // nor is the old answer kept
+  CHECK((c.read(h, 0, kMiB) == data));  // nor is the stale reply cached
 }
 
 TEST_CASE("read: an aligned read hands on what was received, without a copy") {

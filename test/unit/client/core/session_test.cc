@@ -139,7 +139,7 @@ TEST_CASE("session: what was on its way when a session expired is not there in t
   c.mds.expire(c.mds.lastSession);
   REQUIRE(c.run(c.fs->lookup(kRootInode, "f")));
   CHECK(c.run(c.fs->getattr(inoOf(c, "f")))->size == 4);
-  CHECK(c.write(log, 0, "x").error().code == Errc::kIo);  // told
+  CHECK(c.write(log, 0, "x").error().code == Errc::kIo);  // reported
   REQUIRE(c.write(log, 0, "more"));
   c.mds.fault = nullptr;
   (void)c.run(c.fs->fsync(log));

@@ -96,7 +96,7 @@ TEST_CASE("space: O_TRUNC at open empties the file") {
   auto again = c.reopen(InodeId{c.mds.names["f"]}, O_RDWR | O_TRUNC);
   CHECK(again.attr.size == 0);
   CHECK(c.read(h, 0, 10).empty());
-  // And through create() of a name that is there.
+  // The same through create() of an existing name.
   REQUIRE(c.write(h, 0, "old"));
   auto created = c.run(c.fs->create(kRootInode, "f", 0644, {}, O_RDWR | O_CREAT | O_TRUNC));
   REQUIRE(created);
@@ -105,7 +105,7 @@ TEST_CASE("space: O_TRUNC at open empties the file") {
         Errc::kExists);
 }
 
-// The kernel asks to create what it has not found, without a look at the rights to what is there.
+// The kernel sends create after a failed lookup, so it has not checked an existing file's mode.
 TEST_CASE("space: create() opens what is there for root, and sends others to look again") {
   FakeCluster c;
   c.create("f");

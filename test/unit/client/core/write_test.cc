@@ -99,12 +99,12 @@ TEST_CASE("write: a direct write is durable when it returns, and its size is kno
   REQUIRE(c.write(h, kMiB / 2, data));
   CHECK(c.stored("f") == std::string(kMiB / 2, '\0') + data);
   uint64_t commits = c.mds.executed["commit"];
-  // Inside the file the MDS is not asked.
+  // An overwrite within the file needs no request to the MDS.
   REQUIRE(c.write(h, 4096, pattern(4096, 2)));
   CHECK(c.mds.executed["commit"] == commits);
   CHECK(c.stored("f").substr(4096, 4096) == pattern(4096, 2));
   CHECK(c.read(h, 4096, 4096) == pattern(4096, 2));
-  // The time follows.
+  // The mtime is committed later.
   c.world.run(10s);
   CHECK(c.mds.executed["commit"] == commits + 1);
 }
@@ -144,7 +144,7 @@ TEST_CASE("write: a sequential writer keeps more than 8 MiB on their way") {
   CHECK(c.storage.maxBytesInFlight >= 8 * kMiB);
   c.letWrites();
   REQUIRE(c.run(c.fs->fsync(h)));
-  // What had piled up behind them went four at a time.
+  // The writes queued behind them were sent four at a time.
   CHECK(c.count("osd write") < 64);
 }
 
@@ -194,7 +194,7 @@ TEST_CASE("write: who was killed while it waited writes nothing over what its su
   CHECK_FALSE(**late);
   REQUIRE(c.run(c.fs->fsync(next)));
   CHECK(c.stored("f") == "new!");
-  // What was written through a mapping was written before.
+  // A write-back of a mapped page proceeds: the application wrote that data earlier.
   CHECK(c.run(c.fs->write(next, 0, c.bytes("page"), {.fromMapping = true}).unless(gone)));
   REQUIRE(c.run(c.fs->fsync(next)));
   CHECK(c.stored("f") == "page");
@@ -205,7 +205,7 @@ TEST_CASE("write: flags that fcntl and pwritev2 have set since the open count") 
   auto h = c.create("f");
   REQUIRE(c.run(c.fs->write(h, 0, c.bytes("one"), {.flags = O_RDWR | O_DSYNC})));
   CHECK(c.stored("f") == "one");
-  // The kernel took the end to be elsewhere, and has the bytes in a page there.
+  // The kernel assumed another end of file, and cached the bytes at that offset.
   std::vector<Filesystem::PageWait> late;
   c.fs->onLateWrite = [&](InodeId, Filesystem::PageWait pages) { late.push_back(pages); };
   const Writing append{.intoPages = true, .flags = O_RDWR | O_APPEND};

@@ -19,7 +19,7 @@ TEST_CASE("failed writes: the kernel's truncation is told from a program's") {
   CHECK_FALSE(writes.explain(kCaller, 9 * kMiB, now));
   CHECK_FALSE(writes.explain(kCaller, 12 * kMiB, now));
   CHECK(writes.explain(kCaller, 10 * kMiB, now));
-  CHECK_FALSE(writes.explain(kCaller, 10 * kMiB, now));  // now it is the program
+  CHECK_FALSE(writes.explain(kCaller, 10 * kMiB, now));  // this one is the program's
 
   // The file is longer than the kernel knew, and than the write would have made it.
   writes.failed(kCaller, 10 * kMiB, 5 * kMiB, now);

@@ -1,4 +1,4 @@
-// Drops of pages against a kernel that gets stuck at those which are locked.
+// Page invalidation against a model kernel that blocks on locked pages.
 #include "client/fuse/page_drops.h"
 
 #include <doctest/doctest.h>
@@ -111,7 +111,7 @@ TEST_CASE("page drops: what waiting requests fill is left out") {
 
 TEST_CASE("page drops: requests that begin to wait meanwhile are gone around") {
   Kernel k;
-  k.locked.insert(2);  // so that it is known how far the drop has come
+  k.locked.insert(2);  // stops the drop at a known page
   auto done = k.drop();
   k.world.run(1ms);
   REQUIRE(k.cached.contains(5));
@@ -121,7 +121,7 @@ TEST_CASE("page drops: requests that begin to wait meanwhile are gone around") {
   k.world.run(5ms);
   CHECK(*done);
   CHECK(k.cached.empty());
-  CHECK(k.walks == 2);             // for all that came at about the same time
+  CHECK(k.walks == 2);             // requests that arrive together share a walk
   CHECK(k.drops.underWay(kFile));  // the first walk is stuck at page 5
   k.answerAll();
   k.world.run(1ms);

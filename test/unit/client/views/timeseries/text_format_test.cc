@@ -1,4 +1,4 @@
-// What is taken from Prometheus' text format, and what is refused with which reason.
+// Prometheus' text format: accepted input, and the reasons given for refused input.
 #include "client/views/timeseries/text_format.h"
 
 #include <doctest/doctest.h>
