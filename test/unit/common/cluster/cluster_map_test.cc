@@ -87,7 +87,7 @@ TEST_CASE("a fence refuses the sessions that ended before it, and nobody else") 
   const ClusterMap map = sample();
   for (uint64_t id : {1, 2, 4, 16, 18, 19}) CHECK(map.fenced(SessionId{id}));
   for (uint64_t id : {3, 17}) CHECK_FALSE(map.fenced(SessionId{id}));
-  // Opened since, and whoever is no client.
+  // Sessions opened later and peers that are not clients are not fenced.
   for (uint64_t id : {20, 21, 0}) CHECK_FALSE(map.fenced(SessionId{id}));
   CHECK_FALSE(map.fenced(SessionId{UINT64_MAX}));
 }

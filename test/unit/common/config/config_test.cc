@@ -202,7 +202,7 @@ TEST_CASE("every setting has a name of its own, a described meaning and a valid 
                                 {"nbd.", nbdSettings()},
                                 {"tierd.", tierdSettings()},
                                 {"gateway.", gatewaySettings()}}) {
-    auto config = Config::load(table, std::nullopt);  // judges every default
+    auto config = Config::load(table, std::nullopt);  // validates every default
     REQUIRE_MESSAGE(config.has_value(), config.error().message);
     for (const Setting& s : table) {
       CAPTURE(s.name);

@@ -191,7 +191,7 @@ TEST_CASE("an exclusive file is opened once, by whichever process") {
   REQUIRE_FALSE(second);
   CHECK(second.error().code == Errc::kBusy);
   CHECK(second.error().message.find("in use by another process") != std::string::npos);
-  // Who does not ask for exclusion gets in: the offline checker's business.
+  // A non-exclusive open succeeds; the offline checker needs that.
   CHECK(f.open(f.dir.path("data"), {.writable = false, .exclusive = false}));
   first->reset();
   CHECK(f.open(f.dir.path("data"), {}));
@@ -232,7 +232,7 @@ TEST_CASE("a file system without direct I/O is named, and what to use instead") 
   CHECK(file.error().message.find("procfs") != std::string::npos);
   CHECK(file.error().message.find("ext4, xfs or btrfs") != std::string::npos);
 
-  // The kernel has made the file by the time it refuses it.
+  // The kernel creates the file before it refuses the open.
   std::string mount = f.dir.path("ram");
   std::filesystem::create_directory(mount);
   if (::mount("none", mount.c_str(), "ramfs", 0, nullptr) != 0) {

@@ -1,4 +1,4 @@
-// A disk that is no good is told from one that is merely busy.
+// Distinguishes a failing disk from one that is merely busy.
 #include "common/disk/watched_disk.h"
 
 #include <doctest/doctest.h>
@@ -27,7 +27,7 @@ struct Rig {
     }
     --rig.running;
   }
-  // `depth` writers at once, each one write after the other. The most that was lost on the way.
+  // Runs `depth` sequential writers at once. Returns the peak of the disk's lost().
   Duration work(int depth, size_t bytes, bool durable, int times, Duration limit = 10min) {
     for (int i = 0; i < depth; ++i, ++running)
       node.spawn(writer(*this, static_cast<uint64_t>(i) * 2, bytes, durable, times));
@@ -72,7 +72,7 @@ TEST_CASE("a disk that takes seconds for each operation loses its time, whatever
     rig.node.machine().disk.options.writeLatency = 1500ms;
     CHECK(rig.work(depth, kBlockSize, false, 8) > 2s);
     rig.world.run(100ms);
-    // It is not forgotten at once, and not kept for ever.
+    // The lost time is neither forgotten at once nor kept forever.
     CHECK(rig.disk.lost() > 1s);
     for (int i = 0; i < 600; ++i) {
       rig.world.run(100ms);
@@ -87,7 +87,7 @@ TEST_CASE("time in which the process stood still is not the disk's") {
   rig.node.machine().disk.options.writeLatency = 5s;
   rig.running = 1;
   rig.node.spawn(Rig::writer(rig, 0, kBlockSize, false, 1));
-  rig.world.run(4s);  // nobody asks
+  rig.world.run(4s);  // without calls of lost()
   CHECK(rig.disk.lost() < 500ms);
   rig.world.run(2s);
 }

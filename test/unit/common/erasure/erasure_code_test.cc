@@ -26,13 +26,13 @@ void forEachLoss(const ErasureCode& code, Fn fn) {
     if (static_cast<unsigned>(std::popcount(lost)) <= code.parityShards()) fn(lost);
 }
 
-// Calls fn(part) for every part of `set` that is not empty.
+// Calls fn(part) for every non-empty subset of `set`.
 template <class Fn>
 void forEachPart(ShardSet set, Fn fn) {
   for (ShardSet part = set; part != 0; part = (part - 1) & set) fn(part);
 }
 
-// Memory between two pages that nobody may touch.
+// Memory between two guard pages.
 class FencedMemory {
  public:
   static constexpr size_t kPageBytes = 4096, kBytes = 2 * kPageBytes;
@@ -48,7 +48,7 @@ class FencedMemory {
   FencedMemory(const FencedMemory&) = delete;
   FencedMemory& operator=(const FencedMemory&) = delete;
 
-  // The first or the last `length` bytes, the rest painted.
+  // Returns the first or last `length` bytes. The rest is filled with kPaint.
   uint8_t* place(size_t length, bool atEnd) {
     std::memset(begin_, kPaint, kBytes);
     placed_ = {atEnd ? begin_ + kBytes - length : begin_, length};
@@ -150,7 +150,7 @@ TEST_CASE("with fewer than k shards nothing is rebuilt and nothing is written") 
     }
     CHECK(std::ranges::count(untouched, 0xa5) == 64);
     CHECK(code.cachedDecoders() == 0);
-    // One more, and it is enough.
+    // One more shard is enough.
     present |= ShardSet{1} << k;
     CHECK(rebuilds(code, stripe, present, 1));
   });
@@ -233,7 +233,7 @@ TEST_CASE("decoders are kept up to a bound, and made again when they fell out") 
   CHECK(rebuilds(code, stripe, allShards(code) & ~first, first));
   CHECK(rebuilds(code, stripe, allShards(code) & ~first, first));
   CHECK(code.cachedDecoders() == 1);
-  // Of the shards that are there only the k that are read count.
+  // The decoder depends only on the k shards that are read, not on all that are present.
   CHECK(rebuilds(code, stripe, allShards(code) & ~first & ~(ShardSet{1} << 13), first));
   CHECK(code.cachedDecoders() == 1);
   for (int round = 0; round < 2; ++round)

@@ -1,4 +1,4 @@
-// Cairn's shards are Jerasure's: what one wrote, the other reads.
+// Cairn's shards are identical to Jerasure's: each can decode the other's.
 #include <jerasure.h>
 #include <jerasure/reed_sol.h>
 
@@ -17,8 +17,8 @@ using namespace cairn::test;
 
 namespace {
 
-// Jerasure's own coding of a copy of the stripe. It works on multiples of a long, aligned alike; a
-// byte depends on those at the same place only, so zeros behind the end change nothing.
+// Codes a copy of the stripe with Jerasure, which needs equally aligned multiples of a long. A byte
+// depends only on the bytes at the same offset, so zero padding changes nothing.
 class JerasureStripe {
  public:
   JerasureStripe(unsigned k, unsigned m, const Stripe& stripe)

@@ -34,7 +34,7 @@ class Sequence {
 
 class Stripe {
  public:
-  // Shard i begins `skew` x i bytes behind an alignment of 64.
+  // Shard i begins `skew` x i bytes after a 64-byte boundary.
   Stripe(const ErasureCode& code, size_t length, size_t skew, uint64_t seed = 1) : length_(length) {
     const size_t stride = (length + 63) / 64 * 64 + 64;
     memory_.resize(stride * code.shards() + 64);
@@ -66,7 +66,7 @@ inline bool sameBytes(Bytes a, Bytes b) {
   return a.size() == b.size() && (a.empty() || std::memcmp(a.data(), b.data(), a.size()) == 0);
 }
 
-// Whether `code` rebuilds `wanted` from `present`. Whoever looks at another shard meets a null.
+// Whether `code` rebuilds `wanted` from `present`. All other shards are passed as null pointers.
 inline bool rebuilds(const ErasureCode& code, const Stripe& stripe, ShardSet present,
                      ShardSet wanted) {
   std::vector<const uint8_t*> from(code.shards());
@@ -86,7 +86,7 @@ inline bool rebuilds(const ErasureCode& code, const Stripe& stripe, ShardSet pre
   return true;
 }
 
-// Calls fn(k, m) for every code there is.
+// Calls fn(k, m) for every supported code.
 template <class Fn>
 void forEachCode(Fn fn) {
   for (unsigned k = ErasureCode::kMinData; k <= ErasureCode::kMaxData; ++k)

@@ -22,7 +22,7 @@ struct Database {
     REQUIRE(::mkdtemp(name.data()) != nullptr);
     root = name;
     path = root + "/db";
-    open(true);  // each start makes a table of the log before it
+    open(true);  // each open turns the previous log into a table
     open(false);
   }
   ~Database() { fs::remove_all(root); }

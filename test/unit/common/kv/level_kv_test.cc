@@ -147,7 +147,7 @@ TEST_CASE_FIXTURE(KvFixture,
   kv = opened();
   int found = 0;
   while (kv->get("key" + std::to_string(found)).has_value()) ++found;
-  CHECK(found == 48);  // 50,000 bytes hold so many whole records of 1,000 and some
+  CHECK(found == 48);  // whole records of just over 1,000 bytes that fit in 50,000
   for (int i = found; i < 100; ++i) CHECK_FALSE(kv->get("key" + std::to_string(i)).has_value());
 }
 

@@ -74,7 +74,7 @@ TEST_CASE("kv: wherever a zero-filled tail begins, the log is cut at the record 
     auto cut = tornLogTail(torn);
     REQUIRE(cut.has_value());
     REQUIRE(*cut <= from);
-    // No record that was whole is lost with it.
+    // The cut loses no intact record.
     for (size_t i = 0; i + 1 < whole.starts.size(); ++i)
       if (whole.starts[i + 1] <= from) REQUIRE(*cut >= whole.starts[i + 1] - 6);
   }

@@ -11,7 +11,7 @@ namespace cairn::lock_ranges_test {
 
 constexpr auto kNone = LockType::kNone, kRead = LockType::kRead, kWrite = LockType::kWrite;
 
-// "r0-9 w10-": pieces, the last byte left out where it is the last there is.
+// Formats the pieces as "r0-9 w10-". Omits the last byte if it is the largest possible.
 std::string show(const LockRanges& ranges) {
   std::string out;
   for (const LockPiece& p : ranges.all()) {

@@ -40,7 +40,7 @@ Task<std::unique_ptr<Stream>> dialled(SimNode& node, uint16_t port) {
   co_return std::move(*stream);
 }
 
-// Gives back everything until the peer ends.
+// Echoes all input until the peer closes.
 Task<Result<void>> echo(SimNode& node, uint16_t port, std::vector<TlsSecret> secrets,
                         uint64_t bytesPerKey) {
   auto below = co_await accepted(node, port);

@@ -180,7 +180,7 @@ TEST_CASE("shutdown ends a pending read and a pending write, at both ends") {
     co_await writeError(*p.client, {big.data(), 1}, later);
     CHECK(later == Errc::kCanceled);
 
-    // The peer reads what had arrived, then the end.
+    // The peer reads the delivered data, then end of stream.
     std::vector<uint8_t> room(kMiB);
     while (true) {
       iovec part{room.data(), room.size()};
@@ -216,7 +216,7 @@ TEST_CASE("a port in use is named, and the way out with it") {
 }
 
 TEST_CASE("the port of a daemon that was just killed can be listened on at once") {
-  // Its ring dies after it, and holds the listener for some milliseconds.
+  // The ring outlives its process and keeps the listener open for some milliseconds.
   static constexpr auto accepting = [](Listener& l, int ready) -> Task<void> {
     CHECK(::write(ready, "x", 1) == 1);
     co_await l.accept();

@@ -1,5 +1,5 @@
-// A reactor whose time stands still until the test moves it: for what depends on the order of
-// events. It has no descriptors; offloaded work runs at once.
+// A reactor whose clock only the test advances, for tests that depend on the order of events. It
+// has no descriptors; offloaded work runs at once.
 #pragma once
 
 #include <functional>
@@ -31,7 +31,7 @@ class ManualReactor final : public Reactor, private Clock {
       for (auto* c : std::exchange(ended_, {})) c->complete(0);
     }
   }
-  // Fires due timers without running what they woke.
+  // Fires due timers without running the tasks that they wake.
   size_t passWithoutRunning(Duration d) {
     time_ += d;
     return fireTimers(time_);

@@ -213,7 +213,7 @@ TEST_CASE("a permit that was released to a waiter is not taken by who comes betw
   r.start(hold(s, 1, trace, "a"));
   r.start(hold(s, 1, trace, "b"));
   r.settle();
-  s.release();  // b's now, though b has not run yet
+  s.release();  // b owns it, though b has not run yet
   r.start(hold(s, 1, trace, "c"));
   r.settle();
   CHECK(trace == Trace{"a", "b"});

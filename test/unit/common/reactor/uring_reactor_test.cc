@@ -275,7 +275,7 @@ TEST_CASE("signals come as values, in a child process so that this one keeps its
   static constexpr auto body = [](UringReactor& r) -> Task<int> {
     ::kill(::getpid(), SIGTERM);
     if (co_await r.nextSignal() != SIGTERM) co_return 1;
-    // One that comes while waiting, though a pool thread exists that could have taken it.
+    // A signal that arrives during the wait, while a pool thread exists that could receive it.
     co_await offloaded(r, [] {});
     static constexpr auto sender = [](UringReactor& reactor) -> Task<void> {
       co_await sleepFor(reactor, 1ms);
@@ -292,7 +292,7 @@ TEST_CASE("signals come as values, in a child process so that this one keeps its
     if (second != 0) co_return 3;
     Pipe p;
     ::close(std::exchange(p.in, -1));
-    if (::write(p.out, "x", 1) != -1 || errno != EPIPE) co_return 4;  // and SIGPIPE kills nobody
+    if (::write(p.out, "x", 1) != -1 || errno != EPIPE) co_return 4;  // SIGPIPE is not fatal
     co_return 0;
   };
   pid_t child = ::fork();
@@ -341,7 +341,7 @@ TEST_CASE("a reactor that dies takes back operations that are in flight") {
     io_uring_prep_read(r->sqe(&reading), p.in, reading.bytes, sizeof reading.bytes, 0);
     r->run(nothing(*r));
   }
-  // The kernel has let go of the memory: what arrives now stays in the pipe.
+  // The kernel has released the buffer, so new data stays in the pipe.
   CHECK(::write(p.out, "abc", 3) == 3);
   char got[4] = {};
   CHECK(::read(p.in, got, 3) == 3);
@@ -384,7 +384,7 @@ TEST_CASE("the plain ring of older kernels does the same") {
 }
 
 TEST_CASE("a system that forbids io_uring gets an error, not a crash") {
-  // What a container does: a filter that refuses the system call, here in a child.
+  // Refuse the system call with a filter, as a container does, in a child process.
   pid_t child = ::fork();
   if (child == 0) {
     sock_filter filter[] = {

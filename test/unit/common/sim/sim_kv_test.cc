@@ -39,7 +39,7 @@ KvBatch batchOf(uint64_t n) {
   return batch;
 }
 
-// How many batches are there: all of 1..n and nothing of a later one, each whole.
+// Checks that batches 1..n are complete and no later one is present. Returns n.
 uint64_t checkPrefix(Kv& kv, uint64_t written) {
   auto mark = kv.get("mark");
   const uint64_t n = mark.has_value() ? std::stoull(*mark) : 0;
@@ -119,9 +119,9 @@ TEST_CASE(
       REQUIRE(found >= durable);
       lost += written - found;
       written = found;
-      // A kill loses nothing by itself, but leaves logs behind that nobody will sync.
+      // A kill loses nothing by itself, but leaves logs behind that are never synced.
       const Crash how = world.random().below(2) == 0 ? Crash::kPower : Crash::kProcess;
-      // Some crashes come in the middle of what LevelDB does in one call, or behind its back.
+      // Some crashes interrupt a LevelDB call or its background work.
       if (world.random().below(2) == 0)
         world.crashDuringKv(node, 1 + world.random().below(1500), how);
       const uint64_t target = written + 50 + world.random().below(500);
@@ -129,7 +129,7 @@ TEST_CASE(
         KvBatch b = batchOf(written + 1);
         const bool sync = world.random().below(40) == 0;
         auto done = kv->write(b, sync);
-        ++written;  // also one that a crash interrupted may be there
+        ++written;  // even an interrupted batch may survive
         if (!done.has_value()) break;
         if (sync) durable = written;
         if (world.random().below(60) == 0) {
@@ -167,11 +167,11 @@ TEST_CASE("sim kv: a kill in the middle of any change loses no batch") {
   }
 }
 
-// What LevelDB does by itself: `env` is the simulated file system, or LogOrderEnv over it.
+// Plain LevelDB after a power loss. `env` is the simulated file system, or LogOrderEnv over it.
 namespace {
 
 struct Survivors {
-  bool older = false;   // the last record of the log that was left
+  bool older = false;   // the last record of the previous log
   bool synced = false;  // the synced record of the log after it
 };
 
@@ -270,7 +270,7 @@ TEST_CASE("kv: a full file system refuses writes, and damages nothing") {
   REQUIRE_FALSE(last.has_value());
   CHECK(last.error().code == Errc::kNoSpace);
   faults.capacityBytes.reset();
-  // A record was cut short: one after it would be lost behind it, so none is taken.
+  // A record was cut short. Later records would be lost behind it, so writes are refused.
   KvBatch b = batchOf(n + 1);
   CHECK_FALSE(kv->write(b).has_value());
   kv.reset();

@@ -159,7 +159,7 @@ TEST_CASE("sim: shutdown ends a pending read here, and the stream at the peer af
   auto got = world.await(b, readAll(*p.server, &reads));
   REQUIRE(codeOf(got) == Errc::kOk);
   CHECK(**got == pattern(100));
-  // Who goes on writing to it is reset.
+  // A peer that keeps writing gets a reset.
   CHECK(codeOf(world.await(b, writeAll(*p.server, pattern(1)))) == Errc::kOk);
   world.run(1s);
   CHECK(codeOf(world.await(b, writeAll(*p.server, pattern(1)))) == Errc::kUnavailable);
@@ -178,7 +178,7 @@ TEST_CASE("sim: a cut link says nothing and loses nothing; healed, the bytes arr
   CHECK(codeOf(world.await(a, readSome(*p.client, 10), 1s)) == Errc::kOk);
   world.network().healAll();
   CHECK(world.drain(b, 1s));
-  // And what is written from now on.
+  // The same holds for later writes.
   world.run(1s);
   CHECK(codeOf(world.await(a, writeAll(*p.client, pattern(1000)), 1s)) == Errc::kOk);
   a.spawn(writeThenShutdown(*p.client, pattern(100)));

@@ -30,7 +30,7 @@ Task<void> offloadOnce(SimNode& node, bool& ran) {
   co_await offloaded(node.reactor(), [&ran] { ran = true; });
 }
 
-// A daemon in small: ticks, and logs, until it is told to stop.
+// A minimal daemon: ticks and logs until it is stopped.
 Task<void> ticker(SimNode& node, Event& stop, uint64_t& ticks) {
   while (!co_await stop.waitFor(Duration(1ms) + Duration(node.random().below(1'000'000)))) {
     ++ticks;
@@ -38,7 +38,7 @@ Task<void> ticker(SimNode& node, Event& stop, uint64_t& ticks) {
   }
 }
 
-// A busy little world; what it did comes out as the hash of its trace.
+// Runs a small busy world and returns the hash of its trace.
 uint64_t busyWorld(uint64_t seed, std::string* log = nullptr) {
   SimWorld world(seed);
   SimNode& a = world.addNode("a");

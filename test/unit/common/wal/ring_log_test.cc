@@ -1,4 +1,4 @@
-// The ring log on a disk that loses power, tears what was in flight, and rots.
+// The ring log under power loss, torn writes and bit rot.
 #include "common/wal/ring_log.h"
 
 #include <doctest/doctest.h>
@@ -44,7 +44,7 @@ using Replayed = std::map<Lsn, std::vector<uint8_t>>;
 // One process with the log open.
 struct Session {
   SimNode* node = nullptr;
-  std::unique_ptr<Env> env;  // outlives what was opened with it
+  std::unique_ptr<Env> env;  // outlives the objects opened with it
   std::unique_ptr<File> file;
   std::unique_ptr<RingLog> log;
   std::deque<Attempt> attempts;
@@ -142,7 +142,7 @@ TEST_CASE("ring log: what was acknowledged is replayed in order, over many crash
       CAPTURE(round);
       Session s = openSession(world, round == 0);
       REQUIRE_MESSAGE(!s.error, s.error->text());
-      // The log holds what was acknowledged, in order, and nothing that was not appended.
+      // The log holds all acknowledged records, in order, and none that was not appended.
       CHECK(s.ordered);
       const Lsn last = s.log->lastAppended();
       CHECK(last >= (records.empty() ? 0 : records.rbegin()->first));
@@ -184,7 +184,7 @@ TEST_CASE("ring log: what was acknowledged is replayed in order, over many crash
           default:
             start(s, nextTag++, random.below(maxSize));
         }
-        // Room: all that is acknowledged may go when the log is nearly full.
+        // When the log is nearly full, trim all acknowledged records.
         if (s.log->usedBytes() > s.log->capacityBytes() / 2 && random.chance(3, 4)) {
           for (const auto& a : s.attempts)
             if (a.acked) trimRequested = std::max(trimRequested, a.lsn);
@@ -200,7 +200,7 @@ TEST_CASE("ring log: what was acknowledged is replayed in order, over many crash
       for (const auto& a : s.attempts) {
         if (a.acked) records[a.lsn] = {a.tag, a.size};
       }
-      // Those that were not acknowledged may have become durable in order, up to any one.
+      // Any prefix of the unacknowledged records may have become durable.
       const Lsn acked = records.empty() ? 0 : records.rbegin()->first;
       std::map<Lsn, const Attempt*> pending;
       for (const auto& a : s.attempts)

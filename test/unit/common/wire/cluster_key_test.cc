@@ -111,7 +111,7 @@ Task<void> relay(Env& env, uint16_t port, Endpoint to) {
   (*listener)->close();
 }
 
-// Keeps what is sent.
+// Records the bytes sent.
 class TappedStream final : public Stream {
  public:
   TappedStream(std::unique_ptr<Stream> stream, std::string& sent)
@@ -145,7 +145,7 @@ class TappedNetwork final : public Network {
   Network& network_;
 };
 
-// Sends what another connection has sent, and gives the status of each answer.
+// Replays the bytes of another connection and returns the status of each reply.
 Task<std::vector<uint16_t>> replay(Env& env, Endpoint to, const std::string& bytes) {
   auto stream = co_await env.network.connect(to, 1s);
   REQUIRE(stream);
@@ -208,14 +208,14 @@ TEST_CASE("both ends prove the key, and nobody gets in without it") {
   CHECK(finds.keys.file() == a);
   CHECK(echo.handled == 3);
 
-  // As a release without keys: a new mount is told, one that is in use waits.
+  // A client of a release without keys: a new mount gets an error, a running one waits.
   End older(world, "older", "");
   older.env.keys = nullptr;
   refused(callOnce(world, older, {"server", 7000}), Errc::kPermission, a);
   refused(callOnce(world, older, {"server", 7000}, 5), Errc::kUnavailable, a);
   CHECK(echo.handled == 3);
 
-  // Once it has met the cluster, a client takes no server without the key.
+  // After its first contact with the cluster, a client rejects servers without the key.
   End falseServer(world, "false", "");
   Echo stranger;
   RpcServer falseRpc(falseServer.env, stranger);

@@ -146,7 +146,7 @@ TEST_CASE("a header with pointers that leave it is refused") {
       ++refused;
       continue;
     }
-    // What passed may be read, or says so by an exception: nothing else happens.
+    // Reading an accepted message either succeeds or throws.
     try {
       auto body = parsed->body<schema::OsdRequest>();
       if (body.isWrite()) (void)body.getWrite().getCrcs().size();

@@ -12,7 +12,7 @@ using namespace cairn::sim;
 
 namespace {
 
-// Answers a removal with as many hashes as it names chunks, twice.
+// Replies to a removal with two hashes for each chunk in the request.
 class Doubler final : public RpcHandler {
  public:
   Identity identity() override { return {schema::Hello::Role::OSD, {}, 1}; }
@@ -33,7 +33,7 @@ OutMessage removal(uint32_t chunks) {
   return m;
 }
 
-// Asks whether the peer is there, without end, and never reads what it answers.
+// Sends pings forever and never reads the replies.
 Task<void> pingOnly(Env& env, size_t& sent) {
   auto stream = co_await env.network.connect({"there", 7000}, 1s);
   REQUIRE(stream);
