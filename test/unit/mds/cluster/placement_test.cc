@@ -79,7 +79,7 @@ TEST_CASE("a pool of wide groups has fewer of them, so that its map fits a messa
   pool.ecData = 16;
   pool.ecParity = 4;
   CHECK(choosePgCount(map, pool) == 2048);
-  // What is counted for a group is what it takes, with everybody in sync or complete, and joining.
+  // The size estimate for a group matches its encoding with full member and joining lists.
   pool.pgs.resize(2048);
   for (auto& g : pool.pgs)
     for (uint32_t i = 0; i < 20; ++i) {

@@ -17,7 +17,7 @@ TEST_CASE("shares: by weight, in whole pieces, and who has one more already keep
   CHECK(divide(10, 10, {{1, 0, 1}, {4, 0, 2}}) == Shares{2, 8});
   CHECK(divide(10, 10, {{1, 0, 1}, {1, 0, 2}, {1, 0, 3}}) == Shares{4, 3, 3});
   CHECK(divide(10, 10, {{1, 3, 1}, {1, 3, 2}, {1, 4, 3}}) == Shares{3, 3, 4});
-  // What would be too much for one goes to the others.
+  // The excess over one share's limit goes to the others.
   CHECK(divide(16, 8, {{1, 0, 1}, {8, 0, 2}, {1, 0, 3}}) == Shares{4, 8, 4});
   CHECK(divide(24, 8, {{1, 0, 1}, {8, 0, 2}, {2, 0, 3}}) == Shares{8, 8, 8});
   CHECK(divide(30, 8, {{1, 0, 1}, {8, 0, 2}, {2, 0, 3}}) == Shares{8, 8, 8});

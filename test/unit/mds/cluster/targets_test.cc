@@ -1,4 +1,4 @@
-// Where groups belong, over random clusters and random changes of them.
+// Group targets, on random clusters under random changes.
 #include "mds/cluster/targets.h"
 
 #include <doctest/doctest.h>
@@ -33,7 +33,7 @@ struct Cluster {
     map.osds[e.id] = e;
     return e.id;
   }
-  // All data follows at once: whoever is in the target holds what is there.
+  // Assumes that data moves instantly: every OSD of a target holds the group's data.
   void place() { correct(map, pool, targets, targets); }
   std::map<OsdId, size_t> copies() const {
     std::map<OsdId, size_t> n;
@@ -48,8 +48,8 @@ struct Cluster {
   Members targets;
 };
 
-// What each OSD should be in, in groups and fractions of them: domains by weight, none with more
-// than one copy of everything, and what such ones cannot take goes to the others.
+// Each OSD's ideal number of groups, as a fraction. Domains share by weight, but none gets more
+// than one copy of each group; the excess goes to the other domains.
 std::map<OsdId, double> dueShares(const ClusterMap& map, const Pool& pool) {
   std::map<uint32_t, double> weights, due;
   const auto osds = candidates(map, pool);
@@ -83,8 +83,8 @@ size_t newMembers(const Members& before, const Members& after) {
   return n;
 }
 
-// The least that can move if everybody is to be in as many groups as in `after`: a flow of least
-// cost from groups over their domains to OSDs (successive shortest paths).
+// The fewest moves that give each OSD as many groups as in `after`. Computed as a minimum-cost flow
+// from groups through their domains to OSDs (successive shortest paths).
 size_t least(const Cluster& c, const Members& before, const Members& after) {
   struct Edge {
     size_t to;
@@ -240,11 +240,11 @@ TEST_CASE("targets: shares are what weights say, and changes move what they must
       const size_t moves = newMembers(before, c.targets);
       size_t needed = 0;
       for (auto [id, n] : c.copies()) needed += n - std::min(n, had[id]);
-      // Where copies become fewer, some groups change hands though none would have to.
+      // When the copy count drops, some groups move although none has to.
       auto tooMany = [&] {
         return static_cast<double>(moves) > 1.1 * static_cast<double>(needed) + 5;
       };
-      // That alone is the least, unless domains are in the way.
+      // That estimate is the minimum, unless failure domains constrain the moves.
       if (tooMany()) needed = least(c, before, c.targets);
       CHECK_FALSE(tooMany());
       moved += moves;
@@ -314,8 +314,7 @@ TEST_CASE("targets: a member that moved to the host of another one makes room") 
   checkPlaced(c);
 }
 
-// All who were out come back before anybody has made anything of what they held: the copies that
-// there were are the ones that there are.
+// All OSDs that were out return before any of their data is rebuilt, so no copy has moved.
 TEST_CASE("targets: who was out and is in again gets back what it held") {
   for (const uint32_t out : {1u, 2u, 4u, 10u}) {
     CAPTURE(out);
@@ -346,7 +345,7 @@ TEST_CASE("targets: who was out and is in again gets back what it held") {
   }
 }
 
-// Every member of an MDS group, and whoever replays the log, must come to the same.
+// Every member of an MDS group and every replay of the log must compute the same lists.
 TEST_CASE("targets: the same changes give the same lists for ever") {
   Cluster c(1, 3, 256);
   for (uint32_t i = 1; i <= 7; ++i) {

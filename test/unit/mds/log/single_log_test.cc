@@ -18,7 +18,7 @@ namespace {
 constexpr Uuid kCluster{0x1111, 0x2222};
 constexpr uint64_t kLogBytes = 2 * kMiB;
 
-// What a state machine would have been given.
+// Records the commands that a state machine would receive.
 struct Machine {
   std::map<uint64_t, std::string> commands;  // by index
   std::vector<size_t> groups;
@@ -138,7 +138,7 @@ TEST_CASE("what was acknowledged survives any crash, in order, and nothing is in
     std::deque<Machine> lives(1);  // the log refers to the one that it was opened with
     rig.open(lives.back());
     std::map<uint64_t, std::string> acknowledged;
-    uint64_t applied = 0;  // what a database would hold durably
+    uint64_t applied = 0;  // the index that a database would hold durably
     for (int round = 0; round < 3; ++round) {
       for (int w = 0; w < 8; ++w)
         rig.node->spawn(
@@ -184,7 +184,7 @@ TEST_CASE("commands that the database holds are not replayed, and indices go on 
   CHECK(again.commands.begin()->first == 8);
   rig.log->trim(LogIndex{10});
   rig.close();
-  // All trimmed: only the database knows where it was.
+  // The log is fully trimmed: only the database knows the last index.
   Machine empty;
   rig.open(empty, 10);
   CHECK(empty.commands.empty());
@@ -267,7 +267,7 @@ TEST_CASE("a state machine that fails stops the log") {
   CHECK_FALSE(rig.append("too late"));
   CHECK(machine.last == 1);
   rig.close();
-  // It is in the log all the same: recovery decides.
+  // The command is still in the log: recovery decides.
   Machine again;
   rig.open(again, 1);
   CHECK(again.commands[2] == "not fine");

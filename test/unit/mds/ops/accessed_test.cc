@@ -60,7 +60,7 @@ TEST_CASE("accessed: due while the last access is no later than the last change,
   };
   for (const auto& row : rows) {
     CAPTURE(row.what);
-    const int64_t later = mds.now + 60 * kSecond;  // than its ctime
+    const int64_t later = mds.now + 60 * kSecond;  // later than its ctime
     auto f = fileWith(mds, later + row.atime, later + row.mtime);
     REQUIRE(mds.inode(f).ctimeNs < later);
     mds.now = later + 2 * kDay;

@@ -1,5 +1,5 @@
-// Access control lists: what is one, and how lists and modes follow each other. The expectations
-// are what setfacl(1), chmod(1) and mkdir(1) do on ext4.
+// Access control lists: validation, and how lists and modes update each other. Expected values are
+// those of setfacl(1), chmod(1) and mkdir(1) on ext4.
 #include "mds/ops/acl.h"
 
 #include "test/unit/mds/state/fixture.h"
@@ -202,7 +202,7 @@ TEST_CASE("what is made takes the directory's default list, or else the umask") 
   CHECK(aclAt(mds, whiteout, kAccessAcl) ==
         bytesOf({{kUserObj, 0}, {kUser, 6, 1000}, {kGroupObj, 5}, {kMask, 0}, {kOther, 0}}));
 
-  // A default list of three entries leaves none behind, only its mode.
+  // A default list of three entries gives a new file only its mode, and no list.
   REQUIRE(mds.setxattr(d, kDefaultAcl, bytesOf(kMinimal)).ok());
   auto g = mds.make(d, "g", S_IFREG | 0777, {.umask = 077});
   CHECK((g.attr().getMode() & 07777) == 0640);

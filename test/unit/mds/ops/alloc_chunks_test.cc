@@ -78,7 +78,7 @@ TEST_CASE("allocChunks: near a chunk means in its group, with an id that is new 
   CHECK(made[0].id > source[19].id);
   for (uint32_t i = 1; i < 21; ++i) CHECK(made[i].id > made[i - 1].id);
   CHECK(mds.alloc(mds.file("later"), 0, 1).chunks()[0].id > made[20].id);
-  // About as many ids as there are groups were passed over for each.
+  // Each allocation skipped about as many ids as there are groups.
   CHECK(made[20].id.value - source[19].id.value < 19 * 4 * pool.pgs.size());
 }
 
@@ -100,7 +100,7 @@ TEST_CASE("allocChunks: near: what the file shows stays, what lies behind its en
   REQUIRE(garbage.size() == 1);
   CHECK(garbage[0].chunk == there[2].id);
   CHECK(mds.inode(to).chunkCount == 3);
-  // Once it is there it stays, and without a wish everything does.
+  // A chunk already in the requested group is kept. Without a hint, every chunk is kept.
   CHECK(mds.allocNear(to, 0, 3, {s, s, s}).chunks()[2].id == now[2].id);
   CHECK(mds.alloc(to, 0, 3).chunks()[2].id == now[2].id);
   CHECK(mds.garbage().size() == 1);
@@ -142,5 +142,5 @@ TEST_CASE("allocChunks: new chunks do not go where nothing can be stored, if the
   CHECK(served(near[0].id));
   CHECK(mds.allocNear(beside, 0, 1, {stuck->id.value}).chunks()[0].id == near[0].id);
   REQUIRE(mds.osdState(3, false).ok());
-  CHECK(mds.alloc(f, 700, 1).ok());  // nowhere at all: it waits like everything
+  CHECK(mds.alloc(f, 700, 1).ok());  // no group is available: writes wait as usual
 }

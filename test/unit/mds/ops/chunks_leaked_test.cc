@@ -20,7 +20,7 @@ Answer leaked(Mds& mds, const Ids& ids, uint64_t below, PoolId pool = PoolId(1))
   });
 }
 
-// Chunk ids that were given out and are nowhere any more: of a file that is gone for good.
+// Returns chunk ids that were allocated and are referenced nowhere: their file is fully deleted.
 Ids lost(Mds& mds, uint32_t count) {
   auto f = mds.file("gone");
   CHECK(mds.alloc(f, 0, count).ok());
@@ -54,7 +54,7 @@ TEST_CASE("chunksLeaked: what is leaked goes to the garbage queue, and is counte
   for (const auto& g : mds.garbage()) CHECK(g.pool == PoolId(1));
   mds.reopen();
   CHECK(queued(mds) == Ids{ids[0], ids[2], ids[4]});
-  // What is given out afterwards is not below what was said.
+  // Ids allocated later are not below the reported bound.
   auto f = mds.file("f");
   CHECK(mds.alloc(f, 0, 1).ok());
   CHECK(mds.chunks(f)[0].id.value >= below);

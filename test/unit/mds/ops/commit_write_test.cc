@@ -120,12 +120,12 @@ TEST_CASE("commitWrite: chunks are marked that hold data, and no others") {
   };
   CHECK(marks() == "---");
   CHECK(commit(1, made[1].id).ok());
-  CHECK(commit(2, made[1].id).ok());  // not the one that is there
+  CHECK(commit(2, made[1].id).ok());  // not the chunk at that index
   CHECK(commit(7, made[1].id).ok());
   CHECK(marks() == "-w-");
   mds.reopen();
   CHECK(marks() == "-w-");
-  // What comes in its place was not written.
+  // A chunk that replaces it is not marked as written.
   mds.removeChunks(f, 1, 1);
   mds.alloc(f, 0, 3);
   CHECK(marks() == "---");
@@ -140,7 +140,7 @@ TEST_CASE("commitWrite: a session that does not extend a file does not vouch for
   mds.commit(f, 1000, false, {.session = s});
   CHECK_FALSE(unclean(s));
   CHECK(unclean(t));
-  // It wrote inside: what `s` may have left behind the end is still there.
+  // `t` wrote within the file, so any data that `s` left past the end remains.
   mds.commit(f, 0, false, {.session = t});
   CHECK(unclean(t));
   CHECK_FALSE(unclean(s));

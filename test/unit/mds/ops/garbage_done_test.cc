@@ -28,7 +28,7 @@ TEST_CASE("garbageDone: the named positions leave the queue, once") {
   CHECK(mds->garbage(UINT64_MAX, 2)->empty());
   for (auto& g : left) CHECK(done({g.id}).ok());
   CHECK(mds.garbage().empty());
-  // What comes later is found, though the queue was empty; positions are not used again.
+  // Later entries are found although the queue was empty; positions are not reused.
   mds.alloc(f, 0, 1);
   mds.removeChunks(f, 0, 1);
   REQUIRE(mds.garbage().size() == 1);

@@ -73,7 +73,7 @@ TEST_CASE("groupReport: what does not count is skipped, and makes no epoch") {
             .ok());
   CHECK(g.mds.report({}).ok());
   CHECK(g.mds->map().epoch == epoch);
-  // What counts is done beside it, in one epoch for all groups.
+  // Valid reports are applied despite invalid ones, in one epoch for all groups.
   CHECK(g.mds.report({{g.at(0).osds[1]}, {OsdId(77)}, {g.at(1).osds[2], false, 1}}).ok());
   CHECK(g.mds->map().epoch.value == epoch.value + 1);
   CHECK(g.at(0).osds.size() == 2);

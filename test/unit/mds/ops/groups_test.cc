@@ -1,4 +1,4 @@
-// Who is in sync and who joins, as OSDs come and go (mds/ops/groups.h).
+// The in-sync and joining members of groups as OSDs come and go (mds/ops/groups.h).
 #include "mds/ops/groups.h"
 #include "common/cluster/mix64.h"
 #include "test/unit/mds/state/fixture.h"
@@ -50,7 +50,7 @@ TEST_CASE(
   CHECK(c.group().osds == c.first);
   CHECK(c.group().joining.empty());
   CHECK(c.group().epoch == c.mds->map().epoch);
-  // The others have moved back alike, or are as they were.
+  // The other groups have moved back too, or are unchanged.
   c.down(b);
   CHECK(c.group().osds == Osds{a, d});
 }
@@ -61,7 +61,7 @@ TEST_CASE("groups: the last ones in sync stay, up or down") {
   c.down(b);
   c.down(a);
   CHECK(c.group().osds == Osds{a});
-  c.up(b);  // it may lack what a acknowledged alone
+  c.up(b);  // it may lack writes that a acknowledged alone
   CHECK(c.group().osds == Osds{a});
   CHECK(c.group().joining == Osds{b});
   CHECK(c.group().complete.empty());
@@ -82,7 +82,7 @@ TEST_CASE("groups: two that left while nothing could be acknowledged take over f
     c.down(d);
     CHECK(c.group().osds == Osds{d});
     c.mds.reopen();
-    c.up(a);  // it may lack what b and d acknowledged
+    c.up(a);  // it may lack writes that b and d acknowledged
     CHECK(c.group().osds == Osds{d});
     CHECK(c.group().joining == Osds{a});
     c.up(b);
@@ -146,7 +146,7 @@ TEST_CASE("groups: with fewer failure domains than copies nobody in sync leaves"
   CHECK(c.mds.osdIn(c.first[1].value, false).ok());
   CHECK(c.group().osds == c.first);
   CHECK(c.group().joining.empty());
-  // Who is down and belongs to nothing does not come back by itself.
+  // An OSD that was down and belongs to no group does not rejoin by itself.
   c.down(c.first[1]);
   c.up(c.first[1]);
   CHECK(c.group().osds == Osds{c.first[0], c.first[2]});
@@ -177,7 +177,7 @@ TEST_CASE("groups: an OSD that was away for long is out until it is up again") {
   }
   CHECK(c.mds->map().osd(a)->in);
   CHECK_FALSE(c.mds->map().osd(a)->autoOut);
-  // What an administrator puts out stays out.
+  // An OSD that an administrator marks out stays out.
   c.down(a);
   lost(a);
   CHECK(c.mds.osdIn(a.value, false).ok());
@@ -201,13 +201,13 @@ TEST_CASE("groups: an OSD is concerned by those that it may have to go back to, 
   CHECK(c.mds.osdIn(gone.value, false).ok());
   CHECK(concerned(gone));
   CHECK(concerned(other));  // it joins
-  c.up(gone);               // what it held it has removed
+  c.up(gone);               // it has removed its old data
   CHECK_FALSE(concerned(gone));
 }
 
-// Random events, with a model of the data: who holds which writes. A group whose members are all up
-// and enough acknowledges writes that all of them hold; a primary that reports a failure
-// acknowledges what that member lacks.
+// Random events, with a model of which OSD holds which writes. A group with enough members, all up,
+// acknowledges writes that all of them hold. A primary that reports a failed member acknowledges a
+// write that this member lacks.
 TEST_CASE("groups: whatever happens, who is in sync holds every acknowledged write") {
   for (uint64_t seed = 1; seed <= 12; ++seed) {
     uint64_t random = seed;
@@ -219,7 +219,7 @@ TEST_CASE("groups: whatever happens, who is in sync holds every acknowledged wri
     auto f = mds.file("f");
     CHECK(mds.alloc(f, 0, 1).ok());
     const size_t pgs = mds->map().pool(PoolId(1))->pgs.size();
-    // Each write has a number; they are applied in order, so that the last one says it all.
+    // Writes are numbered and applied in order, so the last number describes an OSD's data.
     std::vector<uint64_t> acknowledged(pgs);
     std::vector<std::map<OsdId, uint64_t>> held(pgs);
     uint64_t writes = 0;
@@ -233,7 +233,7 @@ TEST_CASE("groups: whatever happens, who is in sync holds every acknowledged wri
       const Pool pool = *before.pool(PoolId(1));
       const PlacementGroup group = pool.pgs[pg];
       const bool serves = before.osd(group.osds[0])->up;
-      bool ofOne = true;  // an event of the OSD `it` alone
+      bool ofOne = true;  // the event concerns only the OSD `it`
       switch (below(9)) {
         case 0:
         case 1:
@@ -285,7 +285,7 @@ TEST_CASE("groups: whatever happens, who is in sync holds every acknowledged wri
         const PlacementGroup &a = pool.pgs[i], &b = after.pool(PoolId(1))->pgs[i];
         for (const auto* list : {&b.osds, &b.complete})
           for (OsdId id : *list) REQUIRE(held[i][id] >= acknowledged[i]);
-        // Who joins: whoever belongs there, in a pause no more than are missing.
+        // The OSDs of the target join; during a pause, only as many as are missing.
         Osds target = targets[i];
         if (after.rebalancePaused) {
           target = ops::pausedTarget(after, pool, target, b, mds.away(PgIndex(i)));
@@ -297,7 +297,7 @@ TEST_CASE("groups: whatever happens, who is in sync holds every acknowledged wri
         CHECK(b.joining == joins);
         const bool changed = a.osds != b.osds || a.joining != b.joining;
         if (changed) CHECK(b.epoch == after.epoch);
-        // Groups that have nothing to do with the OSD, and belong where they did, do not notice.
+        // Groups that do not involve the OSD and keep their target are unchanged.
         if (!ofOne || !changed || targets[i] != targetsBefore[i]) continue;
         Osds concerned = targetsBefore[i];
         for (const Osds& list : {targets[i], a.osds, a.joining, a.complete, awayBefore[i]})

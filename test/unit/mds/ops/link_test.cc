@@ -41,7 +41,7 @@ TEST_CASE("link: refusals") {
   CHECK(mds.link(f, g, "x").code() == Errc::kNotDirectory);
   CHECK(mds.link(f, kRootInode, "..").code() == Errc::kInvalid);
   CHECK(mds.link(InodeId(999), kRootInode, "x").code() == Errc::kStale);
-  // An unlinked file that somebody holds open stays without a name.
+  // An unlinked file that is still open cannot be linked again.
   CHECK(mds.unlink("g", {.openBy = {s}}).ok());
   CHECK(mds.link(g, kRootInode, "x").code() == Errc::kNotFound);
 }
@@ -61,11 +61,11 @@ TEST_CASE("link: a file that was made without a name gets one, once") {
   CHECK(mds->verify().empty());
   CHECK(mds.releaseOrphan(f, s).ok());
   CHECK(mds.exists(f));
-  // From here on it is a file like others.
+  // From here on it is an ordinary file.
   REQUIRE(mds.unlink("f", {.openBy = {s}}).ok());
   CHECK(mds.link(f, kRootInode, "g").code() == Errc::kNotFound);
 
-  // One that still has chunks of a truncation to free stays on that list.
+  // A file with truncated chunks still to be freed stays on the orphan list.
   const InodeId g = unnamed();
   for (uint32_t i = 0; i < 5; ++i) REQUIRE(mds.alloc(g, i * 1024, 1024, {.session = s}).ok());
   REQUIRE(mds.commit(g, 5120 * kChunkSize, false, {.session = s}).ok());

@@ -17,7 +17,7 @@ Answer find(Mds& mds, const ClusterMap& map) {
 }  // namespace
 
 TEST_CASE("mapFound: groups are as in the newest map, whatever the old copy said") {
-  Mds mds, copy;  // of one history so far
+  Mds mds, copy;  // with the same history so far
   for (Mds* m : {&mds, &copy}) {
     auto f = m->file("f");
     CHECK(m->alloc(f, 0, 1).ok());

@@ -67,7 +67,7 @@ TEST_CASE("osdRegister: groups are placed when there are enough OSDs, and kept w
   Mds mds(0, {}, 2);
   for (auto& g : groups(mds)) CHECK(g.osds.empty());
   mds.addOsd(1);
-  for (auto& g : groups(mds)) CHECK(g.osds.empty());  // nobody may write to half a group
+  for (auto& g : groups(mds)) CHECK(g.osds.empty());  // an incomplete group takes no writes
   mds.addOsd(2);
   auto placed = groups(mds);
   for (auto& g : placed) {
@@ -76,7 +76,7 @@ TEST_CASE("osdRegister: groups are placed when there are enough OSDs, and kept w
   }
   CHECK(mds->map().poolByName("default")->failureDomain == schema::FailureDomain::HOST);
   mds.alloc(mds.file("f"), 0, 1);
-  // From the first chunk on nobody in sync leaves for somebody who has nothing yet.
+  // Once a chunk exists, an empty OSD does not displace an in-sync member.
   mds.addOsd(3);
   for (size_t i = 0; i < placed.size(); ++i) CHECK(groups(mds)[i].osds == placed[i].osds);
   placed = groups(mds);
@@ -118,7 +118,7 @@ TEST_CASE("osdRegister: as long as nothing is stored, whoever comes gets a share
   mds.addOsd(5);
   CHECK(shares().size() == 5);
   for (const auto& [id, n] : shares()) CHECK(n * 5 * 2 > groups(mds).size() * 3);
-  // From the first chunk on it joins, and its share moves to it when it has what is there.
+  // Once a chunk exists, a new OSD first joins, and takes its share when it has the data.
   auto f = mds.file("f");
   mds.alloc(f, 0, 1);
   const auto before = groups(mds);
@@ -129,7 +129,7 @@ TEST_CASE("osdRegister: as long as nothing is stored, whoever comes gets a share
     CHECK(std::set(now.osds.begin(), now.osds.end()) ==
           std::set(before[i].osds.begin(), before[i].osds.end()));
     if (now.joining.empty()) {
-      // A few get another primary, so that there are equally many of each.
+      // A few groups change their primary, to balance primaries over the OSDs.
       reordered += now.osds != before[i].osds ? 1 : 0;
       CHECK((now.epoch == before[i].epoch) == (now.osds == before[i].osds));
       continue;

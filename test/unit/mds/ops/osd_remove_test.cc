@@ -45,7 +45,7 @@ TEST_CASE("osdRemove: one that is down and that others stand in for; its id is n
 TEST_CASE("osdRemove: never the last one in sync") {
   Removals c(3, 2);
   for (uint32_t id : {1, 2, 3}) CHECK(c.mds.osdState(id, false).ok());
-  // The one of a group that went down last is all it has.
+  // The member that went down last holds the group's only current copy.
   CHECK(c.remove(3) == Errc::kBusy);
   CHECK(c.remove(3, true) == Errc::kBusy);
   CHECK(c.remove(1) == Errc::kOk);
@@ -84,12 +84,12 @@ TEST_CASE("osdRemove: groups that lose all of their data begin anew, if that is 
     lost += onThose ? 1 : 0;
     CHECK(g.emptied == (onThose ? epoch : MapEpoch()));
     if (onThose) CHECK(g.epoch == epoch);
-    // Somebody serves it who never had its data, or who has all of it.
+    // The group's members either never had its data or have all of it.
     CHECK(std::ranges::all_of(g.osds, [](OsdId id) { return id.value > 2; }));
   }
   CHECK(lost > 0);
   CHECK(lost < before.size());
-  // With one OSD left for two copies they go on like others that have one.
+  // With one OSD left for two copies, these groups continue like any group with one copy.
   for (uint32_t id : {1, 3}) {
     CHECK(c.mds.osdState(id, false).ok());
     CHECK(c.remove(id, false, true) == Errc::kOk);
@@ -121,7 +121,7 @@ TEST_CASE("osdRemove: not what may be the last good copy of blocks that are dama
       damaged.setPg(pg);
     });
   };
-  // It left the group when it went down, and has on its disk what it held.
+  // The OSD left the group when it went down, but keeps the data on its disk.
   CHECK(c.mds.osdState(2, false).ok());
   CHECK(std::ranges::count(c.groups()[on(OsdId(2), true)].osds, OsdId(2)) == 0);
   auto refused = remove(on(OsdId(2), true), false);

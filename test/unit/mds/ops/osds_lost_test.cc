@@ -1,5 +1,5 @@
-// OSDs that were down for too long: what can be made elsewhere is, and nothing of the rest is
-// forgotten.
+// OSDs that were down for too long: data is rebuilt elsewhere if possible, and the MDS keeps track
+// of the rest.
 #include "common/cluster/health.h"
 #include "test/unit/mds/state/fixture.h"
 
@@ -31,7 +31,7 @@ struct Stored {
              })
               .ok());
   }
-  // All who join the pool are equal, until nobody does.
+  // Reports the pool's joining members as in sync, until none is left.
   void syncAll(const char* name) {
     while (true) {
       std::vector<Mds::Report> reports;
@@ -93,7 +93,7 @@ TEST_CASE(
     const auto placed = c.pool("ec").pgs;
     const std::vector<OsdId> both = {OsdId(1 + round % 7), OsdId(2 + round % 7)};
     c.lose({both[0].value, both[1].value});
-    // In every third group one of the new ones is done.
+    // In every third group one joining member catches up.
     for (uint32_t pg = 0; pg < placed.size(); pg += 3)
       if (const PlacementGroup& g = c.pool("ec").pgs[pg]; !g.joining.empty())
         CHECK(c.mds.report({{g.joining[0], true, pg, c.pool("ec").id}}).ok());
@@ -126,7 +126,7 @@ TEST_CASE(
     CHECK(c.counts(name).clean == placed.size());
     c.mds.reopen();
     CHECK(c.mds.osdState(4, true).ok());
-    // But for one or two of each of the others: shares are rounded.
+    // osd.4 regains its groups, except one or two per other OSD, because shares are rounded.
     size_t had = 0, again = 0, joins = 0;
     for (size_t pg = 0; pg < placed.size(); ++pg) {
       const PlacementGroup& g = c.pool(name).pgs[pg];

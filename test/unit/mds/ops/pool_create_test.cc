@@ -95,7 +95,7 @@ TEST_CASE("poolCreate: the smallest size of a group is more than half, or what w
     CHECK(minSize(static_cast<uint16_t>(copies), 0, 0, 0) == least);
   CHECK(minSize(0, 4, 2, 0) == 5);
   CHECK(minSize(0, 16, 4, 0) == 17);
-  CHECK(minSize(0, 2, 1, 0) == 2);  // of 3 the first failure would stop every write
+  CHECK(minSize(0, 2, 1, 0) == 2);  // with 3, the first failure would stop every write
   CHECK(minSize(0, 2, 1, 3) == 3);
   CHECK(minSize(3, 0, 0, 1) == 1);
   CHECK(minSize(3, 0, 0, 3) == 3);

@@ -61,7 +61,7 @@ TEST_CASE("poolSet: more copies join, fewer leave") {
   CHECK(c.pool().redundancy() == "3x");
   const auto before = c.pool().pgs;
   CHECK(c.replicas(1) == Errc::kOk);
-  size_t moving = 0;  // so that OSDs hold equally many of those that are left
+  size_t moving = 0;  // to balance the remaining copies over the OSDs
   for (size_t i = 0; i < before.size(); ++i) {
     const PlacementGroup& g = c.pool().pgs[i];
     for (OsdId id : g.osds) CHECK(std::ranges::count(before[i].osds, id) == 1);
@@ -75,8 +75,8 @@ TEST_CASE("poolSet: more copies join, fewer leave") {
 TEST_CASE("poolSet: nothing that takes writes is stopped, and nothing is promised in vain") {
   Changes c(4, 1);
   const auto epoch = c.mds->map().epoch;
-  CHECK(c.replicas(5) == Errc::kNoSpace);  // hosts
-  CHECK(c.replicas(3) == Errc::kInvalid);  // two of three, and there is one
+  CHECK(c.replicas(5) == Errc::kNoSpace);  // too few hosts
+  CHECK(c.replicas(3) == Errc::kInvalid);  // needs two copies in sync, has one
   CHECK(c.minSize(2) == Errc::kInvalid);
   CHECK(c.replicas(0) == Errc::kInvalid);
   CHECK(c.replicas(9) == Errc::kInvalid);
@@ -85,7 +85,7 @@ TEST_CASE("poolSet: nothing that takes writes is stopped, and nothing is promise
     p.setDeviceClass(schema::DeviceClass::HDD);
   }) == Errc::kNoSpace);
   CHECK(c.set([](auto p) { p.setName("other"); }) == Errc::kNotFound);
-  CHECK(c.replicas(1) == Errc::kOk);  // as it is
+  CHECK(c.replicas(1) == Errc::kOk);  // unchanged
   CHECK(c.mds->map().epoch == epoch);
   // In steps.
   CHECK(c.set([](auto p) {
@@ -162,7 +162,7 @@ TEST_CASE("poolRemove: only a pool that nothing uses") {
   CHECK(remove("second") == Errc::kBusy);
   CHECK(mds.remove(d, "f", false).ok());
   mds.reopen();
-  CHECK(remove("second") == Errc::kBusy);  // what was deleted lies there still
+  CHECK(remove("second") == Errc::kBusy);  // it still holds deleted chunks
   while (!mds.orphans().empty()) CHECK(mds.purge(mds.orphans()[0].ino).ok());
   CHECK(remove("second") == Errc::kBusy);
   const auto garbage = mds.garbage();
@@ -209,7 +209,7 @@ TEST_CASE("poolSet: of an erasure code the smallest size and the class change, t
   CHECK(minSize(4) == Errc::kOk);
   CHECK(minSize(2) == Errc::kOk);
   CHECK(c.mds.osdState(1, false).ok());
-  CHECK(minSize(4) == Errc::kInvalid);  // three have it
+  CHECK(minSize(4) == Errc::kInvalid);  // only three are in sync
   CHECK(minSize(3) == Errc::kOk);
   CHECK(c.mds.osdState(1, true).ok());
 

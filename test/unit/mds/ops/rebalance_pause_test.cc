@@ -1,4 +1,4 @@
-// While rebalancing is paused nothing moves, and what is missing is made (mds/ops/groups.h).
+// While rebalancing is paused no data moves, but missing copies are rebuilt (mds/ops/groups.h).
 #include <set>
 
 #include "common/cluster/health.h"
@@ -29,7 +29,7 @@ struct Stored {
     for (const auto& g : pool().pgs) n += g.joining.size();
     return n;
   }
-  // All who join are equal, until nobody joins.
+  // Reports the joining members as in sync, until none is left.
   void syncAll() {
     while (joining() > 0) {
       std::vector<Mds::Report> reports;
@@ -95,7 +95,7 @@ TEST_CASE("rebalancePause: who was on the way is let go, and comes again") {
   CHECK(c.joining() == 0);
   for (size_t i = 0; i < before.size(); ++i) {
     CHECK(c.pool().pgs[i].osds == before[i].osds);
-    // Whoever sent it something under the old lists must learn of the new ones.
+    // The epoch changes, so that senders that used the old lists learn the new ones.
     const bool moved = !before[i].joining.empty();
     CHECK((c.pool().pgs[i].epoch == c.mds->map().epoch) == moved);
   }
@@ -169,7 +169,7 @@ TEST_CASE("rebalancePause: who makes a group whole is in a failure domain that h
       mds.createPool("p", 3, [](auto p) { p.setFailureDomain(schema::FailureDomain::HOST); }).ok());
   auto pool = [&]() -> const Pool& { return *mds->map().poolByName("p"); };
   CHECK(mds.pause(true).ok());
-  // Everything belongs elsewhere now, as far as it can.
+  // Move as many targets as possible to other OSDs.
   for (uint32_t id : {1, 2, 3}) CHECK(mds.osdIn(id, false).ok());
   for (const auto& g : pool().pgs) CHECK(g.joining.empty());
   CHECK(mds.osdState(1, false).ok());

@@ -51,7 +51,7 @@ TEST_CASE("remove: an open file lives on without a name until its last holder le
   REQUIRE(orphans.size() == 1);
   CHECK(orphans[0].ino == f);
   CHECK(orphans[0].holders == std::vector{SessionId(s), SessionId(t)});
-  // It still is a file: written, truncated, looked at.
+  // The file can still be written, truncated and inspected.
   CHECK(mds.alloc(f, 3, 1).ok());
   CHECK(mds.commit(f, 4 * kChunkSize).ok());
   CHECK(mds.setattr(f, [](auto a) { a.setSetMode(true); }).ok());
@@ -92,7 +92,7 @@ TEST_CASE("remove: a large file is freed in steps") {
   REQUIRE(mds.orphans().size() == 1);
   CHECK(mds.orphans()[0].holders.empty());
   CHECK(mds.garbage().empty());
-  // Nobody can reach it any more.
+  // The file is unreachable.
   CHECK(mds.alloc(f, 500, 1).code() == Errc::kStale);
   CHECK(mds.truncate(f, 0).code() == Errc::kStale);
   CHECK(mds.purge(f, 64).ok());

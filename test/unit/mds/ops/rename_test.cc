@@ -87,7 +87,7 @@ TEST_CASE("rename: a directory is refused a place that is too deep, and the serv
   Mds mds;
   auto moved = mds.dir("moved");
   mds.file("file");
-  // One in the other, as one group for speed. Inodes are numbered in order.
+  // Create nested directories, in one command group for speed. Inodes are numbered in order.
   std::vector<InodeId> nested{mds.dir("d")};
   std::vector<Command> group;
   std::vector<schema::Command::Reader> readers;

@@ -23,7 +23,7 @@ TEST_CASE("sessionEnd: it holds nothing any longer and may do nothing any longer
   CHECK(mds.make(kRootInode, "y", S_IFREG, {}, {.session = s, .seq = 2}).code() ==
         Errc::kSessionExpired);
   CHECK(mds.make(kRootInode, "y", S_IFREG, {}, {.session = s}).code() == Errc::kSessionExpired);
-  // Its remembered answers went with it.
+  // The session's stored replies were removed with it.
   CHECK(mds.records().find("\nR") == std::string::npos);
   CHECK(mds.endSession(s).ok());
 }

@@ -68,7 +68,7 @@ TEST_CASE("setattr: chown drops setuid and setgid when asked to") {
     return mds.inode(f).mode & 07777;
   };
   CHECK(suid(S_IFREG, 06755) == 0755);
-  CHECK(suid(S_IFREG, 06745) == 02745);  // setgid without group execution is locking, not power
+  CHECK(suid(S_IFREG, 06745) == 02745);  // setgid without group execute only marks locking
   CHECK(suid(S_IFDIR, 06755) == 06755);
 }
 
@@ -260,7 +260,7 @@ TEST_CASE("truncate of a huge file: a file that is then removed is freed whole")
   CHECK(mds.unlink("f").ok());
   CHECK(mds.unlink("g", {.openBy = {s}}).ok());
   CHECK(mds.orphans().size() == 2);
-  CHECK(mds.purge(g).ok());  // some of what was cut off
+  CHECK(mds.purge(g).ok());  // some of the truncated chunks
   CHECK(mds.alloc(g, 5000, 1).ok());
   CHECK(mds.endSession(s).ok());
   while (mds.exists(f)) REQUIRE(mds.purge(f, 4096).ok());

@@ -1,4 +1,4 @@
-// Who holds which shard of an erasure-coded group, and who is in sync (mds/ops/groups.h).
+// Shard assignment and in-sync members of erasure-coded groups (mds/ops/groups.h).
 #include "common/cluster/health.h"
 #include "common/cluster/mix64.h"
 #include "mds/ops/groups.h"
@@ -15,8 +15,8 @@ using Shards = std::map<OsdId, uint8_t>;
 
 constexpr PoolId kPool{2};
 
-// A cluster in which something is stored, with a pool on the OSDs 2 to `osds` + 1. The pool
-// "default" lies on the first OSD, so that it is in nobody's way.
+// Sets up a cluster with stored data and a pool on the OSDs 2 to `osds` + 1. The pool "default"
+// uses the first OSD, so that it does not interfere.
 void setUp(Mds& mds, uint32_t osds, uint16_t data, uint16_t parity, uint32_t groups,
            uint16_t minSize = 0) {
   mds.addOsd(1, [](auto o) { o.setDeviceClass(schema::DeviceClass::HDD); });
@@ -151,7 +151,7 @@ TEST_CASE("shards: copies of one shard are not counted twice") {
   const OsdId b = c.first[1];
   c.out(b);
   const OsdId other = c.group().joining[0];
-  // The move of shard 1 is done in all but a member of the target that is away.
+  // The move of shard 1 completes while another member of the target is away.
   c.down(c.first[2]);
   c.synced(other);
   CHECK(c.group().osds.size() == 4);
@@ -232,14 +232,14 @@ TEST_CASE("shards: what left while nothing could be acknowledged returns when to
   c.down(f[3]);
   CHECK(c.group().osds == Osds{f[0], f[1], f[2]});
   CHECK(c.group().complete == Osds{f[4], f[3]});
-  c.up(f[5]);  // it may lack what the others acknowledged
+  c.up(f[5]);  // it may lack acknowledged writes
   CHECK(c.group().osds == Osds{f[0], f[1], f[2]});
   CHECK(c.group().joining == Osds{f[5]});
   SUBCASE("one by one") {
     c.up(f[4]);
     CHECK(c.group().osds == Osds{f[0], f[1], f[2], f[4]});
     CHECK(c.group().inSync() == 4);
-    c.up(f[3]);  // the group is read again: it may have gone on
+    c.up(f[3]);  // the group is readable again and may have changed
     CHECK(c.group().osds == Osds{f[0], f[1], f[2], f[4]});
     CHECK(c.group().joining == Osds{f[3], f[5]});
     c.synced(f[3]);
@@ -301,7 +301,7 @@ TEST_CASE("shards: an OSD is not removed if too few shards would be left") {
   const auto& f = c.first;
   SUBCASE("all went one after another") {
     for (int i : {3, 2, 1, 0}) c.down(f[i]);
-    // f[3] may lack what the three acknowledged.
+    // f[3] may lack writes that the three acknowledged.
     CHECK(c.group().osds == Osds{f[0]});
     CHECK(c.group().complete == Osds{f[2], f[1]});
     CHECK(c.remove(f[0], false) == Errc::kBusy);
@@ -328,7 +328,7 @@ TEST_CASE("shards: an OSD is not removed if too few shards would be left") {
   }
 }
 
-// Random events, with a model of the data: which shard of which writes who holds.
+// Random events, with a model of which OSD holds which shard of which writes.
 TEST_CASE("shards: whatever happens, who is in sync holds its shard of all that was acknowledged") {
   struct Held {
     uint8_t shard = 0;
@@ -365,7 +365,7 @@ TEST_CASE("shards: whatever happens, who is in sync holds its shard of all that 
       const PlacementGroup& group = pool.pgs[pg];
       const bool serves = before.osd(group.osds[0])->up && group.inSync() >= pool.needed();
       OsdId it = all[below(all.size())];
-      bool ofOne = true;     // an event of the OSD `it` alone
+      bool ofOne = true;     // the event concerns only the OSD `it`
       bool shrinks = false;  // fewer shards may be in sync after it
       switch (below(17)) {
         case 0:
@@ -473,7 +473,7 @@ TEST_CASE("shards: whatever happens, who is in sync holds its shard of all that 
         }
         if (!shrinks && before.osd(a.osds[0])->up) CHECK(b.inSync() >= a.inSync());
 
-        // The shards of the target differ, and everybody keeps what it has.
+        // The OSDs of the target have distinct shards, and each keeps its shard.
         std::set<uint8_t> ofTarget;
         for (OsdId id : target) {
           REQUIRE(b.shards.contains(id));
@@ -486,14 +486,14 @@ TEST_CASE("shards: whatever happens, who is in sync holds its shard of all that 
           if (!b.shards.contains(id) || b.shardOf(id) == shard) continue;
           CHECK(target != was);
           CHECK_FALSE(in(b.osds, id));
-          // Another one of the target has it now, and is in sync if this one was.
+          // Another OSD of the target has the shard, and is in sync if this one was.
           CHECK(std::ranges::any_of(target, [&, shard = shard](OsdId other) {
             return other != id && b.shardOf(other) == shard &&
                    (in(b.osds, other) || !in(a.osds, id));
           }));
         }
 
-        // Who joins: whoever belongs there.
+        // The OSDs of the target that are up and not in sync must be joining.
         std::set<OsdId> joins;
         for (OsdId id : target)
           if (after.osd(id)->up && !in(b.osds, id)) joins.insert(id);
@@ -504,7 +504,7 @@ TEST_CASE("shards: whatever happens, who is in sync holds its shard of all that 
         for (const auto* list : {&b.osds, &b.joining})
           for (OsdId id : *list) changed = changed || a.shardOf(id) != b.shardOf(id);
         if (changed) CHECK(b.epoch == after.epoch);
-        // Groups that have nothing to do with the OSD, and belong where they did, do not notice.
+        // Groups that do not involve the OSD and keep their target are unchanged.
         if (!ofOne || !changed || targets[i] != targetsBefore[i]) continue;
         Osds concerned = was;
         for (const Osds& list : {target, a.osds, a.joining, a.complete})

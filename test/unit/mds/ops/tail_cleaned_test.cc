@@ -34,7 +34,7 @@ TEST_CASE("tailCleaned: what an expired writer may have left is the next one's t
   CHECK(mds.inode(f).tailUncleanFor(SessionId(t)));
   CHECK(mds.tailCleaned(f, 1000, {.session = t}).ok());
   CHECK_FALSE(mds.inode(f).tailUncleanFor(SessionId(t)));
-  CHECK(mds.inode(f).chunkCount == 1);  // what was behind the end went with it
+  CHECK(mds.inode(f).chunkCount == 1);  // the chunks past the end were removed
   CHECK(mds.inode(f).writer == SessionId(t));
   CHECK(mds.inode(f).ctimeNs == before.ctimeNs);
   CHECK(mds.inode(f).dataVersion == before.dataVersion);

@@ -18,7 +18,7 @@ TEST_CASE("tailDoubted: everybody has to clean the tail, once, also who wrote it
     });
   };
   const auto before = mds.inode(f);
-  CHECK(doubt(999).ok());  // it has another length
+  CHECK(doubt(999).ok());  // the file has another size
   CHECK_FALSE(unclean(s));
   CHECK(doubt(1000).ok());
   CHECK(unclean(s));
@@ -28,5 +28,5 @@ TEST_CASE("tailDoubted: everybody has to clean the tail, once, also who wrote it
   CHECK(mds.inode(f).changeVersion > before.changeVersion);
   CHECK(mds.tailCleaned(f, 1000, {.session = s}).ok());
   CHECK_FALSE(unclean(s));
-  CHECK(mds.inode(f).chunkCount == 1);  // what was behind the end went with it
+  CHECK(mds.inode(f).chunkCount == 1);  // the chunks past the end were removed
 }

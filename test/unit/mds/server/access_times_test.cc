@@ -1,5 +1,5 @@
-// Times of last access, seen from several sessions: what becomes a command, who is told, and that
-// nobody has to give anything back.
+// Access times with several sessions: which updates become commands, which sessions are notified,
+// and that no lease is recalled.
 #include <sys/stat.h>
 
 #include "mds/server/admission.h"
@@ -21,7 +21,7 @@ struct World {
   int64_t now() { return a.env.reactor.wallNow(); }
   int64_t atime(InodeId ino) { return rig.state().inode(ino)->atimeNs; }
   uint64_t commands() { return rig.state().applied().value; }
-  // Those that the answer says have another time.
+  // The inodes for which the reply reports a different access time.
   static Inodes different(const Got& got) {
     Inodes out;
     for (uint64_t ino : got.reply().getAccessed()) out.emplace_back(ino);
@@ -74,7 +74,7 @@ TEST_CASE("whoever writes the file keeps the write lease, and nobody waits for i
   w.settle();
   CHECK(w.b.recalls.empty());
   CHECK(w.b.readByOthers == Inodes{w.file});
-  // What the writer commits says what has become of it.
+  // The reply to the writer's commit carries the new access time.
   auto got = w.b.mutate(changes::commit(w.file, 10));
   CHECK(got.reply().getAttr().getAtimeNs() == at);
 }

@@ -1,4 +1,4 @@
-// What peers may ask, and what happens with messages that no correct peer sends.
+// The requests allowed for each kind of peer, and the handling of invalid messages.
 #include "test/unit/mds/server/fixture.h"
 
 using namespace cairn;
@@ -83,7 +83,7 @@ TEST_CASE("each role asks only for what is its own") {
   CHECK(c.call(outState).code() == Errc::kPermission);
   CHECK(admin.call(outState).code() == Errc::kOk);
   CHECK_FALSE(rig.state().map().osd(OsdId{1})->in);
-  // The rest of what administrators decide.
+  // The other administrative commands.
   const std::vector<Peer::Fill> decisions = {
       [](auto r) { r.initMutate().initOsdRemove().setId(77); },
       [](auto r) { r.initMutate().initPoolSet().setName("none"); },
@@ -100,7 +100,7 @@ TEST_CASE("each role asks only for what is its own") {
   CHECK_FALSE(rig.state().map().rebalancePaused);
   CHECK(admin.call(pause).code() == Errc::kOk);
   CHECK(rig.state().map().rebalancePaused);
-  // What is removed as leaked the server decides, having looked.
+  // The server itself checks which chunks are leaked before it removes them.
   auto remove = [](auto r) { r.initRemoveLeaked(1)[0].setChunk(1); };
   CHECK(c.call(remove).code() == Errc::kPermission);
   CHECK(osd.call(remove).code() == Errc::kPermission);
@@ -127,7 +127,7 @@ TEST_CASE("pools are refused before the map outgrows a message") {
   }
   CHECK(last == Errc::kNoSpace);
   CHECK(made >= 3);
-  // Full lists take most: the map still reaches everyone.
+  // The map is largest with full member lists; it must still reach every peer.
   for (uint32_t i = 1; i <= 8; ++i) {
     FakeOsd osd(rig.world, i, "osd" + std::to_string(i));
     REQUIRE(osd.enroll().code() == Errc::kOk);
@@ -143,7 +143,7 @@ TEST_CASE("pools are refused before the map outgrows a message") {
              p.setPgCount(groups);
            }).code() == Errc::kOk)
       ++made;
-  // Who is in the map already needs no more room there.
+  // An OSD that is already in the map needs no more space in it.
   CHECK(late.enroll().code() == Errc::kNoSpace);
   ++first.incarnation;
   CHECK(first.enroll().code() == Errc::kOk);
@@ -221,8 +221,8 @@ TEST_CASE("garbage never hurts: random bytes on the port, and random bytes in a 
     for (char& b : bytes) b = static_cast<char>(random.next());
     CHECK(rig.world.await(stranger, sendRaw(env, bytes), 60s));
   }
-  // Right in its frame, wrong inside: words of a valid request are overwritten. The peer speaks
-  // with a session and in each role.
+  // Valid frames with corrupt contents: words of a valid request are overwritten. The peer has a
+  // session and uses each role.
   size_t answered = 0;
   for (int i = 0; i < 1500; ++i) {
     const Role role = std::array{Role::CLIENT, Role::OSD, Role::ADMIN}[random.below(3)];
@@ -275,12 +275,12 @@ TEST_CASE("garbage never hurts: random bytes on the port, and random bytes in a 
   }
   CHECK(answered == 1500);
   CHECK_FALSE(rig.mds->failed().isSet());
-  // The peer was free to end the session that it used, so another looks.
+  // The peer may have ended its session, so check with another client.
   Client other(rig.world, "other");
   REQUIRE(other.openSession().code() == Errc::kOk);
   CHECK(other.lookup(kRootInode, "d").code() == Errc::kOk);
   CHECK(rig.state().verify().empty());
-  // And the log is none the worse.
+  // The log still replays.
   rig.restartMds(sim::Crash::kProcess);
   CHECK(other.lookup(kRootInode, "d").code() == Errc::kOk);
 }

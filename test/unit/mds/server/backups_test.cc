@@ -60,7 +60,7 @@ TEST_CASE("backups: a dump comes in parts, and what damage it meets the status n
   client.openSession();
   for (int i = 0; i < 300; ++i)
     REQUIRE(client.makeDirectory(kRootInode, "directory " + std::to_string(i)).code() == Errc::kOk);
-  rig.restartMds(sim::Crash::kProcess);  // what was in the database's log is in a table then
+  rig.restartMds(sim::Crash::kProcess);  // moves the database's log into a table
 
   Peer admin(rig.world, "admin", {schema::Hello::Role::ADMIN, {}, 0});
   auto problems = [&] {

@@ -24,7 +24,7 @@ struct OneInode {
     claims.add(e);
     return e;
   }
-  // How many were admitted by it.
+  // Returns the number of claims that the removal admitted.
   int remove(Claims::Entry& e) {
     int admitted = 0;
     claims.remove(e, [&](Claims::Entry& next) {
@@ -49,13 +49,13 @@ TEST_CASE("changes go side by side, whoever acquires goes alone, and nobody over
   CHECK(first.admitted);
   CHECK(second.admitted);
   CHECK_FALSE(acquire.admitted);
-  CHECK_FALSE(late.admitted);  // it would go with those that run, and keep `acquire` waiting
+  CHECK_FALSE(late.admitted);  // compatible with running claims, but would delay `acquire`
   CHECK(q.claims.foreign(kFile, kA));
   CHECK(q.remove(first) == 0);
   CHECK(q.remove(second) == 1);
   CHECK(acquire.admitted);
   auto& own = q.add(kC, kChange);
-  CHECK(own.admitted);  // with what runs, and nobody is kept waiting by it
+  CHECK(own.admitted);  // compatible with running claims, and delays no other
   CHECK(q.remove(acquire) == 1);
   CHECK(late.admitted);
   q.remove(late);

@@ -193,7 +193,7 @@ Got Client::mutate(const Change& fill, uint64_t seq) {
   });
 }
 
-// Questions say that every change was answered.
+// A query acknowledges the replies to all earlier mutations.
 Got Client::ask(const Fill& fill) {
   return call([&](auto r) {
     r.setSession(session);

@@ -22,7 +22,7 @@ namespace cairn::mds::test {
 inline constexpr Uuid kCluster{0xc1, 0x05};
 inline constexpr uint16_t kPort = 7700;
 
-// One answer and its error, whichever there is.
+// A reply or an error.
 struct Got {
   Result<InMessage> result;
   [[nodiscard]] Errc code() const { return result ? Errc::kOk : result.error().code; }
@@ -42,7 +42,7 @@ class Peer {
 
   using Fill = std::function<void(schema::MdsRequest::Builder)>;
   Got call(const Fill& fill, Duration timeout = 5s);
-  // Starts it and returns; the answer comes to `slot` some time later.
+  // Sends a request without waiting. The reply is stored in `slot` when it arrives.
   void start(const Fill& fill, std::shared_ptr<std::optional<Got>> slot, Duration timeout = 5s);
 
   sim::SimWorld& world;
@@ -56,7 +56,7 @@ class Peer {
   virtual void onLockGranted(schema::LockGrant::Reader) {}
   virtual void onLockProbe(schema::LockProbe::Reader) {}
   virtual void onAccessed(capnp::List<uint64_t>::Reader) {}
-  // Before the answer goes to whoever asked.
+  // Called before the reply is passed to the caller.
   virtual void onAnswer(schema::MdsRequest::Reader, const Got&) {}
   virtual Task<Result<void>> onConnect(RpcClient&) { co_return Result<void>{}; }
 
@@ -66,7 +66,7 @@ class Peer {
                           std::shared_ptr<std::optional<Got>> slot);
 };
 
-// What a mutation is to be.
+// Fills in a mutation.
 using Change = std::function<void(schema::Mutation::Builder)>;
 namespace changes {
 Change create(InodeId parent, std::string name);  // and open
@@ -91,10 +91,10 @@ class Client : public Peer {
 
   Got openSession();
   using Slot = std::shared_ptr<std::optional<Got>>;
-  // The next change, or, with `seq`, one that was sent before.
+  // Sends the next mutation or, with `seq`, retries an earlier one.
   Got mutate(const Change& fill, uint64_t seq = 0);
   Got ask(const Fill& fill);
-  // The same, started; the slot says when it is answered.
+  // Asynchronous forms; the slot is set when the reply arrives.
   Slot startMutate(const Change& fill);
   Slot startAsk(const Fill& fill);
 
@@ -113,7 +113,7 @@ class Client : public Peer {
   uint64_t nextSeq = 1;
 };
 
-// Registers, sends heartbeats, takes the maps that answer them, and removes chunks.
+// Registers, sends heartbeats, adopts the maps in their replies, and removes chunks.
 class FakeOsd : public Peer, public RpcHandler {
  public:
   FakeOsd(sim::SimWorld& world, uint32_t number, std::string host);
@@ -121,7 +121,7 @@ class FakeOsd : public Peer, public RpcHandler {
 
   Got enroll();
   Got beat();
-  // What the primary of a group says of a member.
+  // A primary's report about a member of its group.
   struct Report {
     uint32_t pg = 0;
     OsdId member;
@@ -140,13 +140,13 @@ class FakeOsd : public Peer, public RpcHandler {
   uint32_t number;
   OsdId id;
   uint64_t incarnation = 1;
-  MapEpoch mapEpoch;  // that it has
-  MapEpoch adopted;   // as it was told last
+  MapEpoch mapEpoch;  // of the map that it holds
+  MapEpoch adopted;   // from the latest reply
   bool takesMaps = true;
   uint64_t bytesUsed = 1 * kGiB, bytesTotal = 100 * kGiB;
   bool nearlyFull = false;
-  std::string unfit;      // why its disk is
-  bool unleased = false;  // it was told to rest
+  std::string unfit;      // the reason why its disk is unfit
+  bool unleased = false;  // the MDS withheld its lease, so that it rests
   uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0;
   std::multiset<uint64_t> removed;
   size_t requests = 0;
@@ -166,7 +166,7 @@ class Rig {
 
   // The MDS's process.
   void startMds();
-  void stopMds();                 // in order
+  void stopMds();                 // clean shutdown
   void crashMds(sim::Crash how);  // and clean up
   void restartMds(sim::Crash how) {
     crashMds(how);
@@ -181,7 +181,7 @@ class Rig {
   StateMachine& state() { return mds->state(); }
   const PlacementGroup& group(uint32_t pg = 0) { return state().map().pool(PoolId{1})->pgs[pg]; }
   FakeOsd& osd(OsdId id) { return *osds.at(id.value - 1); }
-  // The primaries of the first pool report everybody who joins as equal.
+  // The primaries of the first pool report all joining members as in sync.
   void syncAll();
 
   sim::SimWorld world;

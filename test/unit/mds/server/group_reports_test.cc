@@ -1,4 +1,4 @@
-// Whom the leader believes when a primary speaks of its group (mds/server/group_reports.h).
+// Which group reports of primaries the leader accepts (mds/server/group_reports.h).
 #include "test/unit/mds/server/fixture.h"
 
 using namespace cairn;
@@ -50,16 +50,16 @@ TEST_CASE("only the primary is believed, and only of the epoch that it has") {
   const MapEpoch epoch = w.map().epoch;
   CHECK(w.say(b, {{0, c}}) == Errc::kOk);
   CHECK(w.say(b, {{0, a}}) == Errc::kOk);
-  CHECK(w.say(a, {{0, a}}) == Errc::kOk);  // it may not go by itself
+  CHECK(w.say(a, {{0, a}}) == Errc::kOk);  // a primary cannot remove itself
   CHECK(w.say(a, {{0, b, false, w.rig.group().epoch.value + 1}}) == Errc::kOk);
   CHECK(w.map().epoch == epoch);
-  // What it said under the old epoch comes too late.
+  // A report with the old epoch is ignored.
   const ClusterMap old = w.map();
   CHECK(w.say(a, {{0, c}}) == Errc::kOk);
   const ClusterMap now = w.map();
   CHECK(w.rig.osd(a).report(old, {{0, b}}).code() == Errc::kOk);
   CHECK(w.map().epoch == now.epoch);
-  // Neither clients nor administrators nor who never registered.
+  // Clients, administrators and unregistered OSDs may not report.
   auto fill = [&](auto r) { r.initMutate().initGroupReport(1)[0].setMember(b.value); };
   Client client(w.rig.world, "other");
   Peer admin(w.rig.world, "admin", {Role::ADMIN, {}, 0});
@@ -84,7 +84,7 @@ TEST_CASE("a primary that reaches neither of two that live is taken out") {
   const OsdId a = w.first[0], b = w.first[1], c = w.first[2];
   SUBCASE("told at once") {
     CHECK(w.say(a, {{0, b}, {0, c}}) == Errc::kOk);
-    // Not before all have been heard: it is what two dead machines look like.
+    // The MDS first waits to hear from all members: two dead machines would cause the same report.
     CHECK(w.rig.group().osds == w.first);
     CHECK(w.rig.until([&] { return w.rig.group().osds == Osds{b, c}; }, 2s));
     CHECK(w.rig.group().joining == Osds{a});
@@ -113,7 +113,7 @@ TEST_CASE("two that died together leave the primary; it is not taken for the one
     World w;
     const OsdId a = w.first[0], b = w.first[1], c = w.first[2];
     w.rig.world.run(after);
-    // Heard a moment ago, and dead.
+    // Both members die just after a heartbeat.
     w.rig.osd(b).stopBeating();
     w.rig.osd(c).stopBeating();
     CHECK(w.say(a, {{0, b}, {0, c}}) == Errc::kOk);
@@ -139,7 +139,7 @@ TEST_CASE("of two that do not reach each other the primary stays") {
   w.rig.osd(c).stopBeating();
   REQUIRE(w.rig.until([&] { return !w.isUp(c); }, 5s));
   REQUIRE(w.rig.group().osds == Osds{a, b});
-  w.rig.world.run(11s);  // what was said before counts no longer
+  w.rig.world.run(11s);  // the earlier report expires
   CHECK(w.say(a, {{0, b}}) == Errc::kOk);
   CHECK(w.rig.group().osds == Osds{a, b});
   CHECK(w.rig.until([&] { return w.rig.group().osds == Osds{a}; }, 2s));
@@ -201,7 +201,7 @@ TEST_CASE("of a code nobody is taken out without whom nothing could be read") {
   CHECK(group().osds == Osds{a, c});
   CHECK(group().shards == first.shards);
   CHECK(say(c) == Errc::kOk);
-  w.rig.world.run(3s);  // a hearing, in which all are heard
+  w.rig.world.run(3s);  // the MDS hears from all members
   CHECK(group().osds == Osds{a, c});
 }
 

@@ -1,4 +1,4 @@
-// Leaked chunks leave the OSDs, and nothing else does.
+// The OSDs remove leaked chunks, and no others.
 #include "test/unit/mds/server/fixture.h"
 
 using namespace cairn;

@@ -119,7 +119,7 @@ void LeaseClient::onAnswer(schema::MdsRequest::Reader request, const Got& got) {
   }
 }
 
-// A push is told before the replies that came with it are: it waits its turn.
+// A push is delivered before the replies that arrived with it, so defer its handling.
 void LeaseClient::onRecall(schema::Recall::Reader recall) {
   node.spawn(answer({InodeId{recall.getIno()}, recall.getSerial(), recall.getToRead()}));
 }

@@ -1,5 +1,5 @@
-// A mount that takes leases and keeps the contract (common/schema/LEASES.md): it notes what replies
-// grant, answers recalls, reclaims over every new connection, and sends keepalives.
+// A mount that follows the lease protocol (common/schema/LEASES.md). It records granted leases,
+// answers recalls, reclaims on every new connection, and sends keepalives.
 #pragma once
 
 #include "test/unit/mds/server/fixture.h"
@@ -12,15 +12,15 @@ class LeaseClient : public Client {
   ~LeaseClient() override;
 
   Got openSession();
-  bool snapshots = true;  // it says that it knows them
-  // From now on nothing is heard of it: no keepalives, no answers, no new connection.
+  bool snapshots = true;  // announces support for snapshots
+  // Goes silent: sends no keepalives or replies, and does not reconnect.
   void die();
 
   Got lease(InodeId ino, bool write);
   Slot startLease(InodeId ino, bool write);
   Got openFor(InodeId ino, bool write);
   Got readdirPlus(InodeId dir);
-  // Gives back what it holds, under the largest serial it has seen.
+  // Returns the lease, with the largest serial seen.
   Got giveBack(InodeId ino, bool keepRead = false);
   Got giveBackAs(InodeId ino, uint64_t serial, bool keepRead = false);
 
@@ -30,13 +30,13 @@ class LeaseClient : public Client {
     bool toRead;
   };
   std::vector<Recalled> recalls;
-  // While it is unset, recalls are noted and not answered.
+  // If false, recalls are recorded but not answered.
   bool answers = true;
-  // What it believes to hold, under which serial.
+  // The client's view of a lease, with its serial.
   struct Held {
     LeaseMode mode = LeaseMode::kNone;
     uint64_t serial = 0;
-    // Attr.changeVersion, once it was told under this lease.
+    // Attr.changeVersion, once received under this lease.
     std::optional<uint64_t> version;
     // Directories: names that were looked up; zero: not there.
     std::map<std::string, InodeId> names;
@@ -48,13 +48,13 @@ class LeaseClient : public Client {
   }
   std::set<InodeId> opens;  // for the reclaim
   uint64_t barrier = 0;     // the largest seen
-  TimePoint renewedAt;      // the last keepalive that was answered was sent then
+  TimePoint renewedAt;      // send time of the last acknowledged keepalive
   size_t reclaims = 0;
   uint64_t lastSerial = 0;  // the greatest that was seen
-  std::vector<InodeId> readByOthers;  // as it was told
+  std::vector<InodeId> readByOthers;  // as pushed by the MDS
 
  protected:
-  // While something uses a lease it is not given back.
+  // Adjusts the use count. A lease in use is not returned.
   void uses(InodeId ino, int more) { uses_[ino] += more; }
   void onRecall(schema::Recall::Reader recall) override;
   void onAccessed(capnp::List<uint64_t>::Reader inodes) override {

@@ -30,7 +30,7 @@ TEST_CASE("what a session does not list when it comes back it has given up") {
   CHECK(w.b.getattr(kRootInode).code() == Errc::kOk);
   CHECK(w.held(w.b, w.file) == kNone);
   CHECK(w.held(w.b, w.dir) == kRead);
-  // Returns of before are not of the lease as it was reclaimed.
+  // A return with an older serial does not affect the reclaimed lease.
   CHECK(w.b.giveBackAs(w.dir, w.b.held[w.dir].serial - 1).code() == Errc::kOk);
   CHECK(w.held(w.b, w.dir) == kRead);
   CHECK(w.b.giveBackAs(w.dir, w.b.held[w.dir].serial).code() == Errc::kOk);
@@ -39,7 +39,7 @@ TEST_CASE("what a session does not list when it comes back it has given up") {
 
 TEST_CASE("requests that wait do not keep their client from coming back") {
   World w;
-  // Each waits for what the other holds, and neither is heard but over a new connection.
+  // Each client waits for the other's lease, and responds only on a new connection.
   REQUIRE(w.a.lease(w.file, true).code() == Errc::kOk);
   REQUIRE(w.b.lease(w.dir, false).code() == Errc::kOk);
   w.a.answers = w.b.answers = false;
@@ -68,7 +68,7 @@ TEST_CASE("a holder that is dead is expired and fenced, and others go on") {
   CHECK(w.a.barrier == 0);
   const MapEpoch before = w.rig.state().map().epoch;
   w.b.die();
-  // Nobody wants what it holds: it has the usual time.
+  // No other client wants its leases, so the usual timeout applies.
   w.rig.world.run(4s);
   CHECK(w.held(w.b, w.file) == kWrite);
   const TimePoint from = w.rig.world.now();
@@ -89,7 +89,7 @@ TEST_CASE("a holder that just died is waited for until its map lease is over, an
   REQUIRE(w.b.lease(w.file, true).code() == Errc::kOk);
   w.b.die();
   auto write = w.a.startLease(w.file, true);
-  CHECK_FALSE(w.answered(write, 1800ms));  // a lease is 2 s; it was heard less than half one ago
+  CHECK_FALSE(w.answered(write, 1800ms));  // a lease is 2 s; under half of it has passed
   CHECK(w.answered(write, 1500ms));
 }
 
@@ -99,13 +99,13 @@ TEST_CASE("a holder that is heard and gives nothing back is expired after the re
   w.b.answers = false;
   auto write = w.a.startLease(w.file, true);
   CHECK_FALSE(w.answered(write, 19s));
-  CHECK(w.answered(write, 4s));  // its map lease and a quarter later
+  CHECK(w.answered(write, 4s));  // 1.25 map leases later
   CHECK(w.rig.state().map().fenced(SessionId{w.b.session}));
   w.rig.world.run(100ms);  // it sees that its connection was closed
   CHECK(w.b.getattr(w.file).code() == Errc::kSessionExpired);
 }
 
-// It would go on to show what it has cached, while others change it.
+// The client would keep serving cached data while others change it.
 TEST_CASE("nobody loses a lease while it may still trust it") {
   World w;
   REQUIRE(w.b.lease(w.file, true).code() == Errc::kOk);
@@ -128,7 +128,7 @@ TEST_CASE("who speaks again while others are being ended does not lose what it w
   w.rig.world.machine("mds").disk.options.syncLatency = 2s;
   auto write = w.a.startLease(w.file, true);
   auto change = w.a.startMutate(changes::chmod(w.dir, 0700));
-  w.rig.world.run(300ms);  // both are to be ended, and the log is still at the first
+  w.rig.world.run(300ms);  // both are due to expire; the log is still writing the first
   w.rig.world.resume(w.c.node);
   REQUIRE(w.rig.until([&] { return w.held(w.c, w.dir) == kNone; }, 30s));
   CHECK(w.rig.world.now() - w.c.renewedAt > 2s);
@@ -146,7 +146,7 @@ TEST_CASE("a holder has all of the recall timeout from when the groups take writ
   other.stopBeating();
   REQUIRE(w.rig.until([&] { return !w.rig.state().map().osd(other.id)->up; }));
   auto write = w.a.startLease(w.file, true);
-  CHECK_FALSE(w.answered(write, 90s));  // what it has may belong into such a group
+  CHECK_FALSE(w.answered(write, 90s));  // its dirty data may need an unwritable group
   one.keepBeating(400ms);
   REQUIRE(w.rig.until([&] { return w.rig.state().map().osd(one.id)->up; }));
   CHECK_FALSE(w.answered(write, 30s));
@@ -222,7 +222,7 @@ TEST_CASE("until all have reclaimed nothing is granted or claimed, and a file's 
   w.rig.restartMds(Crash::kProcess);
   w.a.rpc->disconnect();
   w.c.rpc->disconnect();
-  // What no writer's buffer can be ahead of is answered.
+  // Queries that buffered writes cannot affect are answered.
   auto got = w.a.getattr(w.dir);
   CHECK(leaseIn(got) == schema::Lease::NONE);
   CHECK_FALSE(w.a.lookup(w.dir, "nothing").reply().getDirLease());

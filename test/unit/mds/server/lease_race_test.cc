@@ -1,5 +1,5 @@
-// Many clients at a few inodes, with broken connections, dead clients and restarts: whoever holds a
-// lease knows what is true.
+// Many clients on a few inodes, with broken connections, dead clients and restarts. The cache of a
+// lease holder must always be correct.
 #include <algorithm>
 
 #include "test/unit/mds/server/lease_client.h"
@@ -8,7 +8,7 @@ namespace cairn::mds::test::lease_race_test {
 
 using sim::Crash;
 
-// A client that does whatever comes to its mind, and sends a change again until it is answered.
+// A client that runs random operations and retries each mutation until it gets a reply.
 class Mind : public LeaseClient {
  public:
   Mind(sim::SimWorld& world, const std::string& host, std::vector<InodeId> dirs)
@@ -22,13 +22,13 @@ class Mind : public LeaseClient {
     finished = true;
   }
 
-  // What is wrong with what it believes: its cache, as far as it may use it. Changes of its own
-  // that are under way may have been done.
+  // Describes a mismatch between the client's valid cache and the state. Skipped while its own
+  // mutations are in flight, because they may have been applied.
   std::string lie(StateMachine& state, uint64_t& checked) {
     if (changing_ != 0) return {};
     for (auto& [ino, h] : held) {
       auto inode = state.inode(ino);
-      if (!inode) continue;  // nobody can ask for it any more
+      if (!inode) continue;  // the inode is unreachable
       if (h.version) {
         ++checked;
         if (*h.version != inode->changeVersion)
@@ -60,7 +60,7 @@ class Mind : public LeaseClient {
     return it->first;
   }
 
-  // What we change we no longer claim to know.
+  // Drops the cached state that our own mutation may change.
   void forget() {
     for (auto& [ino, h] : held) {
       h.version.reset();
@@ -89,7 +89,7 @@ class Mind : public LeaseClient {
       ++lost;
       complaint = got.result.error().text();
     }
-    // What the answer says is newer than what we forget here; it is asked for again.
+    // This also drops the newer state from the reply; it is fetched again.
     forget();
     --changing_;
   }
@@ -136,7 +136,7 @@ class Mind : public LeaseClient {
     }
   }
 
-  // As a client does it: the lease is used, and given back when nothing runs under it.
+  // Like a real client, keeps the lease until no operation uses it.
   Task<void> write(InodeId ino) {
     Got got = co_await insist([ino](auto r) {
       auto lease = r.initLease();
@@ -206,7 +206,7 @@ Outcome play(uint64_t seed, bool breaks, bool restarts) {
     out.granted += mind->granted;
     out.recalls += mind->recalls.size();
   }
-  // All that waited was answered, and nobody was expired.
+  // All waiting requests were answered, and no session expired.
   CHECK(rig.mds->server().leases().claims().size() == 0);
   CHECK(rig.mds->server().sessions().size() == 4);
   CHECK(rig.state().map().fence.below == SessionId{});

@@ -14,7 +14,7 @@ constexpr InodeId kFile{10}, kOther{11};
 constexpr auto kNone = LeaseMode::kNone, kRead = LeaseMode::kRead, kWrite = LeaseMode::kWrite;
 const TimePoint kStart{Duration(1h)};
 
-// The same, said as plainly as can be.
+// A minimal reference model of the table.
 struct Model {
   struct Lease {
     LeaseMode mode, keep;
@@ -90,7 +90,7 @@ TEST_CASE("a recall is told once for each level, and answered by giving back eno
   CHECK(t.recall(kFile, kC, kRead, kStart).empty());
   CHECK(t.recall(kFile, kC, kNone, kStart + 1s) == std::vector{Recall{kA, kFile, 5, kNone}});
   CHECK(t.debtors().front().since == kStart);
-  // The answer to the first of the two.
+  // The reply to the first of the two recalls.
   auto given = t.giveBack(kA, kFile, 5, kRead, kStart + 2s);
   CHECK(given.less);
   CHECK_FALSE(given.recalledAt);
@@ -108,7 +108,7 @@ TEST_CASE("what was granted again is not given back by an older return") {
   LeaseTable t;
   t.grant(kA, kFile, kRead, 5);
   (void)t.recall(kFile, kB, kNone, kStart);
-  t.grant(kA, kFile, kRead, 9);  // whoever wanted it went away
+  t.grant(kA, kFile, kRead, 9);  // the requester went away
   CHECK(t.debtors().empty());
   CHECK_FALSE(t.giveBack(kA, kFile, 5, kNone, kStart).less);
   CHECK(t.held(kA, kFile) == kRead);

@@ -1,4 +1,4 @@
-// Three clients of one MDS and a file that they share: what the tests of leases begin with.
+// The fixture of the lease tests: three clients of one MDS, and a file that they share.
 #pragma once
 
 #include "test/unit/mds/server/lease_client.h"

@@ -1,5 +1,5 @@
-// Leases, seen from several sessions: who waits for whom, and what everybody is told. Where
-// something fails: lease_failure_test.cc.
+// Leases with several sessions: which requests wait, and which replies and recalls are sent.
+// Failures are in lease_failure_test.cc.
 #include "test/unit/mds/server/lease_world.h"
 
 namespace cairn::mds::test::leases_test {
@@ -83,7 +83,7 @@ const std::vector<Row>& changesOfNames() {
   return rows;
 }
 
-// Row by row: b holds `mode` on `ino`; what a does waits until b has given up down to `keep`.
+// For each row: b holds `mode` on the inode, and a's request waits until b downgrades to `keep`.
 void checkWaits(const std::vector<Row>& rows, InodeId World::* which, LeaseMode mode,
                 LeaseMode keep) {
   for (const Row& row : rows) {
@@ -251,7 +251,7 @@ TEST_CASE("leases come along by the way, each reply with a larger serial") {
   CHECK(leaseIn(w.a.create(w.dir, "new")) == schema::Lease::WRITE);
   CHECK(leaseIn(w.a.makeDirectory(w.other, "d")) == schema::Lease::READ);
   CHECK(leaseIn(w.a.mutate(changes::chmod(w.other, 0711))) == schema::Lease::READ);
-  // What was said is what the table says.
+  // The grants in the replies match the table.
   for (LeaseClient* client : {&w.a, &w.b})
     for (auto& [ino, h] : client->held) CHECK(w.held(*client, ino) == h.mode);
 }
@@ -344,7 +344,7 @@ TEST_CASE("writers take turns in the order in which they came, and nobody starve
   REQUIRE(w.answered(first));
   CHECK_FALSE(w.answered(second, 100ms));
   CHECK(w.held(w.a, w.file) == kWrite);
-  // It may do something before it gives it up: the holder's commands wait for nobody.
+  // The holder can use the lease before returning it: its commands do not queue.
   CHECK(w.a.mutate(changes::commit(w.file, 10)).code() == Errc::kOk);
   CHECK(w.a.mutate(changes::truncate(w.file, 5)).code() == Errc::kOk);
   CHECK(w.a.recalls.size() == 1);
@@ -439,7 +439,7 @@ TEST_CASE("a change that is repeated after its lease was returned gets its answe
   CHECK(again.reply().getLeaseSerial() == 0);
   CHECK(w.b.recalls.empty());
   CHECK(w.rig.state().inode(w.file)->size == 200);
-  // What is granted with a repeated answer is with attributes of now.
+  // A lease granted with a repeated reply comes with the current attributes.
   w.b.answers = true;
   CHECK(w.b.giveBack(w.file).code() == Errc::kOk);
   again = w.a.mutate(changes::commit(w.file, 100), seq);

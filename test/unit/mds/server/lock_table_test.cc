@@ -52,7 +52,7 @@ TEST_CASE("locks: what is refused changes nothing") {
   const size_t size = t.size();
   CHECK(t.set(range(kA, kRead, 0, 25), {}) == kConflict);
   CHECK(t.size() == size);
-  CHECK(t.set(range(kC, kRead, 0, 0), {}) == kConflict);  // it still writes
+  CHECK(t.set(range(kC, kRead, 0, 0), {}) == kConflict);  // the write lock remains
 }
 
 TEST_CASE("locks: those are named whose locks others wait for, and since when") {
@@ -61,7 +61,7 @@ TEST_CASE("locks: those are named whose locks others wait for, and since when") 
   t.set(range(kA, kWrite, 0, 9), {}, start);
   t.set(range(kB, kRead, 10, 19), {}, start);
   CHECK(t.set(range(kC, kRead, 0, 19), {}, start) == kConflict);
-  CHECK(t.blockers(kFile).empty());  // nobody waits
+  CHECK(t.blockers(kFile).empty());  // no request waits
   CHECK(t.set(range(kC, kRead, 0, 19), 1, start + 2s) == kWaiting);
   CHECK(t.set(range(kC, kRead, 5, 5, kFile, 2), 2, start + 1s) == kWaiting);
   REQUIRE(t.blockers(kFile).size() == 1);
@@ -124,10 +124,10 @@ TEST_CASE("locks: a circle of waits is refused, over owners, sessions and inodes
   CHECK(t.set(range(kA, kWrite, 0, 0, kOther), 1) == kWaiting);
   CHECK(t.set(range(kC, kRead, 0, 0), 1) == kWaiting);
   CHECK(t.set(range(kB, kRead, 0, 0), 1) == kDeadlock);
-  CHECK(t.set(range(kB, kWrite, 1, 1), 2) == kDeadlock);  // through one of the two who read
+  CHECK(t.set(range(kB, kWrite, 1, 1), 2) == kDeadlock);  // through one of the two readers
   CHECK(t.set(range(kB, kRead, 1, 1), 3) == kGranted);
-  CHECK(t.set(range(kB, kRead, 0, 0), {}) == kConflict);  // who does not wait is in no circle
-  // The circle is broken when one of its waits ends.
+  CHECK(t.set(range(kB, kRead, 0, 0), {}) == kConflict);  // no wait, so no deadlock
+  // The cycle is broken when one of its waits ends.
   CHECK(t.cancel(kA, 1));
   CHECK(t.set(range(kB, kRead, 0, 0), 4) == kWaiting);
 }
@@ -146,8 +146,8 @@ TEST_CASE("flock: converting gives the old lock up first, whatever comes of it")
   t.set(whole(kB, kRead), {});
   CHECK(t.set(whole(kA, kWrite), 1) == kWaiting);
   CHECK(t.size() == 1);
-  // No circle: the second gives up its own, and has the new one before those who wait are looked
-  // at.
+  // No deadlock: the second owner releases its lock and gets the new one before the waiters are
+  // considered.
   CHECK(t.set(whole(kB, kWrite), 1) == kGranted);
   CHECK(t.takeGrants().empty());
   CHECK(t.set(whole(kC, kRead), {}) == kConflict);
@@ -158,7 +158,7 @@ TEST_CASE("flock: converting gives the old lock up first, whatever comes of it")
   t.set(whole(kC, kRead), {});
   CHECK(t.set(whole(kB, kWrite), {}) == kConflict);
   CHECK(t.set(whole(kA, kRead), {}) == kGranted);
-  CHECK(t.size() == 2);  // kB's went
+  CHECK(t.size() == 2);  // kB's lock was released
   CHECK(t.set(whole(kC, kRead), {}) == kGranted);
 }
 
@@ -324,7 +324,7 @@ FileLock anyLock(SeededRandom& random) {
   return l;
 }
 
-// Who holds which byte, seen through tests by somebody who holds nothing.
+// Compares the locks on each byte with the model, by testing as an owner without locks.
 void compare(const LockTable& table, Model& model) {
   for (auto& [key, bytes] : model.held)
     for (uint64_t b = 0; b < Model::kBytes; ++b)
@@ -384,7 +384,7 @@ TEST_CASE("locks: the same as locks of single bytes") {
         grants[g].serial = 0;
       }
       granted += static_cast<int>(grants.size());
-      // Over several inodes the order is nobody's business.
+      // The order of grants across inodes is unspecified.
       auto byWait = [](const LockGrant& a, const LockGrant& b) { return a.wait < b.wait; };
       auto expected = std::exchange(model.grants, {});
       if (what == 0) {

@@ -1,5 +1,4 @@
-// File locks as sessions see them: grants and their order, reclaims, restarts, and what becomes of
-// those who are silent.
+// File locks as sessions see them: grants and their order, reclaims, restarts, and silent sessions.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -14,7 +13,7 @@ using Outcome = schema::LockReply::Outcome;
 constexpr auto kUnlock = schema::LockType::NONE, kRead = schema::LockType::READ,
                kWrite = schema::LockType::WRITE;
 
-// Reclaims what it believes to hold: the test says what that is.
+// A client that reclaims the locks that the test specifies.
 class LockClient : public LeaseClient {
  public:
   using LeaseClient::LeaseClient;
@@ -151,7 +150,7 @@ TEST_CASE("locks: whoever cancels knows with the answer whether it came too late
     REQUIRE(rig.a.outcome(rig.ino, kWrite) == Outcome::GRANTED);
     REQUIRE(rig.b.outcome(rig.ino, kWrite, id) == Outcome::WAITING);
     rig.b.heard.clear();
-    // Closely one after the other, now this one first, now that one.
+    // Send the unlock and the cancel in quick succession, in alternating order.
     Client::Slot unlocked, canceled;
     for (bool unlocks : {id % 2 == 0, id % 2 != 0}) {
       if (unlocks)
@@ -165,7 +164,7 @@ TEST_CASE("locks: whoever cancels knows with the answer whether it came too late
     late += had ? 1 : 0;
     REQUIRE(rig.until([&] { return unlocked->has_value(); }));
     rig.world.run(10ms);
-    REQUIRE(rig.b.granted(id) == had);  // nothing comes behind the answer
+    REQUIRE(rig.b.granted(id) == had);  // no grant follows the reply
     REQUIRE((rig.a.outcome(rig.ino, kWrite) == Outcome::CONFLICT) == had);
     rig.b.outcome(rig.ino, kUnlock);
     rig.a.outcome(rig.ino, kUnlock);
@@ -186,7 +185,7 @@ TEST_CASE("locks: a session that is silent loses them to those who wait, and to 
   CHECK(rig.world.now() - asked < 2s);  // it was silent for long enough already
   CHECK_FALSE(rig.mds->server().sessions().alive(SessionId{rig.a.session}));
   CHECK(rig.state().fenceEpoch() != MapEpoch{});
-  // Who is refused may be lucky the next time.
+  // A refused request may succeed when it is retried.
   rig.b.die();
   const TimePoint died = rig.world.now();
   while (rig.c.outcome(rig.ino, kRead) == Outcome::CONFLICT) rig.world.run(100ms);
@@ -238,13 +237,13 @@ TEST_CASE("locks: after a restart nothing is granted before everybody has reclai
   rig.a.outcome(rig.ino, kWrite);
   rig.a.locks = {{rig.ino.value, kWrite, 0, kLastLockByte}};
   rig.b.locks = {};
-  // What was held is reclaimed late, but in time.
+  // The locks are reclaimed late, but in time.
   rig.world.network().cut("a", "mds");
   rig.restartMds(sim::Crash::kProcess);
   auto asked = rig.b.startAsk(LockClient::asking(rig.ino, kRead, 0, 9, 0));
   auto tested = rig.c.startAsk(
       [&](auto r) { LockClient::fill(r.initLockTest(), {rig.ino.value, kRead, 0, 9}); });
-  // What is given up needs nobody's word.
+  // An unlock does not wait for other sessions.
   CHECK(rig.c.outcome(rig.ino, kUnlock) == Outcome::GRANTED);
   rig.world.run(1s);
   CHECK_FALSE(asked->has_value());
@@ -363,7 +362,7 @@ TEST_CASE("locks: a holder that is heard but answers no probe is waited for once
   CHECK(rig.world.now() - asked < 100ms);
   CHECK(rig.mds->server().sessions().alive(SessionId{rig.a.session}));
   CHECK(rig.a.probes.size() == 1);
-  // From its answer on it is asked again.
+  // Once the holder has replied, it is probed again.
   rig.a.answerProbe(rig.ino);
   rig.world.run(10ms);
   rig.a.answersProbes = true;

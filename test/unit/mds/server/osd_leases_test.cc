@@ -1,4 +1,4 @@
-// Leases of OSDs: who may still act on which map, who is lost, and what recovery says.
+// Leases of OSDs: which map each may still use, when one is lost, and the reported recovery state.
 #include "test/unit/mds/server/fixture.h"
 
 using namespace cairn;
@@ -22,7 +22,7 @@ TEST_CASE("an epoch is adopted when everybody that may serve has told that it ha
   rig.world.run(2s);
   auto epoch = [&] { return rig.state().map().epoch; };
   CHECK(rig.osds[0]->adopted == epoch());
-  // One does not take the next map: it may act on the old one.
+  // One OSD does not adopt the next map, so it may act on the old one.
   rig.osds[1]->takesMaps = false;
   const MapEpoch old = epoch();
   store(rig);
@@ -33,7 +33,7 @@ TEST_CASE("an epoch is adopted when everybody that may serve has told that it ha
   rig.osds[1]->takesMaps = true;
   rig.world.run(2s);
   CHECK(rig.osds[0]->adopted == epoch());  // the one that is down holds no lease
-  // Another run of a daemon: the one before it is gone, and it holds nothing before it is answered.
+  // A restarted daemon: the old incarnation is gone, and the new one has no lease before the reply.
   rig.osds[1]->stopBeating();
   rig.osds[1]->incarnation = 2;
   rig.osds[1]->mapEpoch = {};
@@ -42,7 +42,7 @@ TEST_CASE("an epoch is adopted when everybody that may serve has told that it ha
   CHECK(rig.osds[0]->adopted == epoch());
   CHECK(rig.osds[1]->beat().code() == Errc::kOk);
   CHECK(rig.osds[1]->adopted == epoch());
-  // The same run that registers again may hold a lease on what it had.
+  // An incarnation that registers again may still hold a lease on its old map.
   rig.osds[1]->takesMaps = false;
   const MapEpoch had = epoch();
   rig.osds[2]->keepBeating(400ms);
@@ -70,8 +70,8 @@ TEST_CASE("after a start nothing counts as adopted before all that were up have 
   CHECK(rig.osds[0]->adopted == rig.state().map().epoch);
 }
 
-// At whatever moment a heartbeat comes, no answer gives a lease on a map that is older than the one
-// that calls its sender down.
+// Whenever a heartbeat arrives, its reply never grants a lease on a map older than the one that
+// marks the sender down.
 TEST_CASE(
     "a heartbeat that crosses the command that calls its sender down gets no lease before it") {
   auto silence = [](Rig& rig) {
@@ -80,7 +80,7 @@ TEST_CASE(
     rig.world.run(1s);
     rig.osds[1]->stopBeating();
   };
-  // When it is called down, without a heartbeat. The same seed gives the same run until then.
+  // Find when a silent OSD is marked down. The same seed gives the same run until then.
   TimePoint judged{};
   {
     Rig rig;
@@ -100,7 +100,7 @@ TEST_CASE(
     REQUIRE(answer.code() == Errc::kOk);
     const MapEpoch answered{answer.reply().getHeartbeat().getEpoch()};
     rig.world.run(500ms);
-    // Called down and up again, or neither.
+    // The OSD was marked down and up again, or neither.
     CHECK(rig.state().map().osd(OsdId{2})->up);
     if (rig.state().map().epoch == before) continue;
     CHECK(answered == rig.state().map().epoch);
@@ -137,7 +137,7 @@ TEST_CASE("clients are told which pools have little room left") {
   CHECK(told().empty());
   rig.osds[1]->nearlyFull = true;
   CHECK(told() == std::vector<uint32_t>{1});
-  // What is down takes nothing.
+  // An OSD that is down takes no data.
   rig.osds[1]->stopBeating();
   REQUIRE(rig.until([&] { return !rig.state().map().osd(OsdId{2})->up; }, 10s));
   CHECK(told().empty());
@@ -157,7 +157,7 @@ TEST_CASE("an OSD that is down for too long is out until it is back") {
   CHECK(osd(4)->in);
   REQUIRE(rig.until([&] { return !osd(4)->in; }, 5s));
   CHECK(osd(4)->autoOut);
-  // Though nobody could hold what it held.
+  // The OSD is marked out even though no other could take its data.
   rig.osds[2]->stopBeating();
   REQUIRE(rig.until([&] { return !osd(3)->in; }, 40s));
   CHECK_FALSE(osd(3)->up);
@@ -165,7 +165,7 @@ TEST_CASE("an OSD that is down for too long is out until it is back") {
   rig.world.run(2s);
   CHECK(osd(4)->in);
   CHECK_FALSE(osd(3)->in);
-  // Nobody is lost by a restart: how long it was down before is not known.
+  // An MDS restart marks no OSD as lost: the earlier downtime is unknown.
   rig.osds[2]->keepBeating(400ms);
   rig.world.run(2s);
   CHECK(osd(3)->in);
@@ -190,7 +190,7 @@ TEST_CASE("where many OSDs are down at once none is put out, and status says so"
       if (std::string(p).contains("cairn osd out")) return true;
     return false;
   };
-  // A quarter, one after another.
+  // A quarter of the OSDs fail, one after another.
   for (size_t i = 0; i < 3; ++i) {
     rig.osds[i]->stopBeating();
     rig.world.run(25s);
@@ -203,7 +203,7 @@ TEST_CASE("where many OSDs are down at once none is put out, and status says so"
   rig.world.run(30s);
   CHECK(out() == 3);
   CHECK(told());
-  // Those that do not come back with the others are lost as ever.
+  // OSDs that do not return with the others are marked lost as usual.
   for (size_t i = 1; i < kOsds - 1; ++i) rig.osds[i]->keepBeating(400ms);
   rig.world.run(5s);
   CHECK(out() == 2);

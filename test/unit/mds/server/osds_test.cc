@@ -78,7 +78,7 @@ TEST_CASE("a heartbeat is answered with a lease, and with the map if the sender'
     h.setMapEpoch(rig.state().map().epoch.value);
   });
   CHECK_FALSE(again.reply().getHeartbeat().hasMap());
-  // Another run of the daemon, or one that was never registered, has to register.
+  // A restarted or unknown daemon has to register.
   rig.osds[0]->incarnation = 9;
   CHECK(rig.osds[0]->beat().code() == Errc::kNotFound);
   rig.osds[0]->incarnation = 1;
@@ -180,7 +180,7 @@ TEST_CASE("deleted chunks are removed by the primary of their group, and then fo
   for (auto& osd : rig.osds) {
     removed.insert(osd->removed.begin(), osd->removed.end());
     asked += osd->removed.size();
-    CHECK(osd->requests < 200);  // together by group
+    CHECK(osd->requests < 200);  // batched by group
   }
   CHECK(removed.size() == 1000);
   CHECK(asked == 1000);
@@ -280,7 +280,7 @@ TEST_CASE("two OSDs do not serve under one address") {
   CHECK(refused.code() == Errc::kBusy);
   CHECK(refused.result.error().message.find("osd.2") != std::string::npos);
   CHECK(rig.state().map().osds.size() == 3);
-  // Once that one is down, its place is free, and status says who has it.
+  // Once that OSD is down its address is free, and status shows the OSD that took it.
   rig.osds[1]->stopBeating();
   REQUIRE(rig.until([&] { return !rig.state().map().osd(OsdId{2})->up; }));
   CHECK(second.call(enroll).reply().getId() == 4);

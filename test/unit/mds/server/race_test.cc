@@ -1,5 +1,5 @@
-// Many clients at the same few names at once, with crashes: whoever was told that it has a file
-// open has it, until it closes it.
+// Many clients use the same few names at once, with crashes. A file that a client has opened
+// successfully exists until the client closes it.
 #include "test/unit/mds/server/fixture.h"
 
 using namespace cairn;
@@ -13,8 +13,8 @@ kj::ArrayPtr<const kj::byte> asData(const std::string& text) {
   return {reinterpret_cast<const kj::byte*>(text.data()), text.size()};
 }
 
-// A mount that keeps the protocol: it sends a change again until it is answered, and reclaims over
-// every new connection.
+// A mount that follows the protocol: it retries each mutation until it gets a reply, and reclaims
+// on every new connection.
 class Mount {
  public:
   Mount(sim::SimWorld& world, const std::string& host)
@@ -72,7 +72,7 @@ class Mount {
     co_return Result<void>{};
   }
 
-  // Until it is answered for good.
+  // Retries until it gets a final reply.
   Task<Result<InMessage>> insist(Peer::Fill fill) {
     while (true) {
       OutMessage m;
@@ -145,7 +145,7 @@ class Mount {
         if (open_.size() > 2) co_await close(*open_.begin());
         break;
     }
-    // What it has open is there.
+    // Every open file must still exist.
     for (InodeId ino : std::set<InodeId>(open_)) {
       auto got = co_await insist([ino](auto r) { r.setGetattr(ino.value); });
       if (got) continue;
@@ -191,7 +191,7 @@ TEST_CASE("an open file is never lost, whatever others do to its name at the sam
       opened += m->opened;
     }
     CHECK(opened > 100);
-    // Everything was closed: only what has a name is left, and no space is held for the rest.
+    // All files are closed: only linked files remain, and the others hold no space.
     CHECK(rig.until([&] { return rig.state().counts().garbage == 0; }, 10s));
     rig.world.run(2s);
     auto orphans = rig.state().orphans({}, 10);

@@ -116,12 +116,12 @@ TEST_CASE("what was answered survives crashes at any moment") {
       }
       rig.world.run(Duration(rig.world.random().below(3'000'000)));
       rig.restartMds(seed % 2 == 0 ? Crash::kPower : Crash::kProcess);
-      rig.world.run(6s);  // calls on a connection that power took end by themselves
+      rig.world.run(6s);  // calls on a connection lost to the power cut time out
       for (size_t i = 0; i < slots.size(); ++i) {
         REQUIRE(slots[i]->has_value());
         if ((*slots[i])->code() == Errc::kOk) made.push_back(names[i]);
       }
-      c.rpc->disconnect();  // power took the server's end of it
+      c.rpc->disconnect();  // the server's end was lost in the power cut
       for (const auto& name : made) CHECK(c.lookup(kRootInode, name).code() == Errc::kOk);
       CHECK(rig.state().verify().empty());
     }
@@ -141,7 +141,7 @@ TEST_CASE("an unlinked file lives until its last user closes it") {
   CHECK(b.release(ino).code() == Errc::kOk);
   rig.world.run(1s);
   CHECK(a.getattr(ino).code() == Errc::kOk);
-  // Nobody else gets at it any more.
+  // No other session can open it.
   CHECK(b.open(ino).code() == Errc::kStale);
   CHECK(a.release(ino).code() == Errc::kOk);
   CHECK(rig.until([&] { return !rig.state().inode(ino); }, 2s));
@@ -230,7 +230,7 @@ TEST_CASE("what is no file is kept when it is removed, for a session that asks f
   rig.world.run(1s);
   CHECK(a.getattr(kept).reply().getAttr().getNlink() == 0);
   CHECK(b.open(kept).code() == Errc::kStale);
-  // The answer is not heard, and comes again after a restart.
+  // The reply is lost, and is sent again after a restart.
   const uint64_t next = std::exchange(a.nextSeq, seq);
   rig.restartMds(Crash::kProcess);
   CHECK(a.reclaim({replaced}).code() == Errc::kOk);
@@ -309,7 +309,7 @@ TEST_CASE("after a restart nothing is freed that a session may still have open")
   REQUIRE(a.release(closed).code() == Errc::kOk);
   rig.restartMds(Crash::kProcess);
   REQUIRE(b.reclaim({}).code() == Errc::kOk);
-  // a has said nothing yet: what it may hold is waited for.
+  // a has not reclaimed yet, so changes to anything it may hold wait.
   auto removeHeld = b.startMutate(changes::unlink(kRootInode, "held"));
   auto removeClosed = b.startMutate(changes::unlink(kRootInode, "closed"));
   rig.world.run(1s);
@@ -375,10 +375,10 @@ TEST_CASE("a silent session expires, and what it held is freed") {
   }
   CHECK_FALSE(rig.state().inode(ino).has_value());
   CHECK(rig.mds->server().sessions().size() == 1);
-  // It learns of it, on whatever connection.
+  // The client learns of its expiry on any connection.
   CHECK(a.getattr(kRootInode).code() == Errc::kSessionExpired);
   CHECK(a.makeDirectory(kRootInode, "d").code() == Errc::kSessionExpired);
-  // A new mount is welcome.
+  // A new session is accepted.
   a.rpc->setIdentity({schema::Hello::Role::CLIENT, kCluster, 0});
   a.rpc->disconnect();
   CHECK(a.openSession().code() == Errc::kOk);

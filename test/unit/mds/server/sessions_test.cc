@@ -46,7 +46,7 @@ TEST_CASE("whoever has not reclaimed may hold anything") {
   CHECK_FALSE(s.takesLeases(kA));
   s.reclaim(kA, {kOther}, true, false);
   CHECK(s.takesLeases(kA));
-  CHECK(s.mayHold(kFile) == std::vector{kA, kB});  // it has not said everything
+  CHECK(s.mayHold(kFile) == std::vector{kA, kB});  // its reclaim is incomplete
   s.reclaim(kA, {}, true, true);
   CHECK_FALSE(s.awaitsOthers(kB));
   CHECK(s.mayHold(kFile) == std::vector{kB});
@@ -95,7 +95,7 @@ TEST_CASE("a session expires when it was not heard, not while we did not listen"
 TEST_CASE("who was heard after a pause is not forgiven the pause") {
   Sessions s(10s);
   s.addNew(kA, kStart, true);
-  REQUIRE(s.touch(kA, kStart + 60s));  // it lay in the socket; then the client is dead
+  REQUIRE(s.touch(kA, kStart + 60s));  // queued in the socket before the client died
   s.forgive(60s, kStart + 60s);
   CHECK(s.silent(kStart + 67s, 6s) == std::vector{kA});
 }

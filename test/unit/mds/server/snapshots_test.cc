@@ -1,5 +1,4 @@
-// The moment of a snapshot: what was written is known, and nobody is held up for longer than it
-// takes.
+// Taking a snapshot: it includes all earlier writes, and blocks clients no longer than necessary.
 #include "mds/state/versions.h"
 #include "test/unit/mds/server/lease_world.h"
 
@@ -34,7 +33,7 @@ TEST_CASE("a snapshot takes the write leases below its directory, and no others"
   CHECK_FALSE(w.answered(taken));
   REQUIRE(w.a.recalls.size() == 1);
   CHECK(w.a.recalls[0].toRead);
-  // Until it is taken the writer's answers do not renew what was asked for.
+  // Until the snapshot is taken, replies to the writer do not renew the recalled lease.
   CHECK(w.a.mutate(changes::commit(w.file, 5)).code() == Errc::kOk);
   w.a.answers = true;
   CHECK(w.a.giveBack(w.file, true).code() == Errc::kOk);

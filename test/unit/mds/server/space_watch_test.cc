@@ -21,13 +21,13 @@ TEST_CASE("below the reserve nothing new is made, what frees space goes on") {
   kv.faults.capacityBytes = kv.usedBytes() + rig.options.server.reserve - 1;
   const uint64_t last = c.nextSeq;
   REQUIRE(rig.until([&] { return makes() == Errc::kNoSpace; }));
-  // What was done before is not refused when it is sent again.
+  // A retry of a completed mutation is not refused.
   CHECK(c.mutate(changes::makeDirectory(kRootInode, "dir"), last - 1).code() == Errc::kOk);
   CHECK(c.create(kRootInode, "another").code() == Errc::kNoSpace);
   CHECK(c.mutate(changes::link(file, kRootInode, "link")).code() == Errc::kNoSpace);
   CHECK(c.mutate(changes::setxattr(file, "user.x", "v")).code() == Errc::kNoSpace);
   CHECK(c.allocate(file, 20).code() == Errc::kNoSpace);
-  // Reads, and what costs next to nothing, are as always.
+  // Reads, and mutations that need almost no space, work as usual.
   CHECK(c.lookup(kRootInode, "file").code() == Errc::kOk);
   CHECK(c.mutate(changes::chmod(file, 0600)).code() == Errc::kOk);
   CHECK(c.mutate(changes::commit(file, 100)).code() == Errc::kOk);

@@ -85,7 +85,7 @@ TEST_CASE("of an erasure code it is different shards that count") {
         "pool default: of 1 placement groups 1 have fewer shards than they should");
   pg.osds = {OsdId{2}, OsdId{4}};
   CHECK(pgState(map, pool, pg) == PgState::kUnavailable);
-  // Who left in the meantime is waited for as long as the others are too few.
+  // The group waits for a member that left meanwhile, as long as the others are too few.
   pg.complete = {OsdId{3}};
   map.osds[OsdId{3}].up = false;
   CHECK(judged(map).problems[0].find("1 placement groups of default wait for what it holds") !=
@@ -116,11 +116,11 @@ TEST_CASE("an OSD that is down is named, with what follows") {
         std::string::npos);
   CHECK(h.problems[2].find("1 take no writes until OSDs are back, 1 have fewer copies") !=
         std::string::npos);
-  // One that holds nothing of any pool is missed all the same.
+  // A down OSD degrades the status even if it holds no data.
   map = cluster();
   map.osds[OsdId{4}].up = false;
   CHECK(judged(map).text == "degraded");
-  // But not one that an administrator has put out.
+  // It does not if an administrator has marked it out.
   map.osds[OsdId{4}].in = false;
   CHECK(judged(map).text == "ok");
   map.osds[OsdId{4}].autoOut = true;
@@ -174,7 +174,7 @@ TEST_CASE("used bytes are shared out by the pools' chunks") {
   CHECK(bytes[PoolId{1}] == 30 * kGiB);
   CHECK(bytes[PoolId{2}] == 60 * kGiB);
   CHECK(poolBytes(map, {})[PoolId{1}] == 0);
-  // Of a 2+2 code 10 chunks take what 10 take twice.
+  // 10 chunks take as much space with a 2+2 code as with two copies.
   Pool& code = map.pools[PoolId{2}];
   code.replicas = 0;
   code.ecData = code.ecParity = 2;
@@ -187,7 +187,7 @@ TEST_CASE("the first OSD that is full ends what users can store, and is named") 
   ClusterMap map = cluster();
   Pool& pool = map.pools[PoolId{1}];
   pool.pgs[1].osds = {OsdId{3}, OsdId{4}};
-  // What new data may not take is no capacity.
+  // Reserved space does not count as capacity.
   for (auto& [id, osd] : map.osds) osd.bytesReserved = 10 * kGiB;
   CHECK(capacity(map, pool).bytesTotal == 180 * kGiB);
   CHECK(capacity(map, pool).bytesFree == 120 * kGiB);

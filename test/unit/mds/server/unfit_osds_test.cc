@@ -1,4 +1,4 @@
-// Who may rest: never so many that a group takes no writes.
+// Which unfit OSDs may rest: never so many that a group stops accepting writes.
 #include "mds/server/unfit_osds.h"
 
 #include <doctest/doctest.h>
@@ -56,11 +56,11 @@ TEST_CASE("an OSD rests only while its groups take writes without all who rest")
   const size_t before = walks;
   for (int beat = 0; beat < 10; ++beat) CHECK((rests(4) && !rests(2)));
   CHECK(walks == before);
-  // Another one dies: whoever rests is needed again.
+  // Another OSD dies, so the resting one is needed again.
   map.osds[OsdId{3}].up = false;
   ++map.epoch.value;
   CHECK_FALSE(rests(4));
-  // But not by groups that it has nothing to do with.
+  // Groups that do not include it do not need it.
   map.pools[PoolId{1}].pgs[0].osds = {OsdId{3}};
   map.pools[PoolId{1}].pgs[1].osds = {OsdId{1}, OsdId{2}, OsdId{4}};
   ++map.epoch.value;

@@ -1,4 +1,4 @@
-// Dumps of a state machine on a LevelDB in memory, and what comes back from them.
+// Dump and restore of a state machine on an in-memory LevelDB.
 #include "mds/state/dump.h"
 
 #include "common/kv/record_file.h"
@@ -20,7 +20,7 @@ struct Dumped {
     auto records = mds->records();
     info = writeDump(*files, kPath, *records, mds.now, {});
   }
-  // Opens what the dump gives.
+  // Restores the dump and opens the result.
   std::unique_ptr<StateMachine> restored(WallNs now) {
     auto kv = factory->open(reactor, "/restored", {});
     REQUIRE(kv);

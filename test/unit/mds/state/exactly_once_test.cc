@@ -36,7 +36,7 @@ TEST_CASE("exactly once: a repeated mutation gets the first answer and does noth
     CHECK(again.applied().reply == first.applied().reply);
     CHECK(mds.records() == before);
   }
-  // The name is free again, but the repetition still is one.
+  // The name is free again, but the retry still gets the stored reply.
   CHECK(mds.unlink("f", {.session = s, .seq = 2}).ok());
   CHECK(mds.make(kRootInode, "f", S_IFREG | 0644, {.open = true}, by).applied().reply ==
         first.applied().reply);
@@ -84,7 +84,7 @@ TEST_CASE(
     CHECK(mds.unlink("f9", {.session = s, .seq = 9}).ok());  // the answer of the make
     CHECK(mds.names(kRootInode).size() == 11);
   }
-  // An acknowledgement beyond the mutation that carries it is not believed.
+  // An acknowledgement beyond the mutation that carries it is ignored.
   CHECK(mds.unlink("g", {.session = s, .seq = 12, .acked = 1000}).ok());
   CHECK(mds.unlink("f1", {.session = s, .seq = 13}).ok());
   CHECK(mds.unlink("f2", {.session = s, .seq = 12}).ok());
@@ -162,7 +162,7 @@ TEST_CASE("exactly once: a mutation that is never answered slows down no others"
   auto f = mds.file("f");
   std::vector<Command> group;
   std::vector<schema::Command::Reader> readers;
-  // Number 1 is on its way all the time.
+  // Mutation 1 stays in flight throughout.
   for (uint64_t seq = 2; seq <= 65537; ++seq) {
     const By by{.session = s, .seq = seq, .acked = 1, .answered = {{2, seq}}, .timeNs = mds.now};
     group.push_back(command(chmodRoot, by));
@@ -191,7 +191,7 @@ TEST_CASE("exactly once: what was acknowledged one by one is not done again") {
     return mds.make(kRootInode, "d" + std::to_string(seq), S_IFDIR | 0755, {}, by).code();
   };
   for (uint64_t seq : {2, 3, 5, 6, 7, 9}) CHECK(mkdir(seq, 1) == Errc::kOk);
-  // Not believed: that it is answered itself, or what comes after it.
+  // A mutation cannot acknowledge its own reply or later ones; such ranges are ignored.
   CHECK(mkdir(10, 1, {{2, 4}, {5, 7}, {9, 11}, {20, 30}}) == Errc::kOk);
   CHECK(storedAnswers(mds) == 3);  // 7, 9, 10
   for (bool restart : {false, true}) {
@@ -200,7 +200,7 @@ TEST_CASE("exactly once: what was acknowledged one by one is not done again") {
       CHECK(mds.unlink("x", {.session = s, .seq = seq}).code() == Errc::kInvalid);
     for (uint64_t seq : {7, 9, 10}) CHECK(mkdir(seq, 1) == Errc::kOk);
   }
-  // The others are done when they come, and then all is acknowledged as far as it goes.
+  // The other mutations are executed when they arrive, and then the acknowledgement advances.
   CHECK(mkdir(1, 1) == Errc::kOk);
   CHECK(mkdir(4, 1) == Errc::kOk);
   CHECK(mkdir(20, 5) == Errc::kOk);

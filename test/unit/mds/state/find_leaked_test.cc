@@ -1,5 +1,5 @@
-// What is taken for leaked (mds/server/leaks.h) while everything else goes on between the pages of
-// the look. Beside the state machine, because what is at stake is its invariant.
+// The search for leaked chunks (mds/server/leaks.h), with other commands running between its pages.
+// Tested with the state machine, because the invariant at stake is the state machine's.
 #include <set>
 
 #include "common/cluster/mix64.h"
@@ -20,7 +20,7 @@ Task<void> look(Reactor& reactor, Mds& mds, std::vector<Suspect> suspects, const
   out = co_await findLeaked(reactor, *mds.operator->(), std::move(suspects), caller, page);
 }
 
-// Whenever the look gives others their turn.
+// Calls `change` each time the search yields.
 Task<void> meanwhile(Reactor& reactor, std::function<void()> change, const Found& until) {
   while (!until) {
     change();
@@ -85,7 +85,7 @@ class Churn {
         forget(1 + below(60));
     }
   }
-  // The OSDs have removed the first of what is in the queue.
+  // Simulates the OSDs removing the first `count` chunks of the garbage queue.
   void forget(size_t count) {
     auto queue = mds.garbage();
     queue.resize(std::min(queue.size(), count));
@@ -96,7 +96,7 @@ class Churn {
              })
               .ok());
   }
-  // Every id that something names now.
+  // All chunk ids that are currently referenced.
   std::set<uint64_t> named() {
     std::set<uint64_t> ids;
     const auto chunks = mds->fileChunks({}, 0, SIZE_MAX);
@@ -107,7 +107,7 @@ class Churn {
   }
 
   Mds mds;
-  std::set<uint64_t> gone;  // given out once, and nowhere any more
+  std::set<uint64_t> gone;  // ids once allocated, and referenced nowhere
 
  private:
   uint32_t below(uint64_t n) { return static_cast<uint32_t>((random_ = mix64(random_)) % n); }
@@ -165,7 +165,7 @@ TEST_CASE("findLeaked: whatever is going on, what is leaked is found, and nothin
     CHECK(queue(churn.mds, leaked).ok());
     CHECK(churn.mds->verify().empty());
     CHECK(churn.named().size() == kept.size() + ids.size());
-    // What is in the queue now is not leaked.
+    // Chunks in the garbage queue are not leaked.
     found.reset();
     reactor.start(look(reactor, churn.mds, everyId(churn.mds), caller, 50, found));
     reactor.settle();

@@ -1,5 +1,5 @@
-// A state machine on a LevelDB in memory, for tests: builds commands, applies them one by one and
-// reads the answers. Each test ends with verify(): whatever it did, the invariants hold.
+// A state machine on an in-memory LevelDB, for tests. Builds commands, applies them one by one and
+// reads the replies. Each test ends with verify(), which checks the invariants.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -19,7 +19,7 @@
 
 namespace cairn::mds::statetest {
 
-// What surrounds a mutation in its command.
+// The fields of a command other than its mutation.
 struct By {
   uint64_t session = 0, seq = 0, acked = 0;
   std::vector<std::pair<uint64_t, uint64_t>> answered = {};  // [from, to)
@@ -41,7 +41,7 @@ class Answer {
   [[nodiscard]] schema::Attr::Reader attr() const;
   [[nodiscard]] InodeId ino() const { return InodeId(attr().getIno()); }
   [[nodiscard]] uint64_t id() const;
-  // Of an entry or a chunk list.
+  // The chunks in an entry or chunk list reply.
   [[nodiscard]] std::vector<Chunk> chunks() const;
 
  private:
@@ -82,7 +82,7 @@ class Mds {
   // As after a restart of the process.
   void reopen();
 
-  // What opening again says; the machine is gone if it fails.
+  // Reopens and returns the error. After a failure there is no state machine.
   Error tryReopen();
 
   Answer run(const Build& build, By by = {});
@@ -104,7 +104,7 @@ class Mds {
   Answer setattr(InodeId ino, const std::function<void(schema::Setattr::Builder)>& set, By by = {});
   Answer truncate(InodeId ino, uint64_t size, By by = {});
   Answer alloc(InodeId ino, uint32_t first, uint32_t count, By by = {});
-  // In the groups of these chunks, from `first` on.
+  // Allocates chunks from index `first` on, in the groups of the chunks `near`.
   Answer allocNear(InodeId ino, uint32_t first, uint32_t count, std::vector<uint64_t> near);
   Answer removeChunks(InodeId ino, uint32_t first, uint32_t count);
   Answer commit(InodeId ino, uint64_t size, bool tailCleaned = false, By by = {});
@@ -127,9 +127,9 @@ class Mds {
   };
   Answer report(const std::vector<Report>& changes);
 
-  // Where the groups of a pool belong (ClusterState.targets).
+  // The target OSDs of a pool's groups (ClusterState.targets).
   Members targets(PoolId pool = PoolId(1));
-  // Who is away from a group (ClusterState.away).
+  // The OSDs that are away from a group (ClusterState.away).
   std::vector<OsdId> away(PgIndex pg, PoolId pool = PoolId(1));
 
   // State, as queries show it.
@@ -139,7 +139,7 @@ class Mds {
   std::vector<Chunk> chunks(InodeId ino);
   std::vector<Garbage> garbage();
   std::vector<Orphan> orphans();
-  // Everything that is stored but the record of counters, which counts failed commands too.
+  // All stored records except the counters, which failed commands change too.
   std::string records();
 
   int64_t now = 1'700'000'000'000'000'000;

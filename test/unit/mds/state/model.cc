@@ -346,7 +346,7 @@ Errc Model::onFile(const Op& op, Node& f) {
       break;
     default:  // kTailCleaned
       if (f.size != op.size || !f.unclean(session)) break;
-      if (f.trusted != session) {  // what another writer left in chunks behind the end
+      if (f.trusted != session) {  // drop another writer's chunks past the end
         auto beyond = f.chunks.lower_bound(static_cast<uint32_t>((f.size + kChunk - 1) / kChunk));
         garbage += static_cast<uint64_t>(std::distance(beyond, f.chunks.end()));
         f.chunks.erase(beyond, f.chunks.end());
@@ -572,7 +572,7 @@ void Model::compare(Mds& mds) const {
   for (uint64_t s : expired) CHECK(map.fenced(SessionId(s)));
   for (uint64_t s : sessions) CHECK_FALSE(map.fenced(SessionId(s)));
   CHECK_FALSE(map.fenced(SessionId(nextSession_)));
-  // One epoch for each, and none for anything else that happens here.
+  // Each expired session adds one epoch; no other operation here does.
   CHECK(map.epoch.value == firstEpoch_ + expired.size());
   CHECK(mds->fenceEpoch() == (expired.empty() ? MapEpoch() : map.epoch));
 }

@@ -1,5 +1,5 @@
-// A POSIX namespace as plain maps, and random operations on it: what the state machine is held
-// against. Written from POSIX and from the messages' comments, not from the implementation.
+// The reference model for the state machine: a POSIX namespace as plain maps, with random
+// operations. Written from POSIX and from the messages' comments, not from the implementation.
 #pragma once
 
 #include <map>
@@ -53,15 +53,15 @@ struct Node {
   std::map<std::string, std::string> xattrs;
   std::set<uint32_t> chunks;
   bool tailUnclean = false;
-  // Sessions that may have stored bytes behind the end that nobody was told of: all but this one
-  // may have, as soon as there is a chunk. 0: one that the machine does not know.
+  // Once the file has a chunk, every session but this one must assume unreported data past the end.
+  // 0: a session unknown to the state machine.
   uint64_t trusted = 0;
   int64_t mtimeNs = 0, ctimeNs = 0;
   std::optional<std::set<uint64_t>> holders;  // set: unlinked
 
   [[nodiscard]] bool isDir() const { return S_ISDIR(mode); }
   [[nodiscard]] bool isFile() const { return S_ISREG(mode); }
-  // Only waits to be purged: nobody may use it.
+  // True if the node only waits to be purged and may not be used.
   [[nodiscard]] bool dead() const { return holders && holders->empty(); }
   // Whether the session must clean the tail before it extends the file.
   [[nodiscard]] bool unclean(uint64_t session) const {
@@ -71,13 +71,13 @@ struct Node {
 
 class Model {
  public:
-  // Of a machine with this map.
+  // `epoch` is the state machine's current map epoch.
   explicit Model(int64_t rootTimeNs, MapEpoch epoch = {});
-  // What the operation does at its command's time.
+  // Applies the operation at its command's time.
   Errc apply(const Op& op);
-  // One that often makes sense, and often nearly so.
+  // A random operation that is often valid, and often almost valid.
   Op random(Random& random);
-  // Compares everything that can be asked of the machine.
+  // Compares the result of every state machine query with the model.
   void compare(Mds& mds) const;
 
   std::map<uint64_t, Node> nodes;

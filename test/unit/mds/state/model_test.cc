@@ -5,7 +5,7 @@ using namespace cairn::mds;
 using namespace cairn::mds::statetest;
 
 TEST_CASE("model: random operations in groups behave as on a reference namespace") {
-  // A few positions for all names: most names of a directory collide.
+  // Only a few cookie values, so that most names of a directory collide.
   auto poorCookie = [](std::string_view name) -> uint64_t {
     return 3 + static_cast<uint64_t>(name.front()) % 3;
   };

@@ -99,6 +99,6 @@ TEST_CASE("cookies: positive as a signed number, never one of the reserved") {
     CHECK(cookie > 2);
     CHECK(cookie <= static_cast<uint64_t>(INT64_MAX));
   }
-  // What is stored depends on it: it may never change. XXH3-64 of "a", shifted.
+  // Stored data depends on this hash, so it must never change. XXH3-64 of "a", shifted.
   CHECK(nameCookie("a") == 0xe6c632b61e964e1full >> 1);
 }

@@ -91,14 +91,14 @@ TEST_CASE("records: an inode from before writers were recorded has none") {
   i.writer = {};
   i.parent = {};
   const auto key = keys::inode(i.ino), value = encodeInode(i);
-  // Byte for byte what programs without the field wrote: flags 1 (tail) and 2 (xattrs).
+  // The same bytes as from programs without the field: flags 1 (tail) and 2 (xattrs).
   CHECK(value[1] == 3);
   auto back = decodeInode(key, value);
   REQUIRE(back.has_value());
   CHECK_FALSE(back->writer);
   CHECK(encodeInode(*back) == value);
   back->tailUnclean = false;
-  // Nobody knows who wrote it last: everybody looks behind its end.
+  // The last writer is unknown, so the tail is unclean for every session.
   CHECK(back->tailUncleanFor(SessionId(1)));
 }
 

@@ -1,4 +1,4 @@
-// One log, one state: however it is cut into groups, wherever it is interrupted.
+// The same log gives the same state, however it is split into groups or interrupted.
 #include "common/sim/sim_world.h"
 #include "test/unit/mds/state/model.h"
 

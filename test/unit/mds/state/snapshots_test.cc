@@ -1,4 +1,4 @@
-// Snapshots against full copies: after every change each one still shows exactly its moment.
+// Compares snapshots with full copies: no later change may alter a snapshot.
 #include <map>
 #include <set>
 
@@ -13,7 +13,7 @@ using namespace cairn::mds::statetest;
 
 namespace {
 
-// A few positions for all names, so that many share one.
+// Only a few cookie values, so that many names collide.
 uint64_t poorCookie(std::string_view name) {
   return 3 + static_cast<uint64_t>(name.front()) % 3;
 }
@@ -73,7 +73,7 @@ class World {
 
   void reopen() { mds_.reopen(); }
 
-  // In any order; then nothing is left of them.
+  // Removes all snapshots in random order, and checks that nothing is left of them.
   void removeAll() {
     while (!copies_.empty()) {
       removeSnapshot();
@@ -85,9 +85,9 @@ class World {
     auto it = mds_.kv().iterate();
     size_t left = 0;
     for (it->seek("V"); it->valid() && it->key()[0] == 'V'; it->next()) ++left;
-    CHECK(left == 2);  // the number of the last, and that all files know their parents
+    CHECK(left == 2);  // the last snapshot's number, and the flag that files know their parents
     CHECK(mds_->snapshots().empty());
-    // What is in no chunk map is garbage.
+    // A chunk that is in no chunk map is garbage.
     std::set<uint64_t> there;
     auto chunks = mds_->fileChunks({}, 0, SIZE_MAX);
     REQUIRE(chunks.has_value());
@@ -128,7 +128,7 @@ class World {
     return {};
   }
 
-  // All that can be seen of an inode and what is below it; `view` 0: as it is now.
+  // Describes all visible state of an inode and its subtree. `view` 0 is the live tree.
   std::string tree(InodeId ino, uint64_t view) {
     auto found = mds_->inode(ino);
     REQUIRE_MESSAGE(found.has_value(), found.error().text() << " of " << ino.value);
@@ -154,7 +154,7 @@ class World {
     }
     if (!i.isDirectory()) return out + "\n";
     std::map<std::string, std::string> below;
-    // In pages of two, to meet their edges.
+    // Pages of two entries exercise the page boundaries.
     for (uint64_t cookie = 2;;) {
       auto entries = mds_->readdir(ino, cookie, 2);
       REQUIRE(entries.has_value());
@@ -209,7 +209,7 @@ class World {
     });
   }
 
-  // As a client does it: what is frozen is copied to a spare, and that is changed.
+  // Writes as a client does: copies a frozen chunk to a spare, and changes the spare.
   void write() {
     collect();
     if (files_.empty()) return;
@@ -235,7 +235,7 @@ class World {
       auto [again, still, spare] = alloc(true);
       REQUIRE((again == chunk && still && spare != 0));
       content_[spare] = random_.next();
-      if (random_.chance(1, 5)) return;  // the client died before it could say so
+      if (random_.chance(1, 5)) return;  // the client died before reporting it
       run(
           [&](auto m) {
             auto c = m.initCommitWrite();
@@ -397,7 +397,7 @@ class World {
     if (random_.chance(1, 2)) purge();
   }
 
-  // A few versions of the oldest that was removed. False: there is none.
+  // Purges a few versions of the oldest removed snapshot. Returns false if there is none.
   bool purge() {
     for (const Snapshot& s : mds_->snapshots()) {
       if (!s.removed) continue;
@@ -418,7 +418,7 @@ class World {
   int64_t now_ = 1'700'000'000'000'000'000;
   uint64_t session_ = 0, taken_ = 0;
   std::vector<Command> log_;
-  std::map<uint64_t, std::string> copies_;  // what each snapshot has to show
+  std::map<uint64_t, std::string> copies_;  // the expected contents of each snapshot
   std::map<uint64_t, uint64_t> content_;    // of chunks
   std::vector<InodeId> dirs_, files_;
   std::vector<std::pair<InodeId, Dentry>> entries_;

@@ -1,4 +1,4 @@
-// A database of format 3 becomes one of today, whatever happens on the way.
+// Upgrade of a format 3 database to the current format, with failures on the way.
 #include "mds/state/codec.h"
 #include "mds/state/keys.h"
 #include "mds/state/records.h"
@@ -10,8 +10,7 @@ using namespace cairn::mds::statetest;
 
 namespace {
 
-// What the program before wrote: no records of where groups belong, and the bare pool in those of
-// chunks.
+// Converts to format 3: no records of group targets, and only the pool in chunk records.
 void makeOld(Kv& kv) {
   KvBatch batch;
   auto it = kv.iterate();
@@ -31,7 +30,7 @@ void makeOld(Kv& kv) {
   REQUIRE(kv.write(batch).has_value());
 }
 
-// The database of somebody else, that fails after so many writes.
+// Wraps a database that it does not own, and fails after `writes` writes.
 class Failing final : public Kv {
  public:
   Failing(Kv& kv, int writes) : kv_(kv), writes_(writes) {}
