@@ -1,5 +1,5 @@
-// Clones on a group: equal everywhere, ordered with what else touches either chunk, and refused
-// where the members could differ.
+// Clones in a group: identical on all members, ordered with other operations on either chunk, and
+// refused if the members could differ.
 #include <algorithm>
 
 #include <doctest/doctest.h>
@@ -59,7 +59,7 @@ TEST_CASE("clones that make no sense, or of chunks that are not there, are refus
     (pool.pgOf(ChunkId{id}) == PgIndex{0} ? here : elsewhere).push_back(id);
   REQUIRE(c.write(1, here[0], 0, bytesOf(kAll, 1)));
   const uint64_t before = c.disk(1).mutations;
-  // Source or target in another group: this one's primary knows nothing of the other's order.
+  // Source or target in another group: this primary cannot order that group's changes.
   CHECK(c.clone(1, here[0], 0, elsewhere[0], 0, kB).error().code == Errc::kInvalid);
   CHECK(c.clone(1, elsewhere[0], 0, here[0], 0, kB).error().code == Errc::kInvalid);
   CHECK(c.clone(1, here[0], 0, here[0], kB, 2 * kB).error().code == Errc::kInvalid);
@@ -68,7 +68,7 @@ TEST_CASE("clones that make no sense, or of chunks that are not there, are refus
   CHECK(c.clone(1, here[0], kChunkSize - kB, here[1], 0, 2 * kB).error().code == Errc::kInvalid);
   CHECK(c.clone(1, here[0], 0, here[1], 0, 0).error().code == Errc::kInvalid);
   CHECK(c.clone(2, here[0], 0, here[1], 0, kB).error().code == Errc::kStaleEpoch);
-  // Never written, or removed: who asks must know which.
+  // The source was never written, or was removed. The client must find out which.
   CHECK(c.clone(1, here[2], 0, here[1], 0, kB).error().code == Errc::kStale);
   CHECK(c.disk(1).mutations == before);
   CHECK(c.disk(2).mutations == before);
@@ -96,7 +96,7 @@ TEST_CASE("a clone that a member did not do reaches it as what the target holds"
   c.world.network().cut("osd1", "osd3");
   REQUIRE(c.clone(1, 42, 0, 43, 0, kAll));
   CHECK(c.group().osds.size() == 2);
-  // The source goes on.
+  // The source changes again.
   REQUIRE(c.writeUntilDone(42, 0, bytesOf(kAll, 3)));
   c.world.network().healAll();
   REQUIRE(c.waitForCopies(3));

@@ -44,7 +44,7 @@ void FakeMds::writeNews(schema::MapReply::Builder out, MapEpoch known) const {
   if (known != map.epoch) map.write(out.initMap());
 }
 
-// What every OSD that is up has said to have.
+// The newest epoch that every OSD that is up has reported.
 MapEpoch FakeMds::adopted() const {
   MapEpoch least = map.epoch;
   for (const auto& [id, osd] : map.osds) {
@@ -57,7 +57,7 @@ MapEpoch FakeMds::adopted() const {
 
 void FakeMds::newEpoch() {
   ++map.epoch.value;
-  if (target.empty()) return;  // a test without groups, or that moves nobody
+  if (target.empty()) return;  // a test without groups, or without moves
   PlacementGroup& group = map.pools[kPool].pgs[0];
   const PlacementGroup before = group;
   auto isUp = [&](OsdId id) { return map.osds[id].up; };
@@ -70,7 +70,7 @@ void FakeMds::newEpoch() {
   for (OsdId id : target)
     if (isUp(id) && std::ranges::count(group.osds, id) == 0) group.joining.push_back(id);
   if (group.inSync() < pool.minSize) {
-    // Who was down left when too few were there to go on, and has what they have.
+    // Down members left while the group was too small to take writes, so they are complete.
     group.complete.insert(group.complete.end(), before.osds.begin(), before.osds.end());
     std::erase_if(group.complete,
                   [&](OsdId id) { return std::ranges::count(group.osds, id) != 0; });

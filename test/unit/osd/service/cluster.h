@@ -21,8 +21,8 @@ inline constexpr PoolId kPool{1};
 inline constexpr ChunkId kChunk{42};
 inline constexpr uint32_t kB = kBlockSize;
 
-// Answers registrations, heartbeats and map requests from a map that the test sets; it moves
-// members in and out of groups as they report, and marks nobody down by itself.
+// Answers registrations, heartbeats and map requests from a map that the test sets. Changes group
+// members on reports, but never marks an OSD down by itself.
 class FakeMds final : public RpcHandler {
  public:
   Identity identity() override { return {schema::Hello::Role::MDS, cluster, 1}; }
@@ -30,19 +30,19 @@ class FakeMds final : public RpcHandler {
 
   Uuid cluster = kCluster;
   ClusterMap map;
-  bool admitNew = false;  // gives stores that it does not know an id
+  bool admitNew = false;  // assigns an id to unknown stores
   Duration lease = 2s;
   bool mute = false;                // refuses everything with kUnavailable
-  std::map<OsdId, bool> mutedOsds;  // their heartbeats alone
+  std::map<OsdId, bool> mutedOsds;  // refuses only these OSDs' heartbeats
   bool ignoreReports = false;
-  bool letsRest = true;  // those whose disks are not fit
+  bool letsRest = true;  // lets OSDs with unfit disks rest
   std::set<OsdId> resting;
   uint64_t heartbeats = 0, registrations = 0, reports = 0;
 
-  // Its lease is over: it leaves what it is in sync in, but never as the last one.
+  // As when the OSD's lease expires: it leaves its group, unless it is the last in-sync member.
   void markDown(OsdId id);
-  // What the real one does at every change of the map: see mds/ops/groups.h. Each OSD of `target`
-  // belongs to the group.
+  // newEpoch() updates the group as the real MDS does on every map change (mds/ops/groups.h).
+  // `target` lists the OSDs that should be in the group.
   std::vector<OsdId> target;
   void newEpoch();
 
@@ -53,7 +53,7 @@ class FakeMds final : public RpcHandler {
   std::map<OsdId, MapEpoch> told_;
 };
 
-// One OSD process and what survives it.
+// One OSD process, and the disk that outlives it.
 struct TestOsd {
   TestOsd(sim::SimNode& node, std::shared_ptr<FakeDisk> disk);
   Task<void> stop();
@@ -80,7 +80,7 @@ class TestCluster {
   struct Stripes {
     uint16_t data, parity;
     uint32_t unit;
-    uint16_t minSize = 0;  // 0: goes on as long as anything can be read
+    uint16_t minSize = 0;  // 0: accepts writes as long as the data is readable
   };
   explicit TestCluster(Stripes stripes, uint64_t seed = 1);
   ~TestCluster();
@@ -88,7 +88,7 @@ class TestCluster {
   sim::SimWorld world;
   FakeMds mds;
 
-  // From 1, as their ids.
+  // Indexed from 1, like OSD ids.
   TestOsd& osd(size_t i) { return *osds_[i - 1]; }
   FakeDisk& disk(size_t i) { return *disks_[i - 1]; }
   static std::string host(size_t i) { return "osd" + std::to_string(i); }
@@ -98,7 +98,7 @@ class TestCluster {
   void restart(size_t i);  // after kill
   // A new epoch with this order of OSDs in the group.
   void setGroup(std::vector<uint32_t> osds);
-  // Until every living OSD holds the MDS's map and a lease.
+  // Runs until every live OSD holds the MDS's map and a lease.
   void waitForMap();
   void run(Duration d) { world.run(d); }
 
@@ -115,15 +115,15 @@ class TestCluster {
   Result<uint64_t> clone(size_t to, uint64_t source, uint32_t from, uint64_t target, uint32_t at,
                          uint32_t length);
   Result<uint64_t> allocate(size_t to, uint64_t chunk, uint32_t offset, uint32_t length);
-  // Any request. A client says it is session 77, an OSD or an MDS says it is `peer`.
+  // Sends any request. A client identifies itself as session 77, an OSD or MDS as `peer`.
   Result<InMessage> ask(size_t to, OutMessage message,
                         schema::Hello::Role as = schema::Hello::Role::CLIENT,
                         Duration timeout = 10s, uint64_t peer = 0);
-  // The same without waiting; the answer is set when it has come.
+  // The same without waiting; the Answer is set when the reply arrives.
   using Answer = std::shared_ptr<std::optional<Result<InMessage>>>;
   Answer askLater(size_t to, OutMessage message, Duration timeout = 10s,
                   schema::Hello::Role as = schema::Hello::Role::CLIENT, uint64_t peer = 0);
-  // False when one has not come after `limit`.
+  // Returns false if a reply is still missing after `limit`.
   bool waitFor(const std::vector<Answer>& answers, Duration limit = 60s);
 
   OutMessage request();  // with the group's target filled in
@@ -134,24 +134,24 @@ class TestCluster {
   OutMessage replicateRequest(uint64_t chunk, uint32_t offset, const std::vector<uint8_t>& data,
                               uint64_t version);
 
-  // Kills it, and lets the MDS know.
+  // Kills the OSD and marks it down.
   void lose(size_t i) {
     kill(i);
     mds.markDown(OsdId{static_cast<uint32_t>(i)});
     epoch = group().epoch;
   }
   [[nodiscard]] const PlacementGroup& group() { return mds.map.pools[kPool].pgs[0]; }
-  // Until `count` members are in sync and nobody is joining.
+  // Runs until `count` members are in sync and none is joining.
   bool waitForCopies(size_t count, Duration limit = 30s);
-  // Until the group's primary serves it.
+  // Runs until the group's primary serves it.
   bool waitForActive(Duration limit = 30s);
-  // As a client: follows the map and repeats while that may help. Sends to the primary.
+  // Like a client, sends to the primary, follows the map and retries on retryable errors.
   Result<uint64_t> writeUntilDone(uint64_t chunk, uint32_t offset, const std::vector<uint8_t>& data,
                                   int attempts = 200);
   Result<Got> readUntilDone(uint64_t chunk, uint32_t offset, uint32_t length, int attempts = 200);
   [[nodiscard]] size_t primary() { return group().osds.front().value; }
 
-  // Every OSD's bytes of this range, all equal (checked).
+  // Checks that all OSDs hold the same bytes in this range, and returns them.
   std::vector<uint8_t> everywhere(uint64_t chunk, uint32_t offset, uint32_t length);
 
   [[nodiscard]] Env& clientEnv() { return clientEnv_; }

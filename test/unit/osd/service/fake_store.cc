@@ -29,7 +29,7 @@ std::vector<uint8_t> FakeDisk::content(ChunkId chunk, uint32_t offset, uint32_t 
   return out;
 }
 
-// Notes every pair of operations that the store's contract forbids to run at once.
+// Counts concurrent operations that the store's contract forbids.
 struct FakeStore::Busy {
   Busy(FakeStore& s, ChunkId c, uint64_t f, uint64_t t, bool x)
       : store(s), chunk(c), from(f), to(t), exclusive(x) {
@@ -82,7 +82,7 @@ FakeDisk::Chunk& FakeStore::change(ChunkId chunk, const Stamp& stamp) {
   return c;
 }
 
-// At once, whatever the disk's delay: it is that of data, and maps come when it does.
+// Ignores the disk's delay, which is meant for data and must not hold up maps.
 Task<Result<void>> FakeStore::keepNote(std::string name, std::string value) {
   ++disk_->notesKept;
   co_return putNote(name, std::move(value));
@@ -326,14 +326,14 @@ Result<std::optional<ChunkInfo>> FakeStore::stat(ChunkId chunk) {
   return std::optional<ChunkInfo>(infoOf(it->second));
 }
 
-// It shares nothing.
+// Reports each block as its own run. A block is shared if a clone has the same place.
 Result<std::vector<PlacedRun>> FakeStore::places(ChunkId chunk, uint32_t first, uint32_t count) {
   std::vector<PlacedRun> runs;
   auto found = disk_->chunks.find(chunk);
   if (found == disk_->chunks.end()) return runs;
   for (auto& [at, block] : found->second.blocks) {
     if (at < first || at - first >= count) continue;
-    // Tests put blocks on the disk themselves.
+    // Blocks that a test put on the disk directly have no place yet.
     if (!block.place) block.place = std::make_shared<uint64_t>(disk_->nextPlace++);
     runs.push_back({at, 1, *block.place, block.place.use_count() > 1});
   }

@@ -16,7 +16,7 @@ struct FakeDisk {
   struct Block {
     std::array<uint8_t, kBlockSize> bytes;
     uint32_t crc;
-    std::shared_ptr<uint64_t> place = {};  // clones have the same
+    std::shared_ptr<uint64_t> place = {};  // shared with the block's clones
   };
   struct Chunk {
     GroupId group;
@@ -41,7 +41,7 @@ struct FakeDisk {
   std::optional<Error> failMutations;  // before anything is changed
   std::optional<Error> failReads;
   Duration delay = 50us;  // of each operation
-  // What happened
+  // Counters
   uint64_t mutations = 0, reads = 0, blocksRead = 0, clones = 0, notesKept = 0;
   // Overlapping operations that the contract forbids.
   uint64_t violations = 0;

@@ -1,4 +1,4 @@
-// Sessions that expired: refused from the moment that somebody who knows of it was let in.
+// An OSD refuses an expired session once it has admitted a request that carries the barrier.
 #include <algorithm>
 
 #include <doctest/doctest.h>
@@ -12,7 +12,7 @@ using namespace cairn::osd::test;
 
 namespace {
 
-// The one that expires, and those that live.
+// The session that expires, and two that stay alive.
 constexpr uint64_t kExpired = 5, kNext = 6, kThird = 7;
 using Role = schema::Hello::Role;
 
@@ -98,7 +98,7 @@ TEST_CASE("a request that knows of a newer map is not served under an older one"
   REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
   makeHeartbeatsRare(c);
   const MapEpoch barrier = fence(c);
-  // Nobody has told the OSD: to it the session lives.
+  // The OSD does not know of the expiry, so it still serves the session.
   REQUIRE(c.ask(1, by(kExpired, {}, c.writeRequest(42, 0, bytesOf(kB, 2)))));
   SUBCASE("it is served when the map has come, and the fenced one no more") {
     auto got = c.ask(1, by(kNext, barrier, c.readRequest(42, 0, kB)));
@@ -108,7 +108,7 @@ TEST_CASE("a request that knows of a newer map is not served under an older one"
     CHECK(c.ask(1, by(kExpired, {}, c.writeRequest(42, 0, bytesOf(kB, 3)))).error().code ==
           Errc::kSessionExpired);
     CHECK(c.everywhere(42, 0, kB) == bytesOf(kB, 2));
-    // What everybody carries from now on costs no question.
+    // Later requests with the same barrier cause no request to the MDS.
     const uint64_t asked = c.mds.heartbeats;
     CHECK(c.ask(1, by(kNext, barrier, c.readRequest(42, 0, kB))));
     CHECK(c.mds.heartbeats == asked);
@@ -124,7 +124,7 @@ TEST_CASE("a request that knows of a newer map is not served under an older one"
     }
     REQUIRE(c.waitFor(answers));
     for (auto& a : answers) CHECK((**a).error().code == Errc::kUnavailable);
-    CHECK(c.world.now() - start < 4s);  // all of them share two questions
+    CHECK(c.world.now() - start < 4s);  // they share two requests to the MDS
     CHECK(c.disk(1).mutations == mutations);
     c.world.network().healAll();
     c.waitForMap();
@@ -147,7 +147,7 @@ TEST_CASE("a fenced write that waits for its blocks is not done after who knows 
   c.run(10ms);
   REQUIRE_FALSE(holder->has_value());
   const MapEpoch barrier = fence(c);
-  // What it asks for first is another block: it is answered while the fenced one still waits.
+  // The new session first reads another block, and is served while the fenced request waits.
   auto elsewhere = send(c, kNext, barrier, c.readRequest(42, kB, kB));
   REQUIRE(c.waitFor({elsewhere}, 100ms));
   CHECK(**elsewhere);
@@ -226,7 +226,7 @@ TEST_CASE("what a session that knows of the fence has read stays, whatever was u
     const MapEpoch barrier = fence(c);
     for (uint32_t b = 0; b < kBlocks; ++b) {
       reads.push_back(send(c, kNext, barrier, c.readRequest(42, b * kB, kB)));
-      // It does not know and goes on.
+      // The expired client is unaware and keeps sending.
       late.push_back(change(kExpired, {}));
       if (random.chance(1, 4)) c.run(std::chrono::microseconds(random.below(5'000)));
     }
@@ -249,7 +249,7 @@ TEST_CASE("what a session that knows of the fence has read stays, whatever was u
     c.run(2s);
     CHECK(c.everywhere(42, 0, kBlocks * kB) == seen);
   }
-  // Both sides of the fence were met.
+  // Both served and fenced requests occurred.
   CAPTURE(done);
   CAPTURE(refused);
   CHECK(done > 400);

@@ -1,5 +1,4 @@
-// Whole stripes of an erasure-coded group that are written where nothing was: one round, and all of
-// it or nothing whoever dies in it (staged_op.h).
+// Fills of erasure-coded groups take one round, and are atomic whichever OSD dies (staged_op.h).
 #include <doctest/doctest.h>
 
 #include "common/schema/osd.capnp.h"
@@ -61,10 +60,10 @@ TEST_CASE("fills: a primary dies in the middle of one: all of it is there or not
     c.disk(1).delay = 50us;
     c.mds.markDown(OsdId{1});
     c.waitForMap();
-    c.world.network().healAll();  // only now: what was under way arrives, and comes too late
+    c.world.network().healAll();  // the messages in flight arrive, but too late
     if (decided) m.bytes = data;
     m.check();
-    // What was taken back leaves holes that can be filled.
+    // A rolled-back fill leaves holes that can be filled again.
     m.write(0, kBlocks * kB, 3);
     c.restart(1);
     REQUIRE(c.waitForCopies(6));
@@ -78,7 +77,7 @@ TEST_CASE("fills: what a member that joined took no part in stays when the other
   Model m(c, 42, kBlocks);
   c.lose(6);
   c.waitForMap();
-  m.write(0, kBlocks * kB, 1);  // nobody is told that it is committed
+  m.write(0, kBlocks * kB, 1);  // no member learns that it is committed
   c.restart(6);
   REQUIRE(c.waitForCopies(6));
   c.lose(1);
@@ -94,9 +93,9 @@ TEST_CASE("fills: nor is it taken back when others are away that could have more
   Model m(c, 42, kBlocks);
   c.lose(6);
   c.waitForMap();
-  m.write(0, kBlocks * kB, 1);  // nobody is told that it is committed
+  m.write(0, kBlocks * kB, 1);  // no member learns that it is committed
   c.lose(5);
-  c.waitForMap();  // too few for changes: what osd.5 has may still be asked for
+  c.waitForMap();  // too few for writes: osd.5's data may still be needed
   c.restart(6);
   REQUIRE(c.waitForCopies(5));
   c.lose(1);
@@ -112,7 +111,7 @@ TEST_CASE("fills: a chunk that one member had to forget stays when it was made s
   c.lose(1);
   c.waitForMap();
   c.world.network().healAll();
-  c.mds.ignoreReports = true;  // osd.1 is equal soon, and not counted yet
+  c.mds.ignoreReports = true;  // osd.1 catches up, but is not listed as in sync
   c.restart(1);
   REQUIRE(c.world.runUntil([&] { return c.disk(1).removals.contains(ChunkId{42}); }, 30s));
   Model m(c, 42, 8);
@@ -127,7 +126,7 @@ TEST_CASE("fills: a stripe that the primary's shard knows nothing of is changed 
     CAPTURE(unit);
     TestCluster c(kSix);
     Model m(c, 42, kBlocks);
-    m.write(unit * 2 * kB, 2 * kB, 1);  // of which the shards of the other units have nothing
+    m.write(unit * 2 * kB, 2 * kB, 1);  // the other data shards store nothing
     m.write(0, kBlocks * kB, 2);
     m.check();
     checkWords(c, 42, 32);
@@ -222,7 +221,7 @@ TEST_CASE("fills: nothing that was acknowledged is lost or torn, whoever dies wh
   }
 }
 
-// What one member alone has, who may come back as it was, is not called committed meanwhile.
+// A fill held only by a member that may return unchanged must not count as committed meanwhile.
 TEST_CASE("fills: one that only a member has who was away is taken back when that is needed") {
   TestCluster c({4, 2, 2, 5});
   Model m(c, 42, kBlocks), other(c, 43, 8);
@@ -237,7 +236,7 @@ TEST_CASE("fills: one that only a member has who was away is taken back when tha
   c.mds.markDown(OsdId{1});
   c.waitForMap();
   c.world.network().healAll();
-  // A removal is taken all the same, and with it the others hear what is committed.
+  // A removal is still accepted, and carries the committed number to the other members.
   c.epoch = c.group().epoch;
   OutMessage gone = c.request();
   gone.body<schema::OsdRequest>().initRemove().initChunks(1).set(0, 43);

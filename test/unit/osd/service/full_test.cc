@@ -54,7 +54,7 @@ TEST_CASE("a write into reserved space is not refused for a member that joined w
   CHECK(c.write(1, 42, 2 * kB, bytesOf(2 * kB, 2)));
   CHECK(c.group().osds == std::vector{OsdId{1}, OsdId{2}});
   for (size_t i : {1, 2}) CHECK(c.disk(i).blocks() == 8);
-  // It tries to come back, and keeps nobody from writing.
+  // The full member tries to rejoin, but does not block writes.
   for (uint32_t i = 0; i < 20; ++i) {
     c.run(500ms);
     CHECK(c.writeUntilDone(42, (4 + i % 4) * kB, bytesOf(kB, i)));
@@ -79,7 +79,7 @@ TEST_CASE("a primary says that a member is nearly full, for as long as it is") {
     c.disk(i).nearlyFull = false;
     CHECK_FALSE(says());
   }
-  // What it has heard once it does not say for ever.
+  // The primary does not repeat a member's nearlyFull forever.
   c.disk(3).nearlyFull = true;
   CHECK(says());
   c.run(6s);

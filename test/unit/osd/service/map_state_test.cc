@@ -39,7 +39,7 @@ TEST_CASE("an OSD acts on its map only while the lease lasts, counted from when 
   CHECK(state.check(target(3), Need::kMember).error().code == Errc::kUnavailable);
 
   const TimePoint sent = clock.at;
-  clock.at += 800ms;  // the answer took its time
+  clock.at += 800ms;  // the reply was slow
   state.renew(MapEpoch{5}, sent, 1s, {});
   CHECK(state.check(target(3), Need::kMember));
   clock.at = sent + 949ms;
@@ -73,7 +73,7 @@ TEST_CASE("a request is served only for the right group, epoch and place in it")
         Errc::kStaleEpoch);
   CHECK(state.check({PoolId{1}, PgIndex{1}, MapEpoch{3}}, Need::kMember).error().code ==
         Errc::kStaleEpoch);
-  // The sender learns what to ask for.
+  // The error tells the sender which map to fetch.
   CHECK(state.check(target(2), Need::kMember).error().message.find("map epoch 5") !=
         std::string::npos);
 

@@ -42,7 +42,7 @@ TEST_CASE("heartbeats follow the lease and stay few while nobody answers") {
   const uint64_t before = c.mds.heartbeats;
   c.run(20s);
   const uint64_t during = c.mds.heartbeats - before;
-  CHECK(during >= 40);  // five a lease of 2 s
+  CHECK(during >= 40);  // five per lease of 2 s
   CHECK(during <= 60);
   CHECK(c.osd(1).map.leased());
   c.world.network().cut("mds", "osd1");
@@ -72,7 +72,7 @@ TEST_CASE("a new OSD learns from the MDS which cluster it joins") {
   REQUIRE(*cluster);
   CHECK((**cluster).cluster == kCluster);
 
-  // Where there is none, it says so, after a while.
+  // With no MDS at the address, the call fails after a while.
   const TimePoint start = c.world.now();
   auto none = c.world.await(node, askMap(env, {Endpoint{"mds", 7799}}, 10s, stop));
   REQUIRE(none);
@@ -80,7 +80,7 @@ TEST_CASE("a new OSD learns from the MDS which cluster it joins") {
   CHECK(none->error().message.find("mds:7799") != std::string::npos);
   CHECK(c.world.now() - start < 15s);
 
-  // Somebody who is not an MDS is not believed.
+  // A peer that is not an MDS is rejected.
   auto wrong = c.world.await(node, askMap(env, {Endpoint{"osd1", 7800}}, 3s, stop));
   REQUIRE(wrong);
   CHECK(wrong->error().message.find("that is not a metadata server") != std::string::npos);

@@ -57,7 +57,7 @@ TEST_CASE("a new store takes the place of an OSD that the others can spare") {
   REQUIRE_FALSE(refused);
   CHECK(refused.error().message.find("--lose-data") != std::string::npos);
   CHECK(asked(map, "storage1", Replace::kAlways));
-  // One that left while too few were there to write has all of it, too.
+  // An OSD that left while the group was too small to take writes also has all the data.
   map.pools[PoolId{1}].pgs[0].complete = {OsdId{2}};
   CHECK(asked(map, "storage1", Replace::kSpared));
 }

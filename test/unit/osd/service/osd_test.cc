@@ -33,7 +33,7 @@ struct Process {
   Process(sim::SimWorld& world, const std::string& host)
       : node(world.addNode(host)), env(node.env()), stopping(env.reactor) {}
 
-  // Starts it and waits until it is a member, or cannot be.
+  // Starts the OSD and waits until it has joined the cluster or failed.
   Result<void> start(sim::SimWorld& world, OsdOptions o) {
     auto started = world.await(node, Osd::start(env, std::move(o), stopping));
     REQUIRE(started);
@@ -54,7 +54,7 @@ struct Process {
   std::unique_ptr<Osd> osd;
 };
 
-// An MDS that admits whoever comes, and a client.
+// An MDS that admits every OSD, and a client.
 struct World {
   explicit World(uint64_t seed = 1)
       : world(seed),
@@ -300,7 +300,7 @@ TEST_CASE("an OSD whose disk fails gives up its place") {
   m.addPayload(w.clientEnv.buffers.copyOf(data));
   auto answer = w.world.await(w.clientNode, w.client("a").call(std::move(m), 10s));
   REQUIRE(answer);
-  CHECK(answer->error().code == Errc::kUnavailable);  // somebody else may have it
+  CHECK(answer->error().code == Errc::kUnavailable);  // another OSD may have the data
   CHECK(w.world.runUntil([&] { return a.osd->failed().isSet(); }, 10s));
   CHECK(a.osd->failure().code == Errc::kIo);
   CHECK_FALSE(a.osd->health());
@@ -316,7 +316,7 @@ struct SlowDisk {
     w.makePool({slow.osd->id(), other.osd->id()});
     REQUIRE(w.write("a", 1, 0, bytesOf(4 * kB, 1)));
   }
-  // Until it rests, or for `limit`: how long that took.
+  // Runs until the OSD rests, for at most `limit`. Returns the time taken.
   std::optional<Duration> untilItRests(Duration limit) {
     const TimePoint began = w.world.now();
     const bool rests = w.world.runUntil(
@@ -350,7 +350,7 @@ TEST_CASE("an OSD whose disk hangs or is slow rests before clients wait for thre
     s.disk().writeLatency = latency;
     const auto took = s.untilItRests(10s);
     REQUIRE(took);
-    CHECK(std::min(*took, latency) < 2500ms);  // what an operation waited for
+    CHECK(std::min(*took, latency) < 2500ms);  // the stall of an operation
     CHECK_FALSE(s.slow.osd->map().leased());
     REQUIRE_FALSE(s.slow.osd->health());
     CHECK(s.slow.osd->health().error().message.contains("its disk"));

@@ -1,4 +1,4 @@
-// Which blocks a member has to be compared in: as few as are certain to be enough.
+// Which blocks of a member must be compared: the smallest set that is certain to suffice.
 #include "osd/service/recent_changes.h"
 
 #include <doctest/doctest.h>
@@ -24,7 +24,7 @@ Changed changed(uint64_t number, uint64_t chunk) {
 
 struct Member {
   explicit Member(size_t most = 1000) : recent(most) {}
-  // As one who is in sync, or brought up to date.
+  // Records a change, as an in-sync or a joining member.
   void take(uint64_t number, const Mutation& m, bool inSync = true) {
     recent.note(m, {kGroup, ChunkVersion{number}, ChunkVersion{inSync ? number - 1 : 0}},
                 [this] { return Result<ChunkVersion>(ChunkVersion{stored}); });
@@ -52,7 +52,7 @@ TEST_CASE("recent changes: only the blocks that changed behind what is known") {
   REQUIRE(lacks.size() == 2);
   CHECK(lacks[ChunkId{7}].ranges() == std::vector<BlockRange>{{10, 13}});
   CHECK(lacks[ChunkId{8}].ranges() == std::vector<BlockRange>{{5, 6}});
-  // Before the start nobody here knows which.
+  // For changes made before the start, the blocks are unknown.
   for (auto& [chunk, blocks] : m.lacks(99, {changed(103, 7), changed(104, 8)}))
     CHECK(blocks.isAll());
 }
@@ -67,7 +67,7 @@ TEST_CASE("recent changes: what a member has alone is compared as a whole") {
   CHECK(m.lacks(101, here, {changed(103, 7)})[ChunkId{7}].isAll());
   CHECK(m.lacks(101, here, {changed(104, 7)})[ChunkId{7}].isAll());
   CHECK(m.lacks(101, here, {changed(103, 9)})[ChunkId{9}].isAll());
-  // A change of the store that nobody told of here.
+  // A change in the store that RecentChanges did not record.
   CHECK(m.lacks(101, {changed(105, 7)})[ChunkId{7}].isAll());
 }
 

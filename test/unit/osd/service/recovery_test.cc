@@ -1,4 +1,4 @@
-// Members that come back: what it costs, who comes first, and that they are equal afterwards.
+// Recovery of returning members: its cost, its priorities, and identical copies afterwards.
 #include <algorithm>
 
 #include <doctest/doctest.h>
@@ -109,7 +109,7 @@ TEST_CASE("a group whose data was given up has nothing of what others still have
   c.restart(1);  // its disk was not lost after all
   REQUIRE(c.waitForCopies(2));
   CHECK(c.disk(1).blocks() == 0);
-  // It has been told of what is committed, before there is anything.
+  // The OSD has received the committed number before any data exists.
   CHECK_FALSE(isGivenUp(c.osd(1).store, c.group(), {kPool, PgIndex{0}}).value());
   REQUIRE(c.writeUntilDone(43, 0, bytesOf(kB, 3)));
   c.run(5s);
@@ -125,7 +125,7 @@ TEST_CASE("after a short absence only the blocks that changed are compared") {
       for (uint32_t at = 0; at < 4; ++at)
         REQUIRE(c.writeUntilDone(chunk, at * kMiBBlocks * kB, bytesOf(kMiBBlocks * kB, at)));
     REQUIRE(c.writeUntilDone(40, 0, bytesOf(kB, 1)));
-    // Who leads then goes on to: whoever takes over from it looks at what was under way.
+    // The acting primary stays primary, because a new one would also check the changes in flight.
     c.mds.target = away == 3 ? std::vector{OsdId{1}, OsdId{2}, OsdId{3}}
                              : std::vector{OsdId{2}, OsdId{3}, OsdId{1}};
     c.lose(away);
@@ -135,7 +135,7 @@ TEST_CASE("after a short absence only the blocks that changed are compared") {
     const uint64_t before = blocksRead(c);
     c.restart(away);
     REQUIRE(c.waitForCopies(3));
-    // Some forty blocks on both sides; all there is would be 2048 on each.
+    // About forty blocks on both sides; a full comparison would read 2048 on each.
     CHECK(blocksRead(c) - before < 200);
     for (uint64_t chunk = 40; chunk < 42; ++chunk) (void)c.everywhere(chunk, 0, 4 * kMiB);
   }
@@ -187,7 +187,7 @@ TEST_CASE("a group that is nearly lost does not wait for moves, however many the
     m.body<schema::OsdRequest>().setPg(pg);
     REQUIRE(c.ask(1, std::move(m)));
   }
-  // All but one move to osd.4, whose disk takes for ever.
+  // All groups but one move to osd.4, whose disk is very slow.
   c.disk(4).delay = 10s;
   c.mds.ignoreReports = true;
   ++c.mds.map.epoch.value;
@@ -197,7 +197,7 @@ TEST_CASE("a group that is nearly lost does not wait for moves, however many the
   }
   c.waitForMap();
   c.run(1s);
-  // The last one loses two copies; one is back, and empty.
+  // The last group loses two copies; one OSD returns empty.
   c.disk(3).chunks.clear();
   c.disk(3).groups.clear();
   ++c.mds.map.epoch.value;
@@ -210,15 +210,15 @@ TEST_CASE("a group that is nearly lost does not wait for moves, however many the
                          3s));
 }
 
-// Whatever happens while a member is away, and while it comes back: afterwards all have the same in
-// every block, acknowledged or not.
+// Random changes while a member is away and while it rejoins. Afterwards all members must be
+// identical in every block, acknowledged or not.
 namespace {
 
 class Changes {
  public:
   explicit Changes(TestCluster& c) : c_(c), random_(c.world.random()) {}
 
-  // Without waiting for the answer.
+  // Starts a change without waiting for the reply.
   void begin() {
     c_.epoch = c_.group().epoch;
     const size_t to = c_.primary();
@@ -337,7 +337,7 @@ TEST_CASE("a member that comes back is equal in every block, whatever happened m
   }
 }
 
-// The report that it is in sync may be under way: the MDS counts it until it hears otherwise.
+// The in-sync report may be in flight: the MDS then lists the member until it gets another report.
 TEST_CASE("who fails a change after it was announced is sent those that begin after it") {
   TestCluster c(3);
   REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));

@@ -1,4 +1,4 @@
-// Groups in which something goes wrong: what is acknowledged, what readers see, what converges.
+// Replicated groups under failures: acknowledgements, read results and convergence.
 #include <algorithm>
 
 #include <doctest/doctest.h>
@@ -15,7 +15,7 @@ TEST_CASE("writes go on without a member that died; it is made equal when it is 
   REQUIRE(c.write(1, 42, 0, bytesOf(8 * kB, 1)));
   REQUIRE(c.write(1, 43, 0, bytesOf(kB, 9)));
   c.kill(3);
-  // The primary finds out, has it taken out, and acknowledges: one request, no retry.
+  // The primary notices, has the member removed, and acknowledges: one request, no retry.
   REQUIRE(c.write(1, 42, kB, bytesOf(2 * kB, 2)));
   CHECK(c.group().osds == std::vector{OsdId{1}, OsdId{2}});
   CHECK(c.disk(2).content(kChunk, kB, 2 * kB) == bytesOf(2 * kB, 2));
@@ -27,7 +27,7 @@ TEST_CASE("writes go on without a member that died; it is made equal when it is 
   REQUIRE(c.waitForCopies(3));
   CHECK(c.everywhere(42, 0, 8 * kB) == c.disk(1).content(kChunk, 0, 8 * kB));
   (void)c.everywhere(44, 0, 8 * kB);
-  // Only what had changed was sent: two blocks of one chunk, one of the other.
+  // Only the changed blocks were sent: two of one chunk, one of the other.
   CHECK(c.disk(3).mutations - written == 2);
 }
 
@@ -78,8 +78,8 @@ TEST_CASE("the primary dies in the middle of a write: its successor makes the me
     c.kill(1);
     c.mds.markDown(OsdId{1});
     c.waitForMap();
-    c.world.network().healAll();  // what was on its way comes too late
-    // No client asks again. What the new primary had is what counts.
+    c.world.network().healAll();  // the messages in flight arrive too late
+    // No client retries. The new primary's copy wins.
     auto got = c.readUntilDone(42, 0, 8 * kB);
     REQUIRE(got);
     CHECK(got->data == bytesOf(8 * kB, reached ? 2 : 1));
@@ -110,7 +110,7 @@ TEST_CASE("a primary says which member it has not heard, and since when") {
   auto silent = ask();
   REQUIRE(silent.size() == 1);
   CHECK(silent.at(2) >= 1900);
-  // Also when it was given up, as long as it counts.
+  // The member is still reported after the primary gives up on it, while it counts as in sync.
   c.run(10s);
   REQUIRE(ask().contains(2));
   CHECK(ask().at(2) >= 11000);
@@ -121,7 +121,7 @@ TEST_CASE("a primary says which member it has not heard, and since when") {
   CHECK(ask().empty());
 }
 
-// It has one copy left then, and those that were away may take over again as they were.
+// The group then has one copy left, and the absent members may take over with their old data.
 TEST_CASE("what only the last copy had is not called committed when it is given to others") {
   TestCluster c(3);
   const auto before = bytesOf(kB, 1), after = bytesOf(kB, 2);
@@ -136,7 +136,7 @@ TEST_CASE("what only the last copy had is not called committed when it is given 
   c.mds.markDown(OsdId{3});
   c.world.network().healAll();
   REQUIRE(c.disk(2).content(kChunk, 0, kB) == before);
-  c.mds.ignoreReports = true;  // that the next one is equal again the MDS never hears
+  c.mds.ignoreReports = true;  // the MDS never learns that osd.2 has caught up
   c.restart(2);
   REQUIRE(c.world.runUntil([&] { return c.disk(2).content(kChunk, 0, kB) == after; }, 30s));
   c.run(1s);
@@ -169,7 +169,7 @@ TEST_CASE("a chunk that only a dead primary's last write had made is on no membe
   REQUIRE(c.waitForCopies(2));
   CHECK(c.disk(1).chunks.empty());
   CHECK(c.disk(2).chunks.empty());
-  // The client's own retry makes it.
+  // The client's retry succeeds.
   REQUIRE(c.writeUntilDone(42, 0, bytesOf(kB, 1)));
   CHECK(c.everywhere(42, 0, kB) == bytesOf(kB, 1));
 }
@@ -207,7 +207,7 @@ void expectMembers(TestCluster& c, const std::vector<OsdId>& osds) {
   c.mds.newEpoch();
 }
 
-// The group is whole without osd.3 until removals are trimmed, and then is to have it again.
+// Runs the group without osd.3 until removals are trimmed, then adds osd.3 to the target again.
 void forgetRemovals(TestCluster& c) {
   expectMembers(c, {OsdId{1}, OsdId{2}});
   REQUIRE(c.waitForCopies(2));
@@ -353,7 +353,7 @@ TEST_CASE("a member that is cut off from the primary alone is taken out, and com
   c.world.network().healAll();
   REQUIRE(c.waitForCopies(3));
   CHECK(c.everywhere(42, 0, kB) == bytesOf(kB, 2));
-  c.run(5s);  // what was under way in the cut network does not undo it
+  c.run(5s);  // messages delayed by the cut do not undo it
   CHECK(c.everywhere(42, 0, kB) == bytesOf(kB, 2));
 }
 
@@ -365,7 +365,7 @@ TEST_CASE("while the MDS does not confirm that a member is out, the write is not
   auto answer = c.askLater(1, c.writeRequest(42, 0, bytesOf(kB, 2)), 60s);
   c.run(10s);
   CHECK_FALSE(answer->has_value());
-  // Nor is what it would have written shown.
+  // Reads do not return the data of that write either.
   auto reading = c.askLater(1, c.readRequest(42, 0, kB), 2s);
   c.run(3s);
   CHECK((!reading->has_value() || !**reading));
@@ -385,7 +385,7 @@ TEST_CASE("a store that fails is reported, and the client is told to try elsewhe
 TEST_CASE("a store that cannot be read any more is reported, and the client is to try elsewhere") {
   TestCluster c(3);
   REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
-  for (const Errc how : {Errc::kIo, Errc::kNoSpace}) {  // what its database failed with
+  for (const Errc how : {Errc::kIo, Errc::kNoSpace}) {  // the database's error
     c.disk(1).failReads = Error(how, "the metadata cannot be written");
     c.osd(1).storeErrors.clear();
     CHECK(c.read(1, 42, 0, kB).error().code == Errc::kUnavailable);
@@ -410,7 +410,7 @@ TEST_CASE("a damaged block of the primary is read from another member and writte
   REQUIRE(got);
   CHECK(got->data == bytesOf(4 * kB, 1));
   CHECK(c.everywhere(42, 0, 4 * kB) == bytesOf(4 * kB, 1));
-  // On both it is lost: an error, never wrong bytes; its neighbours are there.
+  // A block damaged on both members gives an error, never wrong bytes. Its neighbours are readable.
   for (size_t i = 1; i <= 2; ++i) c.disk(i).chunks[kChunk].blocks[2].bytes[17] ^= 1;
   CHECK(c.read(1, 42, 0, 4 * kB).error().code == Errc::kCorrupt);
   CHECK(c.read(1, 42, 0, 2 * kB));
@@ -424,7 +424,7 @@ TEST_CASE("damage on either side does not keep a group from being served") {
   REQUIRE(c.write(1, 42, 0, bytesOf(4 * kB, 1)));
   c.disk(1).chunks[kChunk].blocks[1].bytes[0] ^= 1;
   c.disk(2).chunks[kChunk].blocks[2].bytes[0] ^= 1;
-  c.disk(1).groups.clear();  // looks at everything
+  c.disk(1).groups.clear();  // forces a full comparison
   c.disk(2).groups.clear();
   c.kill(1);
   c.restart(1);
@@ -451,12 +451,12 @@ TEST_CASE("a member that was filled can lead the return of one that was away bef
   remove.body<schema::OsdRequest>().initRemove().initChunks(1).set(0, 43);
   REQUIRE(c.ask(1, std::move(remove), schema::Hello::Role::MDS));
   REQUIRE(c.writeUntilDone(44, kB, bytesOf(kB, 4)));
-  // An empty one takes the place of osd.3, and the lead.
+  // An empty OSD replaces osd.3 and becomes primary.
   c.mds.target = {OsdId{4}, OsdId{1}, OsdId{2}};
   c.mds.newEpoch();
   REQUIRE(c.waitForCopies(3));
   REQUIRE(c.primary() == 4);
-  // osd.3 is back and takes that of osd.2: what it lacks only osd.4's history says.
+  // osd.3 returns and replaces osd.2. Only osd.4's history shows the changes that it lacks.
   c.restart(3);
   c.mds.target = {OsdId{4}, OsdId{3}, OsdId{1}};
   c.mds.newEpoch();
@@ -476,19 +476,19 @@ TEST_CASE("what was announced before a lapse of the lease does not count after i
   c.restart(3);
   REQUIRE(
       c.world.runUntil([&] { return c.disk(3).content(kChunk, 0, kB) == bytesOf(kB, 2); }, 10s));
-  c.run(500ms);  // osd.1 has announced it, and is not heard
+  c.run(500ms);  // osd.1 has announced it, but the MDS does not hear it
   const uint64_t reports = c.mds.reports;
   CHECK(reports > 0);
   c.mds.mutedOsds[OsdId{1}] = true;
   REQUIRE(c.world.runUntil([&] { return !c.osd(1).map.leased(); }, 10s));
   c.mds.mutedOsds.clear();
   REQUIRE(c.world.runUntil([&] { return c.osd(1).map.leased(); }, 10s));
-  c.disk(3).delay = 300ms;  // what is written now reaches it late
+  c.disk(3).delay = 300ms;  // new writes reach it late
   auto answer = c.askLater(1, c.writeRequest(42, 0, bytesOf(kB, 3)), 20s);
   c.mds.ignoreReports = false;
   REQUIRE(c.waitFor({answer}));
   (void)c.writeUntilDone(42, 0, bytesOf(kB, 4));
-  // Whenever somebody is counted as in sync, it has what was acknowledged.
+  // Every member listed as in sync has all acknowledged writes, at all times.
   for (int i = 0; i < 100; ++i) {
     for (OsdId id : c.group().osds)
       CHECK(c.disk(id.value).content(kChunk, 0, kB) == bytesOf(kB, 4));
@@ -516,8 +516,8 @@ TEST_CASE("concurrent writes to the same blocks leave every member with the same
   }
 }
 
-// The guarantee that fsync rests on, under whatever happens: the last acknowledged write of a block
-// is what is read, and all members come to hold the same.
+// The guarantee behind fsync, under any failure: a read returns the last acknowledged write of a
+// block, and all members converge.
 TEST_CASE("acknowledged writes survive kills, cuts, changes of the primary and retries") {
   for (uint64_t seed = 1; seed <= 30; ++seed) {
     CAPTURE(seed);
@@ -535,7 +535,7 @@ TEST_CASE("acknowledged writes survive kills, cuts, changes of the primary and r
       } else if (what == 1 && down == 0) {
         down = 1 + random.below(3);
         c.kill(down);
-        // Its lease is over before the MDS says so.
+        // The OSD's lease expires before the MDS marks it down.
         const size_t who = down;
         c.world.after(2500ms, [&c, who] {
           if (!c.alive(who)) c.mds.markDown(OsdId{static_cast<uint32_t>(who)});
@@ -552,7 +552,7 @@ TEST_CASE("acknowledged writes survive kills, cuts, changes of the primary and r
       } else {
         auto block = static_cast<uint32_t>(random.below(6));
         auto data = bytesOf(kB, ++stamp);
-        // The client does not give up on a block before it goes on: so the outcome is known.
+        // The client retries each write until it succeeds, so the outcome is known.
         c.world.after(8s, [&c] { c.world.network().healAll(); });
         if (down != 0)
           c.world.after(12s, [&c, &down] {

@@ -1,4 +1,4 @@
-// Scrubs: what they find, what they mend, when they are due.
+// Scrubs: detection, repair and scheduling.
 #include <doctest/doctest.h>
 
 #include "common/crc/crc32c.h"
@@ -96,7 +96,7 @@ TEST_CASE("what is lost is known after a restart, to the next primary, and until
     c.lose(1);
     c.waitForMap();
     CHECK(lost(2, 1));
-    CHECK(c.osd(3).service.scrub().unrepairable == 0);  // who leads the group says it
+    CHECK(c.osd(3).service.scrub().unrepairable == 0);  // only the primary reports it
   }
   SUBCASE("written anew") {
     REQUIRE(c.write(1, 42, 3 * kB, bytesOf(kB, 2)));
@@ -130,7 +130,7 @@ TEST_CASE("what is lost is recorded together, not with a sync for each chunk") {
   CHECK(c.disk(1).notesKept > 0);
   CHECK(c.disk(1).notesKept <= seconds + 1);
   CHECK(std::ranges::count(c.disk(1).notes["damage"], '\n') == 25);
-  // Also what was found last before it ends.
+  // The same holds for damage found just before the OSD stops.
   REQUIRE(c.write(1, 200, 0, bytesOf(kB, 1)));
   for (size_t i = 1; i <= 3; ++i) flip(c, i, 200, 0);
   CHECK_FALSE(c.read(1, 200, 0, kB));
@@ -161,7 +161,7 @@ TEST_CASE("damage is not taken for a loss while a member that may have it whole 
 
 namespace {
 
-// Other bytes, with the checksum that belongs to them.
+// Replaces a block with other bytes and a matching checksum.
 void replace(TestCluster& c, size_t osd, uint32_t block, uint32_t seed) {
   auto& there = c.disk(osd).chunks[kChunk].blocks[block];
   std::ranges::copy(bytesOf(kB, seed), there.bytes.begin());
@@ -296,7 +296,7 @@ TEST_CASE("a light scrub reads no data, and finds chunks that a member lacks or 
   ask(c, false);
   REQUIRE(done(c));
   CHECK(c.disk(1).reads == reads);
-  // A member's disk has forgotten one, and another one has what was removed everywhere else.
+  // One member has lost a chunk, and another keeps a chunk that was removed everywhere else.
   c.disk(2).chunks.erase(ChunkId{43});
   REQUIRE(c.write(1, 44, 0, bytesOf(4 * kB, 3)));
   const auto kept = c.disk(3).chunks[ChunkId{44}];
@@ -317,7 +317,7 @@ TEST_CASE("a primary whose store has lost changes takes them from the others, no
     for (uint64_t chunk : {42, 43}) REQUIRE(c.write(1, chunk, 0, bytesOf(8 * kB, 1)));
     const auto before = c.disk(1).chunks[ChunkId{42}];
     REQUIRE(c.write(1, 42, kB, bytesOf(2 * kB, 2)));
-    // One chunk as it was before a write that was acknowledged, the other one not at all.
+    // One chunk loses an acknowledged write; the other is lost entirely.
     c.disk(1).chunks[ChunkId{42}] = before;
     c.disk(1).chunks.erase(ChunkId{43});
     ask(c, deep);
@@ -357,7 +357,7 @@ TEST_CASE("a scrub is due after its interval, and a restart does not forget when
   c.waitForMap();
   CHECK(c.osd(1).service.scrub().oldestNs == at);
   CHECK(c.osd(1).service.scrub().groupsLeft == 0);
-  // Nobody asks; its time comes.
+  // The scrub starts on schedule, without a request.
   flip(c, 2, 42, 1);
   c.run(62min);
   CHECK(c.osd(1).service.scrub().oldestNs > at);
@@ -382,7 +382,8 @@ TEST_CASE("a clock that was set back keeps no scrub from coming, asked for or at
   flip(c, 2, 42, 1);
   c.run(62min);
   CHECK(mended() == 2);
-  // Set back between the question and the scrub: it is done once, not until the time has come.
+  // The clock goes back between request and scrub. The scrub runs once; it does not repeat until
+  // the clock catches up.
   setClock(240h);
   ask(c, true);
   setClock(0h);
@@ -441,7 +442,7 @@ TEST_CASE("a block that is damaged everywhere keeps no empty member out, and sta
   REQUIRE(c.waitForCopies(3));
   CHECK(c.read(1, 42, 3 * kB, kB).error().code == Errc::kCorrupt);
   CHECK(c.everywhere(43, 0, 8 * kB) == bytesOf(8 * kB, 2));
-  // Also when others are asked.
+  // The same holds with another primary.
   c.lose(1);
   c.waitForMap();
   auto lost = c.readUntilDone(42, 3 * kB, kB);
@@ -468,7 +469,7 @@ TEST_CASE("a member's own block is not given up for one that is damaged everywhe
   const auto all = bytesOf(8 * kB, 1);
   CHECK(std::ranges::equal(c.disk(3).content(ChunkId{42}, 3 * kB, kB),
                            std::span(all).subspan(3 * kB, kB)));
-  // Written anew, it is no reason any more.
+  // Once rewritten, the block does not prevent the join.
   REQUIRE(c.writeUntilDone(42, 3 * kB, bytesOf(kB, 3)));
   CHECK(c.waitForCopies(3));
 }

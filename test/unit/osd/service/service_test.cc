@@ -1,4 +1,4 @@
-// One OSD, or a group of them where all are well: what is served, what is stored, what is refused.
+// One OSD, or a healthy group: the requests that are served, stored or refused.
 #include "osd/service/service.h"
 
 #include <algorithm>
@@ -18,7 +18,7 @@ TEST_CASE("a write is on every member of the group when it is answered, and read
   auto data = bytesOf(3 * kB, 1);
   auto version = c.write(1, 42, 8 * kB, data);
   REQUIRE(version);
-  // Not after a while: now.
+  // All members have the data as soon as the write is acknowledged.
   for (size_t i = 1; i <= 3; ++i) {
     CHECK(c.disk(i).content(kChunk, 8 * kB, 3 * kB) == data);
     CHECK(c.disk(i).chunks[kChunk].version.value == *version);
@@ -44,11 +44,11 @@ TEST_CASE("what was written is never answered with the zeros of a chunk that is 
   CHECK(read(true).error().code == Errc::kStale);
   auto data = bytesOf(kB, 1);
   REQUIRE(c.write(1, 42, 4 * kB, data));
-  CHECK(read(true));  // a hole of a chunk that is there
+  CHECK(read(true));  // a hole in an existing chunk
   REQUIRE(c.zero(1, 42, 0, kChunkSize));
   CHECK(read(true));
   REQUIRE(c.write(1, 42, 4 * kB, data));
-  // Lost here alone: it is taken back.
+  // A chunk lost only on the primary is restored from the other members.
   c.disk(1).chunks.erase(kChunk);
   CHECK(read(true));
   CHECK(c.everywhere(42, 4 * kB, kB) == data);
@@ -58,7 +58,7 @@ TEST_CASE("what was written is never answered with the zeros of a chunk that is 
 
 namespace {
 
-// By a client that knows that data was stored in the chunk, and in the source of a clone.
+// Marks the request's chunk, and the source of a clone, as known to hold data.
 OutMessage ofWritten(OutMessage m) {
   auto body = m.body<schema::OsdRequest>();
   body.setWritten(true);
@@ -204,7 +204,7 @@ TEST_CASE("allocated space reads as zeros and is there on every member") {
   REQUIRE(c.allocate(1, 42, 100, 4 * kB));
   for (size_t i = 1; i <= 2; ++i) CHECK(c.disk(i).chunks[kChunk].reserved.size() == 4);
   CHECK(c.read(1, 42, kB, 4 * kB)->hole);
-  // Not for lack of space: it is reserved.
+  // Writes to reserved space do not fail on a full disk.
   for (size_t i = 1; i <= 2; ++i) c.disk(i).capacityBlocks = c.disk(i).blocks();
   CHECK(c.write(1, 42, kB, bytesOf(kB, 2)));
   CHECK(c.write(1, 42, 8 * kB, bytesOf(kB, 2)).error().code == Errc::kNoSpace);
@@ -252,7 +252,7 @@ TEST_CASE("the MDS removes chunks, as often as it likes, and nobody else does") 
     CHECK_FALSE(c.disk(1).chunks.contains(kChunk));
     CHECK_FALSE(c.disk(2).chunks.contains(kChunk));
   }
-  // A write that comes late does not bring it back.
+  // A late write does not recreate the chunk.
   CHECK(c.write(1, 42, 0, bytesOf(kB, 2)).error().code == Errc::kStale);
   CHECK_FALSE(c.disk(1).chunks.contains(kChunk));
   CHECK_FALSE(c.disk(2).chunks.contains(kChunk));
@@ -306,7 +306,7 @@ TEST_CASE("stored bytes that do not match their checksum are never served or mer
   CHECK(c.read(1, 42, 0, 2 * kB).error().code == Errc::kCorrupt);
   CHECK(c.read(1, 42, 0, kB));
   CHECK(c.write(1, 42, kB + 5, bytesOf(10, 2)).error().code == Errc::kCorrupt);
-  CHECK(c.write(1, 42, kB, bytesOf(kB, 2)));  // whole: does not need what is there
+  CHECK(c.write(1, 42, kB, bytesOf(kB, 2)));  // a whole block needs no old data
   CHECK(c.read(1, 42, 0, 2 * kB));
 }
 
@@ -376,7 +376,7 @@ TEST_CASE("a replica takes mutations from the primary of its group and from nobo
     return c.ask(to, c.replicateRequest(42, 0, bytesOf(kB, 1), 1), as, 10s, peer);
   };
   for (auto [as, peer] : {std::pair<Role, uint64_t>{Role::CLIENT, 0},
-                          {Role::CLIENT, 1},  // the number alone says nothing
+                          {Role::CLIENT, 1},  // the id alone is not enough
                           {Role::MDS, 1},
                           {Role::OSD, 0},
                           {Role::OSD, 3}})
@@ -411,7 +411,7 @@ TEST_CASE("a read during a write waits until the write is everywhere") {
   REQUIRE(got);
   CHECK(got->data == bytesOf(kB, 2));
   CHECK(c.disk(2).content(kChunk, 0, kB) == bytesOf(kB, 2));
-  // What it does not touch is not held up.
+  // Blocks that the write does not touch are not delayed.
   c.disk(2).delay = 300ms;
   auto other = c.askLater(1, c.writeRequest(42, 0, bytesOf(kB, 3)));
   c.run(10ms);
@@ -492,7 +492,7 @@ TEST_CASE("garbage in a request's body does no harm") {
   for (int i = 0; i < 500; ++i) {
     OutMessage m =
         random.chance(1, 2) ? c.writeRequest(42, 0, bytesOf(kB, 1)) : c.readRequest(42, 0, kB);
-    // Anything in the words after the header's own: unions, lengths, pointers.
+    // Corrupt the words after the header's own: unions, lengths, pointers.
     Bytes flat = m.flatHeader();
     auto* bytes = const_cast<uint8_t*>(flat.data());
     const size_t skip = std::min<size_t>(flat.size(), 64);
@@ -500,7 +500,7 @@ TEST_CASE("garbage in a request's body does no harm") {
       bytes[skip + random.below(flat.size() - skip)] = static_cast<uint8_t>(random.next());
     (void)c.ask(1, std::move(m), schema::Hello::Role::CLIENT, 3s);
   }
-  // Whatever it was, the service is well.
+  // The service still works.
   auto got = c.read(1, 42, 0, kB);
   REQUIRE(got);
   CHECK(c.write(1, 44, 0, bytesOf(kB, 1)));

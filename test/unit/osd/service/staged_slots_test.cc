@@ -1,4 +1,4 @@
-// The book of slots by itself.
+// Slot bookkeeping in isolation.
 #include "osd/service/erasure/staged_slots.h"
 
 #include <doctest/doctest.h>
@@ -57,7 +57,7 @@ TEST_CASE("staged slots: one that was left is taken again once its change is com
   b.group->settle(number, 1);
   const auto second = b.take(2);
   CHECK(second !=
-        first);  // not while an older one is open: nobody can be told that it is committed
+        first);  // not while an older change is open: it cannot be announced as committed
   b.group->settle(straggler, 1);
   CHECK(b.take(2) == first);
   b.slots.free(kOne, *second);

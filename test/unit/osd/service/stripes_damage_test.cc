@@ -1,5 +1,4 @@
-// Erasure-coded groups with damaged, forged and missing shards: reads, scrubs, what is said of
-// them.
+// Erasure-coded groups with damaged, forged and missing shards: reads, scrubs and their reports.
 #include <algorithm>
 
 #include <doctest/doctest.h>
@@ -14,7 +13,7 @@ using namespace cairn::osd::test;
 
 namespace {
 
-// Bytes that their checksum vouches for, and that are wrong all the same.
+// Stores wrong bytes with a matching checksum.
 void forge(TestCluster& c, size_t osd, uint64_t chunk, uint32_t row) {
   auto& block =
       c.disk(osd).chunks.at(inStore(ChunkId{chunk}, static_cast<uint8_t>(osd - 1))).blocks.at(row);
@@ -77,7 +76,7 @@ TEST_CASE("stripes: who comes back to a group that took no writes brings a lost 
   checkWords(c, 42, 16);
 }
 
-// It is of a change that is long committed, as other members know.
+// The slot belongs to a change that other members know to be long committed.
 TEST_CASE("stripes: a slot that is left and cannot be read keeps nobody from taking over") {
   TestCluster c(kSix);
   Model m(c, 42, 16);

@@ -43,7 +43,7 @@ TEST_CASE("stripes: reads and writes go on with as many gone as there is parity"
 }
 
 TEST_CASE("stripes: a primary dies in the middle of a write: all of it is there or nothing") {
-  // Its slots have reached everybody but osd.4, or everybody but the primary's own disk.
+  // The slots have reached all members but osd.4, or all disks but the primary's.
   for (const bool decided : {false, true}) {
     CAPTURE(decided);
     TestCluster c(kSix);
@@ -71,7 +71,7 @@ TEST_CASE("stripes: a primary dies in the middle of a write: all of it is there 
     c.disk(1).delay = 50us;
     c.mds.markDown(OsdId{1});
     c.waitForMap();
-    c.world.network().healAll();  // what was on its way to osd.4 comes too late
+    c.world.network().healAll();  // the messages to osd.4 arrive too late
     if (decided) m.bytes = data;
     m.check();
     c.restart(1);
@@ -161,9 +161,8 @@ TEST_CASE("stripes: a removed chunk is gone everywhere, also where it was missed
     }));
 }
 
-// Clients write and read regions of their own, sending again what is not answered, while OSDs die
-// and return at any moment. Every read shows what the client wrote last; in the end all shards
-// belong together.
+// Clients write and read their own regions, with retries, while OSDs die and return at random.
+// Every read returns the client's last write, and in the end all shards are consistent.
 TEST_CASE("stripes: nothing that was acknowledged is lost or torn, whoever dies when") {
   struct Worker {
     uint32_t from, blocks;
@@ -177,7 +176,7 @@ TEST_CASE("stripes: nothing that was acknowledged is lost or torn, whoever dies 
     CAPTURE(seed);
     TestCluster::Stripes stripes = seed % 3 == 0 ? TestCluster::Stripes{2, 1, 1} : kSix;
     if (seed % 2 == 0) stripes.minSize = static_cast<uint16_t>(stripes.data + 1);
-    const bool bold = seed % 4 < 2;  // more may be dead than the group can do without
+    const bool bold = seed % 4 < 2;  // more OSDs may be dead than the group tolerates
     TestCluster c(stripes, seed);
     const ShardLayout l = layoutOf(c);
     Draws random(seed);

@@ -1,5 +1,5 @@
-// What the tests of erasure-coded groups share: a cluster's code, a client that knows what should
-// be there, and whether the shards belong together.
+// Helpers for tests of erasure-coded groups: the cluster's code, a client with a model of the data,
+// and a check that the shards are consistent.
 #pragma once
 
 #include <algorithm>
@@ -27,7 +27,7 @@ inline std::vector<uint8_t> shard(TestCluster& c, size_t osd, uint64_t chunk, ui
   return c.disk(osd).content(inStore(ChunkId{chunk}, s), 0, rows * kB);
 }
 
-// No change is under way, and nothing is left of any.
+// Runs until no change is in flight or staged.
 inline void rest(TestCluster& c) {
   const bool resting = c.world.runUntil(
       [&] {
@@ -38,10 +38,10 @@ inline void rest(TestCluster& c) {
       },
       20s);
   CHECK(resting);
-  c.run(100ms);  // in which the primary hears of it
+  c.run(100ms);  // let the primary learn of it
 }
 
-// Every OSD holds what the code says it does, and nobody has anything staged.
+// Checks that the parity shards match the data shards, and that nothing is staged.
 inline void checkWords(TestCluster& c, uint64_t chunk, uint32_t rows) {
   rest(c);
   const ShardLayout l = layoutOf(c);
@@ -61,7 +61,7 @@ inline void checkWords(TestCluster& c, uint64_t chunk, uint32_t rows) {
   for (uint32_t p = 0; p < l.parity; ++p) CHECK(shards[l.data + p] == made[p]);
 }
 
-// A client that keeps what should be there.
+// A client that tracks the expected contents.
 struct Model {
   TestCluster& c;
   uint64_t chunk;
@@ -100,7 +100,7 @@ struct Draws {
   uint64_t state;
 };
 
-// How many seeds a test that draws its events tries.
+// The number of seeds for a randomized test.
 inline uint64_t seeds(uint64_t unlessAsked) {
   const char* asked = std::getenv("CAIRN_SEEDS");
   return asked == nullptr ? unlessAsked : std::strtoull(asked, nullptr, 10);
@@ -110,10 +110,10 @@ inline uint64_t seeds(uint64_t unlessAsked) {
 struct Chaos {
   TestCluster& c;
   Draws& random;
-  bool bold;                    // more may be dead than the group can do without
-  std::map<size_t, int> dead = {};  // and for how many steps more
+  bool bold;                    // more OSDs may be dead than the group tolerates
+  std::map<size_t, int> dead = {};  // OSD -> steps until its restart
 
-  // `ending`: all is mended.
+  // `ending`: restarts all dead OSDs and heals the network.
   void step(bool ending) {
     const ShardLayout l = layoutOf(c);
     for (auto at = dead.begin(); at != dead.end();) {

@@ -1,5 +1,5 @@
-// A primary that takes over makes again what the last one had acknowledged (stripe_resolver.h),
-// whatever else fails while it does.
+// A new primary redoes the changes that the previous one acknowledged (stripe_resolver.h), even
+// under further failures.
 #include <functional>
 
 #include <doctest/doctest.h>
@@ -12,10 +12,10 @@ using namespace cairn::osd::test;
 
 namespace {
 
-constexpr uint64_t kOther = 50;  // a chunk that nobody looks at
+constexpr uint64_t kOther = 50;  // a chunk whose contents are not checked
 
-// From here on no change is known to be committed: an older one, of another chunk, waits for the
-// disk of osd.3. What is acknowledged meanwhile is for the next primary to make again.
+// Holds back the committed number: a change of another chunk waits for the disk of osd.3. The next
+// primary must redo all changes acknowledged meanwhile.
 void holdBackCommitted(TestCluster& c) {
   const Duration before = c.disk(3).delay;
   c.disk(3).delay = 300ms;
@@ -30,7 +30,7 @@ uint64_t clonesOf(TestCluster& c) {
   return n;
 }
 
-// osd.1, the primary, dies, and the next one begins to make changes again.
+// Kills osd.1, the primary. The next primary starts to redo changes.
 void takeOver(TestCluster& c) {
   c.run(5ms);
   c.lose(1);
@@ -38,7 +38,7 @@ void takeOver(TestCluster& c) {
   REQUIRE(c.world.runUntil([&] { return clonesOf(c) > before; }, 30s));
 }
 
-// All come back, and hold what the models say.
+// Restarts all dead OSDs and compares the data with the models.
 void checkAtRest(TestCluster& c, std::initializer_list<Model*> models) {
   for (size_t i = 1; i <= 6; ++i)
     if (!c.alive(i)) c.restart(i);
@@ -51,12 +51,12 @@ void checkAtRest(TestCluster& c, std::initializer_list<Model*> models) {
 
 }  // namespace
 
-// Two changes of the same rows, each of a data shard of its own and of all parity.
+// Two changes of the same rows. Each touches a different data shard and all parity shards.
 TEST_CASE("stripes: who makes changes again may be interrupted at any moment") {
   const std::function<void(TestCluster&)> interruptions[] = {
-      [](TestCluster& c) { c.lose(3); },  // a member does not answer any more
-      [](TestCluster& c) { c.lose(2); },  // nor does the primary
-      [](TestCluster& c) {                // nor does anybody
+      [](TestCluster& c) { c.lose(3); },  // a member dies
+      [](TestCluster& c) { c.lose(2); },  // the primary dies
+      [](TestCluster& c) {                // all OSDs die
         for (size_t i = 2; i <= 6; ++i) c.kill(i);
         for (size_t i = 2; i <= 6; ++i) c.restart(i);
       }};
@@ -80,9 +80,9 @@ TEST_CASE("stripes: who makes changes again may be interrupted at any moment") {
     }
 }
 
-// The source goes through its older contents once more then: nobody may take those.
+// During the redo the source passes through its older contents, which the clone must not pick up.
 TEST_CASE("stripes: a clone that is made again is of what its source was when it was made") {
-  // The more there is to be made again of the target, the later comes the clone.
+  // The more changes of the target there are to redo, the later the clone runs.
   for (uint32_t before = 0; before < 6; ++before)
     for (size_t slow : {0, 2, 4, 6}) {
       CAPTURE(before);
@@ -117,8 +117,8 @@ TEST_CASE("stripes: who leaves while changes are settled is not told that it has
   c.run(20ms);
   c.kill(1);
   c.world.network().healAll();
-  // What osd.6 lacks it has said long before osd.5 answers, who does not hear that osd.6 is joining
-  // by then, as the primary does.
+  // osd.6 reports the changes that it lacks long before osd.5 replies. By then the primary knows
+  // that osd.6 is joining, but osd.5 does not.
   c.disk(5).delay = 1s;
   c.restart(1);
   c.run(200ms);
@@ -131,7 +131,7 @@ TEST_CASE("stripes: who leaves while changes are settled is not told that it has
   checkWords(c, 42, 2);
 }
 
-// Of such a change the new primaryship knows only that it was begun.
+// The new primary knows only that such a change was begun.
 TEST_CASE("stripes: a member that was away gets what was made again for want of members") {
   TestCluster c({4, 2, 2, 5});
   Model m(c, 42, 8);
@@ -150,8 +150,8 @@ TEST_CASE("stripes: a member that was away gets what was made again for want of 
   checkWords(c, 42, 2);
 }
 
-// Between being told what is committed and being counted it is sent a change that takes the slot of
-// one which is committed since.
+// The joiner receives the committed number. Before it is listed as in sync, it receives a change
+// that reuses the slot of a change committed in between.
 TEST_CASE("stripes: who has just joined does not bring back what was written over") {
   TestCluster c({2, 1, 4});
   Model m(c, 42, 16), early(c, 50, 8), late(c, 51, 8);
@@ -167,7 +167,7 @@ TEST_CASE("stripes: who has just joined does not bring back what was written ove
     return group->joiners.contains(OsdId{3}) ? group->joiners.at(OsdId{3}) : nullptr;
   };
   auto now = [&] { return c.clientEnv().reactor.now(); };
-  // A change that the disk of osd.1 takes so long for.
+  // Starts a change that takes `d` on the disk of osd.1.
   auto slowly = [&](Duration d, uint64_t chunk, uint32_t block, uint32_t blocks) {
     c.epoch = c.group().epoch;
     c.disk(1).delay = d;
@@ -181,7 +181,7 @@ TEST_CASE("stripes: who has just joined does not bring back what was written ove
   REQUIRE(c.world.runUntil([&] { return joiner() && joiner()->following; }, 1500ms));
   c.run(began + 1900ms - now());
   const auto ends = now() + 700ms;
-  slowly(700ms, 51, 1, 1);  // holds back what is committed
+  slowly(700ms, 51, 1, 1);  // holds back the committed number
   m.write(0, kB, 2);
   m.write(0, 3 * kB, 3);
   REQUIRE(c.world.runUntil([&] { return joiner() && group->lacksNothing(*joiner()); }, 500ms));

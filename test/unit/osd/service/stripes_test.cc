@@ -1,4 +1,4 @@
-// Groups of erasure-coded pools: what clients see, and what lies on the disks.
+// Erasure-coded groups: the results that clients see, and the shards on the disks.
 #include <algorithm>
 
 #include <doctest/doctest.h>
@@ -33,7 +33,7 @@ TEST_CASE("the layout of stripes: every block has one place, and every range its
       CHECK(l.shardsOf({from, to}) == shards);
       CHECK(l.rowsOf({from, to}) == hull);
       for (auto [s, r] : rows) CHECK(l.rowsOf({from, to}, s) == r);
-      // Pieces cover it, and no stripe is in two of them.
+      // The pieces cover the range, and no stripe is in two of them.
       uint32_t at = from, stripe = UINT32_MAX;
       for (BlockRange p : l.pieces({from, to}, 1024)) {
         CHECK(p.from == at);
@@ -72,7 +72,7 @@ TEST_CASE("stripes: bytes come back, and every shard holds its part") {
     m.write(5 * kB, kB, 2);            // one block
     m.write(7 * kB + 100, 300, 3);     // bytes of one
     m.write(20 * kB - 7, 3 * kB, 4);   // over units, unaligned
-    m.write(62 * kB + 1, 20 * kB, 5);  // over what is there and what is not
+    m.write(62 * kB + 1, 20 * kB, 5);  // over data and a hole
     m.check();
     m.zero(10 * kB + 5, 30 * kB);
     m.zero(80 * kB, 3);
@@ -116,7 +116,7 @@ TEST_CASE("stripes: a clone reads as its source, and shares its blocks") {
     checkWords(c, 43, 96);
     CHECK(c.clone(1, 42, 0, 43, kB, kB).error().code == Errc::kNotSupported);
     CHECK(c.clone(1, 44, 0, 43, 0, 8 * kB).error().code == Errc::kStale);
-    // A member that is away meanwhile has it when it is back.
+    // A member that is away meanwhile gets the change when it returns.
     const size_t last = layoutOf(c).shards();
     c.lose(2);
     c.lose(last);
@@ -164,7 +164,7 @@ TEST_CASE("stripes: what was written and is on no shard any more is not made ane
     m.body<schema::OsdRequest>().setWritten(true);
     return c.ask(1, std::move(m));
   };
-  // In one unit, which the primary does not hold. The next change comes before that is made.
+  // Write one unit that the primary does not hold. The next change arrives before it is applied.
   for (size_t i = 2; i <= 6; ++i) c.disk(i).delay = 20ms;
   REQUIRE(c.write(1, 42, 2 * kB, bytesOf(100, 1)));
   CHECK(ofWritten(c.readRequest(42, 64 * kB, kB)));

@@ -1,4 +1,4 @@
-// How much background work goes on at once, and how long it rests, beside clients and without.
+// The concurrency and pauses of background work, with and without client load.
 #include "osd/service/throttle.h"
 
 #include <map>
@@ -71,7 +71,7 @@ TEST_CASE(
     }
     const int done = work.done - before;
     CHECK(work.most == 1);
-    world.run(1min);  // nobody is there: the rest goes at once
+    world.run(1min);  // no clients: the remaining turns run at once
     CHECK(work.done == before + 1000);
     return done;
   };
@@ -79,14 +79,14 @@ TEST_CASE(
   const int alike = doneIn(true, 1, 1);
   CHECK(alike > 85);
   CHECK(alike <= 101);
-  // Many requests: fifty of rest. And three times that.
+  // With many requests the pause is 50 ms, and with triple weight three times that.
   const int busy = doneIn(false, 4, 1);
   CHECK(busy > 28);
   CHECK(busy <= 40);
   const int heavy = doneIn(false, 4, 3);
   CHECK(heavy > 10);
   CHECK(heavy <= 17);
-  // A few blocks rest as long as they took, whoever works for them.
+  // A turn of a few blocks pauses for as long as it took, whatever its weight.
   work.blocks = 2;
   const int small = doneIn(false, 4, 3);
   CHECK(small > 70);
@@ -96,7 +96,7 @@ TEST_CASE(
 TEST_CASE("throttle: what is nearest to being lost goes first, and nobody waits for ever") {
   sim::SimWorld world(1);
   Work work(world.addNode("osd").reactor());
-  work.start(800);  // moves were there before
+  work.start(800);  // moves are queued first
   work.start(160, 1, 1);
   work.start(160, 1, 0);
   world.run(105ms);  // ten times sixteen

@@ -28,14 +28,14 @@ uint64_t usedBlocks(StoreHost& host) {
 
 }  // namespace
 
-// ---- The count of names ----
+// ---- Reference counts ----
 
 TEST_CASE("shared places: what is released is free with its last name, block by block") {
   for (uint64_t seed = 1; seed <= 60; ++seed) {
     CAPTURE(seed);
     SeededRandom random(seed);
     constexpr uint64_t kSize = 60;
-    std::vector<uint64_t> names(kSize, 1);  // of each place, which is used in all
+    std::vector<uint64_t> names(kSize, 1);  // references to each place; all are in use
     SharedPlaces shared;
     for (int i = 0; i < 400; ++i) {
       const uint64_t start = random.below(kSize), count = 1 + random.below(kSize - start);
@@ -65,7 +65,7 @@ TEST_CASE("shared places: what is released is free with its last name, block by 
   }
 }
 
-// ---- What a clone is ----
+// ---- Clone semantics ----
 
 TEST_CASE("clone: it reads as its source, holes and reserved space as holes, and takes no space") {
   StoreHost host(1);
@@ -178,9 +178,9 @@ TEST_CASE("clone: blocks live as long as their last name, in whatever order the 
 // ---- Data that is in the log only ----
 
 TEST_CASE("clone: data that has not reached its place yet follows its last name") {
-  // A small write stays in the log; its place is named by a clone, and the chunk that it was
-  // written to is changed or removed before it goes to its place. Then the process ends, or power,
-  // or neither but a clean close.
+  // A small write stays in the log, and a clone references its place. The original chunk is changed
+  // or removed before the data reaches that place. Then comes a kill, a power loss or a clean
+  // close.
   enum class Then { kNothing, kOverwritten, kOverwrittenLarge, kZeroed, kRemoved };
   for (Then then :
        {Then::kNothing, Then::kOverwritten, Then::kOverwrittenLarge, Then::kZeroed, Then::kRemoved})
@@ -281,7 +281,7 @@ TEST_CASE("clone: a crash at any moment leaves every block as before or as after
     auto one = host.tags(1, 0, 24), two = host.tags(2, 0, 24), three = host.tags(3, 0, 24);
     auto overwritten = range(1000, 24);
     for (size_t i = 0; i < 4; ++i) overwritten[20 + i] = 3000 + i;
-    // What was acknowledged is there; the next operation may be.
+    // Acknowledged operations survive; the next one may or may not.
     if (done == 0) CHECK((two == range(2000, 24) || two == range(1000, 24)));
     if (done == 1 || done == 2) CHECK(two == range(1000, 24));
     if (done == 3) CHECK((two == range(1000, 24) || two == zeros(24)));
@@ -310,8 +310,8 @@ TEST_CASE("clone: on a full store sharing works, and what is shared is not overw
   CHECK(host.write(1, 500, 5000, 300, 2) == Errc::kNoSpace);  // a part of it is shared
   CHECK(host.tags(1, 0, 1024) == range(1000, 1024));
   CHECK(host.tags(2, 0, 512) == range(1000, 512));
-  CHECK(host.write(1, 512, 5000, 300, 3) == Errc::kOk);  // its own
-  // Without the other name, in place.
+  CHECK(host.write(1, 512, 5000, 300, 3) == Errc::kOk);  // not shared
+  // With the other reference gone, the write goes in place.
   CHECK(host.remove({2}) == Errc::kOk);
   CHECK(host.write(1, 0, 7000, 300, 4) == Errc::kOk);
   CHECK(host.write(1, 300, 7300, 3, 4) == Errc::kOk);

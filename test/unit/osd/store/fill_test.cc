@@ -1,4 +1,4 @@
-// Fills: writes into holes that are remembered, and can be taken back, until they are committed.
+// Fills: writes into holes that the store can roll back until they are committed.
 #include <doctest/doctest.h>
 
 #include "test/unit/osd/store/store_harness.h"
@@ -54,12 +54,12 @@ TEST_CASE("fill: remembered until it is committed, through crashes") {
             std::vector{fillAt(5, 1, 0, 20), fillAt(6, 2, 0, 20), fillAt(7, 1, 20, 20)});
       CHECK(host.tags(1, 0, 20) == range(100, 20));
       CHECK(host.tags(1, 20, 20) == range(200, 20));
-      if (round == 1) host.reopen();  // with a checkpoint: the log has nothing of it any more
+      if (round == 1) host.reopen();  // the checkpoint removes the fill from the log
       if (round != 0) continue;
       host.crash(how);
       host.mustOpen();
     }
-    CHECK(host.write(9, 0, 1, 1, 8) == Errc::kOk);  // says nothing of what is committed
+    CHECK(host.write(9, 0, 1, 1, 8) == Errc::kOk);  // carries no committed number
     CHECK(fillsOf(host).size() == 3);
     REQUIRE(host.world.await(*host.node, host.store->noteCommitted(kGroup, ChunkVersion(6))));
     host.crash(how);
@@ -86,7 +86,7 @@ TEST_CASE("fill: taken back, its blocks are holes; twice, or after it was commit
       host.mustOpen();
     }
     CHECK(fill(host, 1, 0, 300, 20, stampOf(8)) == Errc::kOk);
-    CHECK(unfill(host, 1, 0, 20, stampOf(5)) == Errc::kOk);  // what came later is another's
+    CHECK(unfill(host, 1, 0, 20, stampOf(5)) == Errc::kOk);  // the later fill is kept
     CHECK(host.tags(1, 0, 20) == range(300, 20));
     CHECK(unfill(host, 1, 0, 10, stampOf(8)) == Errc::kInvalid);
     REQUIRE(host.world.await(*host.node, host.store->noteCommitted(kGroup, ChunkVersion(8))));

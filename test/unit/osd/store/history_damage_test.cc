@@ -1,4 +1,4 @@
-// Histories that are damaged: what the checker finds, and what the store does not act upon.
+// Damaged histories: the checker reports them, and the store does not act on them.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -34,7 +34,7 @@ struct Damaged {
     kv->reset();
     host.restart();
   }
-  // What the checker says beside the log's records.
+  // The checker's output, without the log's records.
   std::vector<std::string> findings() {
     std::vector<std::string> lines;
     auto result = host.check(&lines);
@@ -134,7 +134,7 @@ TEST_CASE("history: the checker finds every way in which it can disagree with th
   }
 }
 
-// LevelDB's iterator goes past a block that is damaged, to what lies behind it.
+// LevelDB's iterator skips a damaged block and continues after it.
 TEST_CASE("history: a damaged part of the database is an error, and not a shorter history") {
   StoreHost host(20);
   host.createAndOpen();

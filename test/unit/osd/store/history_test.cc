@@ -46,7 +46,7 @@ Errc write(StoreHost& host, uint64_t chunk, uint32_t block, uint64_t tag, size_t
   return *done ? Errc::kOk : done->error().code;
 }
 
-// Killed, without power, closed.
+// `how`: 0 kills the process, 1 cuts the power, 2 closes cleanly.
 void endSomehow(StoreHost& host, int how) {
   if (how == 2) return host.reopen();
   host.crash(how == 0 ? sim::Crash::kProcess : sim::Crash::kPower);
@@ -127,7 +127,7 @@ TEST_CASE("history: a removal stays in it, of what never existed too, until the 
     StoreHost host(4);
     host.createAndOpen();
     for (uint64_t c = 1; c <= 12; ++c) CHECK(host.write(c, 0, c * 100, 3, c) == Errc::kOk);
-    std::vector<uint64_t> gone;  // more than one record takes
+    std::vector<uint64_t> gone;  // more than fit in one record
     std::vector<Changed> expected;
     for (uint64_t c = 12; c >= 3; --c) gone.push_back(c);
     gone.push_back(500);
@@ -208,7 +208,7 @@ TEST_CASE(
     for (uint64_t c = 1; c <= 6; ++c) CHECK(host.write(c, 0, c * 100, 3, c) == Errc::kOk);
     CHECK(host.remove({2, 3, 4, 5}, 10) == Errc::kOk);
     const auto before = historyOf(host);
-    CHECK(host.store->trimRemovals(kOther, ChunkVersion(9)));  // of what nothing is known
+    CHECK(host.store->trimRemovals(kOther, ChunkVersion(9)));  // an unknown group
     CHECK(host.store->groups() == std::vector{kGroup});
     CHECK(host.store->trimRemovals(kGroup, ChunkVersion(9)));
     CHECK(historyOf(host) == before);
@@ -218,7 +218,7 @@ TEST_CASE(
       CHECK(historyOf(host) == std::vector{changed(1, 1), changed(6, 6), changed(13, 5, true)});
       CHECK(stateOf(host).trimmed == ChunkVersion(12));
     }
-    CHECK(host.store->trimRemovals(kGroup, ChunkVersion(11)));  // never back
+    CHECK(host.store->trimRemovals(kGroup, ChunkVersion(11)));  // never decreases
     CHECK(stateOf(host).trimmed == ChunkVersion(12));
     endSomehow(host, how);
     if (stateOf(host).trimmed == ChunkVersion(0)) {
@@ -229,7 +229,7 @@ TEST_CASE(
       CHECK(stateOf(host).trimmed == ChunkVersion(12));
       CHECK(historyOf(host).size() == 3);
     }
-    // What has such a number later is forgotten at once.
+    // A later removal with an already trimmed number is forgotten at once.
     CHECK(host.store->trimRemovals(kGroup, ChunkVersion(100)));
     CHECK(stateOf(host).trimmed == ChunkVersion(13));
     CHECK(host.remove({7, 1, 6}, 12) == Errc::kOk);
@@ -277,7 +277,7 @@ TEST_CASE("history: a dropped group leaves nothing, and the others as they were"
   StoreHost host(8);
   host.createAndOpen();
   const uint64_t used = host.store->space().usedBytes;
-  CHECK(drop(host, kGroup) == Errc::kOk);  // of which nothing is known
+  CHECK(drop(host, kGroup) == Errc::kOk);  // an unknown group
   for (uint64_t c = 1; c <= 40; ++c)
     CHECK(write(host, c, 0, c * 1000, c % 5 == 0 ? 200 : 3,
                 stampOf(c, c % 2 == 0 ? kGroup : kOther)) == Errc::kOk);

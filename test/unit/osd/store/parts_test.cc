@@ -85,7 +85,7 @@ TEST_CASE("block guard: freed blocks wait for those who were there, not for thos
   Allocator allocator;
   BlockGuard guard(node.reactor(), allocator);
   guard.retire({{0, 5}});
-  CHECK(allocator.freeBlocks() == 5);  // nobody there
+  CHECK(allocator.freeBlocks() == 5);  // no operation holds the guard
   {
     auto first = std::make_optional(guard.enter());
     guard.retire({{10, 3}});
@@ -123,7 +123,7 @@ TEST_CASE("extent group: random changes against a plain array, through encoding"
       std::vector<PhysRun> freed;
       const uint64_t what = random.below(5);
       if (what == 4) {
-        // Marked as it lies, or not at all.
+        // The range is marked only if its physical location matches.
         const PhysBlock phys = plain[first].phys;
         bool fits = phys != kMaxPhysBlocks;
         for (uint32_t b = 0; b < count; ++b)
@@ -251,7 +251,7 @@ TEST_CASE("record: what is decoded is what was encoded, and garbage is refused")
   CHECK(cloned->clone == clone.clone);
   CHECK(cloned->pieces == clone.pieces);
   CHECK(cloned->crcs == clone.crcs);
-  Record holes = clone;  // only
+  Record holes = clone;  // only holes
   holes.pieces.clear();
   holes.crcs.clear();
   CHECK(Record::decode(bytesOf(holes.encode()), 100, data));
@@ -264,7 +264,7 @@ TEST_CASE("record: what is decoded is what was encoded, and garbage is refused")
     CHECK(!Record::decode(bytesOf(wrong.encode()), 100, data));
   }
 
-  // Whatever it is fed, it ends.
+  // Decoding terminates on any input.
   SeededRandom random(1);
   const std::string cloneBytes = clone.encode();
   for (int i = 0; i < 20'000; ++i) {

@@ -1,4 +1,4 @@
-// A store whose disk lies or fails: what is served, what is refused, what goes on.
+// A store whose disk fails or silently corrupts data: which operations succeed and which fail.
 #include <doctest/doctest.h>
 
 #include "common/crc/crc32c.h"
@@ -34,7 +34,7 @@ TEST_CASE("store: a flipped bit in stored data is never served, and the checker 
   host.createAndOpen();
   CHECK(host.write(1, 0, 1000, 100, 1) == Errc::kOk);
   CHECK(host.write(2, 0, 2000, 4, 1) == Errc::kOk);
-  host.reopen();  // everything is in its place
+  host.reopen();  // all data is checkpointed
   for (uint64_t tag : {1033u, 2002u}) {
     auto places = placesOf(host, tag);
     REQUIRE(places.size() == 1);
@@ -61,7 +61,7 @@ TEST_CASE("store: a flipped bit in stored data is never served, and the checker 
   CHECK(named);
 }
 
-// How a block is marked that nobody has a good copy of.
+// This is how a block without any valid copy is marked.
 TEST_CASE("store: a block that was written with another checksum is never served") {
   StoreHost host(12);
   host.createAndOpen();
@@ -82,7 +82,7 @@ TEST_CASE("store: a block that was written with another checksum is never served
 TEST_CASE("store: who waits for room in the log is told when there will be none") {
   StoreHost host(16);
   host.createAndOpen();
-  // Checkpoints cannot write what the log holds to its place.
+  // Checkpoints cannot write the logged data to its final location.
   host.world.machine(kHost).disk.faults.bad.push_back(
       {std::string(kDirectory) + "/block", kDataOffset, 1 * kGiB, true, true});
   constexpr int kWrites = 150;
@@ -109,7 +109,7 @@ TEST_CASE("store: lost and misdirected writes are seen") {
     auto crcs = crcsOf(data);
     auto task = host.store->write(ChunkId(1), 0, data, crcs, stampOf(2));
     bool done = false;
-    // Only the data write: the log's own is honest again.
+    // The fault hits only the data write, not the log write.
     host.world.after(30us, [&] { (void)done; });
     auto runner = [](Task<Result<void>> t, bool& d) -> Task<void> {
       (void)co_await std::move(t);
@@ -165,7 +165,7 @@ TEST_CASE("store: one of the version before is opened, and has today's then") {
     host.blockFile()->read(copy * kBlockSize, bytes);
     return block[kVersionAt];
   };
-  for (uint64_t copies : {2, 1}) {  // of one the version was written, and then power was lost
+  for (uint64_t copies : {2, 1}) {  // 1: power was lost after one copy got the version
     CAPTURE(copies);
     for (uint64_t copy = 2 - copies; copy < 2; ++copy) {
       host.blockFile()->read(copy * kBlockSize, bytes);
@@ -187,8 +187,8 @@ TEST_CASE("store: one of the version before is opened, and has today's then") {
 }
 
 TEST_CASE("store: any damaged byte of the metadata is refused, not used") {
-  // Whatever bit flips in the database's files: the store either does not open, or a read says
-  // kCorrupt, or the answer is right (the byte did not count).
+  // After any bit flip in the database's files, the store fails to open, a read returns kCorrupt,
+  // or the result is correct because the byte did not matter.
   for (uint64_t seed = 200; seed < 260; ++seed) {
     CAPTURE(seed);
     StoreHost host(seed);
@@ -236,7 +236,7 @@ TEST_CASE(
   StoreHost host(19);
   host.createAndOpen();
   CHECK(host.write(1, 0, 1000, 100, 1) == Errc::kOk);
-  host.reopen();  // everything is in its place
+  host.reopen();  // all data is checkpointed
   const auto places = placesOf(host, 1033);
   REQUIRE(places.size() == 1);
   auto& faults = host.world.machine(kHost).disk.faults;

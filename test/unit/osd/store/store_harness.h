@@ -28,7 +28,7 @@ inline StoreOptions smallStore() {
   return o;
 }
 
-// Where a mutation is put that does not say it.
+// The default group of mutations.
 inline constexpr GroupId kGroup{PoolId(1), PgIndex(0)};
 inline constexpr GroupId kOther{PoolId(1), PgIndex(1)};
 
@@ -138,7 +138,7 @@ class StoreHost {
     return **result;
   }
 
-  // ---- One operation, to its end ----
+  // ---- Synchronous operations ----
   Errc write(uint64_t chunk, uint32_t block, uint64_t tag, size_t blocks, uint64_t version,
              Store::InParts inParts = Store::InParts::kIfNeeded) {
     Buffer data = tagged(node->buffers(), tag, blocks);
@@ -202,7 +202,7 @@ class StoreHost {
   Error error;  // of the last create() or open() that failed
 
  private:
-  std::unique_ptr<Env> env_;  // outlives what was opened with it
+  std::unique_ptr<Env> env_;  // outlives the objects opened with it
   Errc code(const std::optional<Result<void>>& r) {
     REQUIRE(r);
     if (!*r) error = r->error();
@@ -216,7 +216,7 @@ inline std::vector<uint64_t> range(uint64_t from, size_t n) {
   return v;
 }
 
-// The offline checker finds nothing; the store is open again afterwards.
+// Runs the offline checker, which must find nothing, and reopens the store.
 inline void checkClean(StoreHost& host) {
   host.stop();
   host.restart();

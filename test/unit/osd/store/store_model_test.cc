@@ -1,6 +1,6 @@
-// Random work on a store against a model in memory, with crashes at random points. What was
-// acknowledged is there exactly; what was not is there whole or not at all, block by block. The
-// history of each placement group says what is there.
+// Random operations on a store against an in-memory model, with crashes at random points.
+// Acknowledged changes must survive exactly; unacknowledged ones must be atomic per block. The
+// history of each placement group must match the stored chunks.
 #include <doctest/doctest.h>
 
 #include <deque>
@@ -17,16 +17,16 @@ using namespace cairn::osd::test;
 namespace {
 
 constexpr uint32_t kChunks = 6;
-constexpr uint32_t kBlocks = 640;  // of each chunk that are used
-constexpr uint32_t kGroups = 2;    // placement groups; a chunk is of the one of its parity
+constexpr uint32_t kBlocks = 640;  // used in each chunk
+constexpr uint32_t kGroups = 2;    // placement groups, for even and odd chunks
 
 struct ModelBlock {
   uint64_t tag = 0;  // 0: reads as zeros
-  // What else it may be, after mutations that were not acknowledged.
+  // Other possible tags, after unacknowledged mutations.
   std::vector<uint64_t> maybe;
 };
 
-// What the store knows of a chunk's last change.
+// The store's record of a chunk's last change.
 struct Last {
   enum class State { kNothing, kExists, kRemoved } state = State::kNothing;
   uint64_t version = 0;
@@ -36,17 +36,17 @@ struct Last {
 struct ModelChunk {
   explicit ModelChunk(Reactor& reactor) : lock(std::make_unique<RangeLock>(reactor)) {}
   std::vector<ModelBlock> blocks = std::vector<ModelBlock>(kBlocks);
-  Last last;                // after what was acknowledged
-  std::vector<Last> maybe;  // or after a mutation that was not
+  Last last;                // after the acknowledged mutations
+  std::vector<Last> maybe;  // alternatives after unacknowledged ones
   std::unique_ptr<RangeLock> lock;
   [[nodiscard]] bool exists() const { return last.state == Last::State::kExists; }
 };
 
 struct ModelGroup {
-  uint64_t last = 0, committed = 0;              // of what was acknowledged
-  std::set<uint64_t> maybeLast, maybeCommitted;  // of what was not
-  uint64_t trimmed = 0, trimming = 0;            // for sure; at most
-  bool dropping = false;                         // or it was not acknowledged
+  uint64_t last = 0, committed = 0;              // of acknowledged mutations
+  std::set<uint64_t> maybeLast, maybeCommitted;  // of unacknowledged ones
+  uint64_t trimmed = 0, trimming = 0;            // lower and upper bound
+  bool dropping = false;                         // a drop is running or unacknowledged
 };
 
 struct Op {
@@ -76,16 +76,16 @@ class Model {
     host_.stop();
   }
 
-  // Each operation of the disk takes up to so much longer.
+  // Delays each disk operation by up to `most`.
   void jitterDisk(Duration most) { host_.world.machine(kHost).disk.options.jitter = most; }
 
   uint64_t fullAnswers = 0;
   uint64_t acknowledged = 0;
   uint64_t clones = 0;
-  uint64_t shared = 0;    // blocks that had another's place, at every start
-  uint64_t removals = 0;  // that were remembered, at every start
+  uint64_t shared = 0;    // shared blocks, counted at every start
+  uint64_t removals = 0;  // remembered removals, counted at every start
   uint64_t forgotten = 0;
-  uint64_t trims = 0;  // that had lasted, at every start
+  uint64_t trims = 0;  // surviving trims, counted at every start
   uint64_t drops = 0;
   bool faults = false;
 
@@ -139,7 +139,7 @@ class Model {
     if (group.dropping || group.last == 0) return;
     const uint64_t upTo = nextVersion_ + 5 - random_.below(std::min<uint64_t>(nextVersion_, 40));
     auto done = host_.store->trimRemovals(idOf(g), ChunkVersion(upTo));
-    if (!done) group.trimming = std::max(group.trimming, upTo);  // the process ended in it
+    if (!done) group.trimming = std::max(group.trimming, upTo);  // interrupted by a crash
     if (!done) return;
     auto state = host_.store->groupState(idOf(g));
     REQUIRE(state);
@@ -300,7 +300,7 @@ class Model {
     auto info = host_.store->stat(ChunkId(op.chunk + 1));
     REQUIRE(info);
     CHECK(info->has_value() == chunk.exists());
-    // Others, elsewhere in the chunk, may be further than the model.
+    // Concurrent operations elsewhere in the chunk may be ahead of the model.
     const uint64_t version = *info ? (*info)->version.value : chunk.last.version;
     if (*info) CHECK((*info)->group == group);
     CHECK(version >= chunk.last.version);
@@ -336,10 +336,10 @@ class Model {
     }
   }
 
-  // After recovery nothing is open any more: what is read now stays.
+  // After recovery no outcome is uncertain: the data read here must persist.
   void verifyAll() {
     uint64_t blocks = 0, found = 0, written = 0;
-    std::set<uint64_t> tags;  // blocks that share a place have the same, and no others have
+    std::set<uint64_t> tags;  // blocks have the same tag exactly if they share a place
     auto listed = host_.store->list(ChunkId(0), 1000);
     REQUIRE(listed);
     for (const auto& c : *listed) blocks += c.info.blocks;
@@ -369,7 +369,7 @@ class Model {
     shared += written - tags.size();
   }
 
-  // What the history says, in pieces of any size.
+  // Reads the group's history in pages of random size.
   std::map<uint32_t, Last> historyOf(uint32_t g) {
     std::map<uint32_t, Last> out;
     Changed after;
@@ -407,7 +407,7 @@ class Model {
     } else {
       CHECK((state->last.value == group.last ||
              (state->last.value > group.last && group.maybeLast.contains(state->last.value))));
-      // Of a group that was dropped in part nothing is claimed.
+      // A partly dropped group claims no committed number.
       CHECK((state->committed.value == group.committed ||
              (group.dropping && state->committed.value == 0) ||
              (state->committed.value > group.committed &&
@@ -543,7 +543,7 @@ TEST_CASE("store: the same on a store that is nearly always full") {
 }
 
 TEST_CASE("store: the same when writes take long and end in any order") {
-  // Freed blocks are wanted again while writes of their old contents are still on the way.
+  // Freed blocks are reallocated while writes of their old contents are still in flight.
   for (uint64_t seed = 200; seed <= 206; ++seed) {
     CAPTURE(seed);
     StoreOptions options = smallStore();

@@ -1,4 +1,4 @@
-// What osd/store.h promises, case by case, on a simulated disk.
+// The contract of osd/store.h, case by case, on a simulated disk.
 #include <doctest/doctest.h>
 
 #include "osd/store/layout.h"
@@ -40,13 +40,13 @@ TEST_CASE("store: what is not there is hole, and reserved space reads as zeros")
   CHECK(host.read(1, 0, 4)->version == ChunkVersion(0));
   CHECK(!*host.store->stat(ChunkId(1)));
   CHECK(host.zero(1, 0, 4, 5) == Errc::kOk);
-  CHECK(!*host.store->stat(ChunkId(1)));  // zeros of nothing make nothing
+  CHECK(!*host.store->stat(ChunkId(1)));  // zeroing does not create a chunk
   CHECK(host.allocate(1, 2, 100, 6) == Errc::kOk);
   CHECK(host.read(1, 0, 200)->hole);
   CHECK((*host.store->stat(ChunkId(1)))->blocks == 100);
   CHECK(host.store->extents(ChunkId(1), 0, 10)->empty());
   CHECK(host.write(1, 50, 10, 20, 7) == Errc::kOk);
-  CHECK((*host.store->stat(ChunkId(1)))->blocks == 100);  // it had the space
+  CHECK((*host.store->stat(ChunkId(1)))->blocks == 100);  // the space was reserved
   auto extents = host.store->extents(ChunkId(1), 0, 10);
   REQUIRE(extents->size() == 1);
   CHECK(extents->front() == std::pair<uint32_t, uint32_t>(50 * 4096, 20 * 4096));
@@ -171,7 +171,7 @@ TEST_CASE("store: a full store refuses growth before it changes anything, and ta
     if (!host.store->space().nearlyFull) left = total - host.store->space().usedBytes;
   }
   CHECK(host.error.code == Errc::kNoSpace);
-  // It says so when a quarter of it is left beside the reserve.
+  // The store reports nearly full when a quarter of it is left beyond the reserve.
   CHECK(left < kMiB + total / 4 + 201 * kBlockSize);
   CHECK(left >= kMiB + total / 4);
   while (host.write(chunk, 0, chunk * 1000, 1, version++) == Errc::kOk) ++chunk;
@@ -180,14 +180,14 @@ TEST_CASE("store: a full store refuses growth before it changes anything, and ta
   CHECK(used > total - kMiB - kBlockSize);
   CHECK(!*host.store->stat(ChunkId(chunk)));  // nothing was made
   CHECK(host.allocate(chunk, 0, 1, version++) == Errc::kNoSpace);
-  // Overwrites of every size go on, and give the new data.
+  // Overwrites of every size still succeed, and reads return the new data.
   for (int i = 0; i < 20; ++i) {
     CHECK(host.write(1, 0, 500'000 + i, 200, version++) == Errc::kOk);
     CHECK(host.write(2, 3, 600'000 + i, 2, version++) == Errc::kOk);
   }
   CHECK(host.tags(1, 0, 200) == range(500'019, 200));
   CHECK(host.store->space().usedBytes == used);
-  // zero() and remove() too, and what they free can be used.
+  // So do zero() and remove(), and the freed space can be used.
   CHECK(host.zero(1, 0, 100, version++) == Errc::kOk);
   CHECK(host.remove({2}) == Errc::kOk);
   CHECK(host.store->space().usedBytes == used - 300 * kBlockSize);
@@ -258,7 +258,7 @@ TEST_CASE("store: a block freed and reused by a large write is not overwritten b
   host.createAndOpen();
   CHECK(host.write(1, 0, 1111, 8, 1) == Errc::kOk);
   CHECK(host.remove({1}) == Errc::kOk);
-  // All blocks of the store: so it takes those eight.
+  // Write all blocks of the store, so that those eight are reused.
   CHECK(host.write(2, 0, 5000, 1024, 1) == Errc::kOk);
   for (auto how : {sim::Crash::kProcess, sim::Crash::kPower}) {
     host.crash(how);
@@ -278,7 +278,7 @@ TEST_CASE("store: the same when the metadata knows already that the block was fr
     host.createAndOpen();
     CHECK(host.write(1, 0, 1111, 8, 1) == Errc::kOk);
     CHECK(host.remove({1}) == Errc::kOk);
-    // Round the whole store, to the block where it began.
+    // Allocate through the whole store, back to the first block.
     for (uint64_t c = 2; c < 35; ++c) CHECK(host.write(c, 0, c * 10'000, 1024, 1) == Errc::kOk);
     CHECK(host.store->space().usedBytes == host.store->space().totalBytes);
     host.crash(how);
