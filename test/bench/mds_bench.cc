@@ -1,6 +1,6 @@
-// How many metadata commands a second the state machine applies, on a LevelDB in the directory that
-// is named on the command line (made, and left there). One thread; no log and no network: a ceiling
-// for the MDS.
+// Measures how many metadata commands a second the state machine applies. Creates a LevelDB in DIR
+// and leaves it there. Uses one thread, no log and no network, so the result is an upper bound for
+// the MDS.
 //
 //   mds_bench DIR [FILES [GROUP]]
 #include <sys/stat.h>
@@ -23,8 +23,8 @@ namespace {
 using Build = std::function<void(schema::Mutation::Builder, uint64_t i)>;
 using Wall = std::chrono::steady_clock;
 
-// CPU time of this thread: what a command costs, whatever else the machine does. LevelDB's
-// compactions run on a thread of their own and are not in it.
+// CPU time of this thread, which is independent of other load on the machine. Excludes LevelDB's
+// compactions, which run on their own thread.
 double cpuSeconds() {
   timespec t{};
   clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);

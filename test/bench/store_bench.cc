@@ -1,6 +1,6 @@
-// What the chunk store does on a real disk: durable 4 KiB writes, large writes and reads, random
-// reads, new small chunks. Makes a store in DIR, which must be on a file system with direct I/O,
-// and removes it afterwards.
+// Measures the chunk store on a real disk: durable 4 KiB writes, large writes and reads, random
+// reads, new small chunks. Creates a store in DIR, which must support direct I/O, and removes it
+// afterwards.
 //
 //   store_bench DIR [SECONDS]
 #include <time.h>
@@ -56,7 +56,7 @@ class Bench {
       crcs_.push_back(crc32c(data_.bytes().subspan(at, kBlockSize)));
   }
 
-  // `depth` at a time until the time is over, or `most` operations.
+  // Runs `depth` operations at a time, until the time is over or `most` have run.
   Task<void> run(const char* what, size_t depth, uint64_t bytes, uint64_t most, Op op) {
     latenciesUs_.clear();
     next_ = 0;

@@ -9,7 +9,7 @@ using namespace cairn;
 
 namespace {
 
-// Touches what a handler would.
+// Reads the fields that a handler would read.
 void look(const InMessage& m) {
   try {
     auto osd = m.body<schema::OsdRequest>();

@@ -1,4 +1,4 @@
-// Precompiled for the tests: what every test includes.
+// The precompiled header: includes common to all tests.
 #pragma once
 
 #include <doctest/doctest.h>

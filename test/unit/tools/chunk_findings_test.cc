@@ -1,4 +1,4 @@
-// What fsck makes of a chunk.
+// How fsck classifies a chunk.
 #include "tools/cairn/chunk_findings.h"
 
 #include <doctest/doctest.h>
@@ -36,7 +36,7 @@ struct Scene {
 
   PgIndex group() { return map.pool(kPool)->pgOf(kChunk); }
   PlacementGroup& lists() { return map.pools[kPool].pgs[group().value]; }
-  // Stored by these; what is found, in words.
+  // Returns the findings, as text, for a chunk stored on `osds`.
   std::string judge(const KnownChunk* known, std::initializer_list<uint32_t> osds) {
     std::vector<StoredChunk> stored;
     for (uint32_t id : osds) stored.push_back({OsdId(id), kPool, group(), ChunkVersion(5)});
@@ -60,7 +60,7 @@ TEST_CASE("a chunk of a file is held by all who are in sync") {
   CHECK(s.judge(&s.file, {1, 2}).empty());
   CHECK(s.judge(&s.file, {1}) == "differs");
   CHECK(s.judge(&s.file, {2}) == "differs");
-  s.asked.erase(OsdId(2));  // down: nobody knows what it holds
+  s.asked.erase(OsdId(2));  // down: its contents are unknown
   CHECK(s.judge(&s.file, {1}).empty());
 }
 
@@ -106,7 +106,7 @@ TEST_CASE("a chunk that was written is lost when nobody who is in sync has it") 
   CHECK(s.judge(&s.file, {3}) == "lost, stray");
   const KnownChunk garbage{kChunk, InodeId(), 0, kPool, true};
   CHECK(s.judge(&garbage, {}).empty());
-  s.asked.erase(OsdId(2));  // it may have it
+  s.asked.erase(OsdId(2));  // osd.2 may have the chunk
   CHECK(s.judge(&s.file, {}).empty());
 }
 

@@ -1,4 +1,4 @@
-// What stands of that which looked wrong.
+// Which findings remain after the second look.
 #include "tools/cairn/second_look.h"
 
 #include <doctest/doctest.h>
@@ -15,7 +15,7 @@ namespace {
 
 constexpr PoolId kOnlyPool{1};
 
-// One pool of two groups, which a test changes, and what a test says of each chunk.
+// One pool of two groups. The test changes it and sets the reported state of each chunk.
 struct Told : SecondLook::Witnesses {
   Told() {
     cluster.epoch = MapEpoch(1);

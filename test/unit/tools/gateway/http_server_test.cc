@@ -1,4 +1,4 @@
-// Requests over simulated connections: kept ones, bodies of both forms, and what is refused.
+// HTTP over simulated connections: keep-alive, both forms of bodies, and refused requests.
 #include "tools/gateway/http_server.h"
 
 #include <doctest/doctest.h>

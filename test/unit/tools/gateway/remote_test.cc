@@ -1,4 +1,4 @@
-// Prometheus' messages: what was written comes back, and what is no message is refused.
+// Prometheus' messages: round trips, and refusal of malformed input.
 #include <doctest/doctest.h>
 #include <snappy.h>
 
@@ -133,7 +133,7 @@ TEST_CASE("remote read: matchers, where a missing label is an empty one") {
   CHECK(takes(1, "host", "web"));
   CHECK(takes(0, "zone", ""));
   CHECK(takes(2, "host", "web.|db"));
-  CHECK_FALSE(takes(2, "host", "eb"));  // of the whole value
+  CHECK_FALSE(takes(2, "host", "eb"));  // must match the whole value
   CHECK(takes(3, "host", "eb"));
   CHECK(takes(2, "zone", ".*"));
   auto bad = readReadRequest(query(2, "host", "("));

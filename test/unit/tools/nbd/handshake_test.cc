@@ -9,7 +9,7 @@ using namespace cairn::nbd;
 
 namespace {
 
-// A client that speaks in options, and reads the answers one by one.
+// A client that sends options and reads the replies one by one.
 struct Talk {
   explicit Talk(Export what = {"vm1", 40960, false}) : handshake(std::move(what)) {
     std::string flags;
