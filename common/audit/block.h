@@ -16,7 +16,7 @@ inline constexpr size_t kRunBytes = 256u << 10;
 std::string fileName(uint64_t first);
 std::optional<uint64_t> firstInFile(std::string_view name);
 
-// What follows from the records of a block and the head before them.
+// Values derived from the records of a block and the head before them.
 struct Summary {
   uint64_t first = 0, last = 0;
   int64_t oldestUs = 0, newestUs = 0;
@@ -51,7 +51,7 @@ struct Block : Summary {
 
 struct FileLayout {
   std::vector<Block> blocks;
-  std::vector<std::string> damage;  // one sentence for each stretch that is no whole block
+  std::vector<std::string> damage;  // one message for each range that is not an intact block
 };
 // Reads the headers of a file. After damage it goes on at the next intact header.
 Result<FileLayout> readLayout(const ReadAt& read, uint64_t fileBytes);

@@ -19,7 +19,7 @@ struct Query {
   int64_t sinceUs = INT64_MIN, untilUs = INT64_MAX;
 
   [[nodiscard]] bool matches(const Record& record) const;
-  // False: none of the records that the filter was made of matches.
+  // False: no record covered by the filter matches.
   [[nodiscard]] bool mayMatch(std::string_view filter) const;
   [[nodiscard]] bool overlaps(int64_t oldestUs, int64_t newestUs) const {
     return newestUs >= sinceUs && oldestUs <= untilUs;

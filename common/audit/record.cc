@@ -12,7 +12,7 @@ namespace {
 constexpr uint8_t kRecordVersion = 1;
 }
 
-// Fields that neighbours share stand together, so that the compressor finds one long match.
+// Fields that consecutive records share are adjacent, so that the compressor finds one long match.
 std::string Record::encode() const {
   codec::Encoder out;
   out.u8(kRecordVersion).varint(number).varint(static_cast<uint64_t>(timeUs));

@@ -35,7 +35,7 @@ struct Record {
   [[nodiscard]] bool decode(std::string_view bytes);
 };
 
-// A run is encoded records one after the other, each behind its length.
+// A run is a sequence of encoded records, each prefixed with its length.
 void appendToRun(std::string& run, std::string_view record);
 // The views point into `run`. Errors: kCorrupt.
 Result<std::vector<std::string_view>> splitRun(std::string_view run);

@@ -21,13 +21,12 @@ class Sink {
   // `env` outlives it.
   Sink(Env& env, Destination to) : env_(env), to_(std::move(to)) {}
 
-  // A file has the records durably when it completes. Syslog acknowledges nothing: after an error,
-  // earlier records may be lost too. The next call connects again. An empty run tests the
-  // connection.
+  // For a file, the records are durable on completion. Syslog acknowledges nothing: after an error,
+  // earlier records may be lost too. The next call reconnects. An empty run tests the connection.
   Task<Result<void>> send(std::string run);
   // Ends a send() that waits for a slow server.
   void stop();
-  // The last send() failed because the server had read what it had received and then closed.
+  // True if the last send() failed because the server closed after reading all data it received.
   [[nodiscard]] bool closedInOrder() const { return closedInOrder_; }
 
  private:

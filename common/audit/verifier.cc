@@ -4,7 +4,7 @@
 
 namespace cairn::audit {
 namespace {
-// Between a seal and the record that it covers lie only commands that were under way at once.
+// Only commands that were in flight together can lie between a seal and the record that it covers.
 constexpr size_t kMostHeads = 1u << 20;
 }  // namespace
 

@@ -13,7 +13,7 @@ namespace cairn::audit {
 struct Verdict {
   std::vector<std::string> problems;  // empty: the trail is whole
   uint64_t first = 0, last = 0, records = 0, seals = 0;
-  uint64_t unsealed = 0;  // records that are newer than what the newest seal covers
+  uint64_t unsealed = 0;  // records not covered by the newest seal
   int64_t oldestUs = 0, newestUs = 0;
   std::optional<Seal> newestSeal;
   std::string expiredSeal;  // the newest expected seal that is older than the first record
@@ -24,9 +24,9 @@ class Verifier {
   // Records before `from` need not be there, and are not checked.
   explicit Verifier(uint64_t from = 1) : from_(from), next_(from) {}
 
-  // Before the first file: `holder` has a seal with this number and Seal::name().
+  // Call before the first file. `holder` has a seal with this number and Seal::name().
   void expect(const std::string& holder, uint64_t number, const std::string& name);
-  // In the order of their first records.
+  // Add files in the order of their first records.
   void addFile(uint64_t first, std::string_view bytes);
   Verdict finish();
 
