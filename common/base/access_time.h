@@ -1,5 +1,4 @@
-// When a read changes the time of last access: relatime, as Linux's file systems have it by
-// default.
+// Decides whether a read updates the atime. The rule is relatime, the default on Linux.
 #pragma once
 
 #include <chrono>
@@ -7,8 +6,8 @@
 
 namespace cairn {
 
-// For an inode with these times, read at `accessNs`. It is due where the last access is known to be
-// no later than the last change, or a day old; `always` is strictatime. Never takes a time back.
+// True if a read at `accessNs` updates the atime: the atime is no later than the last change, or is
+// a day old. `always` selects strictatime. The atime never moves backwards.
 constexpr bool accessDue(int64_t atimeNs, int64_t mtimeNs, int64_t ctimeNs, int64_t accessNs,
                          bool always) {
   if (accessNs <= atimeNs) return false;

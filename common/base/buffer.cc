@@ -39,7 +39,7 @@ uint8_t* heapMemory(size_t size) {
   return p;
 }
 
-// Free memory is poisoned, so that the address sanitizer sees who uses a dropped buffer.
+// Free memory is poisoned, so that the address sanitizer detects the use of a released buffer.
 void poison(const detail::BufferBlock& b) {
   ASAN_POISON_MEMORY_REGION(b.memory, size_t{1} << b.sizeClass);
 }
@@ -51,10 +51,10 @@ void unpoison(const detail::BufferBlock& b) {
 
 namespace detail {
 
-// What a pool and its buffers share; dies with the last of them.
+// The state shared by a pool and its buffers; destroyed with the last of them.
 //
-// The arena is cut into slabs of 4 MiB, each of which serves one size class until all its blocks
-// are free; then any class may have it. So a change of the traffic's sizes cannot strand the arena.
+// The arena is divided into slabs of 4 MiB. A slab serves one size class until all its blocks are
+// free; then any class may take it. So the arena stays usable when request sizes change.
 class BufferStore {
  public:
   BufferStore(size_t limitBytes, size_t arenaBytes) : limitBytes_(limitBytes) {
@@ -144,7 +144,7 @@ class BufferStore {
   struct Slab {
     uint8_t sizeClass = 0;  // 0: has served none yet
     std::unique_ptr<BufferBlock[]> blocks;
-    std::vector<BufferBlock*> free;  // the last one freed is the first one used: it is in the cache
+    std::vector<BufferBlock*> free;  // LIFO: the last block freed is still in the CPU cache
     size_t live = 0;
   };
 
@@ -180,7 +180,7 @@ class BufferStore {
     if (--slab.live == 0) ++emptySlabs_;
   }
 
-  // Gives `cls` a slab of which nothing is in use, one that never served before others.
+  // Assigns an empty slab to `cls`, preferring one that was never used.
   bool claimSlab(uint8_t cls) {
     if (emptySlabs_ == 0) return false;
     size_t found = slabs_.size();

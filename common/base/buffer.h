@@ -1,9 +1,9 @@
-// Aligned, reference-counted byte buffers for bulk data: what a socket receives goes to the disk,
-// and what the disk reads goes to a socket, without a copy.
+// Aligned, reference-counted byte buffers for bulk data. Data moves between sockets and disks
+// without a copy.
 //
 // BufferPool keeps freed blocks in power-of-two classes from 4 KiB to 4 MiB, because the first
-// touch of memory costs more than the copy it replaces. It may own an arena: one stretch of memory
-// that can be registered with io_uring, from which blocks come while it lasts.
+// touch of memory costs more than the copy it replaces. It may own an arena: one contiguous region
+// that can be registered with io_uring. Blocks come from the arena until it is exhausted.
 //
 // Thread: a pool and its buffers may be used on any thread, a single Buffer object by one at a
 // time. Ownership: the memory lives until the pool and the last Buffer are gone.
@@ -25,7 +25,7 @@ using MutBytes = std::span<uint8_t>;
 class BufferPool;
 
 namespace detail {
-// What all slices of one piece of memory share.
+// The state shared by all slices of one block.
 struct BufferBlock {
   std::atomic<uint32_t> references{0};
   uint8_t sizeClass = 0;  // log2 of its size; 0: larger than any class
@@ -76,9 +76,9 @@ class Buffer {
 
 class BufferPool {
  public:
-  // `limitBytes` bounds what the pool keeps for reuse, not what it hands out: callers' own queues
-  // bound that. `arenaBytes` of address space come on top, rounded up to 4 MiB; memory stands
-  // behind them once they are touched or registered.
+  // `limitBytes` bounds the memory cached for reuse; the callers' queues bound the memory in use.
+  // The arena takes another `arenaBytes` of address space, rounded up to 4 MiB, and is backed by
+  // memory once it is touched or registered.
   explicit BufferPool(size_t limitBytes = 256u << 20, size_t arenaBytes = 0);
   ~BufferPool();
   BufferPool(const BufferPool&) = delete;

@@ -98,7 +98,7 @@ class Decoder {
   }
   void fail() { failed_ = true; }
   [[nodiscard]] bool failed() const { return failed_; }
-  // All of it was read and made sense.
+  // True if all input was read without an error.
   [[nodiscard]] bool done() const { return !failed_ && in_.empty(); }
 
  private:

@@ -23,7 +23,7 @@ struct Env {
   BufferPool& buffers;
   Log& log;
   MetricsRegistry& metrics;
-  ClusterKeys* keys = nullptr;  // none: this end proves nothing and asks for no proof
+  ClusterKeys* keys = nullptr;  // null: this end neither gives nor requires a proof of the key
 };
 
 }  // namespace cairn

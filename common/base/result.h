@@ -1,6 +1,5 @@
 // Expected failures are values. A `Result<T>` holds a T or an `Error`: a code that a caller can act
-// on and a sentence for people. Broken invariants do not come this way: they stop the process (see
-// assert.h).
+// on and a human-readable message. Broken invariants stop the process instead (see assert.h).
 #pragma once
 
 #include <cstdint>
@@ -12,11 +11,11 @@
 namespace cairn {
 
 // The numbers travel in `RpcHeader.status`: append, never renumber. Codes from kNotFound to
-// kTooManyFiles map to one errno each at the FUSE edge (client/fuse/errno_map.cc); the rest tell
-// the machinery what to do next.
+// kTooManyFiles map to one errno each at the FUSE edge (client/fuse/errno_map.cc); the rest control
+// Cairn's own error handling.
 enum class Errc : uint16_t {
   kOk = 0,
-  // Answers of the namespace.
+  // Namespace errors.
   kNotFound = 1,       // ENOENT
   kExists = 2,         // EEXIST
   kNotDirectory = 3,   // ENOTDIR
@@ -39,14 +38,14 @@ enum class Errc : uint16_t {
   kTooBig = 20,        // EFBIG
   kDeadlock = 21,      // EDEADLK
   kLoop = 22,          // ELOOP / EINVAL of a rename below itself
-  kWouldBlock = 23,    // EAGAIN: somebody else holds the lock
+  kWouldBlock = 23,    // EAGAIN: another owner holds the lock
   kInterrupted = 24,   // EINTR: the caller gave up waiting
   kNoLocks = 25,       // ENOLCK: too many
   kTooManyFiles = 26,  // ENFILE: open at once
   // Data and devices.
   kIo = 40,       // EIO from a device
   kCorrupt = 41,  // stored bytes do not match their checksum: never served
-  // Talking to others. All of these may be retried by the machinery.
+  // Communication errors. All of these are retryable.
   kUnavailable = 60,   // not now: no connection, starting, no lease, replica down. Try again.
   kTimeout = 61,       // the deadline passed; whether it happened is unknown
   kStaleEpoch = 62,    // the sender's map is older than ours: fetch the map, try again
@@ -54,7 +53,7 @@ enum class Errc : uint16_t {
   kBusyTryLater = 64,  // a limit was reached (queue, bytes in flight)
   // Not to be retried.
   kCanceled = 80,        // this end is shutting down
-  kBadMessage = 81,      // a peer sent what no correct peer sends
+  kBadMessage = 81,      // a peer violated the protocol
   kWrongCluster = 82,    // the peer or the directory belongs to another cluster
   kVersion = 83,         // the peer or the directory speaks a format we do not know
   kSessionExpired = 84,  // the session was fenced; its unflushed data is lost
@@ -63,7 +62,7 @@ enum class Errc : uint16_t {
 
 std::string_view errcName(Errc code);
 
-// One failure. `message` names the thing, the reason and, where there is one, the way out.
+// One failure. `message` names the object, the cause and, if there is one, the remedy.
 struct Error {
   Errc code = Errc::kInvalid;
   std::string message;
@@ -93,9 +92,9 @@ Error errnoError(int err, std::string_view what);
 
 }  // namespace cairn
 
-// The two early returns. In a coroutine use the CO_ form.
-//   TRY(expr)          evaluates a Result; on failure returns its Error from the enclosing
-//   function. CO_TRY(expr)       the same in a coroutine.
+// Early returns:
+//   TRY(expr)     evaluates a Result; on failure returns its Error from the enclosing function.
+//   CO_TRY(expr)  the same in a coroutine.
 // To bind the value: `auto r = expr; TRY(r);` then `*r`.
 #define TRY(expr)                                              \
   do {                                                         \

@@ -40,7 +40,7 @@ std::string shellEscape(char c) {
   return octal;
 }
 
-// Whether a shell would read something else than the name if it was not quoted.
+// True if a shell would misread the name without quotes.
 bool needsQuotes(std::string_view name) {
   return name.empty() || name[0] == '#' || name[0] == '~' || name == "{" || name == "}" ||
          name.find_first_of(" !\"$&'()*;<=>?[\\^`|") != std::string_view::npos;
@@ -83,7 +83,7 @@ std::string quotedName(std::string_view name) {
     i += n;
   }
   if (allPrintable && !needsQuotes(name)) return std::string(name);
-  // it's: the one case in which double quotes are simpler.
+  // A name with an apostrophe, like "it's", is the only case in which double quotes are simpler.
   if (allPrintable && name.find('\'') != std::string_view::npos &&
       name.find_first_of("!\"$&()*;<=>?[\\^`|") == std::string_view::npos)
     return "\"" + std::string(name) + "\"";

@@ -1,5 +1,5 @@
-// File names, and other text from outside, as people and programs can take it. Names are any bytes:
-// on a terminal some of them are commands to it, and JSON holds none that are not UTF-8.
+// Makes file names and other external text safe to output. A name can hold any bytes, but a
+// terminal treats some as commands, and JSON allows only UTF-8.
 #pragma once
 
 #include <optional>
@@ -12,8 +12,8 @@ namespace cairn {
 // are not printable: terminals act on them.
 size_t printableUtf8(std::string_view text);
 
-// A sentence that may hold names: as it is, but with \n, \t or \x1b for bytes that are not
-// printable. It is one line.
+// Returns `text` as one line, with unprintable bytes escaped like \n, \t or \x1b. For messages that
+// may contain names.
 std::string printable(std::string_view text);
 
 // A file name as ls(1) shows it on a terminal: as it is, or quoted so that a shell reads the same

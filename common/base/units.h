@@ -13,7 +13,7 @@ inline constexpr uint64_t kGiB = 1024 * kMiB;
 
 inline constexpr uint64_t kBlockSize =
     4 * kKiB;  // checksum and allocation unit, O_DIRECT alignment
-inline constexpr uint64_t kChunkSize = 64 * kMiB;  // a file is cut here
+inline constexpr uint64_t kChunkSize = 64 * kMiB;  // files are split at this size
 inline constexpr uint64_t kBlocksPerChunk = kChunkSize / kBlockSize;
 inline constexpr uint64_t kMaxFileSize = 1ull << 50;
 inline constexpr uint64_t kMaxIoBytes = 4 * kMiB;  // largest data payload of one message
