@@ -1,5 +1,5 @@
-// What a daemon or a mount says of itself with every heartbeat: its release, and what it has done
-// since it was started. Two of them give rates.
+// The statistics that a daemon or a mount sends with every heartbeat: its version, and counters
+// since its start. Rates are computed from two samples.
 #pragma once
 
 #include <cstdint>
@@ -11,12 +11,12 @@
 namespace cairn {
 
 struct Activity {
-  std::string version;   // empty: it does not say it
+  std::string version;   // empty: not reported
   uint64_t clockMs = 0;  // of the sender
   uint64_t ops = 0, opsUs = 0;
   uint64_t readBytes = 0, writtenBytes = 0;
 
-  // Of this program, with nothing counted.
+  // This program's version and clock, with all counters zero.
   static Activity mine(TimePoint now);
   static Activity read(schema::Activity::Reader r);
   void write(schema::Activity::Builder b) const;

@@ -8,7 +8,7 @@
 namespace cairn {
 namespace {
 
-// Below that, chunks that happen to lie on few OSDs even out before one of these is full.
+// Below this fill level, a random imbalance between OSDs evens out before one of them is full.
 constexpr uint64_t kCrowdedPercent = 80;
 // An OSD that is full before the pool is this full has more groups than its size warrants: its
 // weight was set by hand, or failure domains leave no choice.
@@ -18,7 +18,7 @@ uint64_t usable(const OsdEntry& osd) {
   return osd.bytesTotal - std::min(osd.bytesReserved, osd.bytesTotal);
 }
 
-// For each OSD, the bytes that it stores of one byte of the pool's data.
+// For each OSD, the bytes that it stores per byte of the pool's data.
 std::map<OsdId, double> loadsOf(const Pool& pool) {
   const double each = 1 / static_cast<double>(std::max<size_t>(pool.pgs.size() * pool.needed(), 1));
   std::map<OsdId, double> loads;

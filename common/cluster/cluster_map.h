@@ -1,5 +1,5 @@
-// The cluster map as daemons and clients hold it: a value, read from and written to
-// schema::ClusterMap. The MDS makes new epochs; everyone else replaces theirs by a newer one.
+// The in-memory cluster map: a value, read from and written to schema::ClusterMap. Only the MDS
+// creates epochs; other daemons and clients replace their map with a newer one.
 #pragma once
 
 #include <map>
@@ -25,27 +25,28 @@ struct OsdEntry {
   schema::DeviceClass deviceClass = schema::DeviceClass::SSD;
   uint32_t weight = 0;  // 65536 = 1 TiB
   bool up = false, in = false;
-  uint64_t bytesUsed = 0, bytesTotal = 0;  // as last heard; changes of these alone make no epoch
-  uint64_t bytesReserved = 0;  // of bytesTotal, not for new data; as last heard, never stored
+  uint64_t bytesUsed = 0, bytesTotal = 0;  // as last reported; changes create no new epoch
+  // Part of bytesTotal not for new data; as last reported, never stored.
+  uint64_t bytesReserved = 0;
   uint32_t pid = 0;
   uint64_t incarnation = 0;
   bool autoOut = false;      // out because it was down for too long: in again when it is up
-  bool fixedWeight = false;  // by an administrator, not by its size
+  bool fixedWeight = false;  // set by an administrator, not derived from the size
 };
 
 struct PlacementGroup {
   MapEpoch epoch;              // of the last change of osds and joining
   std::vector<OsdId> osds;     // in sync: each holds every acknowledged write; first = primary
-  std::vector<OsdId> joining;  // up, and being made equal by the primary; none of `osds`
-  // Who left `osds` because it was down, while these have been too few to acknowledge anything
-  // since. So each still holds every acknowledged write too.
+  std::vector<OsdId> joining;  // up, and being brought up to date; disjoint from `osds`
+  // OSDs that left `osds` because they were down, if the group has had too few members to
+  // acknowledge a write ever since. They too still hold every acknowledged write.
   std::vector<OsdId> complete;
-  // Of an erasure-coded pool: which shard each member holds. Also of others who are known to have
-  // one (the MDS alone): an OSD that returns finds what it left. Empty in a replicated pool, whose
+  // Erasure-coded pools: the shard of each member. The MDS also lists non-members that are known to
+  // hold a shard, so that a returning OSD can reuse its data. Empty in a replicated pool, whose
   // members all hold shard 0.
   std::map<OsdId, uint8_t> shards = {};
-  // When all of its data was given up for lost, and it began anew: whatever has a smaller number
-  // than that of this epoch is none of its data. 0: never.
+  // The epoch in which the group's data was declared lost and it restarted empty; 0: never. Data
+  // with mutation numbers of earlier epochs does not belong to the group.
   MapEpoch emptied = {};
 
   [[nodiscard]] uint8_t shardOf(OsdId id) const;
@@ -73,9 +74,9 @@ struct Pool {
   [[nodiscard]] bool erasureCoded() const { return replicas == 0; }
   // Members in sync that are needed to read anything.
   [[nodiscard]] size_t needed() const { return erasureCoded() ? ecData : 1; }
-  // What minSize is unless somebody chose: more than half of the copies (of two, one); a shard more
-  // than the data needs, so that what was acknowledged survives one loss more. With one parity
-  // shard just what the data needs: all of K+1 would let the first failure stop every write.
+  // The default minSize. Replicated pools: half of the copies, rounded up. Erasure-coded
+  // pools: K+1 shards, so that acknowledged data survives one more loss. With a single parity shard
+  // it is K, because the first failure would otherwise stop all writes.
   [[nodiscard]] uint16_t usualMinSize() const;
   // "3x" or "4+2".
   [[nodiscard]] std::string redundancy() const;
@@ -83,8 +84,8 @@ struct Pool {
   [[nodiscard]] PgIndex pgOf(ChunkId chunk) const;
 };
 
-// Which client sessions OSDs refuse: those below `below` that are not `alive`. Session ids grow and
-// are never reused, so that this names all that ended without naming any of them.
+// The client sessions that OSDs refuse: ids below `below` that are not in `alive`. Session ids grow
+// and are never reused, so this covers all ended sessions without listing them.
 struct Fence {
   SessionId below;
   std::set<SessionId> alive;  // all of them below `below`
@@ -98,9 +99,9 @@ struct ClusterMap {
   std::map<PoolId, Pool> pools;
   Fence fence;
   bool rebalancePaused = false;  // data moves only where copies or shards are missing
-  PoolId poolsEnd;               // above the ids of all pools that there ever were
+  PoolId poolsEnd;               // above every pool id ever used
 
-  // Whether data requests of this session are refused. Never those of none (0): daemons and tools.
+  // True if data requests of this session are refused. Never for session 0 (daemons and tools).
   [[nodiscard]] bool fenced(SessionId session) const;
 
   [[nodiscard]] const OsdEntry* osd(OsdId id) const;

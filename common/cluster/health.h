@@ -1,18 +1,18 @@
-// What a map says about the state of its placement groups: one judgement for the metadata server
-// and for the tools that show it. Pure functions; any thread.
+// Derives the state of placement groups from a cluster map, for both the MDS and the tools. Pure
+// functions; any thread.
 #pragma once
 
 #include "common/cluster/cluster_map.h"
 
 namespace cairn {
 
-// Whether what the pool stores may lie on the OSD.
+// True if the pool may store data on the OSD.
 bool serves(const OsdEntry& osd, const Pool& pool);
 
-// The worst that is true of a group, from good to bad.
+// Ordered from good to bad. A group has the worst state that applies.
 enum class PgState : uint8_t {
   kClean,        // as many copies (or shards) as the pool promises, where they belong
-  kRecovering,   // as many, and more OSDs are being made equal: data moves
+  kRecovering,   // as many, while data moves to joining OSDs
   kDegraded,     // fewer in sync; reads and writes go on
   kUnavailable,  // no list yet, the primary is down, or too few in sync: writes wait
 };
