@@ -17,13 +17,13 @@ namespace {
 
 constexpr size_t kMaxFileBytes = 1 << 20;
 
-// One key as it was written, before it is judged.
+// One key as it was written, before validation.
 struct Entry {
   std::string name;       // "section.key"
   std::string text;       // of the value
   std::string where;      // "FILE:LINE:COL", or "command line"
-  std::string directory;  // what a relative path starts from
-  std::string problem;    // the value's kind is one that no setting has
+  std::string directory;  // the base of a relative path
+  std::string problem;    // set if the value has a type that no setting accepts
   uint32_t line = 0, column = 0;
 };
 
@@ -54,11 +54,11 @@ const Setting* findAnywhere(std::span<const Setting> table, std::string_view nam
   return nullptr;
 }
 
-// What programs before this one had, and their configurations may set. Nothing is left to be set.
+// Obsolete settings. Existing configurations may still contain them; they have no effect.
 constexpr std::array kGone = {std::string_view("osd.disk_timeout")};
 
 std::string unknownKey(std::span<const Setting> table, std::string_view name) {
-  constexpr size_t kLongestName = 64;  // compared names: a file may hold anything
+  constexpr size_t kLongestName = 64;  // limit for compared names: a file may hold anything
   std::string_view best;
   size_t bestDistance = SIZE_MAX;
   for (auto list : {table, mdsSettings(), osdSettings(), clientSettings(), nbdSettings(),
@@ -97,7 +97,7 @@ Result<void> checkBounds(const Setting& s, int64_t value) {
   return fail(Errc::kInvalid, "out of bounds; allowed is " + formatBounds(s));
 }
 
-// What a setting's text means as a number, or a normal form of the text itself.
+// Converts a setting's text to a number, or normalizes the text.
 Result<void> convert(const Setting& s, const Entry& e, std::string& text, int64_t& number) {
   text = e.text;
   for (char c : text)

@@ -46,7 +46,7 @@ class Config {
   // Reads `file` (if given) and then `overrides` ("section.key" -> text); an empty text unsets. An
   // unknown key, a bad unit, a value out of bounds or a TOML error gives kInvalid with the file,
   // line, key, reason and the allowed values. One file may serve several programs: keys of the
-  // other tables are checked and left out.
+  // other tables are validated and then ignored.
   static Result<Config> load(std::span<const Setting> table, std::optional<std::string> file,
                              const std::map<std::string, std::string>& overrides = {});
 
@@ -58,7 +58,7 @@ class Config {
   [[nodiscard]] const std::string& text(
       std::string_view name) const;  // kText, kChoice, kPath, kEndpoint(s); "" if unset
   [[nodiscard]] bool isSet(std::string_view name) const;  // given, or has a default
-  // kInvalid, with the way to set it, unless isSet(). For settings that have no default.
+  // For settings without a default. Unless isSet(), returns kInvalid and explains how to set it.
   [[nodiscard]] Result<void> require(std::string_view name) const;
 
  private:

@@ -43,8 +43,8 @@ bool isDigit(char c) {
   return c >= '0' && c <= '9';
 }
 
-// NUMBER [. FRACTION] [blank] UNIT, in the smallest unit, rounded down. Nothing on any error:
-// overflow included. The integer arithmetic keeps "0.1GiB" exact to the byte on every machine.
+// Parses NUMBER [. FRACTION] [blank] UNIT into the smallest unit, rounded down. nullopt on any
+// error, including overflow. Integer arithmetic keeps "0.1GiB" exact to the byte on every machine.
 std::optional<uint64_t> parseQuantity(std::string_view text, std::span<const UnitName> units,
                                       std::optional<uint64_t> bareFactor) {
   text = trim(text);
