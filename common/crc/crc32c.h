@@ -12,11 +12,11 @@ namespace cairn {
 uint32_t crc32c(Bytes bytes);
 // crc32c of a followed by b, given crc = crc32c(a).
 uint32_t crc32cExtend(uint32_t crc, Bytes b);
-// Of one block of zeros.
+// The CRC of one block of zeros.
 uint32_t crc32cZeroBlock();
 
-// One CRC for each 4 KiB block of a chunk that [offset, offset + bytes.size()) touches, of the
-// covered bytes only: the form in which checksums travel (osd.capnp).
+// One CRC for each 4 KiB block of a chunk that [offset, offset + bytes.size()) touches. The CRC of
+// a partial block covers only the given bytes. Messages carry checksums in this form (osd.capnp).
 std::vector<uint32_t> blockCrcs(uint64_t offset, Bytes bytes);
 // True if `crcs` (little-endian, as on the wire) are those of `bytes` at `offset`.
 bool blockCrcsMatch(uint64_t offset, Bytes bytes, Bytes crcs);
