@@ -33,8 +33,8 @@ namespace {
 
 constexpr size_t kKeptBufferBytes = 256 * kMiB;
 
-// A service manager is told (EX_CONFIG of sysexits.h) what only an administrator can mend, so that
-// it does not try again.
+// Under a service manager, errors that only an administrator can fix exit with EX_CONFIG
+// (sysexits.h), so that the daemon is not restarted.
 int exitCodeFor(Errc code) {
   constexpr Errc kHopeless[] = {Errc::kInvalid, Errc::kPermission,   Errc::kAccess,
                                 Errc::kVersion, Errc::kWrongCluster, Errc::kNotSupported};
@@ -43,7 +43,7 @@ int exitCodeFor(Errc code) {
   return hopeless && std::getenv("NOTIFY_SOCKET") != nullptr ? kConfig : 1;
 }
 
-// The one line that says why it could not go on.
+// Prints the one-line report of a fatal error.
 int explain(const DaemonSpec& spec, const Error& error) {
   std::string line = error.message.empty() ? error.text() : error.message;
   std::replace(line.begin(), line.end(), '\n', ' ');
@@ -54,11 +54,11 @@ int explain(const DaemonSpec& spec, const Error& error) {
 Task<void> watchSignals(UringReactor& reactor, Daemon& daemon) {
   std::optional<TimePoint> asked;
   while (int signal = co_await reactor.nextSignal()) {
-    if (signal == SIGHUP) continue;  // there is no terminal to lose and nothing to read again
+    if (signal == SIGHUP) continue;  // there is no terminal to lose and nothing to reload
     if (asked) {
-      // timeout(1) and others signal the process and then its group: that is asking once.
+      // timeout(1) and others signal the process and then its group. That counts as one request.
       if (reactor.now() - *asked < 1s) continue;
-      // Whoever asks twice does not want to wait. As after a kill: what was acknowledged is
+      // A second request means: exit without waiting. As after a kill, acknowledged data is
       // durable.
       daemon.env().log.warning("stopped at once", {{"signal", signal}});
       std::_Exit(128 + signal);
@@ -88,7 +88,7 @@ Task<Result<int>> supervise(UringReactor& reactor, Daemon& daemon, MetricsServer
   TaskScope scope(reactor);
   scope.spawn(watchSignals(reactor, daemon));
   auto result = co_await guarded(main, daemon);
-  daemon.setHealth({});  // what it looked at is gone
+  daemon.setHealth({});  // the objects that the check uses are gone
   reactor.closeSignals();
   if (metrics != nullptr) co_await metrics->close();
   co_await scope.join();
@@ -149,7 +149,7 @@ void Daemon::ready(const std::string& endpoint) {
   if (std::exchange(ready_, true)) return;
   env_.log.info("ready", {{"at", endpoint}});
   std::string line = "ready " + endpoint + "\n";
-  // A line this short is written whole or, if nobody reads any more, not at all.
+  // A line this short is written whole or, if the reader is gone, not at all.
   (void)!::write(readyFd_, line.data(), line.size());
   if (readyFd_ > STDERR_FILENO) ::close(readyFd_);
   notifyServiceManager("READY=1");

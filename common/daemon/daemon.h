@@ -1,5 +1,5 @@
-// What the main() of every daemon shares: the command line, the configuration, the world (Env), the
-// metrics port, signals, readiness and the one line that says why it could not go on.
+// The shared part of every daemon's main(): command line, configuration, Env, metrics port,
+// signals, readiness and the one-line report of a fatal error.
 //
 //   --config FILE            settings in TOML (see cairn.conf(5))
 //   --set section.key=value  one setting; repeatable; wins over the file
@@ -7,14 +7,14 @@
 //   --ready-fd N             where to write the readiness line (default: standard output)
 // and what `addOptions` adds.
 //
-// Ready: one line "ready HOST:PORT" is written and flushed, and sd_notify(3)'s READY=1 goes to
-// NOTIFY_SOCKET, when the daemon serves; whoever started it waits for either.
+// Ready: when the daemon starts serving, it writes and flushes one line "ready HOST:PORT", and
+// sends sd_notify(3)'s READY=1 to NOTIFY_SOCKET. The parent process can wait for either.
 //
 // Signals: SIGTERM and SIGINT set `stopping()`; the daemon's main task then closes what it opened
 // and returns. Another one, a second or more later, ends the process at once. SIGPIPE is ignored.
 //
-// Exit: what the task returns; 1 after "PROGRAM: THING: REASON; WAY OUT" on standard error for any
-// failure; 2 for usage. One reactor thread, the caller's.
+// Exit code: the task's return value; 1 after "PROGRAM: THING: REASON; WAY OUT" on standard error
+// for any failure; 2 for usage. The reactor runs on the caller's thread.
 #pragma once
 
 #include <functional>
@@ -41,17 +41,17 @@ struct DaemonSpec {
   std::span<const Setting> settings;
   // Adds options of this daemon alone; their targets must outlive runDaemon(). May be empty.
   std::function<void(CLI::App&)> addOptions;
-  // Asked after parsing: true when this call only does a piece of work and serves nothing, so that
-  // no metrics port is opened. May be empty.
+  // Called after parsing. True if this run does a one-off job instead of serving; then no metrics
+  // port is opened. May be empty.
   std::function<bool()> isErrand;
-  // Memory of the buffer pool that is registered with the kernel, where it may be locked: for
-  // daemons that move data between disk and network.
+  // Buffer pool memory to register with the kernel, if it can be locked. For daemons that move data
+  // between disk and network.
   size_t registeredBytes = 0;
 };
 
 class Daemon {
  public:
-  // All outlive it.
+  // The referenced objects must outlive the Daemon.
   Daemon(Env& env, const Config& config, std::string section, int readyFd);
   Daemon(const Daemon&) = delete;
   Daemon& operator=(const Daemon&) = delete;
@@ -60,14 +60,14 @@ class Daemon {
   [[nodiscard]] const Config& config() const { return config_; }
   // Set by SIGTERM or SIGINT: close and return.
   [[nodiscard]] Event& stopping() { return stopping_; }
-  // Says once that the daemon serves at `endpoint` ("HOST:PORT").
+  // Announces, once, that the daemon serves at `endpoint` ("HOST:PORT").
   void ready(const std::string& endpoint);
-  // What /healthz says; unset or empty: ok. `health` is called until it is replaced.
+  // Sets the check behind /healthz; unset or empty: ok. `health` is called until it is replaced.
   void setHealth(std::function<Result<void>()> health) { health_ = std::move(health); }
   [[nodiscard]] Result<void> health() const { return health_ ? health_() : Result<void>{}; }
 
-  // Where others reach this daemon, which listens on `port`: SECTION.advertise, or else the host of
-  // SECTION.listen, or, when that is every address, the host's name.
+  // The address under which peers reach this daemon, which listens on `port`: SECTION.advertise if
+  // set, otherwise the host of SECTION.listen, or the host name if that is a wildcard address.
   [[nodiscard]] Result<Endpoint> advertised(uint16_t port) const;
 
   [[nodiscard]] static std::string hostName();
@@ -83,7 +83,7 @@ class Daemon {
   bool ready_ = false;
 };
 
-// The daemon from its first line to its exit code. `main` is called once, when all of Env is there.
+// Runs the daemon and returns its exit code. `main` is called once, when the Env is complete.
 int runDaemon(int argc, char** argv, const DaemonSpec& spec,
               const std::function<Task<Result<int>>(Daemon&)>& main);
 

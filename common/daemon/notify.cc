@@ -22,7 +22,7 @@ void notifyServiceManager(const std::string& state) {
   if (path[0] == '@') to.sun_path[0] = '\0';  // the abstract namespace
   int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return;
-  // Lost when nobody listens: then nobody waits for it either.
+  // Errors are ignored: without a listener, no process waits for the message.
   (void)!::sendto(fd, state.data(), state.size(), MSG_NOSIGNAL, reinterpret_cast<sockaddr*>(&to),
                   static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + length));
   ::close(fd);
