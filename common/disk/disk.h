@@ -1,6 +1,6 @@
 // Files and block devices accessed with direct I/O. Real: UringDisk (io_uring, O_DIRECT).
-// Simulated: sim::SimDisk, which can lose what was not synced, tear it, delay it, flip bits and
-// fail. All calls on the reactor's thread.
+// Simulated: sim::SimDisk, which can lose or tear unsynced writes, delay, flip bits and fail. All
+// calls on the reactor's thread.
 #pragma once
 
 #include <memory>
@@ -33,7 +33,7 @@ class File {
 struct OpenOptions {
   // Create the file with this size, its space reserved; fails with kExists if it is there.
   std::optional<uint64_t> createBytes = {};
-  // With createBytes: also write zeros over the first so many bytes, so that no later write changes
+  // With createBytes: also zero this many bytes at the start, so that later writes there change no
   // extents.
   uint64_t zeroBytes = 0;
   bool writable = true;
@@ -51,11 +51,11 @@ class Disk {
   // Makes a directory, its parents included, that only the owner may enter; false if it was there.
   // Simulated disks have no directories: any path may be created.
   virtual Task<Result<bool>> makeDirectory(std::string /*path*/) { co_return false; }
-  // Removes a file that nobody uses, or an empty directory. kNotFound, kNotEmpty.
+  // Removes an unused file or an empty directory. Errors: kNotFound, kNotEmpty.
   virtual Task<Result<void>> remove(std::string path) {
     co_return fail(Errc::kNotSupported, "cannot remove " + path);
   }
-  // What files can still take on the file system of this path.
+  // The space available to files on the file system of this path.
   virtual Task<Result<uint64_t>> freeBytes(std::string path) = 0;
 };
 

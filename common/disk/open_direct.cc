@@ -35,7 +35,7 @@ std::string parentOf(const std::string& path) {
   return slash == 0 ? "/" : path.substr(0, slash);
 }
 
-// What is open and, until commit(), what has to be undone.
+// Owns the descriptor, and undoes the open unless commit() is called.
 class Opening {
  public:
   explicit Opening(const std::string& path) : path_(path) {}
@@ -90,13 +90,13 @@ std::unexpected<Error> noDirectIo(const std::string& path) {
                                        "ext4, xfs or btrfs, or a block device");
 }
 
-// The kernel takes down the ring of a killed process after the process is gone, and the ring holds
-// its files, so the lock of a predecessor that was just killed ends a moment after it: a restart
-// must not fail for that. There is nothing to wait on but the lock itself, for three seconds.
+// The kernel tears down a killed process's ring after the process is gone, and the ring holds its
+// files. So the lock of a killed predecessor outlives it briefly, which must not fail a restart.
+// There is no event to wait for, so the lock is retried for three seconds.
 constexpr auto kRetryPause = 10ms;
 constexpr int kRetries = 300;
 
-// Calls `attempt`, which gives 0 or an errno, until it gives something else than `busy`.
+// Repeats `attempt`, which returns 0 or an errno, while it returns `busy`.
 template <class Attempt>
 int whileBusy(int busy, Attempt attempt) {
   for (int retries = 0;;) {
@@ -117,9 +117,9 @@ Result<void> lockFile(const std::string& path, int fd) {
   return fail(errnoError(err, "cannot lock " + path));
 }
 
-// fallocate(2) on ext4 takes all the free space before it finds that there is too little; so ask
-// first. Only fallocate itself is the judge in the end: others allocate at the same time. What the
-// filesystem keeps for some user is not for us, also where we are that user.
+// fallocate(2) on ext4 takes all the free space before it finds that there is too little, so check
+// first. fallocate can still fail, because other processes allocate at the same time. Blocks that
+// the filesystem reserves for a user do not count as free, even if we run as that user.
 Result<void> reserveSpace(const std::string& path, int fd, uint64_t bytes) {
   struct statfs fs{};
   if (::fstatfs(fd, &fs) != 0) return fail(errnoError(errno, "cannot look at " + path));
@@ -276,7 +276,7 @@ Result<bool> makeDirectories(const std::string& path) {
       auto parent = makeDirectories(parentOf(path));
       TRY(parent);
       if (*parent) return makeDirectories(path);
-      // The parent is there and yet takes no directory, as in /proc.
+      // The parent exists but does not allow new directories, as in /proc.
       return fail(errnoError(ENOENT, "cannot make directory " + path));
     }
     struct stat st{};

@@ -11,7 +11,7 @@
 namespace cairn {
 
 struct DirectFile {
-  int fd = -1;  // O_DIRECT, close-on-exec; whoever holds the struct closes it
+  int fd = -1;  // O_DIRECT, close-on-exec; the struct's owner closes it
   uint64_t sizeBytes = 0;
 };
 

@@ -18,8 +18,8 @@ bool aligned(const void* p) {
   return reinterpret_cast<uintptr_t>(p) % kBlockSize == 0;
 }
 
-// The parts of one write as the kernel takes them, neighbours in memory merged. Cut off at the
-// front as the write proceeds.
+// The iovecs of one write, with adjacent buffers merged. Consumed from the front as the write
+// proceeds.
 class IoVectors {
  public:
   explicit IoVectors(const std::vector<Buffer>& parts) {
@@ -170,8 +170,8 @@ class UringFile final : public File {
                                     std::to_string(offset) + " of " + path_ + ": it has only " +
                                     std::to_string(file_.sizeBytes));
   }
-  // A device answers with many an errno that means something else to other callers (ETIMEDOUT,
-  // EREMOTEIO, ENODATA): all but those of the file system are kIo.
+  // Devices return errnos that callers would misinterpret (ETIMEDOUT, EREMOTEIO, ENODATA). So every
+  // error except those of the file system becomes kIo.
   [[nodiscard]] std::unexpected<Error> ioError(const char* what, int err, uint64_t offset) const {
     Error e = errnoError(
         err, std::string(what) + " of " + path_ + " at " + std::to_string(offset) + " failed");

@@ -7,7 +7,7 @@ namespace cairn {
 
 namespace {
 
-// What a slow hard disk needs: for an operation anywhere, for one that is to be durable, for data.
+// The costs on a slow hard disk: a random access, a durable operation, and the transfer rate.
 constexpr Duration kSeek = 15ms, kDurable = 50ms;
 constexpr uint64_t kBytesPerSec = 50'000'000;
 constexpr Duration kLongestLook = 300ms;
@@ -39,7 +39,8 @@ class WatchedDisk::Watched final : public File {
   Task<Result<void>> sync() override {
     const UnderWay underWay(disk_, worth(true, 0));
     auto done = co_await file_->sync();
-    // What was written before it may be lost, whoever asked, and the next one would not tell.
+    // A sync error is sticky: any caller's earlier writes may be lost, and the next sync would not
+    // report that.
     if (!done && !failed_) failed_ = done.error();
     if (failed_) co_return fail(*failed_);
     co_return done;
@@ -69,7 +70,7 @@ class WatchedDisk::Watched final : public File {
 
   WatchedDisk& disk_;
   const std::unique_ptr<File> file_;
-  std::optional<Error> failed_;  // the first sync that did
+  std::optional<Error> failed_;  // the first sync error
 };
 
 void WatchedDisk::look() {
@@ -98,7 +99,7 @@ Task<Result<std::unique_ptr<File>>> WatchedDisk::open(std::string path, OpenOpti
 Task<void> WatchedDisk::probe(Buffer into, uint64_t where) {
   if (files_.empty()) co_return;
   Watched& file = **std::ranges::max_element(files_, {}, &Watched::size);
-  // What it answers is for those to judge who need the data.
+  // Only the timing matters here. Errors are handled by the callers that need the data.
   if (const uint64_t blocks = file.size() / into.size(); blocks != 0)
     (void)co_await file.read(into, where % blocks * into.size());
   (void)co_await file.sync();

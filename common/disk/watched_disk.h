@@ -1,11 +1,10 @@
-// A Disk that notices when it is no good although it fails nothing: when it keeps operations
-// waiting and has nothing to show for that time.
+// A Disk wrapper that detects a disk which returns no errors, but stalls operations.
 //
-// How long an operation takes says little: one that comes last of many waits for them all, on the
-// best of disks. So time counts as lost while the oldest operation has waited for longer than a
-// disk needs for one, and each that completes makes good for what a slow hard disk would have
-// needed for it. A burst of large writes leaves nothing behind; a disk that takes a second for each
-// operation loses most of its time.
+// Latency alone is a poor measure: even on a good disk, the last of many operations waits for all
+// the others. Instead, time counts as lost while the oldest operation has waited longer than a
+// single operation should take. Each completed operation is credited with the time that a slow hard
+// disk would need for it. So a burst of large writes leaves no lost time, while a disk that takes a
+// second per operation loses most of its time.
 //
 // Opening and removing are not watched. One reactor thread.
 #pragma once
@@ -22,7 +21,7 @@ class WatchedDisk final : public Disk {
   // An operation that takes longer is slow, whatever the disk.
   static constexpr Duration kSlow = 500ms;
 
-  // Both outlive it and the files that it opens, which it outlives.
+  // `disk` and `clock` must outlive this object, which must outlive the files that it opens.
   WatchedDisk(Disk& disk, const Clock& clock) : disk_(disk), clock_(clock) {}
   WatchedDisk(const WatchedDisk&) = delete;
   WatchedDisk& operator=(const WatchedDisk&) = delete;
@@ -36,28 +35,27 @@ class WatchedDisk final : public Disk {
     return disk_.freeBytes(std::move(path));
   }
 
-  // What the disk has lost lately: it is forgotten at a fifth of the speed. To be asked several
-  // times a second: time in which nobody looked, because the process stood still, is not the
-  // disk's.
+  // The recently lost time. It decays at a fifth of real time. Call this several times a second: a
+  // long gap between checks means that the process was stalled, and is not charged to the disk.
   [[nodiscard]] Duration lost();
   // When an operation was last seen to be slow.
   [[nodiscard]] TimePoint slowAt() {
     look();
     return slowAt_;
   }
-  // What was lost until now does not count any more.
+  // Resets the lost time.
   void forgive() { lost_ = {}; }
   // For how long the oldest operation has been under way; zero when none is.
   [[nodiscard]] Duration oldest() const {
     return began_.empty() ? Duration::zero() : clock_.now() - began_.front();
   }
-  // Reads `into` from somewhere in the largest file, `where` says where, and syncs that file: what
-  // a disk that nobody uses can be judged by.
+  // Tests an idle disk: reads `into` from the largest file, at a position derived from `where`, and
+  // syncs that file.
   Task<void> probe(Buffer into, uint64_t where);
 
  private:
   class Watched;
-  using Began = std::list<TimePoint>;  // of what is under way, oldest first
+  using Began = std::list<TimePoint>;  // start times of operations in flight, oldest first
   void look();
 
   Disk& disk_;
