@@ -7,8 +7,8 @@
 
 namespace cairn {
 
-// Row by row: [p * k + d] is what parity shard p takes data shard d times. k + m <= 256. Any
-// thread.
+// Row-major: [p * k + d] is the coefficient of data shard d in parity shard p. Requires: k + m <=
+// 256. Any thread.
 std::vector<uint8_t> codingMatrix(unsigned k, unsigned m);
 
 }  // namespace cairn

@@ -1,5 +1,5 @@
-// Sums of products in GF(2^8) over whole buffers, by ISA-L: what encoding, rebuilding and updating
-// are made of. into[r][i] = sum over s of coefficients[r][s] * from[s][i].
+// Sums of products in GF(2^8) over whole buffers, by ISA-L: the basis of encoding, rebuilding and
+// updating. into[r][i] = sum over s of coefficients[r][s] * from[s][i].
 //
 // Thread: any; const after construction. Buffers: any alignment, distinct, at most INT_MAX bytes.
 #pragma once
@@ -15,7 +15,7 @@ class DotProduct {
  public:
   static constexpr unsigned kMaxSources = 16, kMaxRows = 4;
 
-  // `coefficients` row by row, `sources` a row.
+  // `coefficients` is row-major, with `sources` entries per row.
   DotProduct(unsigned sources, unsigned rows, std::span<const uint8_t> coefficients);
 
   // Overwrites into[0, rows) with the rows' sums over from[0, sources).
@@ -26,8 +26,7 @@ class DotProduct {
  private:
   unsigned sources_;
   unsigned rows_;
-  // How ISA-L lays them out differs between its versions and processors: only ever handed back
-  // whole.
+  // Opaque: the layout depends on ISA-L's version and the processor. Always pass the tables whole.
   alignas(64) std::array<uint8_t, size_t{32} * kMaxSources * kMaxRows> tables_{};
 };
 

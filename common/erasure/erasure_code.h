@@ -1,12 +1,12 @@
-// A Reed-Solomon code k+m over GF(2^8): m parity shards made from k data shards, any k of the k+m
-// give all of them back. The concepts, the matrix and the costs are in README.md.
+// A Reed-Solomon code k+m over GF(2^8): m parity shards are computed from k data shards, and any k
+// shards can rebuild the rest. The concepts, the matrix and the costs are in README.md.
 //
 // Shards are numbered: data 0 to k-1, parity k to k+m-1. All shards of a call have the same length,
 // any from 0 to INT_MAX bytes, at any alignment; byte i of a shard depends on bytes i of the others
 // only, so a call may work on any range of a stripe. Buffers of one call must not overlap.
 //
-// Thread: any, several at once on one object. Nothing here waits or knows whether bytes are right:
-// the caller has checked the checksums of what it hands in.
+// Thread: any, several at once on one object. No call waits or detects corruption: the caller must
+// verify the checksums of its input.
 #pragma once
 
 #include <cstddef>
@@ -33,7 +33,7 @@ class ErasureCode {
   static constexpr bool supports(unsigned k, unsigned m) {
     return k >= kMinData && k <= kMaxData && m >= kMinParity && m <= kMaxParity;
   }
-  // `supports(k, m)`. To be made once and kept with the pool, for the decoders that it keeps.
+  // Requires: `supports(k, m)`. Keep one object per pool, because it caches decoders.
   ErasureCode(unsigned k, unsigned m);
   ErasureCode(const ErasureCode&) = delete;
   ErasureCode& operator=(const ErasureCode&) = delete;
@@ -46,11 +46,11 @@ class ErasureCode {
   void encode(std::span<const uint8_t* const> data, std::span<uint8_t* const> parity,
               size_t length) const;
 
-  // Overwrites into[i] for every shard i in `wanted`, data or parity, with what it was, from the
-  // shards in `present`. Both spans are indexed by shard number and may be the same; pointers of
-  // shards in neither set are not looked at. `wanted` and `present` are disjoint. With more than k
-  // present, the k lowest numbers are read. Does not allocate for a pattern seen lately.
-  // kUnavailable, and nothing written: fewer than k shards are present.
+  // Rebuilds every shard i in `wanted`, data or parity, into into[i] from the shards in `present`.
+  // Both spans are indexed by shard number and may be the same; pointers of shards in neither set
+  // are ignored. `wanted` and `present` are disjoint. With more than k present, the k lowest
+  // numbers are read. Does not allocate for a recently used pattern.
+  // Errors: kUnavailable if fewer than k shards are present; nothing is written then.
   Result<> reconstruct(std::span<const uint8_t* const> from, ShardSet present,
                        std::span<uint8_t* const> into, ShardSet wanted, size_t length) const;
 
