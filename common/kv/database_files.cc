@@ -39,7 +39,7 @@ Error missing(const std::string& path) {
   return Error(Errc::kNotFound, path + ": is missing; put the file back");
 }
 
-// Whether all that the MANIFEST lists is there.
+// Checks that all files listed in the MANIFEST exist.
 Result<void> checkListed(const std::string& path, const std::string& name) {
   const std::string file = path + "/" + name;
   std::error_code ec;

@@ -15,7 +15,7 @@ struct FrozenEnv::Bytes {
   std::mutex mutex;
   std::string text;
 
-  // Copies what lies there into `scratch`.
+  // Copies up to `n` bytes at `offset` into `scratch`.
   Slice copy(uint64_t offset, size_t n, char* scratch) {
     std::lock_guard lock(mutex);
     if (offset >= text.size()) return {scratch, 0};
@@ -114,7 +114,7 @@ Status FrozenEnv::NewWritableFile(const std::string& name, leveldb::WritableFile
   return Status::OK();
 }
 
-// LevelDB appends only to what it has made: it does not use logs again unless told to.
+// LevelDB appends only to files that it has created: by default it does not reuse logs.
 Status FrozenEnv::NewAppendableFile(const std::string& name, leveldb::WritableFile** file) {
   *file = nullptr;
   auto bytes = find(name);
@@ -164,7 +164,7 @@ Status FrozenEnv::GetFileSize(const std::string& name, uint64_t* size) {
   return target()->GetFileSize(name, size);
 }
 
-// LevelDB renames what it has just written, and its LOG, which it does not read.
+// LevelDB renames only files that it has just written, and its LOG, which it does not read.
 Status FrozenEnv::RenameFile(const std::string& from, const std::string& to) {
   std::lock_guard lock(mutex_);
   auto at = files_.find(from);

@@ -1,9 +1,9 @@
-// Opens a database without changing a byte of it. LevelDB writes whenever it opens one: it makes a
-// table of its log, begins a new log and MANIFEST, and removes old files. Here all of that happens
-// in memory, above the files that are there.
+// Opens a database without changing a byte of it. LevelDB writes whenever it opens one: it converts
+// its log to a table, starts a new log and MANIFEST, and removes old files. Here all of that
+// happens in an in-memory overlay of the existing files.
 //
-// After freeze() no new file is made: a compaction that LevelDB begins in the background fails, and
-// reads go on. So what is kept in memory is bounded by what the log holds. Any thread.
+// After freeze() no file can be created: background compactions fail, and reads continue. So the
+// size of the log bounds the memory use. Any thread.
 #pragma once
 
 #include <map>
@@ -39,7 +39,7 @@ class FrozenEnv final : public leveldb::EnvWrapper {
   leveldb::Status RemoveDir(const std::string& name) override;
   leveldb::Status GetFileSize(const std::string& name, uint64_t* size) override;
   leveldb::Status RenameFile(const std::string& from, const std::string& to) override;
-  // Nothing is locked: the owner of the database sees to it that no other process has it open.
+  // Takes no lock: the caller must ensure that no other process has the database open.
   leveldb::Status LockFile(const std::string& name, leveldb::FileLock** lock) override;
   leveldb::Status UnlockFile(leveldb::FileLock* lock) override;
   leveldb::Status NewLogger(const std::string& name, leveldb::Logger** logger) override;
@@ -49,7 +49,7 @@ class FrozenEnv final : public leveldb::EnvWrapper {
   class Reader;
   class Writer;
   [[nodiscard]] std::shared_ptr<Bytes> find(const std::string& name);
-  // Whether the file below is not there any more for the readers of this.
+  // True if the overlay hides this file of the base environment.
   [[nodiscard]] bool isHidden(const std::string& name);
 
   std::mutex mutex_;  // guards what follows

@@ -46,7 +46,7 @@ class KvIterator {
   [[nodiscard]] virtual bool valid() const = 0;
   [[nodiscard]] virtual std::string_view key() const = 0;  // until the next move
   [[nodiscard]] virtual std::string_view value() const = 0;
-  // What stopped the iteration: ok at the end, kCorrupt or kIo otherwise.
+  // Why the iteration stopped: ok at the end, kCorrupt or kIo otherwise.
   [[nodiscard]] virtual Result<void> status() const = 0;
 };
 
@@ -60,7 +60,7 @@ class Kv {
   // in the order of writing. After a failed write or sync all later ones fail until the database
   // is opened again.
   virtual Result<void> write(KvBatch& batch, bool durable = false) = 0;
-  // A consistent view of now; later writes do not show in it.
+  // Iterates over a consistent snapshot, which does not show later writes.
   virtual std::unique_ptr<KvIterator> iterate() = 0;
   // Everything written before the call is durable when it completes. Writes may go on meanwhile;
   // the store is not closed before it has completed.
@@ -72,8 +72,8 @@ struct KvOptions {
   size_t cacheBytes = 64u << 20;
   bool createIfMissing = true;
   bool errorIfExists = false;
-  // No file is changed or made. Batches that are written last as long as the Kv. The caller sees to
-  // it that no other process has the database open.
+  // No file is changed or created. Written batches last only as long as the Kv. The caller must
+  // ensure that no other process has the database open.
   bool readOnly = false;
 };
 
@@ -87,7 +87,7 @@ class KvFactory {
   // Removes a database that is not open, with everything in it. kBusy if it is open somewhere;
   // success if there is none.
   virtual Result<void> destroy(const std::string& path) = 0;
-  // The file system that they lie on, for files beside them (record_file.h).
+  // The file system of the databases, for other files stored next to them (record_file.h).
   virtual leveldb::Env& files() = 0;
 };
 

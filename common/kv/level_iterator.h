@@ -1,4 +1,4 @@
-// LevelDB's iterators and errors as those of Kv. Private to common/kv.
+// Adapts LevelDB's iterators and errors to Kv. Private to common/kv.
 #pragma once
 
 #include <memory>
@@ -22,7 +22,7 @@ inline std::string_view view(const leveldb::Slice& s) {
 }
 
 Errc codeOf(const leveldb::Status& status);
-// Names `path`, of a database or a file.
+// An error message includes `path`, the database or file concerned.
 Result<void> resultOf(const leveldb::Status& status, const std::string& path);
 
 class LevelKvIterator final : public KvIterator {

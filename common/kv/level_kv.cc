@@ -1,13 +1,11 @@
 // Kv on LevelDB. The choices:
-//   - bloom filter of 10 bits a key: a get of what is not there (create, lookup of a new name)
-//   costs
-//     no read in 99 of 100 cases;
-//   - 64 MiB write buffer and 32 MiB files: ten million inodes load without stalls above 50 ms;
-//   - Snappy: inode and dentry records are half zeros and repeated ids. It costs CPU in compaction
-//     and on a cold read only, a few us beside the 75 us of the device; LevelDB stores what does
-//     not shrink by an eighth (checksums of extents) as it is;
-//   - paranoid_checks and verify_checksums: what does not match its checksum is kCorrupt, never an
-//     answer.
+//   - Bloom filter of 10 bits per key: a get of a missing key (create, lookup of a new name) needs
+//     no read in 99 of 100 cases.
+//   - 64 MiB write buffer and 32 MiB files: ten million inodes load without stalls above 50 ms.
+//   - Snappy: inode and dentry records are half zeros and repeated ids. It costs CPU only in
+//     compaction and on a cold read, a few us against the device's 75 us. LevelDB leaves blocks
+//     uncompressed if they shrink by less than an eighth (checksums of extents).
+//   - paranoid_checks and verify_checksums: a checksum mismatch returns kCorrupt, never data.
 #include <cerrno>
 #include <cstring>
 
@@ -101,7 +99,7 @@ size_t KvBatch::sizeBytes() const {
   return impl_->batch.ApproximateSize();
 }
 
-// Iterators and syncs in flight end before it dies.
+// Must outlive its iterators and its syncs in flight.
 class LevelKv final : public Kv {
  public:
   static Result<std::unique_ptr<Kv>> open(Reactor& reactor, leveldb::Env* base,
@@ -141,14 +139,14 @@ class LevelKv final : public Kv {
 
   std::unique_ptr<KvIterator> iterate() override {
     auto o = readOptions();
-    o.fill_cache = false;  // a scan must not push out what point reads use
+    o.fill_cache = false;  // a scan must not evict the blocks of point reads
     return std::make_unique<LevelKvIterator>(
         std::unique_ptr<leveldb::Iterator>(db_->NewIterator(o)), name_);
   }
 
-  // Not LevelDB's own synced write: every writer, and so the reactor's thread, would queue behind
-  // its fsync. Every record is with the kernel when write() returns, and older logs are durable
-  // (log_order_env.h), so a sync of the current log's file covers all that was written.
+  // LevelDB's own synced write would block every writer, and so the reactor's thread, during its
+  // fsync. Syncing the current log's file is enough: every record has reached the kernel when
+  // write() returns, and older logs are durable (log_order_env.h).
   Task<Result<void>> sync() override {
     std::shared_ptr<LogSink> log = env_.currentLog();
     leveldb::Status status;
@@ -172,11 +170,11 @@ class LevelKv final : public Kv {
 
   Reactor& reactor_;
   const std::string name_;                   // for messages
-  const std::unique_ptr<FrozenEnv> frozen_;  // of a database that is only read
+  const std::unique_ptr<FrozenEnv> frozen_;  // for a read-only database
   LogOrderEnv env_;
   std::unique_ptr<const leveldb::FilterPolicy> filter_;
   std::unique_ptr<leveldb::Cache> cache_;
-  std::unique_ptr<leveldb::DB> db_;  // dies first: it uses those above
+  std::unique_ptr<leveldb::DB> db_;  // destroyed first: it uses the members above
 };
 
 namespace {
@@ -186,7 +184,7 @@ class LevelKvFactory final : public KvFactory {
   explicit LevelKvFactory(leveldb::Env* env) : env_(env) {}
   Result<std::unique_ptr<Kv>> open(Reactor& reactor, const std::string& path,
                                    KvOptions options) override {
-    // LevelDB would write before it has missed everything.
+    // LevelDB would start writing even if files are missing.
     if (env_ == nullptr && !options.createIfMissing && !options.readOnly)
       TRY(completeDatabaseFiles(path));
     return LevelKv::open(reactor, env_, path, options);

@@ -39,7 +39,7 @@ Status ioError(const std::string& path, int err) {
   return err == ENOENT ? Status::NotFound(path, text) : Status::IOError(path, text);
 }
 
-// A log on the host's file system: one write(2) a record, and fdatasync beside appends.
+// A log on the host's file system: one write(2) per record; fdatasync may run during appends.
 class HostLog final : public LogSink {
  public:
   HostLog(std::string path, int fd) : path_(std::move(path)), fd_(fd) {}
@@ -156,7 +156,7 @@ bool isNewestWithRecords(leveldb::Env& env, const std::string& name) {
   return true;
 }
 
-// Whether the last byte is zero, which is rare in a whole log: spares reading it twice.
+// True if the last byte is zero. That is rare in an intact log, so most logs are read only once.
 bool endsInZero(leveldb::Env& env, const std::string& name) {
   uint64_t size = 0;
   if (!env.GetFileSize(name, &size).ok() || size == 0) return false;
@@ -170,8 +170,8 @@ bool endsInZero(leveldb::Env& env, const std::string& name) {
 
 }  // namespace
 
-// What LevelDB holds: checks invariant 3 around every call and keeps invariant 1 when it is let go.
-// LevelDB 1.23 drops a log without Close(), later versions close it first: both end here.
+// The log file as LevelDB sees it. Checks invariant 3 in every call and enforces invariant 1 on
+// close. LevelDB 1.23 destroys a log without Close(), later versions close it first; both work.
 class LogOrderEnv::LogFile final : public leveldb::WritableFile {
  public:
   LogFile(LogOrderEnv& env, std::shared_ptr<LogSink> sink) : env_(env), sink_(std::move(sink)) {}
@@ -283,7 +283,7 @@ Status LogOrderEnv::RenameFile(const std::string& from, const std::string& to) {
 
 Status LogOrderEnv::LockFile(const std::string& name, leveldb::FileLock** lock) {
   Status s = target()->LockFile(name, lock);
-  // LevelDB's statuses carry text only: what its lock table says, or what fcntl(2) says.
+  // LevelDB's statuses carry only text, so match the messages of its lock table and of fcntl(2).
   const std::string text = s.ToString();
   lockRefused_ = !s.ok() && (text.find("already held") != std::string::npos ||
                              text.find(std::strerror(EAGAIN)) != std::string::npos);

@@ -1,25 +1,25 @@
-// What LevelDB's environment lacks for a store that syncs rarely: order among its logs.
+// A LevelDB environment that makes logs durable in order, for a store that syncs rarely.
 //
 // LevelDB appends to one log until the memtable is full, then starts another. With sync=false it
 // never syncs the log it leaves, so a later synced write makes the new log durable while the tail
 // of the old one is not: a power cut before the memtable's table is written loses a *middle* part
 // of history. This wrapper keeps three invariants:
 //
-//   1. A log is durable as a whole before the next one takes its first record. So what survives
-//      power loss is always a prefix of the write order, synced or not: a batch that carries an
-//      "applied up to here" mark implies everything written before it.
-//   2. Opening a database ends its old logs for good: that CURRENT names the new MANIFEST is
-//   durable
-//      before the first write. LevelDB does not sync that rename; losing it after writes to the new
-//      log would bring back the old logs, which may be torn by an earlier crash, in front of it.
-//   3. A log that failed once (append, flush or sync) takes nothing more, and neither does a later
-//      one: after a failed append the log may end in half a record, and after a failed fsync the
-//      kernel may have dropped the pages. Writes fail until the database is opened again.
+//   1. A log is fully durable before the next one accepts its first record. So a power loss always
+//      leaves a prefix of the writes, synced or not: a batch that carries an "applied up to here"
+//      mark implies everything written before it.
+//   2. Opening a database retires its old logs permanently: the switch of CURRENT to the new
+//      MANIFEST is durable before the first write. LevelDB does not sync that rename. If it were
+//      lost after writes to the new log, the old logs, which an earlier crash may have torn, would
+//      be replayed before the new one.
+//   3. After a log fails once (append, flush or sync), neither it nor a later log accepts writes
+//      until the database is reopened. After a failed append the log may end in half a record, and
+//      after a failed fsync the kernel may have dropped the pages.
 //
-// It also lets syncLog() run on another thread beside appends, which LevelDB's own synced write
-// does not (it makes every writer queue behind the fsync), and hides a tail that power loss left
-// zero-filled (some file systems extend a file before its data is written), which LevelDB in
-// paranoid mode would take for damage.
+// It also lets syncLog() run on another thread concurrently with appends; LevelDB's own synced
+// write blocks every writer during the fsync. And it hides a tail that power loss left zero-filled
+// (some file systems extend a file before its data is written), which LevelDB in paranoid mode
+// would report as damage.
 #pragma once
 
 #include <atomic>
@@ -31,8 +31,8 @@
 
 namespace cairn {
 
-// The log file that takes records now. append and flush by one thread at a time; sync by any thread
-// at any time: it makes durable what was flushed before the call.
+// The current log file. One thread at a time may call append and flush. Any thread may call sync at
+// any time; it makes all previously flushed data durable.
 class LogSink {
  public:
   virtual ~LogSink() = default;
@@ -50,9 +50,9 @@ class LogOrderEnv final : public leveldb::EnvWrapper {
   // The sink of the newest log: take it on the writing thread, sync it on any. Null before the
   // database is open.
   [[nodiscard]] std::shared_ptr<LogSink> currentLog();
-  // sink.sync(), and invariant 3 if it fails. Any thread.
+  // Calls sink.sync(), and enforces invariant 3 if it fails. Any thread.
   leveldb::Status syncLog(LogSink& sink);
-  // True when LockFile was refused because somebody else holds the lock.
+  // True if LockFile failed because the lock is already held.
   [[nodiscard]] bool lockRefused() const { return lockRefused_; }
 
   leveldb::Status NewWritableFile(const std::string& name, leveldb::WritableFile** file) override;

@@ -1,4 +1,4 @@
-// Finds where a LevelDB log (or MANIFEST) ends that power loss left with a zero-filled tail.
+// Finds the end of a LevelDB log (or MANIFEST) whose tail a power loss left zero-filled.
 //
 // Log format (LevelDB doc/log_format.md): blocks of 32 KiB; records of crc (4, masked CRC32C of
 // type and payload), length (2), type (1), payload; a record does not cross a block, a logical
@@ -20,7 +20,7 @@ struct LogPart {
   std::string_view payload;
   bool whole = false;  // the checksum matches
 };
-// The next one at or after `pos`. nullopt: the log ends before, or within it.
+// The next part at or after `pos`; nullopt if the log ends before or within that part.
 std::optional<LogPart> nextLogPart(std::string_view log, size_t pos);
 
 // The offset to cut `log` at: the start of the first logical record that the zero-filled tail

@@ -1,5 +1,5 @@
-// A file of records, ascending by key: one table of LevelDB, compressed and with a checksum for
-// each block. It is there whole or not at all. Any thread, one at a time; calls block.
+// A file of records, ascending by key: one LevelDB table, compressed and with a checksum for each
+// block. It is created atomically. Any thread, one at a time; calls block.
 #pragma once
 
 #include <memory>
@@ -13,7 +13,7 @@ namespace cairn {
 
 class RecordFileWriter {
  public:
-  // `files` outlives it. Nothing is at `path` before finish(); what was there is replaced.
+  // `files` must outlive the writer. The file appears at `path` in finish(), replacing any old one.
   static Result<std::unique_ptr<RecordFileWriter>> create(leveldb::Env& files, std::string path);
   virtual ~RecordFileWriter() = default;  // without finish(): removes what it has written
 
@@ -27,10 +27,10 @@ class RecordFileWriter {
 
 class RecordFile {
  public:
-  // kNotFound; kCorrupt: damaged, cut short, or no such file.
+  // Errors: kNotFound; kCorrupt if the file is damaged, truncated or not a record file.
   static Result<std::unique_ptr<RecordFile>> open(leveldb::Env& files, const std::string& path);
   virtual ~RecordFile() = default;
-  // Checks the checksum of each block that it reads: see status(). Dies before the file.
+  // The iterator verifies each block's checksum (see status()). It must not outlive the file.
   virtual std::unique_ptr<KvIterator> iterate() = 0;
 };
 
