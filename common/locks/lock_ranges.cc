@@ -21,7 +21,7 @@ LockRanges::Pieces::iterator LockRanges::erase(Pieces::iterator it) {
   return pieces_.erase(it);
 }
 
-// A piece that lies across becomes two: one ends before `at`, the other begins there.
+// Splits a piece that spans `at`: one part ends before `at`, the other begins there.
 void LockRanges::cutAt(uint64_t at) {
   auto it = pieces_.lower_bound(at);
   if (it == pieces_.begin()) return;

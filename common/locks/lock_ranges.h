@@ -1,5 +1,5 @@
-// What one owner has locked of one file: byte ranges, each for reading or for writing. The algebra
-// of POSIX record locks, used by the MDS and by clients. Pure; any thread.
+// One owner's read and write locks on byte ranges of one file. Implements the range arithmetic of
+// POSIX record locks for the MDS and clients. Pure; any thread.
 #pragma once
 
 #include <compare>
@@ -12,7 +12,7 @@
 namespace cairn {
 
 enum class LockType : uint8_t { kNone, kRead, kWrite };  // a larger one includes the smaller
-enum class LockSpace : uint8_t { kFlock, kRange };       // they do not see each other (LOCKS.md)
+enum class LockSpace : uint8_t { kFlock, kRange };       // independent of each other (LOCKS.md)
 
 inline constexpr uint64_t kLastLockByte = INT64_MAX;
 
@@ -25,20 +25,20 @@ struct LockPiece {
 
 class LockRanges {
  public:
-  // Replaces what lies in the range; kNone takes it away. Pieces that touch and are of one type
-  // become one, with the newest pid.
+  // Replaces the locks in the range; kNone unlocks it. Adjacent pieces of the same type are merged
+  // and get the newest pid.
   void set(const LockPiece& piece);
-  // The pieces in the range, cut to it.
+  // The pieces in the range, clipped to it.
   [[nodiscard]] std::vector<LockPiece> within(uint64_t start, uint64_t end) const;
-  // The first piece in the range that excludes another owner's lock of this type, not cut.
+  // The first piece in the range that conflicts with another owner's lock of `type`, unclipped.
   [[nodiscard]] std::optional<LockPiece> excluding(uint64_t start, uint64_t end,
                                                    LockType type) const;
-  // Whether setting the piece takes anything away.
+  // True if setting the piece would release or downgrade a lock.
   [[nodiscard]] bool lessened(const LockPiece& piece) const;
   [[nodiscard]] std::vector<LockPiece> all() const { return within(0, kLastLockByte); }
   [[nodiscard]] bool empty() const { return pieces_.empty(); }
   [[nodiscard]] size_t size() const { return pieces_.size(); }
-  [[nodiscard]] size_t writing() const { return writing_; }  // pieces
+  [[nodiscard]] size_t writing() const { return writing_; }  // number of write pieces
 
  private:
   struct Rest {
@@ -47,7 +47,7 @@ class LockRanges {
     uint32_t pid;
   };
   using Pieces = std::map<uint64_t, Rest>;  // by start; disjoint
-  // The first piece that ends at `at` or behind.
+  // The first piece that ends at or after `at`.
   [[nodiscard]] Pieces::const_iterator from(uint64_t at) const;
   void cutAt(uint64_t at);
   Pieces::iterator insert(uint64_t start, Rest rest);
