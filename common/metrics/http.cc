@@ -127,7 +127,7 @@ Task<void> MetricsServer::acceptLoop() {
       continue;
     }
     if (stream.error().code == Errc::kCanceled) co_return;
-    // Out of descriptors, most likely: serve again when it is over, and say so once.
+    // Most likely out of descriptors. Log it once and keep retrying.
     if (!reported) env_.log.warning("metrics accept failed", {{"reason", stream.error().text()}});
     reported = true;
     co_await stopped_.waitFor(kAcceptRetry);
@@ -138,8 +138,8 @@ Task<void> MetricsServer::serve(std::unique_ptr<Stream> stream) {
   if (!stopped_.isSet()) {
     Connection connection(*this, *stream);
     co_await talk(*stream);
-    // The peer, who was told "Connection: close" and the length, ends first: ending here with its
-    // bytes unread would reset the connection and take the answer away from it.
+    // Let the peer close first; it has received "Connection: close" and the length. Closing here
+    // with unread input would reset the connection, and the peer would lose the response.
     connection.arm(env_.reactor.now() + kLingerTime);
     char discarded[1024];
     size_t total = 0;

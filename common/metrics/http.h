@@ -1,9 +1,9 @@
-// What an admin's browser, curl and Prometheus talk to: GET /metrics (Prometheus text format 0.0.4)
-// and GET /healthz ("ok", or 503 and the reason). HTTP/1.1, one request a connection.
+// An HTTP server for browsers, curl and Prometheus: GET /metrics (Prometheus text format 0.0.4) and
+// GET /healthz ("ok", or 503 and the reason). HTTP/1.1, one request per connection.
 //
-// Owned by a daemon; all calls on the reactor's thread. Nothing here trusts the peer: a request has
-// 8 KiB and ten seconds, a connection beyond 64 ends the oldest one, and anything that is not a
-// request is answered with 400 and closed.
+// Owned by a daemon; all calls on the reactor's thread. Peers are not trusted: a request is limited
+// to 8 KiB and ten seconds, a connection beyond 64 closes the oldest one, and a malformed request
+// gets 400 and its connection is closed.
 #pragma once
 
 #include <functional>
@@ -19,30 +19,30 @@ namespace cairn {
 
 inline constexpr size_t kMaxHttpRequestBytes = 8 * kKiB;
 
-// The first line of a request. Nothing but what is answered by it is looked at.
+// The first line of a request, which alone determines the response.
 struct HttpRequest {
   std::string_view method;
   std::string_view path;  // without the query
 };
-// `head` is everything up to the blank line. Pure, so that it can be fuzzed; kInvalid says what is
-// not HTTP about it. The result refers to `head`.
+// `head` is everything up to the blank line. Pure, so that it can be fuzzed. kInvalid describes the
+// syntax error. The result refers to `head`.
 Result<HttpRequest> parseHttpRequest(std::string_view head);
 
 class MetricsServer {
  public:
-  // What `env` refers to outlives the server.
+  // The objects that `env` refers to must outlive the server.
   MetricsServer(const Env& env, Endpoint at);
   ~MetricsServer();  // after close(), or if start() was never called or failed
   MetricsServer(const MetricsServer&) = delete;
   MetricsServer& operator=(const MetricsServer&) = delete;
 
-  // What /healthz answers: ok, or the error's text. Called for every such request. Unset: ok.
+  // Sets the check that runs for each /healthz request: ok, or the error's text. Unset: ok.
   void setHealth(std::function<Result<void>()> health) { health_ = std::move(health); }
   // Listens and serves from then on. kBusy names a port in use.
   Result<void> start();
   // Ends all connections and waits for them. May be called more than once.
   Task<void> close();
-  // Where it listens: the port that was picked, if 0 was asked for.
+  // The listening port, also if start() picked it for port 0.
   [[nodiscard]] uint16_t port() const;
 
  private:

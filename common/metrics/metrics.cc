@@ -60,8 +60,8 @@ void renderLatency(std::string& out, const std::string& labels, const LatencyHis
   uint64_t below = 0;
   for (size_t i = 0; i < LatencyHistogram::kBuckets; ++i) {
     below += h.inBucket(i);
-    // One bound per factor of four is enough for graphs, and keeps the answer small. The last
-    // bucket holds everything longer too: only +Inf is true of it.
+    // One bound per factor of four is enough for graphs, and keeps the response small. The last
+    // bucket also holds all longer durations, so its only correct bound is +Inf.
     if (i % 8 != 0 || i + 1 == LatencyHistogram::kBuckets) continue;
     sample(out, name + "_bucket",
            labels + "," + metricLabel("le", number(LatencyHistogram::boundSeconds(i))),

@@ -19,8 +19,8 @@
 
 namespace cairn {
 
-// Durations in exponential buckets, four per power of two from 1 us to 113 s: quantiles within
-// 19 %. What took longer counts in the last bucket.
+// Durations in exponential buckets, four per power of two from 1 us to 113 s, so quantiles are
+// accurate to 19 %. Longer durations count in the last bucket.
 class LatencyHistogram {
  public:
   void record(Duration d);
@@ -47,7 +47,7 @@ struct OpMetrics {
   uint64_t inFlight = 0;
 };
 
-// `key="value"`, escaped: what counter() and gauge() take as labels (join several with a comma).
+// Formats an escaped `key="value"` label for counter() and gauge(). Join several with a comma.
 std::string metricLabel(std::string_view key, std::string_view value);
 
 class MetricsRegistry {
@@ -67,7 +67,7 @@ class MetricsRegistry {
     uint64_t count = 0;
     double seconds = 0;
   };
-  // Of the operations of all kinds that have ended.
+  // The sum over completed operations of all kinds.
   [[nodiscard]] Sum allOps() const;
   [[nodiscard]] std::string render() const;
 
