@@ -33,7 +33,7 @@ bool goodName(std::string_view host) {
 }
 
 bool isIpv6(const std::string& host) {
-  // The scope of a link-local address (fe80::1%eth0) is the resolver's business.
+  // The resolver handles the scope of a link-local address (fe80::1%eth0).
   in6_addr a;
   return inet_pton(AF_INET6, host.substr(0, host.find('%')).c_str(), &a) == 1;
 }
@@ -96,7 +96,7 @@ Endpoint SocketAddress::endpoint() const {
   }
   if (family() == AF_INET6) {
     auto* in = reinterpret_cast<const sockaddr_in6*>(&storage);
-    // To a socket for both families an IPv4 peer has a mapped address: it is the same one.
+    // A dual-stack socket reports an IPv4 peer with a mapped address. Show it as plain IPv4.
     if (IN6_IS_ADDR_V4MAPPED(&in->sin6_addr))
       inet_ntop(AF_INET, &in->sin6_addr.s6_addr[12], host, sizeof host);
     else

@@ -35,7 +35,7 @@ std::string sourceTowards(const SocketAddress& to) {
   return known ? own.endpoint().host : std::string();
 }
 
-// The interface of the default route, of IPv4.
+// The interface of the IPv4 default route.
 std::string defaultInterface() {
   std::ifstream routes("/proc/net/route");
   std::string line;
@@ -69,7 +69,7 @@ std::vector<std::string> ownAddresses(const std::string& hostName, const Endpoin
   auto add = [&out](std::string host) {
     if (!host.empty() && std::ranges::find(out, host) == out.end()) out.push_back(std::move(host));
   };
-  // Debian gives the name 127.0.1.1 in /etc/hosts: then nothing says that others know it.
+  // Debian maps the host name to 127.0.1.1 in /etc/hosts. Other machines may not know such a name.
   auto named = resolve({hostName, 1}, false);
   if (named && !std::ranges::all_of(*named, isLoopback)) add(hostName);
   if (auto to = resolve(server, false); to && !to->empty()) add(sourceTowards(to->front()));

@@ -1,5 +1,5 @@
-// Under which addresses other machines may reach this one. Asks the resolver and the kernel; may
-// block for as long as the resolver does. Nothing is sent to other machines but by the resolver.
+// Finds the addresses under which other machines may reach this one. Queries the resolver and the
+// kernel, and may block as long as the resolver does. Only the resolver sends packets.
 #pragma once
 
 #include <string>
@@ -9,8 +9,8 @@
 
 namespace cairn {
 
-// The likeliest first: the host's name, if it stands for more than this machine here; the address
-// from which packets to `server` leave; that of the default route; the name in any case.
+// In order of likelihood: the host name, if it resolves to more than loopback; the source address
+// for packets to `server`; that of the default route; the host name as a fallback.
 std::vector<std::string> ownAddresses(const std::string& hostName, const Endpoint& server);
 
 }  // namespace cairn

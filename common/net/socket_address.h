@@ -1,4 +1,4 @@
-// Addresses as the kernel takes them, and how names become them.
+// Socket addresses in the kernel's format, and name resolution.
 #pragma once
 
 #include <sys/socket.h>

@@ -17,7 +17,7 @@ Task<Result<void>> StreamReader::fill(MutBytes into) {
   if (have != 0) std::memcpy(into.data(), staging_.data() + from_, have);
   from_ += have;
   while (have < into.size()) {
-    // Staging is empty here: what comes after `into` lands at its start.
+    // The staging buffer is empty here. Bytes beyond `into` are received at its start.
     from_ = to_ = 0;
     iovec parts[2] = {{into.data() + have, into.size() - have}, staging_.iov()};
     auto n = co_await stream_.read(parts);

@@ -1,6 +1,6 @@
-// Reads exactly as many bytes as asked for from a Stream. Small pieces share system calls; of a
-// large one at most 64 KiB are copied, the rest is received where it belongs. One reactor thread;
-// stream and pool outlive it.
+// Reads an exact number of bytes from a Stream. Small reads share system calls. A large read copies
+// at most 64 KiB and receives the rest directly into its destination. One reactor thread; the
+// stream and the pool must outlive the reader.
 #pragma once
 
 #include "common/base/buffer.h"
@@ -13,9 +13,9 @@ class StreamReader {
   StreamReader(Stream& stream, BufferPool& buffers);
   // kUnavailable at the end of the stream.
   Task<Result<void>> fill(MutBytes into);
-  // The first byte of what comes next.
+  // The next byte, without consuming it.
   Task<Result<uint8_t>> peek();
-  // What was received and not asked for yet.
+  // Bytes received but not consumed yet.
   [[nodiscard]] Bytes staged() const { return {staging_.data() + from_, to_ - from_}; }
 
  private:

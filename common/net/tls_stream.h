@@ -27,8 +27,8 @@ class TlsStream final : public Stream {
   enum class Role : uint8_t { kClient, kServer };
   // AES-GCM allows 2^24.5 records for a key (RFC 8446, 5.5), and OpenSSL does not count them.
   static constexpr uint64_t kBytesPerKey = 64 * kGiB;
-  // A client has one secret; a server takes each of `secrets`. `received`: what was read from
-  // `below` already.
+  // A client has one secret; a server accepts any of `secrets`. `received`: bytes already read from
+  // `below`.
   TlsStream(std::unique_ptr<Stream> below, Role role, std::vector<TlsSecret> secrets,
             Bytes received = {}, uint64_t bytesPerKey = kBytesPerKey);
   ~TlsStream() override;

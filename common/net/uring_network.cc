@@ -21,7 +21,7 @@ constexpr size_t kMaxParts = 1024;  // UIO_MAXIOV of the kernel
 constexpr int kBacklog = 1024;
 constexpr int kUnixSendBytes = 2 << 20;
 
-// A descriptor until someone takes it over.
+// Owns a descriptor until it is released.
 class FdGuard {
  public:
   explicit FdGuard(int fd) : fd_(fd) {}
@@ -94,8 +94,8 @@ class UringStream final : public Stream {
     writing_ = true;
     UringOp op;
     msghdr msg{};
-    // With MSG_WAITALL the kernel itself goes on after a short send; the loop is for what is left
-    // when it gives up half way, and for more parts than one call takes.
+    // With MSG_WAITALL the kernel continues after a short send. The loop handles the cases where it
+    // still stops early, or where there are more parts than one call accepts.
     constexpr int kFlags = MSG_NOSIGNAL | MSG_WAITALL;
     size_t skip = 0;  // bytes of parts[0] that were sent
     std::vector<iovec> rest;
@@ -139,7 +139,7 @@ class UringStream final : public Stream {
   void shutdown() override {
     if (closed_) return;
     closed_ = true;
-    ::shutdown(fd_, SHUT_RDWR);  // what waits on the socket in the ring wakes up and fails
+    ::shutdown(fd_, SHUT_RDWR);  // wakes and fails the socket's pending ring operations
   }
 
   [[nodiscard]] bool peerGone() const override {
@@ -191,7 +191,7 @@ class UringListener final : public Listener {
         closeFd();
         break;
       }
-      // The errors of a connection that died before it was taken come out here too: accept(2).
+      // accept(2) also reports errors of connections that died in the backlog.
       if (fd == -EINTR || fd == -EAGAIN || fd == -ECONNABORTED || fd == -EPROTO ||
           fd == -ENETDOWN || fd == -EHOSTUNREACH || fd == -ENETUNREACH || fd == -ETIMEDOUT)
         continue;
@@ -233,21 +233,19 @@ class UringListener final : public Listener {
   bool closed_ = false;
 };
 
-// The kernel takes down the ring of a killed process a moment after the process is gone (3-17 ms,
-// measured), and an accept in flight holds its listener: a daemon that is restarted at once must
-// not fail for that.
+// The kernel tears down a killed process's ring 3-17 ms (measured) after the process is gone, and
+// an accept in flight keeps its listener open. That must not fail an immediate restart.
 constexpr auto kPredecessorGone = 1s;
 
-// 0 or errno. Either of the two steps finds the port in use; `bound` says that the first is done.
+// Returns 0 or errno. Either step can find the port in use; `bound` records that bind succeeded.
 int bindAndListen(int fd, const SocketAddress& address, bool& bound) {
   if (!bound && ::bind(fd, address.get(), address.length) != 0) return errno;
   bound = true;
   return ::listen(fd, kBacklog) == 0 ? 0 : errno;
 }
 
-// A socket whose both ends are itself: TCP connects such a pair when the port that the kernel
-// picked happens to be the one that is dialled and nobody listens there. It would keep the real
-// daemon from its port.
+// TCP connects a socket to itself if the kernel picks the destination port as the source port and
+// no process listens there. Such a socket would keep the real daemon from binding its port.
 bool connectedToItself(int fd) {
   SocketAddress local, remote;
   local.length = remote.length = sizeof local.storage;
@@ -312,7 +310,7 @@ Task<Result<std::unique_ptr<Stream>>> UringNetwork::connect(Endpoint to, Duratio
     err = -co_await connectOnce(reactor_, fd.get(), address, until);
     if (err == 0 && connectedToItself(fd.get())) err = ECONNREFUSED;
     if (err == 0) {
-      std::string peer = addressOf(fd.get(), &::getpeername);  // 0.0.0.0 has reached 127.0.0.1
+      std::string peer = addressOf(fd.get(), &::getpeername);  // 0.0.0.0 connects to 127.0.0.1
       if (peer.empty()) peer = address.endpoint().text();
       co_return std::make_unique<UringStream>(reactor_, fd.release(), std::move(peer));
     }

@@ -17,8 +17,8 @@ class UringNetwork final : public Network {
   explicit UringNetwork(UringReactor& reactor) : reactor_(reactor) {}
 
   Task<Result<std::unique_ptr<Stream>>> connect(Endpoint to, Duration timeout) override;
-  // For start-up: blocks while it looks up a name (literals are the rule here), and up to a second
-  // while a killed predecessor's port is not free yet.
+  // For start-up. Blocks during a name lookup (the host is usually a literal), and for up to a
+  // second while a killed predecessor still holds the port.
   Result<std::unique_ptr<Listener>> listen(Endpoint at) override;
   // Takes over a socket that listens already: a Unix socket, or one of the service manager.
   std::unique_ptr<Listener> adopt(int fd, std::string name);
