@@ -1,5 +1,5 @@
-// Precompiled: what nearly every file includes and none of us changes. Two thirds of a compilation
-// were these.
+// Precompiled header: external headers that nearly every file includes. Without precompilation they
+// take two thirds of the compile time.
 #pragma once
 
 #include "common/schema/kj_fix.h"
