@@ -1,4 +1,4 @@
-// Time and randomness come in through these two, made in main(); nothing else asks the system.
+// Clock and Random, created in main(), are the only sources of time and randomness.
 #pragma once
 
 #include <cstdint>
@@ -36,7 +36,7 @@ class SeededRandom final : public Random {
   uint64_t s_[4];
 };
 
-// getrandom(2): for ids that must be unique in the world.
+// getrandom(2): for globally unique ids.
 uint64_t systemRandom64();
 
 }  // namespace cairn

@@ -1,6 +1,6 @@
-// Where coroutine frames live. They come and go many times for each request, and are often larger
-// than what malloc has at hand; so those that end are kept, by size, for the next ones of their
-// thread. With an address sanitizer every frame is its own allocation.
+// The allocator of coroutine frames. A request allocates and frees many frames, often too large for
+// malloc's fast path, so freed frames are cached by size for each thread. With an address sanitizer
+// every frame is its own allocation.
 #pragma once
 
 #include <array>
@@ -40,7 +40,7 @@ class FrameMemory {
  private:
   static constexpr size_t kStep = 64, kLargest = 4096, kKeptBytes = 128 * 1024;
 
-  using Kept = std::vector<void*>;  // as many as it has room for
+  using Kept = std::vector<void*>;  // bounded by its capacity
   struct Lists {
     Lists() {
       for (size_t i = 0; i < all.size(); ++i) all[i].reserve(kKeptBytes / ((i + 1) * kStep));
@@ -56,7 +56,7 @@ class FrameMemory {
   };
 
   static size_t rounded(size_t size) { return (size + kStep - 1) / kStep * kStep; }
-  // Null where nothing is kept: large ones, and when the thread ends.
+  // Null if frames are not cached: for large sizes, and during thread exit.
   static Kept* keptFor([[maybe_unused]] size_t size) {
 #ifdef CAIRN_FRAMES_APART
     return nullptr;

@@ -26,7 +26,7 @@ void OffloadPool::submit(std::function<void()> work, Blocks on, Completion& done
     changed_.notify_all();  // not every thread may take it
     return;
   }
-  // A thread inherits the mask of its maker: a pool thread must never take a signal that the
+  // A thread inherits its creator's signal mask. A pool thread must never receive a signal that the
   // reactor reads from its signalfd.
   sigset_t all, before;
   sigfillset(&all);
@@ -64,13 +64,13 @@ void OffloadPool::threadMain() {
     if (waits) ++waitingForOthers_;
     lock.unlock();
     job.work();
-    job.work = nullptr;  // what it captured dies before the reactor hears of the end
+    job.work = nullptr;  // destroy its captures before the reactor sees the completion
     lock.lock();
     if (waits) {
       --waitingForOthers_;
-      changed_.notify_all();  // another thread may go on with the rest, or end
+      changed_.notify_all();  // another thread may take a queued job, or exit
     }
-    bool wake = done_.empty();  // otherwise the reactor was woken and has not looked yet
+    bool wake = done_.empty();  // otherwise a wake-up is already pending
     done_.push_back(job.done);
     if (wake) eventfd_write(wakeFd_, 1);
   }

@@ -1,7 +1,7 @@
-// A few threads for work that blocks: on the disk, or on other machines (Blocks), of which there is
-// always a thread left for the first. The reactor hands work over and learns of its end through an
-// eventfd; nothing of it exists until the first hand-over. submit() and takeDone() are called on
-// the reactor's thread; the work runs on a pool thread, with every signal blocked.
+// A few threads for work that blocks, locally or on other machines (see Blocks). One thread is
+// always reserved for local work. The reactor submits jobs and learns of completions through an
+// eventfd; no thread exists before the first job. submit() and takeDone() are called on the
+// reactor's thread; jobs run on a pool thread, with every signal blocked.
 #pragma once
 
 #include <condition_variable>
@@ -19,13 +19,13 @@ class OffloadPool {
  public:
   // `wakeFd` is an eventfd that outlives the pool.
   OffloadPool(unsigned maxThreads, int wakeFd) : maxThreads_(maxThreads), wakeFd_(wakeFd) {}
-  // Runs to their end all pieces of work that were handed over, then ends the threads.
+  // Finishes all submitted jobs, then joins the threads.
   ~OffloadPool();
   OffloadPool(const OffloadPool&) = delete;
   OffloadPool& operator=(const OffloadPool&) = delete;
 
   void submit(std::function<void()> work, Blocks on, Completion& done);
-  // Appends what has ended since the last call. The eventfd was written at least once for it.
+  // Appends the jobs completed since the last call. The eventfd was written at least once for them.
   void takeDone(std::vector<Completion*>& out);
 
  private:
@@ -34,7 +34,7 @@ class OffloadPool {
     Completion* done;
   };
   void threadMain();
-  // Something that may begin now; empty if there is nothing. With the mutex held.
+  // The queue whose first job may start, or null. Requires: the mutex is held.
   std::deque<Job>* next();
 
   const unsigned maxThreads_;
@@ -44,7 +44,7 @@ class OffloadPool {
   std::mutex mutex_;  // guards what follows
   std::condition_variable changed_;
   std::deque<Job> local_, remote_;
-  size_t waitingForOthers_ = 0;  // threads, with a job of `remote_`
+  size_t waitingForOthers_ = 0;  // threads that run a job from `remote_`
   std::vector<Completion*> done_;
   size_t idle_ = 0;
   bool stopping_ = false;

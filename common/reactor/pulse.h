@@ -1,5 +1,5 @@
-// Wakes everyone who waits at the moment it fires; those who come later wait for the next time. The
-// condition variable of a reactor: waiters check their condition in a loop.
+// The condition variable of a reactor. Firing wakes all current waiters; later ones wait for the
+// next firing. Waiters check their condition in a loop.
 #pragma once
 
 #include "common/reactor/sync.h"

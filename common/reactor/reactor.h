@@ -14,9 +14,8 @@
 
 namespace cairn {
 
-// Told once, on the reactor's thread, from the loop itself (never from inside the call that
-// submitted), that an operation has ended. `result` is what the kernel says: >= 0, or -errno. The
-// object must live until then.
+// Notified once when an operation ends, from the reactor's loop and never from inside the
+// submitting call. `result` is the kernel's: >= 0, or -errno. The object must live until then.
 class Completion {
  public:
   virtual void complete(int64_t result) = 0;
@@ -36,7 +35,7 @@ class Timer {
   void arm(TimePoint when);
   void disarm();
   [[nodiscard]] bool armed() const { return armed_; }
-  virtual void fire() = 0;  // from the loop, after the timer was taken off
+  virtual void fire() = 0;  // called from the loop, after the timer is disarmed
 
  private:
   friend class Reactor;
@@ -45,19 +44,19 @@ class Timer {
   bool armed_ = false;
 };
 
-// What offloaded work waits for: this machine's disks and processors, or others, who may take as
-// long as they like and hold up none of the first.
+// Where offloaded work blocks: on local disks and processors, or on other machines. Remote work may
+// take arbitrarily long, and never holds up local work.
 enum class Blocks : uint8_t { kHere, kElsewhere };
 
 class Reactor {
  public:
   virtual ~Reactor() = default;
   [[nodiscard]] virtual Clock& clock() = 0;
-  // Resumes `h` from the loop, in the order of posting, after what is running now has suspended.
+  // Resumes `h` from the loop, in the order of posting, after the running coroutine has suspended.
   virtual void post(std::coroutine_handle<> h) = 0;
   // Runs `work` on a small pool of threads (in simulation: inline, at once) and then completes
-  // `done` on the loop. For what blocks: LevelDB sync and open, large compression. `work` must not
-  // touch anything of the reactor.
+  // `done` on the loop. For blocking work: LevelDB sync and open, large compression. `work` must
+  // not touch the reactor's state.
   virtual void offload(std::function<void()> work, Blocks on, Completion& done) = 0;
 
   [[nodiscard]] TimePoint now() { return clock().now(); }
@@ -67,7 +66,7 @@ class Reactor {
   // For implementations: the armed timers in order of time. Timers armed for one instant fire in
   // arming order.
   std::multimap<TimePoint, Timer*> timers_;
-  // Takes off and fires every timer due at `now`. Returns how many fired.
+  // Removes and fires every timer due at `now`. Returns how many fired.
   size_t fireTimers(TimePoint now);
 
  private:
@@ -78,8 +77,8 @@ class Reactor {
 // end the wait.
 Task<void> sleepFor(Reactor& reactor, Duration duration);
 
-// `co_await offloaded(reactor, [..] { ... })`: the lambda runs on a pool thread, to its end. What
-// it throws comes out of the await.
+// `co_await offloaded(reactor, [..] { ... })`: the lambda runs to completion on a pool thread. The
+// await rethrows its exception.
 Task<void> offloaded(Reactor& reactor, std::function<void()> work, Blocks on = Blocks::kHere);
 
 }  // namespace cairn

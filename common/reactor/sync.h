@@ -1,5 +1,5 @@
-// What coroutines of one reactor wait on. Nothing here is thread-safe; nothing here is fair beyond
-// first come, first served. Woken coroutines are posted, never resumed inside the waking call.
+// Synchronization primitives for the coroutines of one reactor. They are not thread-safe, and the
+// only fairness is FIFO order. Woken coroutines are posted, never resumed inside the waking call.
 #pragma once
 
 #include <coroutine>
@@ -26,8 +26,8 @@ class Event {
   [[nodiscard]] bool isSet() const { return set_; }
   // Waits until set.
   Task<void> wait();
-  // Waits until set or until `duration` has passed; true when set. The wait that a shutdown can
-  // end.
+  // Waits until set or until `duration` has passed; true when set. Use it for sleeps that a
+  // shutdown must interrupt.
   Task<bool> waitFor(Duration duration);
 
  private:
@@ -46,7 +46,7 @@ class Semaphore {
   Semaphore(const Semaphore&) = delete;
   Semaphore& operator=(const Semaphore&) = delete;
 
-  // Asking for more than there will ever be waits for ever: callers cap `n` at the total.
+  // A request for more than the total waits forever, so callers must cap `n`.
   auto acquire(uint64_t n = 1) {
     struct Awaiter {
       Semaphore& s;
@@ -181,7 +181,7 @@ class Queue {
   bool closed_ = false;
 };
 
-// Owns concurrent tasks. Must be joined (empty) before it dies; asserted.
+// Owns concurrent tasks. Must be joined (empty) before it is destroyed; asserted.
 class TaskScope {
  public:
   explicit TaskScope(Reactor& reactor) : reactor_(reactor), idle_(reactor) {}
@@ -189,10 +189,9 @@ class TaskScope {
   TaskScope(const TaskScope&) = delete;
   TaskScope& operator=(const TaskScope&) = delete;
 
-  // Starts `task` from the loop. An exception that escapes it stops the process: nobody is left to
-  // handle it.
+  // Starts `task` from the loop. An escaping exception has no handler and stops the process.
   void spawn(Task<void> task);
-  // Waits until every task has ended, those included that are spawned meanwhile.
+  // Waits until every task has ended, including tasks spawned meanwhile.
   Task<void> join();
   [[nodiscard]] size_t size() const { return running_; }
 
@@ -204,8 +203,8 @@ class TaskScope {
   size_t running_ = 0;
 };
 
-// Runs all at once and gives their results in order. If some throw, the first of them in order of
-// `tasks` is thrown on, after all have ended.
+// Runs all tasks concurrently and returns their results in order. If any throw, it waits for all to
+// end and rethrows the first exception in the order of `tasks`.
 template <class T>
 Task<std::vector<T>> whenAll(Reactor& reactor, std::vector<Task<T>> tasks);
 Task<void> whenAll(Reactor& reactor, std::vector<Task<void>> tasks);
@@ -215,7 +214,7 @@ template <class T>
 Task<void> storeResult(Task<T> task, std::optional<T>& slot) {
   slot.emplace(co_await std::move(task));
 }
-// The same, keeping what it throws in `error`.
+// The same, but stores an exception in `error`.
 template <class T>
 Task<void> storeOrCatch(Task<T> task, std::optional<T>& slot, std::exception_ptr& error) {
   try {

@@ -3,16 +3,15 @@
 // third-party library's, or a malformed Cap'n Proto message) travels to the awaiting coroutine.
 //
 // Rules that keep buffers and frames safe:
-//   - A Task that has started is never destroyed before it is done: what cancels work is closing
-//   what it
-//     waits on (Stream::shutdown, Event, Queue::close), after which it runs to its end. Asserted.
-//   - Whoever starts work may say where it will learn that nobody wants it any more (Task::unless).
-//     Each coroutine passes that on to those that it awaits, not to what it spawns; who repeats
-//     something, or has waited before it changes something, asks `co_await unwanted()`. (Compare
+//   - A started Task is never destroyed before it is done (asserted). To cancel it, close the
+//     object that it waits on (Stream::shutdown, Event, Queue::close); it then runs to its end.
+//   - A caller may attach a cancellation flag (Task::unless). Each coroutine passes the flag on to
+//     the tasks that it awaits, but not to those that it spawns. A coroutine checks `co_await
+//     unwanted()` before a retry, and before a change that follows a wait. (Compare
 //     folly::coro::co_withCancellation.)
-//   - A coroutine takes what it needs by value, or by a reference whose owner outlives it. No
-//   coroutine is
-//     a capturing lambda (its captures die with the lambda object, not with the frame).
+//   - A coroutine takes its arguments by value, or by a reference whose owner outlives it. No
+//     coroutine is a capturing lambda (its captures die with the lambda object, not with the
+//     frame).
 #pragma once
 
 #include <concepts>
@@ -57,7 +56,7 @@ template <class T>
 struct Promise : PromiseBase {
   std::optional<T> value;
   Task<T> get_return_object() noexcept;
-  template <class U = T>  // the default lets `co_return {};` stand for a T made from nothing
+  template <class U = T>  // the default lets `co_return {};` return a value-initialized T
   void return_value(U&& v) {
     value.emplace(std::forward<U>(v));
   }
@@ -103,7 +102,7 @@ class [[nodiscard]] Task {
     return Awaiter{handle_};
   }
 
-  // `gone`, which outlives the task, becomes true when its result is not wanted any more.
+  // Attaches a cancellation flag, set when the result is not needed. It must outlive the task.
   Task unless(const bool& gone) && {
     handle_.promise().unwanted = &gone;
     return std::move(*this);
@@ -145,8 +144,7 @@ class [[nodiscard]] Unwanted {
  private:
   bool gone_ = false;
 };
-// `co_await unwanted()`: whether the work that the coroutine is part of is wanted no more. Does not
-// suspend.
+// `co_await unwanted()` is true if the coroutine's cancellation flag is set. Does not suspend.
 inline Unwanted unwanted() {
   return {};
 }

@@ -74,10 +74,10 @@ std::string explainUringFailure(int err, int disabledSysctl) {
   }
 }
 
-// ---- Making and unmaking ----
+// ---- Construction and destruction ----
 
-// Reads the eventfd on which pool threads tell that work has ended. In flight only while there is
-// work on the pool.
+// Reads the eventfd on which pool threads signal completed work. In flight only while there is work
+// on the pool.
 struct UringReactor::WakeOp final : Completion {
   explicit WakeOp(UringReactor& r) : reactor(r) {}
   UringReactor& reactor;
@@ -100,8 +100,9 @@ UringReactor::UringReactor(UringOptions options) : options_(options) {}
 
 Result<std::unique_ptr<UringReactor>> UringReactor::create(UringOptions options) {
   std::unique_ptr<UringReactor> r(new UringReactor(options));
-  // With DEFER_TASKRUN completions are worked off only when this thread asks for them: no
-  // interrupts, and waits that end with whole batches. Kernels before 6.1 know neither flag.
+  // With DEFER_TASKRUN the kernel processes completions only when this thread asks for them, so the
+  // thread is not interrupted and waits return whole batches. Kernels before 6.1 support neither
+  // this flag nor SINGLE_ISSUER.
   constexpr unsigned kBasic = IORING_SETUP_CQSIZE | IORING_SETUP_CLAMP;
   constexpr unsigned kBest = kBasic | IORING_SETUP_SUBMIT_ALL | IORING_SETUP_SINGLE_ISSUER |
                              IORING_SETUP_DEFER_TASKRUN | IORING_SETUP_COOP_TASKRUN |
@@ -117,7 +118,7 @@ Result<std::unique_ptr<UringReactor>> UringReactor::create(UringOptions options)
     if (err == EINVAL && flags != kBasic)
       flags = kBasic;
     else if (err == ENOMEM && entries > kFewestEntries)
-      entries /= 2;  // rings count against RLIMIT_MEMLOCK of the user; a small one is slower only
+      entries /= 2;  // rings count against the user's RLIMIT_MEMLOCK; a small one is only slower
     else
       break;
   }
@@ -221,8 +222,8 @@ void UringReactor::submitAndWait(bool wait, TimePoint now) {
     io_uring_cqe* first = nullptr;
     ret = io_uring_submit_and_wait_timeout(&ring_, &first, 1, &timeout, nullptr);
   }
-  // EAGAIN and EBUSY: the kernel is short of memory for requests or has completions that did not
-  // fit; taking those off and trying again is the cure for both.
+  // EAGAIN and EBUSY: the kernel is short of memory for requests, or the completion queue has
+  // overflowed. Reaping completions and retrying fixes both.
   CAIRN_ASSERT(ret >= 0 || ret == -ETIME || ret == -EINTR || ret == -EAGAIN || ret == -EBUSY,
                "io_uring_enter works");
 }
@@ -272,8 +273,8 @@ void UringReactor::cancelPoll(int fd) {
 
 bool UringReactor::registerArena(MutBytes arena) {
   if (arena.empty() || !arena_.empty()) return false;
-  // What one process locks is missing to all others of the user, whose rings count too: stay far
-  // below the limit. Root's limit does not bind.
+  // All processes of a user share the limit, and their rings count too, so stay far below it. The
+  // limit does not apply to root.
   rlimit limit{};
   if (::geteuid() != 0 && ::getrlimit(RLIMIT_MEMLOCK, &limit) == 0 &&
       limit.rlim_cur != RLIM_INFINITY && arena.size() > limit.rlim_cur / 4)

@@ -8,9 +8,9 @@
 // one system call that also waits for the first completion, and then hands out all completions.
 // Coroutines that wait on an operation are resumed straight from there.
 //
-// Ownership: an operation in flight uses memory of its issuer, who keeps it until the completion.
-// The destructor cancels what is still in flight and waits until the kernel has let go of it,
-// without telling the completions.
+// Ownership: the issuer of an operation keeps its memory valid until the completion. The destructor
+// cancels operations in flight and waits until the kernel has released them, without notifying
+// their Completions.
 #pragma once
 
 #include <liburing.h>
@@ -87,15 +87,15 @@ class UringReactor final : public Reactor {
 
   // ---- Operations of the ring ----
 
-  // A cleared entry of the submission queue whose end is told to `done` (nullptr: to nobody). Never
-  // null: a full queue is submitted first. It goes to the kernel at the end of this turn.
-  // Preparation functions keep the user data in place.
+  // Returns a cleared submission queue entry whose result goes to `done` (nullptr: discarded).
+  // Never null: a full queue is submitted first. The entry is submitted at the end of this turn.
+  // Preparation functions preserve its user data.
   io_uring_sqe* sqe(Completion* done);
   // Makes sure that the next `n` calls of sqe() go to the kernel in one submission, as linked
   // entries must.
   void reserve(unsigned n);
-  // Asks for the early end of the operation told to `done`; it completes with -ECANCELED, or with
-  // its result if that came first.
+  // Requests cancellation of the operation of `done`. It completes with -ECANCELED, or with its
+  // result if it finished first.
   void cancel(Completion& done);
 
   // `int revents = co_await reactor.pollFd(fd, POLLIN)`: waits until `fd` is ready. A negative
@@ -108,9 +108,9 @@ class UringReactor final : public Reactor {
   // ---- Registered memory ----
 
   // Registers `arena` (BufferPool::arena()), which outlives the reactor, so that the kernel need
-  // not pin its pages for each disk operation. Once. False when it may not be locked
-  // (RLIMIT_MEMLOCK; an unprivileged user's limit must be four times as large): everything works
-  // without, a little slower.
+  // not pin its pages for each disk operation. Call it once. Returns false if the arena cannot be
+  // locked (RLIMIT_MEMLOCK; an unprivileged user's limit must be four times the arena's size).
+  // Everything still works then, a little slower.
   bool registerArena(MutBytes arena);
   // The whole of [data, data + size) is registered; its buffer index is 0.
   [[nodiscard]] bool isRegistered(const void* data, size_t size) const {
@@ -122,8 +122,8 @@ class UringReactor final : public Reactor {
 
   // Blocks SIGTERM, SIGINT and SIGHUP in the calling thread and ignores SIGPIPE. A daemon calls it
   // first in main(): threads that libraries start later inherit the mask, and a thread without it
-  // would die of a signal that is meant for nextSignal(). Programs that are executed inherit it
-  // too, so whoever spawns others resets it in the child.
+  // would die of a signal that is meant for nextSignal(). Executed programs inherit the mask too,
+  // so code that spawns a process must reset it in the child.
   static void adoptSignals();
   // The next of those signals (calls adoptSignals() at its first use); 0 after closeSignals(). One
   // caller at a time.
@@ -150,9 +150,9 @@ class UringReactor final : public Reactor {
   UringOptions options_;
   io_uring ring_{};
   bool ringOpen_ = false;
-  size_t inFlight_ = 0;  // operations that will be told to someone
+  size_t inFlight_ = 0;  // operations that have a Completion
   std::vector<std::coroutine_handle<>> ready_, running_;
-  std::vector<Completed> completed_, dispatching_;  // taken off the ring, not yet told
+  std::vector<Completed> completed_, dispatching_;  // taken off the ring, not yet dispatched
 
   MutBytes arena_;
 
