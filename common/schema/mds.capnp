@@ -1,5 +1,5 @@
 @0xb3a1c0de00000004;
-# What an MDS is asked by clients, OSDs and tools, and the commands of its log.
+# Requests to the MDS from clients, OSDs and tools, its replies, and the commands of its log.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("cairn::schema");
@@ -7,11 +7,12 @@ using Types = import "types.capnp";
 
 struct MdsRequest {
   session @0 :UInt64;       # 0 for OSDs and tools
-  seq @1 :UInt64;           # mutations: number of this mutation within its session, from 1; a repeated one is answered
-                            # with the first answer and not done again. 0: not protected (queries; tools).
+  seq @1 :UInt64;           # mutations: sequence number within the session, from 1. A retry gets the first reply and is
+                            # not executed again. 0: no deduplication (queries, tools).
   ackedBelow @2 :UInt64;    # every seq below this was answered and will not be repeated
-  answered @30 :List(SeqRange);  # nor will these, above it: one that is not answered for long holds up no others
-  onlyIfDone @31 :Bool;     # a mutation that is repeated: its answer, or kCanceled: it was not done, and will not be
+  answered @30 :List(SeqRange);  # answered seqs above ackedBelow, so that one slow request does not block others
+  onlyIfDone @31 :Bool;     # on a retry: return the stored reply, or kCanceled if the mutation has not been executed;
+                            # then it never will be
   union {
     mutate @3 :Mutation;
     lookup @4 :Lookup;
@@ -34,16 +35,16 @@ struct MdsRequest {
     lease @21 :LeaseRequest;        # -> entry, its attr.lease at least what was asked for
     leaseReturn @22 :List(LeaseReturn);
     lock @23 :LockRequest;          # -> lock
-    lockTest @24 :FileLock;         # -> lockHeld: one that is in the way
+    lockTest @24 :FileLock;         # -> lockHeld: one conflicting lock
     lockCancel @25 :UInt64;         # ends the wait with this id; one that was granted stays granted
     lockProbed @26 :LockProbe;      # the answer to MdsPush.lockProbe
-    chunkList @27 :ChunkListPlace;  # from administrators: what follows there -> chunkList
-    removeLeaked @28 :List(StoredChunk);  # from administrators: those that nothing names are removed -> leaked
+    chunkList @27 :ChunkListPlace;  # from administrators: the chunks after this position -> chunkList
+    removeLeaked @28 :List(StoredChunk);  # from administrators: removes those that are unreferenced -> leaked
     blockers @29 :UInt64;           # from administrators: ino -> blockers
     snapshots @32 :UInt64;          # of this directory; 0: all -> snapshots
     snapshotSchedules @33 :Void;    # from administrators -> schedules
     snapshotChunks @34 :SnapshotPlace;  # from administrators -> chunkList: those that only this snapshot holds
-    snapshotsOf @35 :UInt64;        # from administrators: that hold this inode as it is or was -> snapshots
+    snapshotsOf @35 :UInt64;        # from administrators: snapshots that hold any version of this inode -> snapshots
     reach @36 :Reach;               # from OSDs: does the MDS reach the sender under this address? -> unreached
     dump @37 :DumpPart;             # from administrators: all metadata as a file -> dump
     audit @38 :AuditRequest;        # from administrators -> audit
@@ -58,25 +59,25 @@ struct Reach {
 }
 
 struct DumpPart {
-  name @0 :Text;            # of a dump; empty: a new one is made, of a moment after the request
-  offset @1 :UInt64;        # the answer has data from here on; none: the end
+  name @0 :Text;            # of a dump; empty: create one, of the state at some time after the request
+  offset @1 :UInt64;        # the reply has data from this offset; no data marks the end
 }
 
 struct SeqRange {
   from @0 :UInt64;
-  to @1 :UInt64;            # behind the last
+  to @1 :UInt64;            # exclusive
 }
 
 struct Reclaim {
-  # What the session holds. A long list comes in several requests, the last with `last`.
+  # The session's open files, leases and locks. A long list is split over several requests; the final one sets `last`.
   open @0 :List(UInt64);    # inodes
   read @1 :List(UInt64);    # inodes with a read lease
   write @2 :List(UInt64);   # inodes with a write lease
-  last @3 :Bool;            # what no request since the connection listed is given back; `open` only adds
-  leases @4 :Bool;          # as in SessionOpen, for a server that was started since
-  locks @5 :List(FileLock); # with the `last` part they replace whatever is known; waits end
-  serial @6 :UInt64;        # the greatest of a lease that the session has seen: the answer has a greater one
-  snapshots @7 :Bool;       # as in SessionOpen, for a server that was started since
+  last @3 :Bool;            # releases all that no reclaim on this connection has listed; `open` only adds
+  leases @4 :Bool;          # as in SessionOpen, for an MDS that has restarted
+  locks @5 :List(FileLock); # the `last` part replaces the session's locks with these, and ends its waits
+  serial @6 :UInt64;        # the largest lease serial that the session has seen; the reply has a larger one
+  snapshots @7 :Bool;       # as in SessionOpen, for an MDS that has restarted
 }
 
 # Leases: see LEASES.md.
@@ -119,13 +120,13 @@ struct LockRequest {
   lock @0 :FileLock;
   wait @1 :Bool;
   id @2 :UInt64;            # of the wait, unique within the session
-  gone @3 :Bool;            # an unlock: so is the owner. What it asked for before and is not answered is not done (conflict).
+  gone @3 :Bool;            # on an unlock: the owner has ended. Its earlier unanswered requests are refused (conflict).
 }
 
 struct LockProbe {
-  # Does what the receiver holds on this inode stand? Asked before others are refused for it.
+  # Asks whether the receiver still holds its locks on this inode. Sent before the MDS reports a conflict with them.
   ino @0 :UInt64;
-  serial @1 :UInt64;        # of the question; it comes again over a new connection
+  serial @1 :UInt64;        # identifies the probe, which is resent after a reconnect
 }
 
 struct Lookup {
@@ -147,34 +148,34 @@ struct XattrName {
 
 struct Open {
   ino @0 :UInt64;
-  write @1 :Bool;           # it will be written: a write lease comes along if nobody is in the way
+  write @1 :Bool;           # opened for writing: the reply grants a write lease if there is no conflict
 }
 
 struct Chunks {
   ino @0 :UInt64;
   first @1 :UInt32;         # chunk index
   count @2 :UInt32;         # at most 1024
-  # allocChunks: a chunk to whose placement group the one at first + n is to go (0: wherever its id says), so that the OSDs
-  # can share blocks of the two. At most 64. A chunk that is there stays where it is, unless it begins at or behind the end
-  # of the file, where nobody sees what it holds: then it is replaced.
+  # allocChunks: chunk first + n is created in the placement group of chunk near[n] (0: any group), so that the OSDs can
+  # share blocks between the two. At most 64. An existing chunk is kept, unless it starts at or past end of file: then
+  # its data is invisible, and it is replaced.
   near @3 :List(UInt64);
   own @4 :Bool;             # allocChunks: a frozen chunk gets a spare (ChunkRef.spare)
 }
 
 struct ChunkListPlace {
-  # A place in the list of all chunks that the MDS knows: those of the chunk maps by inode and index, open orphans' and
-  # condemned ones included, and behind them the garbage queue. A chunk moves only towards the end of it, so that a walk
-  # from the beginning (all fields 0) meets every chunk that is known from its first answer to its last.
-  ino @0 :UInt64;           # behind this chunk
+  # A cursor in the list of all chunks that the MDS knows. The list starts with the chunk maps, by inode and index,
+  # including open orphans and condemned chunks. The garbage queue follows. Chunks move only towards the end of the
+  # list, so a walk from the start (all fields 0) sees every chunk that exists throughout the walk.
+  ino @0 :UInt64;           # with `index`: continue after this chunk
   index @1 :UInt32;
-  garbage @2 :Bool;         # in the queue, behind `position`
+  garbage @2 :Bool;         # continue in the garbage queue, after `position`
   position @3 :UInt64;
 }
 
 struct Keepalive {
   mapEpoch @0 :UInt64;
   leases @1 :UInt32;
-  unreached @2 :List(UnreachedOsd);  # that the map calls up, and the sender has not reached for seconds
+  unreached @2 :List(UnreachedOsd);  # OSDs that are up in the map, but that the sender has not reached for seconds
   activity @3 :Activity;
 }
 
@@ -184,11 +185,11 @@ struct UnreachedOsd {
 }
 
 struct Activity {
-  # What a daemon or a mount says of itself. It counts from the sender's start.
+  # Statistics of a daemon or a mount, counted from its start.
   version @0 :Text;         # of its release
-  clockMs @1 :UInt64;       # the sender's clock, which is not set: rates are differences of the others over one of this
-  ops @2 :UInt64;           # that have ended: requests of clients, or system calls
-  opsUs @3 :UInt64;         # how long all of them took
+  clockMs @1 :UInt64;       # the sender's monotonic clock: the time base for rates of the counters below
+  ops @2 :UInt64;           # completed client requests or system calls
+  opsUs @3 :UInt64;         # their total duration
   readBytes @4 :UInt64;     # of files
   writtenBytes @5 :UInt64;
 }
@@ -202,24 +203,25 @@ struct Heartbeat {
   recovery @5 :Recovery;    # of the groups whose primary it is
   scrub @6 :Scrub;          # likewise
   nearlyFull @7 :Bool;      # the store has little room left (OsdReply.nearlyFull)
-  unfit @8 :Text;           # why its disk is not fit to serve, and what to do; empty: it is. It may be answered with a lease of 0:
-                            # the OSD is to rest
+  unfit @8 :Text;           # why the disk is unfit to serve, and the remedy; empty: it is fit. The MDS may reply with a
+                            # lease of 0, which makes the OSD stop serving.
   bytesReserved @12 :UInt64; # as OsdInfo.bytesReserved
-  badBlocks @10 :UInt64;    # that its disk did not give back as they were stored, since the store was made
+  badBlocks @10 :UInt64;    # blocks that the disk failed to read back correctly, since the store was created
   lastBadNs @11 :Int64;     # when the last one was found
-  unleased @9 :Bool;        # it holds no lease, and serves nothing, until it is answered with one
-  held @13 :Types.ClusterMap;  # if the answer before has asked for it (wantHeld): the newest map that it has acted on
+  unleased @9 :Bool;        # the OSD holds no lease, and serves nothing until a reply grants one
+  held @13 :Types.ClusterMap;  # if the previous reply set wantHeld: the newest map that the OSD has acted on
   heldEpoch @14 :UInt64;    # of that map
   activity @15 :Activity;
 }
 
 struct Scrub {
-  groupsLeft @0 :UInt64;    # that are due, or being looked at
+  groupsLeft @0 :UInt64;    # due or being scrubbed
   errorsFound @1 :UInt64;   # since the daemon was started
   errorsRepaired @2 :UInt64;
   unrepairable @3 :UInt64;  # chunks with blocks of which no member has a good copy
-  oldestNs @4 :Int64;       # when the group that was scrubbed longest ago was; 0: it leads none
-  damaged @5 :List(GroupName);  # heartbeat: groups of chunks that are damaged here, unless a good copy was found; at most 4096
+  oldestNs @4 :Int64;       # the oldest last-scrub time among the OSD's groups; 0: it is primary of none
+  damaged @5 :List(GroupName);  # heartbeat: groups with chunks that are damaged on this OSD and for which no good copy
+                                # was found; at most 4096
 }
 
 struct GroupName {
@@ -228,8 +230,8 @@ struct GroupName {
 }
 
 struct Recovery {
-  chunksLeft @0 :UInt64;    # of all members that are joining together: chunks still to be made equal
-  bytesLeft @1 :UInt64;     # an estimate: what those chunks hold
+  chunksLeft @0 :UInt64;    # chunks still to recover, summed over all joining members
+  bytesLeft @1 :UInt64;     # estimated size of those chunks
   bytesDone @2 :UInt64;     # sent to members since the daemon was started
 }
 
@@ -244,7 +246,7 @@ struct Mutation {
     setattr @4 :Setattr;
     setxattr @5 :Setxattr;
     removexattr @6 :XattrName;
-    allocChunks @7 :Chunks;         # makes the missing ones of the range -> chunks
+    allocChunks @7 :Chunks;         # creates the missing chunks of the range -> chunks
     commitWrite @8 :CommitWrite;
     tailCleaned @9 :TailCleaned;
     setLayout @10 :SetLayout;
@@ -260,23 +262,23 @@ struct Mutation {
     removeChunks @20 :Chunks;       # whole chunks of a punched hole go to the garbage
     accessed @21 :Accessed;
     groupReport @22 :List(GroupChange); # from OSDs; repeated until the group's epoch has changed
-    osdsLost @23 :List(UInt32);     # from the leader: down for too long; out, where still down
+    osdsLost @23 :List(UInt32);     # from the leader: OSDs down for too long; marks them out if still down
     osdSet @24 :OsdSet;
     osdRemove @25 :OsdRemove;
     poolSet @26 :PoolSet;
     poolRemove @27 :Text;           # by name; only if no file or directory uses it
-    rebalancePause @28 :Bool;       # or go on: ClusterMap.rebalancePaused
+    rebalancePause @28 :Bool;       # false resumes; see ClusterMap.rebalancePaused
     chunksLeaked @29 :ChunksLeaked; # from the leader
-    tailDoubted @30 :TailCleaned;   # from administrators: bytes behind the end of a file that nobody vouches for are to be
-                                    # zeroed by whoever makes it longer
+    tailDoubted @30 :TailCleaned;   # from administrators: marks the tail as unclean, so that a client zeroes it before
+                                    # it extends the file
     snapshotCreate @31 :SnapshotCreate;  # from administrators -> id, the snapshot's number
-    snapshotRemove @32 :SnapshotCreate;  # from administrators: the name is gone; its versions follow by snapshotPurge
+    snapshotRemove @32 :SnapshotCreate;  # from administrators: removes the name; snapshotPurge frees the versions
     snapshotPurge @33 :SnapshotPurge;    # from the leader
     snapshotSchedule @34 :SnapshotSchedule;  # from administrators
     fillParents @35 :FillParents;   # from the leader -> readdir: the last entry that it looked at
     started @36 :Void;              # from the leader, before it serves: ids and epochs jump with the clock
     mapLost @37 :Void;              # from the leader: the metadata is an older copy; OSDs hold newer maps
-    mapFound @38 :Types.ClusterMap; # from the leader: the newest of them takes the place of the older one
+    mapFound @38 :Types.ClusterMap; # from the leader: replaces the restored map with the OSDs' newest one
     audit @39 :AuditChange;
     tier @40 :AnyPointer;           # from the leader: TierCommand (tiering.capnp)
   }
@@ -293,7 +295,7 @@ struct Make {
   target @6 :Data;          # symlinks
   open @7 :Bool;            # regular files: the session has it open afterwards, and chunk 0 exists
   unnamed @9 :Bool;         # O_TMPFILE: open, and in no directory until it is linked; `name` is empty
-  umask @8 :UInt32;         # taken from the mode, unless the directory has a default access control list
+  umask @8 :UInt32;         # cleared from the mode, unless the directory has a default access control list
 }
 
 struct Link {
@@ -306,8 +308,9 @@ struct Remove {
   parent @0 :UInt64;
   name @1 :Data;
   directory @2 :Bool;       # rmdir, not unlink
-  keep @3 :Bool;            # what loses its last name lives on for the session until it is released, as if it were open: the
-                            # sender cannot tell who uses it. Not a regular file, of which that is known. -> MdsReply.kept
+  keep @3 :Bool;            # an inode that loses its last name is kept as if open until the session releases it,
+                            # because the client cannot tell whether it is in use. Not for regular files, whose opens
+                            # are known. -> MdsReply.kept
 }
 
 struct Rename {
@@ -316,12 +319,12 @@ struct Rename {
   newParent @2 :UInt64;
   newName @3 :Data;
   flags @4 :UInt32;         # RENAME_NOREPLACE 1, RENAME_EXCHANGE 2, RENAME_WHITEOUT 4 (renameat2(2))
-  keep @5 :Bool;            # what it replaces: as Remove.keep
+  keep @5 :Bool;            # as Remove.keep, for the replaced inode
 }
 
 struct Setattr {
   ino @0 :UInt64;
-  # Which of the fields count.
+  # These flags select the fields to set.
   setMode @1 :Bool;
   setUid @2 :Bool;
   setGid @3 :Bool;
@@ -336,7 +339,7 @@ struct Setattr {
   size @12 :UInt64;
   atimeNs @13 :Int64;
   mtimeNs @14 :Int64;
-  clearSuid @15 :Bool;      # drop setuid, and setgid if group-executable: data changed hands (write, truncate, chown)
+  clearSuid @15 :Bool;      # drop setuid, and setgid if group-executable (after write, truncate or chown)
   heldNs @16 :Int64;        # not 0: the holder of the write lease made the change at this time and has shown it since.
                             # Like commitWrite, the command needs that lease and claims nothing.
 }
@@ -346,7 +349,7 @@ struct Setxattr {
   name @1 :Data;
   value @2 :Data;
   flags @3 :UInt32;         # XATTR_CREATE 1, XATTR_REPLACE 2
-  dropSgid @4 :Bool;        # an access control list, by somebody outside the file's group: setgid goes
+  dropSgid @4 :Bool;        # drop setgid: a user outside the file's group sets an access control list
 }
 
 struct CommitWrite {
@@ -355,17 +358,17 @@ struct CommitWrite {
   size @1 :UInt64;          # the file grows to this if it is shorter; never shrinks
   mtimeNs @2 :Int64;
   setMtime @3 :Bool;
-  tailCleaned @4 :Bool;     # the client zeroed the tail on the way
+  tailCleaned @4 :Bool;     # the client has also zeroed the tail
   clearSuid @5 :Bool;       # drop setuid, setgid and security.capability, as Setattr says
-  written @6 :List(Types.ChunkRef);  # chunks of the file in which other bytes than zeros are durable now, and of which that
-                            # was not known. At most 1024; one that is not the file's any more is passed over.
-  replaced @7 :List(Types.ChunkRef); # spares that hold now all that the frozen chunks at their indexes hold, and take their
-                            # places. At most 1024; one that is not the chunk's spare any more is passed over.
+  written @6 :List(Types.ChunkRef);  # chunks that hold durable non-zero data and are not marked as written yet.
+                            # At most 1024; a chunk that has left the file is ignored.
+  replaced @7 :List(Types.ChunkRef); # spares that hold all data of the frozen chunks at their indexes and
+                            # replace them. At most 1024; an outdated spare is ignored.
   dropCapability @8 :Bool;  # drop security.capability alone: the writer may keep setuid and setgid
-  sparse @9 :Bool;          # there may be holes inside chunks from now on, or space behind the end
-  blocks @10 :UInt64;       # so many blocks of 4 KiB are stored, plus one: a writer that has said so says another commit
-                            # before it stores more. 0: not counted
-  writers @11 :List(Caller);  # opened the file and have written for the first time since. At most 64.
+  sparse @9 :Bool;          # from now on the file may have holes inside chunks, or space past its end
+  blocks @10 :UInt64;       # the number of stored 4 KiB blocks, plus one; 0: not counted. After it reports a count, the
+                            # writer must commit again before it stores more.
+  writers @11 :List(Caller);  # processes that wrote for the first time since they opened the file; at most 64
 }
 
 struct TailCleaned {
@@ -374,14 +377,14 @@ struct TailCleaned {
 }
 
 struct Accessed {
-  # Inodes that were read, each named once. Their times of last access are set where that is due (relatime, or `always`);
-  # nothing else of them changes. What is gone is left out. LEASES.md says who else is told.
+  # Inodes that were read, each listed once. Only the atime changes, and only if an update is due (relatime, or
+  # `always`). Removed inodes are skipped. LEASES.md describes how other sessions are notified.
   struct Access {
     ino @0 :UInt64;
     timeNs @1 :Int64;
   }
   accesses @0 :List(Access);
-  always @1 :Bool;          # strictatime: every later time counts
+  always @1 :Bool;          # strictatime: any later time updates the atime
 }
 
 struct SetLayout {
@@ -394,7 +397,7 @@ struct SessionOpen {
   mount @1 :Text;
   pid @2 :UInt32;
   host @3 :Text;
-  leases @4 :Bool;          # grants are welcome, and recalls will be answered
+  leases @4 :Bool;          # the client accepts leases and answers recalls
   snapshots @5 :Bool;       # the client replaces frozen chunks before it changes them. Others may only read files that a
                             # snapshot holds.
 }
@@ -419,14 +422,14 @@ struct SnapshotCreate {
 
 struct SnapshotSchedule {
   dir @0 :UInt64;
-  everySec @1 :UInt32;      # 0: no schedule any more
+  everySec @1 :UInt32;      # 0: removes the schedule
   keep @2 :Text;            # like 24h7d4w (mds/server/retention.h)
   path @3 :Data;            # answers only: of the directory
 }
 
 struct FillParents {
-  # Files from before they knew their directory learn it: those of the next `limit` entries of all directories.
-  dir @0 :UInt64;           # behind this entry
+  # Sets the parent directory of old files that lack it, for the next `limit` entries across all directories.
+  dir @0 :UInt64;           # with `cookie`: continue after this entry
   cookie @1 :UInt64;
   limit @2 :UInt32;
 }
@@ -437,15 +440,15 @@ struct SnapshotPlace {
 }
 
 struct SnapshotPurge {
-  # Gives up to `limit` versions that a removed snapshot keeps to the next older snapshot that sees them, and frees the
-  # others. The snapshot goes with the last.
+  # Processes up to `limit` versions of a removed snapshot. Each passes to the next older snapshot that sees it, or is
+  # freed. The snapshot is deleted with its last version.
   number @0 :UInt64;
   limit @1 :UInt32;
 }
 
 struct Purge {
-  # Moves up to `limit` chunks of an orphan to the garbage queue, and drops the inode with the last. Of one that is held
-  # only those that truncations left.
+  # Moves up to `limit` chunks of an orphan to the garbage queue, and drops the inode with the last chunk. If the inode
+  # is still held, moves only the chunks left over from truncations.
   ino @0 :UInt64;
   limit @1 :UInt32;
 }
@@ -465,30 +468,31 @@ struct OsdRegister {
 struct OsdState {
   id @0 :UInt32;
   up @1 :Bool;
-  in @2 :Bool;              # no longer read: osdSet
+  in @2 :Bool;              # ignored; see osdSet
 }
 
 struct OsdSet {
-  # What an administrator says of an OSD.
+  # An administrator's settings for an OSD.
   id @0 :UInt32;
-  setIn @1 :Bool;           # which of the fields count
+  setIn @1 :Bool;           # the set* flags select the fields to change
   setWeight @2 :Bool;
   in @3 :Bool;
-  weight @4 :UInt32;        # as OsdInfo.weight; 0: what its size says
+  weight @4 :UInt32;        # as OsdInfo.weight; 0: derived from its size
 }
 
 struct OsdRemove {
   id @0 :UInt32;
-  force @1 :Bool;           # also from groups that list it, if what the others hold is all of the data
-  loseData @2 :Bool;        # also if it is not: these groups begin anew, and what they held is lost (PoolInfo.emptied)
+  force @1 :Bool;           # even if groups list the OSD, provided that the other members hold all data
+  loseData @2 :Bool;        # even if they do not: those groups lose their data and restart empty (PoolInfo.emptied)
   damaged @3 :List(GroupName);  # from the leader: groups with blocks that are damaged in every copy that is up
 }
 
 struct GroupChange {
-  # What the primary of a group says of one other OSD in it. Counts only while the group has this epoch.
+  # A primary's report on another member of its group. Valid only while the group has this epoch.
   enum Kind {
-    synced @0;              # it was joining and is equal now
-    failed @1;              # it lacks a mutation: it leaves `osds` before that is acknowledged, unless too few to read would stay
+    synced @0;              # the joining member has caught up
+    failed @1;              # the member missed a mutation. It leaves `osds` before the mutation is acknowledged, unless
+                            # too few members would remain to serve reads.
   }
   pool @0 :UInt32;
   pg @1 :UInt32;
@@ -506,18 +510,18 @@ struct PoolCreate {
   anyClass @5 :Bool;
   failureDomain @6 :Types.FailureDomain;
   autoDomain @7 :Bool;      # host if there are enough hosts, otherwise osd
-  pgCount @8 :UInt32;       # 0 = chosen
-  minSize @9 :UInt16;       # 0 = chosen: Pool::usualMinSize
+  pgCount @8 :UInt32;       # 0 = automatic
+  minSize @9 :UInt16;       # 0 = Pool::usualMinSize
   stripeUnit @10 :UInt32;   # of an erasure-coded pool, bytes: a power of two from 4 KiB to 1 MiB; 0 = 64 KiB
 }
 
 struct PoolSet {
   name @0 :Text;
-  setReplicas @1 :Bool;     # which of the fields count
+  setReplicas @1 :Bool;     # the set* flags select the fields to change
   setMinSize @2 :Bool;
   setClass @3 :Bool;
-  replicas @4 :UInt16;      # minSize becomes what is usual for that many, unless it is set too
-  minSize @5 :UInt16;       # 0: what is usual
+  replicas @4 :UInt16;      # also resets minSize to its default, unless minSize is set too
+  minSize @5 :UInt16;       # 0: the default
   deviceClass @6 :Types.DeviceClass;
   anyClass @7 :Bool;
 }
@@ -529,7 +533,7 @@ struct StoredChunk {
 }
 
 struct ChunksLeaked {
-  # No chunk map and no place in the garbage queue has named these since ids were given out up to `below`.
+  # Chunks that have been in no chunk map and not in the garbage queue since id allocation reached `below`.
   chunks @0 :List(StoredChunk);   # ascending
   below @1 :UInt64;
 }
@@ -539,15 +543,15 @@ struct Bootstrap {
   replicas @1 :UInt16;      # of the first pool, "default", made when enough OSDs are in
 }
 
-# ---- answers ----
+# ---- replies ----
 
 struct MdsReply {
-  leaseSerial @12 :UInt64;    # of every lease that this reply grants (Attr.lease, dirLease); reclaim: of all that
-                              # it listed, greater than any that the session has seen
+  leaseSerial @12 :UInt64;    # of every lease that this reply grants (Attr.lease, dirLease). reclaim: of all listed
+                              # leases, and larger than any serial that the session has seen.
   dirLease @13 :Bool;         # lookup, readdir: the receiver holds a read lease on the directory
   barrier @14 :UInt64;        # data requests must carry at least this map epoch (OsdRequest.mapEpoch)
   kept @24 :UInt64;           # remove, rename: the inode that has no name now and is kept for the receiver; 0: none
-  times @17 :Times;           # readlink, readdir: of what was read, so that the receiver knows whether its access counts
+  times @17 :Times;           # readlink, readdir: the inode's times, to decide whether an atime update is due
   changed @27 :List(Types.Attr);  # make, link, remove, rename: the directories and the renamed inode afterwards
   union {
     none @0 :Void;            # lookup: there is no such name (sessions without leases are told kNotFound)
@@ -563,13 +567,13 @@ struct MdsReply {
     status @10 :StatusReply;
     id @11 :UInt64;           # sessionOpen: the session; osdRegister: the OSD; poolCreate: the pool
     lock @15 :LockReply;
-    lockHeld @16 :FileLock;   # type none: nothing is in the way; pid 0: another session's. The owner is not told.
+    lockHeld @16 :FileLock;   # type none: no conflict; pid 0: held by another session. `owner` is not set.
     chunkList @19 :ChunkListReply;
     leaked @20 :List(UInt64);    # removeLeaked: those that are in the garbage queue now
-    blockers @21 :List(Blocker);  # of whom others wait for what they hold on the inode
-    unreached @25 :Text;          # reach: why not; empty: it is reached
+    blockers @21 :List(Blocker);  # mounts whose leases or locks on the inode block other requests
+    unreached @25 :Text;          # reach: the error; empty on success
     dump @26 :DumpReply;
-    accessed @18 :List(UInt64);  # accessed: the inodes whose time of last access is now another than was said
+    accessed @18 :List(UInt64);  # accessed: the inodes whose atime differs from the reported one
     snapshots @22 :List(SnapshotInfo);
     schedules @23 :List(SnapshotSchedule);
     audit @28 :AuditReply;
@@ -579,8 +583,8 @@ struct MdsReply {
 
 struct DumpReply {
   name @0 :Text;
-  bytes @1 :UInt64;           # of the whole; only of one that was made for this request
-  data @2 :Data;              # empty for such a one
+  bytes @1 :UInt64;           # total size; set only if this request created the dump
+  data @2 :Data;              # empty if this request created the dump
 }
 
 struct SnapshotInfo {
@@ -589,8 +593,8 @@ struct SnapshotInfo {
   path @2 :Data;              # of the directory
   name @3 :Data;
   timeNs @4 :Int64;
-  removed @5 :Bool;           # only the space that it keeps is left
-  file @6 :Data;              # not empty: it is of the one file that had this name in `dir`
+  removed @5 :Bool;           # removed, but its space is not freed yet
+  file @6 :Data;              # not empty: a snapshot of the single file that had this name in `dir`
   versionsLeft @7 :UInt64;    # of a removed one: old records that are not freed yet
   moreLeft @8 :Bool;          # versionsLeft is a lower bound
   expired @9 :List(Text);     # answer to snapshotCreate: mounts that expired while the snapshot waited for them
@@ -600,8 +604,8 @@ struct Blocker {
   host @0 :Text;              # of the mount
   mount @1 :Text;
   pid @2 :UInt32;
-  forMs @3 :UInt64;           # somebody has waited for so long
-  lockedBy @4 :UInt32;        # a file lock: the process there that has it, as far as that is known; 0: a lease
+  forMs @3 :UInt64;           # how long a request has waited
+  lockedBy @4 :UInt32;        # for a file lock: the pid of the holder, if known; 0: a lease
   lock @5 :Bool;
 }
 
@@ -646,19 +650,20 @@ struct ChunksReply {
 struct ChunkListReply {
   struct Known { chunk @0 :UInt64; ino @1 :UInt64; index @2 :UInt32; pool @3 :UInt32; written @4 :Bool;
                  sealed @5 :Bool; blocks @6 :UInt32; }
-  # ino 0: in the garbage queue. written: data was stored in it. sealed: so many blocks of it belong to the file, and nothing
-  # may lie behind them: nobody is writing the file, and who has last would not zero what is there before making it longer.
+  # ino 0: in the garbage queue. written: data was stored in the chunk. sealed: the first `blocks` blocks belong to the
+  # file, and no data may lie past them, because the file has no active writer and its last writer would extend it
+  # without zeroing the tail.
   chunks @0 :List(Known);
   next @1 :ChunkListPlace;
   end @2 :Bool;
-  below @3 :UInt64;           # ids that were given out until now are below this
-  # Answer to the first request of a walk: ids below `below` that this metadata has never given out. An OSD that stores such
-  # a chunk got it under newer metadata, of which this is an older copy.
+  below @3 :UInt64;           # all chunk ids allocated so far are below this
+  # In the first reply of a walk: ids below `below` that this metadata has never allocated. If an OSD stores such a
+  # chunk, this metadata is an older copy of the metadata that allocated it.
   foreign @4 :List(SeqRange);
 }
 
 struct StatfsReply {
-  bytesTotal @0 :UInt64;      # what users can store: raw capacity over copies
+  bytesTotal @0 :UInt64;      # usable capacity: raw capacity divided by the number of copies
   bytesFree @1 :UInt64;
   inodes @2 :UInt64;
   inodesFree @3 :UInt64;
@@ -668,11 +673,11 @@ struct MapReply {
   epoch @0 :UInt64;
   leaseMs @1 :UInt32;         # the receiver may act on its map for so long after it SENT the request
   map @2 :Types.ClusterMap;   # null if the sender's epoch was this one
-  adopted @3 :UInt64;         # heartbeat: every OSD that may serve has this epoch or a newer one. A new primary serves
-                              # only once this has reached its group's epoch: then no older primary does any more.
+  adopted @3 :UInt64;         # heartbeat: every OSD that may serve has at least this epoch. A new primary serves only
+                              # once this reaches its group's epoch, because older primaries have stopped by then.
   wantHeld @6 :Bool;          # heartbeat: the metadata was restored; send the newest map that you have acted on (Heartbeat.held)
-  nearlyFull @4 :List(UInt32);  # pools that lie on an OSD which has little room left: buffer nothing for them
-  freeing @5 :Bool;           # to clients: there are deleted chunks whose space is still to be given back, or may soon be
+  nearlyFull @4 :List(UInt32);  # pools with a nearly full OSD: clients must not buffer writes to them
+  freeing @5 :Bool;           # to clients: space of deleted chunks is waiting to be freed, or soon may be
   clockNs @7 :Int64;          # to clients: the time of day at the MDS. 0: this MDS does not know Setattr.heldNs
   seal @8 :Data;              # heartbeat: the newest seal of the audit trail, for the OSD to keep
 }
@@ -682,9 +687,9 @@ struct MdsPush {
     mapChanged @0 :UInt64;    # epoch
     recall @1 :Recall;
     lockGranted @2 :LockGrant;
-    accessed @3 :List(UInt64);  # the receiver holds leases on these inodes, and others have read them: what it knows of
-                                # their times of last access is old. Everything else stands. Not answered, not repeated.
-    lockProbe @4 :LockProbe;    # answered by lockProbed, when every close that was over has been told to the MDS
+    accessed @3 :List(UInt64);  # other sessions have read these inodes, so the receiver's cached atimes are stale. Its
+                                # leases and other cached state stay valid. Neither answered nor resent.
+    lockProbe @4 :LockProbe;    # answered by lockProbed once all completed closes are reported to the MDS
   }
 }
 
@@ -714,14 +719,14 @@ struct StatusReply {
   garbageChunks @7 :UInt64;   # deleted, space not given back yet
   host @8 :Text;              # of this MDS
   recovery @9 :Recovery;
-  scrub @10 :Scrub;           # of all OSDs: sums, and the oldest of the oldest
+  scrub @10 :Scrub;           # over all OSDs: summed counters, and the earliest oldestNs
   down @11 :List(DownOsd);
   connections @12 :Connections;   # to this MDS
   struct Connections { open @0 :UInt32; proven @1 :UInt32; encrypted @2 :UInt32; keyFile @3 :Text; keyRequired @4 :Bool; }
   disks @13 :List(Disk);      # those with bad blocks
-  notices @14 :List(Text);    # what an administrator should know although nothing is wrong now
+  notices @14 :List(Text);    # information for administrators that is not a current problem
   struct Disk { osd @0 :UInt32; badBlocks @1 :UInt64; lastBadNs @2 :Int64; }  # as in Heartbeat
-  osds @15 :List(ActiveOsd);  # that were heard since this MDS was started
+  osds @15 :List(ActiveOsd);  # OSDs that have reported since this MDS started
   struct ActiveOsd { osd @0 :UInt32; activity @1 :Activity; }
   struct DownOsd { osd @0 :UInt32; forMs @1 :UInt64; }  # as far as this MDS knows since it was started
   struct Recovery { chunksLeft @0 :UInt64; bytesLeft @1 :UInt64; bytesPerSec @2 :UInt64; }
@@ -730,7 +735,7 @@ struct StatusReply {
 # ---- the audit trail: mds/audit/README.md ----
 
 struct Caller {
-  # The process that asks, as its machine describes it. Ids that are not known have all bits set.
+  # The requesting process, as its machine describes it. Unknown ids have all bits set.
   uid @0 :UInt32 = 0xffffffff;
   gid @1 :UInt32 = 0xffffffff;
   loginUid @2 :UInt32 = 0xffffffff;
@@ -751,11 +756,11 @@ struct AuditChange {
   union {
     read @1 :Data;            # from clients: `ino` is opened for reading, or this path of the view `ino`
     unlinked @2 :Data;        # from clients: this path of the view `ino` was removed
-    watch @3 :Bool;           # from administrators: reads below the directory `ino` are recorded, or no longer
+    watch @3 :Bool;           # from administrators: starts or stops recording reads below the directory `ino`
     start @4 :Start;          # from the leader, as are the following
     seal @5 :Data;
     archived @6 :UInt64;      # records up to this one are durable in files
-    fillNames @7 :UInt32;     # indexes the next so many names that were made while the trail was off
+    fillNames @7 :UInt32;     # indexes this many more of the names created while the trail was off
   }
 }
 
@@ -803,7 +808,7 @@ struct AuditReply {
 # ---- the command log ----
 
 struct Command {
-  # One record of the log: everything apply() needs, so that it is a function of the state and this.
+  # One log record. It holds all inputs of apply(), whose result depends only on the state and this record.
   timeNs @0 :Int64;           # chosen by the leader, never runs backwards within a log
   session @1 :UInt64;
   seq @2 :UInt64;

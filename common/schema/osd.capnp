@@ -1,17 +1,17 @@
 @0xb3a1c0de00000003;
-# What an OSD is asked. Data travels as the frame's raw payload, never inside these.
+# Requests to an OSD and its replies. File data travels as the frame's raw payload, never inside these messages.
 #
-# Checksums: `crcs` is one little-endian CRC32C (4 bytes) for each 4 KiB block of the chunk that the payload touches; for a
-# block that the payload covers only in part, of the covered bytes. Whoever receives a payload verifies it.
+# Checksums: `crcs` has one little-endian CRC32C (4 bytes) for each 4 KiB block of the chunk that the payload touches.
+# The CRC of a partial block covers only the payload's bytes. Every receiver of a payload verifies it.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("cairn::schema");
 using Types = import "types.capnp";
 
 #
-# Erasure-coded pools: clients name chunks and their bytes, and ask the primary, as in replicated ones. Between OSDs a chunk id
-# means the receiver's shard of the chunk (PgInfo.shards), in which blocks are rows; with the top bit set, the staged chunk
-# beside it.
+# Erasure-coded pools: clients address byte ranges of chunks at the primary, as in replicated pools. Between OSDs, a
+# chunk id means the receiver's shard of the chunk (PgInfo.shards), and a block of a shard is called a row. An id with
+# the top bit set means the corresponding staged chunk.
 
 struct OsdRequest {
   pool @0 :UInt32;
@@ -29,23 +29,23 @@ struct OsdRequest {
     list @11 :Inventory;        # any member: the chunks it stores, for fsck
     ping @12 :Void;
     clone @15 :Clone;      # primary only; durable likewise
-    changes @16 :Changes;  # from the primary, to the others: what they hold
-    digest @17 :Digest;    # from the primary, to the others: whether theirs equals its own; from fsck
-    fetch @18 :Read;       # from the primary, to the others: for what it lost
-    staged @20 :Stat;      # from the primary, to the others: changes of stripes that are written down there
-    damaged @21 :Inventory; # from tools: what is lost of the groups that it leads. From the primary, to the others: chunks of
-                            # the group of which they could not read everything, without ranges
+    changes @16 :Changes;  # from the primary to members: lists their changed chunks
+    digest @17 :Digest;    # from the primary to members, and from fsck: hashes to compare copies
+    fetch @18 :Read;       # from the primary to members: reads data that the primary has lost
+    staged @20 :Stat;      # from the primary to members: lists their staged stripe changes
+    damaged @21 :Inventory; # from tools: the lost data in the groups that this OSD leads. From the primary to members:
+                            # their chunks of the group with unreadable blocks, without ranges.
     scrub @19 :ScrubRequest;   # from tools: all groups that it leads are due now; answered at once
     places @26 :Places;    # from the primary, to the others: which blocks their chunks share
     incarnation @24 :Void; # which run of the daemon answers here
-    awaited @22 :Void;     # from tools: which members of the group it has asked for something and not heard; answered at once
+    awaited @22 :Void;     # from tools: members of the group whose replies this OSD awaits; answered at once
     seals @25 :Void;       # from tools: the seals of the audit trail that this OSD keeps
     recentReads @28 :UInt64; # from tools: chunks that clients read within so many milliseconds
   }
   session @13 :UInt64;     # of the client that asks; 0 for daemons. A fenced one -> kSessionExpired (ClusterMap.fence)
   mapEpoch @14 :UInt64;    # an OSD with an older map gets a newer one before it serves this
-  written @23 :Bool;       # read, write, zero, allocate, extents, clone: data was stored in the chunk (the target). kStale, and
-                           # neither zeros nor a new chunk, if nothing of it is there
+  written @23 :Bool;       # read, write, zero, allocate, extents, clone: the (target) chunk is known to hold data. If
+                           # it is missing, the OSD returns kStale instead of reading zeros or creating it.
   background @27 :Bool;    # read, write, extents: for a move between pools; it does not count as load of clients
 }
 
@@ -78,7 +78,7 @@ struct Clone {
   target @2 :UInt64;
   targetOffset @3 :UInt32;
   length @4 :UInt32;       # up to the end of both chunks; in one chunk the ranges do not overlap
-  sourceWritten @5 :Bool;  # data was stored in the source: it is taken back if only other members have it
+  sourceWritten @5 :Bool;  # the source is known to hold data: the primary recovers it if only other members have it
 }
 
 struct RemoveChunks {
@@ -92,34 +92,34 @@ struct Extents {
 
 struct Stat {
   chunk @0 :UInt64;
-  own @1 :Bool;            # also StatReply.own, which costs the whole map of the chunk
+  own @1 :Bool;            # also compute StatReply.own, which reads the chunk's whole map
 }
 
 struct Replicate {
   # One mutation as the primary ordered it. Write payloads are whole blocks here.
   version @0 :UInt64;      # its number in the group; the chunk's version becomes this
-  committed @6 :UInt64;    # every mutation up to this number is durable on every in-sync member, the receiver among them; 0:
-                           # nothing is said
+  committed @6 :UInt64;    # every mutation up to this number is durable on every in-sync member, including the
+                           # receiver; 0: no information
   union {
     write @1 :Write;
     zero @2 :Zero;
     allocate @3 :Zero;
     clone @4 :Clone;       # of the receiver's own blocks of the source
     remove @5 :RemoveChunks;   # chunk i has number version + i
-    lose @7 :Zero;         # nobody has these blocks any more: they are damaged at the receiver too
-    fill @8 :Write;        # as write, where the receiver has holes; kExists if it has not. Remembered until it is committed
-    unfill @9 :Zero;       # what the fill of this number wrote there becomes holes again
-    none @10 :Void;        # only what is committed is told
+    lose @7 :Zero;         # no member has a valid copy of these blocks: the receiver marks them damaged too
+    fill @8 :Write;        # a write into holes; kExists if the range holds data. Remembered until it is committed.
+    unfill @9 :Zero;       # undoes the fill with this number: its blocks become holes again
+    none @10 :Void;        # only passes on `committed`
   }
 }
 
 struct Changes {
   # Chunks of the group whose last change has a number above `after`, ascending by (number, chunk).
   after @0 :UInt64;
-  afterChunk @1 :UInt64;   # of that number: only chunks with greater ids; 2^64-1 for none
+  afterChunk @1 :UInt64;   # also chunks with number `after` and an id above this; 2^64-1 for none
   limit @2 :UInt32;
-  sizes @3 :Bool;          # and how many blocks they have
-  shares @4 :Bool;         # and whether they share blocks
+  sizes @3 :Bool;          # also return their block counts
+  shares @4 :Bool;         # also return whether they share blocks
 }
 
 struct ScrubRequest {
@@ -141,7 +141,7 @@ struct Places {
 struct Inventory {
   after @0 :UInt64;        # chunk id
   limit @1 :UInt32;
-  shard @2 :UInt8;         # only what is stored as this shard, 0 in replicated pools
+  shard @2 :UInt8;         # only chunks stored as this shard; 0 in replicated pools
   staged @3 :Bool;         # only the staged chunks, otherwise only the others
 }
 
@@ -164,7 +164,8 @@ struct OsdReply {
     recentReads @16 :List(RecentRead);
   }
   pgEpoch @6 :UInt64;      # ours, also with kStaleEpoch
-  nearlyFull @11 :Bool;    # this store is, or (a primary says) that of another member: buffer nothing for this pool
+  nearlyFull @11 :Bool;    # this store or, from a primary, a member's store is nearly full: do not buffer writes to
+                           # this pool
 }
 
 struct RecentRead {
@@ -175,7 +176,7 @@ struct RecentRead {
 
 struct Awaited {
   osd @0 :UInt32;
-  forMs @1 :UInt64;        # since it was asked what it has not answered, or, if it was given up, since then
+  forMs @1 :UInt64;        # time since the unanswered request was sent or, if it was given up, since then
 }
 
 struct ReadReply {
@@ -195,11 +196,11 @@ struct StatReply {
   exists @0 :Bool;
   version @1 :UInt64;
   blocks @2 :UInt32;       # 4 KiB blocks stored
-  own @3 :UInt32;          # of them, that no other chunk shares: what its removal would give back
+  own @3 :UInt32;          # blocks that no other chunk shares, and that removing this chunk would free
 }
 
 struct DamagedReply {
-  # Bytes of chunks of which no member has a good copy, nor enough of the shards that they could be made from.
+  # Ranges of chunks with no good copy on any member, or with too few good shards to rebuild them.
   chunks @0 :List(Chunk);  # ascending
   more @1 :Bool;
   struct Chunk { chunk @0 :UInt64; pool @1 :UInt32; pg @2 :UInt32; ranges @3 :List(ExtentsReply.Range); }
@@ -214,7 +215,7 @@ struct StagedReply {
     shards @3 :UInt32;     # bit i: it concerns shard i
     slot @4 :UInt32;       # where it lies in the staged chunk, in blocks
     zero @5 :Bool;         # the rows become holes
-    source @6 :UInt64;     # the rows become those of this chunk; 0: of the slot
+    source @6 :UInt64;     # the chunk from which the rows are cloned; 0: from the slot
     fill @7 :Bool;         # no slot: the rows were holes, and are written
     unread @8 :Bool;       # the slot's first block is damaged: only `slot` is known
   }
@@ -228,7 +229,7 @@ struct ListReply {
 
 struct ChangesReply {
   struct Change { chunk @0 :UInt64; version @1 :UInt64; removed @2 :Bool; blocks @3 :UInt32; shares @4 :Bool; }
-  committed @0 :UInt64;    # the largest that it was told (Replicate.committed)
+  committed @0 :UInt64;    # the largest Replicate.committed that this member has received
   last @1 :UInt64;         # the largest number of any mutation here
   trimmed @2 :UInt64;      # removals up to this number may be missing from `changes`
   changes @3 :List(Change);
@@ -240,12 +241,12 @@ struct PlacesReply {
   struct Run { first @0 :UInt32; count @1 :UInt32; place @2 :UInt64; }
   runs @0 :List(Run);      # ascending
   version @1 :UInt64;      # of the chunk
-  shares @2 :Bool;         # some of the places have another name, not counting the staged chunk
+  shares @2 :Bool;         # some places have another reference, not counting the staged chunk
 }
 
 struct DigestReply {
   exists @0 :Bool;
   version @1 :UInt64;
   hashes @2 :Data;         # 16 bytes for each block: the start of its SHA-256; zeros for a hole, ones for a damaged block
-  end @3 :UInt32;          # behind its last stored block
+  end @3 :UInt32;          # the end of its last stored block
 }

@@ -17,7 +17,7 @@ struct RpcHeader {
   kind @1 :Kind;
   status @2 :UInt16;        # responses: Errc, 0 = ok
   deadlineMs @3 :UInt32;    # requests: the sender stops waiting after so long; 0 = no limit
-  detail @4 :Text;          # responses with an error: the sentence for people
+  detail @4 :Text;          # error responses: the human-readable message
   body @5 :AnyPointer;      # Hello | MdsRequest | MdsReply | MdsPush | OsdRequest | OsdReply
 }
 
@@ -30,7 +30,7 @@ struct Hello {
   }
   protocol @0 :UInt16;
   role @1 :Role;
-  cluster @2 :Types.Uuid;   # zero: the sender does not know it yet and takes the answer's
+  cluster @2 :Types.Uuid;   # zero: the sender does not know it yet and adopts the one in the reply
   peer @3 :UInt64;          # session id (client) or OSD id; 0 = none. A new connection of the same role and
                             # peer supersedes older ones: they are closed and drained before the answer.
   answer :group {           # filled in by the accepting side
@@ -38,8 +38,8 @@ struct Hello {
     role @5 :Role;
     id @6 :UInt64;          # OSD id or MDS id
   }
-  # The proof of the cluster's key, see PROTOCOL.md. Absent where an end has none.
-  random @7 :Data;          # 32 bytes of the end that sends them
+  # The proof of the cluster key, see PROTOCOL.md. Absent if the sender has no key.
+  random @7 :Data;          # the sender's nonce, 32 bytes
   proof @8 :Data;           # 32 bytes for each key that the end has
   reached @9 :Text;         # of the client: the address of the server, HOST:PORT with a numeric host
   keyFile @10 :Text;        # of the server: where a client on the same machine finds the key

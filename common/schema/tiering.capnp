@@ -58,7 +58,7 @@ struct TierRequest {
     paths @2 :Bool;
   }
   struct Listing {
-    ino @0 :UInt64;             # a file is its own only entry
+    ino @0 :UInt64;             # for a file, the listing holds only that file
     cookie @1 :UInt64;
     knownVersion @2 :UInt64;    # if the directory still has this version, the answer has no entries
   }
@@ -87,7 +87,7 @@ struct TierSet {
 }
 
 struct TierReport {
-  # What one cairn-tierd says of itself. Counters begin with its start.
+  # The status of one cairn-tierd. Counters run from its start.
   struct Pool { id @0 :UInt32; dueFiles @1 :UInt64; dueBytes @2 :UInt64; movedFiles @3 :UInt64; movedBytes @4 :UInt64; }
   id @0 :UInt64;
   host @1 :Text;
@@ -98,7 +98,7 @@ struct TierReport {
   scanMs @6 :UInt64;            # of the last pass that listed every directory, as is `files`
   files @7 :UInt64;
   lostCopies @8 :UInt64;
-  linkedFiles @9 :UInt64;       # stay because their names disagree
+  linkedFiles @9 :UInt64;       # files not moved because the policies of their hard links disagree
   problems @10 :List(Text);
 }
 
@@ -112,7 +112,7 @@ struct TierEntry {
   atimeNs @5 :Int64;
   mtimeNs @6 :Int64;
   ctimeNs @7 :Int64;
-  density @8 :Float32 = 1;      # the part of its chunks that is no hole
+  density @8 :Float32 = 1;      # the fraction of its chunks' space that holds data
   chunkCount @9 :UInt32;
   chunks @10 :List(Types.ChunkRef);  # those with an index below 16
   policy @11 :TierPolicy;       # null: it has none of its own

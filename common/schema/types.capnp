@@ -10,7 +10,7 @@ struct Uuid {
 }
 
 struct Attr {
-  # What stat(2) shows, and what a client needs to reach the data.
+  # The attributes for stat(2), and the fields that a client needs to reach the data.
   ino @0 :UInt64;
   generation @1 :UInt32;      # differs for every inode that ever had this number; numbers are not reused
   mode @2 :UInt32;            # type and permission bits, as st_mode
@@ -23,18 +23,18 @@ struct Attr {
   mtimeNs @9 :Int64;
   ctimeNs @10 :Int64;
   btimeNs @11 :Int64;
-  pool @12 :UInt32;           # where new chunks go (files), what new files inherit (directories)
+  pool @12 :UInt32;           # files: the pool for new chunks; directories: the pool that new files inherit
   chunkCount @13 :UInt32;     # chunks that exist
-  tailUnclean @14 :Bool;      # the file shrank: bytes from `size` to the end of that chunk may still hold old data.
-                              # Whoever extends the file zeroes them first, then sends tailCleaned.
+  tailUnclean @14 :Bool;      # the file shrank: bytes from `size` to the end of that chunk may still hold old data. A
+                              # client zeroes them before it extends the file, then sends tailCleaned.
   parent @15 :UInt64;         # directories only: the directory that holds it
-  changeVersion @16 :UInt64;  # grows with every change of the inode but of its atime (i_version)
-  dataVersion @17 :UInt64;    # grows with every change of its data that the MDS was told of
-  lease @18 :Lease;           # what the receiver holds on this inode from now on
+  changeVersion @16 :UInt64;  # grows with every change of the inode except its atime (i_version)
+  dataVersion @17 :UInt64;    # grows with every data change that is reported to the MDS
+  lease @18 :Lease;           # the lease on this inode that the reply grants (LEASES.md)
   bare @19 :Bool;             # it has no extended attributes, and no access control list
-  sparse @20 :Bool;           # a file that may have holes inside its chunks, or space reserved behind its end
-  blocks @21 :UInt64;         # of 4 KiB that are stored of a sparse file, plus one. 0: not counted since it changed last;
-                              # its writer counts them when it is closed (CommitWrite.blocks)
+  sparse @20 :Bool;           # the file may have holes inside its chunks, or space reserved past its end
+  blocks @21 :UInt64;         # sparse files: the number of stored 4 KiB blocks, plus one. 0: not counted since the last
+                              # change; the writer counts them at close (CommitWrite.blocks).
   view @22 :Bool;             # directories: they have the extended attribute user.cairn.kind, and are shown by an engine of the client
   watched @23 :Bool;          # each open for reading is reported to the audit trail first (AuditChange.read)
 }
@@ -50,8 +50,8 @@ struct ChunkRef {
   chunk @1 :UInt64;
   pool @2 :UInt32;
   written @3 :Bool;           # data was stored in it, so OSDs have it (CommitWrite.written)
-  frozen @4 :Bool;            # a snapshot holds it: it is never changed, but replaced by a spare (CommitWrite.replaced). True
-                              # as long as the receiver's write lease stands.
+  frozen @4 :Bool;            # a snapshot holds the chunk, so a writer replaces it with a spare (CommitWrite.replaced)
+                              # instead of changing it. Valid while the receiver holds its write lease.
   spare @5 :UInt64;           # allocChunks with `own`: an empty chunk, in the same placement group if that takes writes
 }
 
@@ -79,21 +79,22 @@ struct OsdInfo {
   bytesUsed @9 :UInt64;
   bytesTotal @10 :UInt64;
   pid @11 :UInt32;
-  incarnation @12 :UInt64;    # a number of this run of the daemon
+  incarnation @12 :UInt64;    # identifies this run of the daemon
   autoOut @13 :Bool;          # out because it was down for too long: in again as soon as it is up
-  bytesReserved @15 :UInt64;  # of bytesTotal: new data may not take it
+  bytesReserved @15 :UInt64;  # the part of bytesTotal that new data may not use
   fixedWeight @14 :Bool;      # an administrator set the weight; otherwise it follows the size
 }
 
 struct PgInfo {
   epoch @0 :UInt64;           # of the last change of these lists; every data request carries it
   osds @1 :List(UInt32);      # ordered: the first is the primary. All of them hold every acknowledged write.
-  joining @2 :List(UInt32);   # OSDs that are up and belong here, but lack something: the primary sends them every new
-                              # mutation too, makes them equal, and reports them (GroupReport); then they move to `osds`
+  joining @2 :List(UInt32);   # OSDs that are up and belong here, but lack data. The primary sends them every new
+                              # mutation, brings them up to date and reports them (groupReport); then they move to
+                              # `osds`.
   shards @3 :List(UInt8);     # of an erasure-coded pool: which shard each of `osds`, then each of `joining` holds. Two may hold
                               # one shard, while it moves.
-  complete @4 :List(UInt32);  # who is not in `osds` now, joining or not, and may come back as it is (mds/ops/groups.h),
-                              # unless the primary reports it as failed
+  complete @4 :List(UInt32);  # OSDs outside `osds`, joining or not, that may return without recovery
+                              # (mds/ops/groups.h), unless the primary reports them as failed
 }
 
 struct PoolInfo {
@@ -107,13 +108,13 @@ struct PoolInfo {
   pgs @7 :List(PgInfo);       # by PgIndex
   stripeUnit @8 :UInt32;
   anyClass @9 :Bool;          # do not restrict to deviceClass
-  minSize @10 :UInt16;        # with fewer in sync a group takes no mutations, and acknowledges none that it has begun
+  minSize @10 :UInt16;        # with fewer members in sync, a group accepts no mutations and acknowledges none in flight
   emptied @11 :List(Emptied); # groups whose data was given up for lost (OsdRemove.loseData), by PgIndex
 
   struct Emptied {
     pg @0 :UInt32;
-    epoch @1 :UInt64;         # in which the group began anew. What a store holds of it with smaller numbers (epoch << 32)
-                              # is none of its data.
+    epoch @1 :UInt64;         # the epoch in which the group restarted empty. Stored data with numbers below epoch << 32
+                              # does not belong to the group.
   }
 }
 
@@ -124,7 +125,7 @@ struct ClusterMap {
   pools @3 :List(PoolInfo);
   fence @4 :Fence;
   rebalancePaused @5 :Bool;   # data moves only where copies or shards are missing
-  poolsEnd @6 :UInt32;        # above the ids of all pools that there ever were: one below that is not in `pools` was removed
+  poolsEnd @6 :UInt32;        # above every pool id ever used: a lower id that is not in `pools` was removed
 }
 
 struct Fence {
