@@ -1,5 +1,5 @@
-// What a simulated world may do to its hosts: latencies, and faults that are off by default. Plain
-// values, changed by the harness between events; they hold from the next operation on.
+// Latencies and faults of simulated hosts. Faults are off by default. The harness changes these
+// plain values between events, and they apply from the next operation on.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ namespace cairn::sim {
 
 // How a node ends.
 enum class Crash : uint8_t {
-  kProcess,  // SIGKILL: what was written stays, as in a page cache; the host answers for its ports
+  kProcess,  // SIGKILL: written data stays, as in a page cache; the host answers for its ports
   kPower,    // the whole machine: unsynced data is lost in part, peers hear nothing
 };
 
@@ -23,7 +23,7 @@ struct LinkOptions {
   Duration jitter = 20us;  // uniform on top, for every segment; order is kept
   uint64_t bytesPerSec = 1'200'000'000;
   Duration clog{};  // more latency, while set
-  // After so long without getting through, the sender's connection breaks, as TCP's does after its
+  // If traffic is blocked for this long, the sender's connection breaks, as TCP's does after its
   // last retransmission. Zero: never.
   Duration resetAfter{};
 };
@@ -46,7 +46,7 @@ struct DiskFaults {
   double lostWrite = 0;    // reported done, never stored
   double misdirected = 0;  // stored at another block of the same file
   double unreadable = 0;   // a stored block gives kIo until it is written again
-  // All of that happens to this file alone, and not before that byte of it. Empty: everywhere.
+  // Limits the faults above to this file, from byte `from` on. Empty: all files.
   std::string file = {};
   uint64_t from = 0;
   double tornBlock = 0.25;  // on power loss: an unsynced block mixes old and new 512-byte sectors
@@ -59,12 +59,12 @@ struct DiskFaults {
     uint64_t bytes = 0;
     bool reads = true;
     bool writes = true;
-    bool untilWritten = false;  // the disk has another sector for it then
+    bool untilWritten = false;  // a write heals it, like a remapped sector
   };
-  std::vector<BadRange> bad = {};  // kIo on every touch
+  std::vector<BadRange> bad = {};  // kIo on every access
 };
 
-// Of the file system that LevelDB sees.
+// Faults of the file system that LevelDB sees.
 struct KvFaults {
   double syncError = 0;
   double appendError = 0;

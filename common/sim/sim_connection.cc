@@ -9,7 +9,7 @@
 namespace cairn::sim {
 
 namespace {
-// A connection that was held up goes on with the sender's next retransmission.
+// A stalled connection resumes with the sender's next retransmission.
 constexpr Duration kRetransmit = 200ms;
 }  // namespace
 
@@ -160,7 +160,7 @@ Task<Result<size_t>> SimStream::read(std::span<const iovec> parts) {
   for (const iovec& v : parts) room += v.iov_len;
   CAIRN_ASSERT(room != 0, "a read has somewhere to put its bytes");
   size_t want = std::min(room, p.unreadBytes);
-  // What recv(2) returns ends anywhere: make callers cope.
+  // recv(2) may return any number of bytes, so test callers with short reads.
   Random& random = c_->world.random();
   if (random.below(4) == 0) want = 1 + random.below(want);
   size_t left = want;

@@ -30,7 +30,7 @@ struct Pipe {
   std::deque<Segment> inFlight;
   size_t inFlightBytes = 0;
   TimePoint lastDelivery;
-  uint64_t generation = 0;  // deliveries that were scheduled for another one do nothing
+  uint64_t generation = 0;  // deliveries scheduled in another generation are ignored
   bool stalled = false;     // nothing gets through; the segments wait
   // At the receiver: arrived and not read.
   std::deque<std::vector<uint8_t>> unread;
@@ -62,13 +62,13 @@ struct Connection : std::enable_shared_from_this<Connection> {
 
   [[nodiscard]] const std::string& hostOf(int i) const;
   void send(int from, Segment segment);
-  // The side's own operations fail; nothing is told to the peer.
+  // Fails the side's own operations without notifying the peer.
   void breakSide(int i, Error error);
-  // In place of everything in flight from this side.
+  // Replaces everything in flight from this side with a reset.
   void sendReset(int from);
-  // Local shutdown: what was written still arrives, then the end of the stream.
+  // Local shutdown: written data still arrives, followed by the end of the stream.
   void close(int i);
-  // Whether the way to the other side is open now.
+  // True if traffic can reach the other side.
   [[nodiscard]] bool passable(int from) const;
   void unstall(int from);
 

@@ -35,7 +35,7 @@ class SimFile final : public File {
  private:
   [[nodiscard]] Result<void> check(const char* what, uint64_t offset, uint64_t bytes) const;
   [[nodiscard]] bool bad(uint64_t offset, uint64_t bytes, bool write) const;
-  // Whether something of this probability goes wrong with what is at `offset`.
+  // Decides whether a fault of this probability hits the access at `offset`.
   [[nodiscard]] bool fails(double probability, uint64_t offset) {
     const DiskFaults& f = store_.faults;
     const bool here = f.file.empty() || (f.file == stored_->path() && offset >= f.from);
@@ -103,7 +103,7 @@ Task<Result<void>> SimFile::write(std::vector<Buffer> parts, uint64_t offset, bo
   if (node_.alive()) store_.inFlight.push_back({&node_, stored_, offset, &parts});
   const auto* mine = &parts;
   Result<void> done = co_await node_.delay(store_.transit(latency, bytes));
-  // A crash decides at once what becomes of the writes in flight, and takes them off.
+  // A crash resolves the writes in flight at once and removes them from the list.
   std::erase_if(store_.inFlight, [mine](const WriteInFlight& w) { return w.parts == mine; });
   CO_TRY(std::move(done));
   world_.trace(TraceKind::kDisk, offset, bytes);
@@ -190,7 +190,7 @@ Task<Result<void>> SimDisk::remove(std::string path) {
   SimMachine& machine = node_.machine();
   CO_TRY(co_await node_.delay(machine.disk.transit(machine.disk.options.writeLatency, 0)));
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();
-  // Databases lie in the same tree as far as anyone can tell.
+  // To callers, databases appear to be in the same directory tree.
   if (machine.disk.directories.contains(path) && machine.kv.anyBelow(path))
     co_return fail(Errc::kNotEmpty, path + " is not empty");
   co_return machine.disk.remove(path);

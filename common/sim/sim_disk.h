@@ -1,11 +1,11 @@
-// Simulated disks: the files of a host (SimDiskStore) and one process's way to them (SimDisk), with
-// the contract of common/disk/disk.h.
+// Simulated disks: the files of a host (SimDiskStore) and one process's access to them (SimDisk),
+// with the contract of common/disk/disk.h.
 //
-// Every block remembers what is durable and the versions written since. A write completes after the
+// Every block keeps its durable version and the versions written since. A write completes after the
 // disk's latency, and is readable then; operations in flight complete in any order. On power loss
-// each unsynced block is found as it was durable or as any of its later versions, and may mix two
-// of them by 512-byte sectors; writes in flight count too, each block by chance. When only the
-// process dies, its writes in flight are stored whole, in part or not at all.
+// each unsynced block gets its durable version or any later one, and may mix two of them by
+// 512-byte sectors. Random blocks of writes in flight count as versions too. When only the process
+// dies, its writes in flight are stored whole, in part or not at all.
 #pragma once
 
 #include <array>
@@ -42,7 +42,7 @@ class StoredFile {
   // Offsets and lengths are multiples of kBlockSize and inside the file.
   void read(uint64_t offset, MutBytes into) const;
   void write(uint64_t offset, Bytes bytes, bool durable);
-  // A mark for syncTo(): what has been written so far.
+  // A mark for syncTo() that covers all writes so far.
   [[nodiscard]] uint64_t version() const { return version_; }
   void syncTo(uint64_t version);
   void losePower(Random& random, uint64_t tornPer1024);
@@ -50,7 +50,7 @@ class StoredFile {
   [[nodiscard]] bool written(uint64_t offset) const {
     return blocks_.contains(offset / kBlockSize);
   }
-  // In every version of the block.
+  // Flips the bit in every version of the block.
   void flipBit(uint64_t byteOffset, unsigned bit);
   [[nodiscard]] size_t unsyncedBlocks() const { return dirty_.size(); }
 
@@ -93,7 +93,7 @@ class SimDiskStore {
 
   // ---- For the harness ----
   [[nodiscard]] std::vector<std::string> list() const;
-  // Null when there is no such file. What a read would return now: `file->read()`.
+  // Null if there is no such file. `file->read()` returns its current contents.
   [[nodiscard]] std::shared_ptr<StoredFile> find(const std::string& path) const;
 
   // ---- For the simulation ----
@@ -105,7 +105,8 @@ class SimDiskStore {
   // How long an operation of `bytes` takes now.
   Duration transit(Duration base, size_t bytes);
   std::list<WriteInFlight> inFlight;
-  // The process died: its locks go, and its writes in flight end somehow.
+  // The process died: releases its locks, and stores its writes in flight fully, partly or not at
+  // all.
   void abandon(SimNode& node);
   void losePower();
 
@@ -122,7 +123,7 @@ class SimDisk final : public Disk {
   Task<Result<std::unique_ptr<File>>> open(std::string path, OpenOptions options) override;
   Task<Result<bool>> makeDirectory(std::string path) override;
   Task<Result<void>> remove(std::string path) override;
-  // Of what databases may take: files have their space from the start.
+  // The space left for databases; Disk files are preallocated.
   Task<Result<uint64_t>> freeBytes(std::string path) override;
 
  private:

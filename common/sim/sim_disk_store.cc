@@ -10,8 +10,8 @@ namespace cairn::sim {
 namespace {
 
 constexpr size_t kSector = 512;
-// Versions of one unsynced block that are kept; the middle ones of more are forgotten, which only
-// narrows what a power loss may leave.
+// The most versions kept of one unsynced block. Beyond that the middle ones are dropped, which only
+// reduces the possible outcomes of a power loss.
 constexpr size_t kMaxVersions = 4;
 
 const BlockBytes& bytesOf(const BlockRef& ref) {

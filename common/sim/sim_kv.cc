@@ -53,7 +53,7 @@ class SimKv final : public Kv {
     makeRoom(batch.sizeBytes());
     const bool waiting = node_.kvEnv().hasBackground();
     auto written = inner_->write(batch, durable);
-    // The write that changed the memtable is the first in the new one.
+    // The write that switched memtables is the first in the new one.
     if (!waiting) writtenBytes_ = batch.sizeBytes();
     if (!node_.alive()) return fail(node_.killedError());
     later();
@@ -75,8 +75,8 @@ class SimKv final : public Kv {
   }
 
  private:
-  // A write waits for background work when the memtable is full and the one before it is not yet
-  // written: it must be, while there is still room.
+  // A write would wait for background work if the memtable is full and the previous one is not
+  // flushed yet. So run that work while the memtable still has room.
   void makeRoom(size_t batchBytes) {
     SimKvEnv& env = node_.kvEnv();
     if (!env.hasBackground()) {
@@ -100,7 +100,7 @@ class SimKv final : public Kv {
   SimNode& node_;
   std::unique_ptr<Kv> inner_;
   const size_t writeBufferBytes_;
-  size_t writtenBytes_ = 0;  // since background work is waiting
+  size_t writtenBytes_ = 0;  // since background work became pending
 };
 
 }  // namespace

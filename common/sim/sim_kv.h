@@ -1,6 +1,6 @@
-// The key-value store of a simulated process: the real one (LevelKv) on its SimKvEnv. It ends every
-// operation of a killed process with kCanceled, and runs LevelDB's background work in events of its
-// own, some time after it was asked for, so that crashes find it undone.
+// The key-value store of a simulated process: the real one (LevelKv) on its SimKvEnv. Every
+// operation of a killed process fails with kCanceled. LevelDB's background work runs in separate,
+// delayed events, so that a crash can come before it.
 #pragma once
 
 #include <memory>

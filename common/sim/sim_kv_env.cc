@@ -219,7 +219,7 @@ void SimKvEnv::planBackground(Duration delay) {
   if (background_.empty() || planned_ || frozen_) return;
   planned_ = true;
   SimWorld& world = node_.world();
-  // The node outlives its databases, and work that is gone by then was run when they were closed.
+  // The node outlives its databases. If they are closed before this event, closing runs their work.
   world.schedule(world.jittered(Duration::zero(), delay), [this] {
     node_.reactor().call([this] {
       planned_ = false;

@@ -1,19 +1,19 @@
-// A file system in memory that tracks what is durable (SimVolume, one a host) and LevelDB's way to
-// it (SimKvEnv, one a process).
+// An in-memory file system that tracks durability (SimVolume, one per host) and LevelDB's interface
+// to it (SimKvEnv, one per process).
 //
 // The model is a journaling file system in its usual mode (ext4, XFS):
-//   - appended bytes are durable after a sync of the file; on power loss an unsynced tail is cut at
-//     a random point, or (sometimes) its lost part is there as zeros;
-//   - creations, renames and removals become durable in their order: power loss keeps a prefix of
-//     them. A sync of a file makes durable those up to its own last one, a sync of a MANIFEST all
-//     of them, because LevelDB's real environment syncs the directory with it;
-//   - a process that is killed loses nothing that it wrote. (The real environment buffers 64 KiB in
-//     the process, but LevelDB hands every log record on at once, and syncs other files before they
+//   - Appended bytes are durable after a sync of the file. On power loss an unsynced tail is cut at
+//     a random point; sometimes the lost part remains as zeros.
+//   - Creations, renames and removals become durable in order: power loss keeps a prefix of them.
+//     Syncing a file makes them durable up to the last one for that file. Syncing a MANIFEST makes
+//     all of them durable, because LevelDB's real environment also syncs the directory then.
+//   - A killed process loses nothing that it wrote. (The real environment buffers 64 KiB in the
+//     process, but LevelDB flushes every log record at once, and syncs other files before they
 //     matter.)
 //
-// LevelDB's background work runs on the caller's thread, when runBackground() is called: nothing of
-// a database runs by itself, and the simulation stays deterministic. The price: a call that would
-// wait for background work must not be made before runBackground() (SimKv sees to that).
+// LevelDB's background work runs only in runBackground(), on the caller's thread, which keeps the
+// simulation deterministic. So runBackground() must precede any call that would wait for background
+// work; SimKv ensures that.
 //
 // Limits: one volume is one directory tree with one journal; there are no hard links; LevelDB's own
 // info log is not kept; time does not pass inside a call.
@@ -50,10 +50,10 @@ class SimVolume {
 
   // ---- For the harness ----
   [[nodiscard]] std::vector<std::string> list() const;
-  // Null when there is no such file. Its bytes may be changed: that is damage.
+  // Null if there is no such file. A test can change its bytes to simulate damage.
   [[nodiscard]] std::shared_ptr<KvInode> find(const std::string& path) const;
   [[nodiscard]] bool anyBelow(const std::string& directory) const;
-  // Of all files that have a name.
+  // The total size of all files that have a name.
   [[nodiscard]] uint64_t usedBytes() const;
   void losePower();
 
@@ -64,7 +64,7 @@ class SimVolume {
     uint64_t number;
     std::string path;
     std::shared_ptr<KvInode> inode;  // null: removed
-    std::string renamedFrom;         // this name goes in the same step
+    std::string renamedFrom;         // this name is removed in the same step
   };
   using Names = std::map<std::string, std::shared_ptr<KvInode>>;
   static void apply(Names& names, const NameOp& op);
@@ -87,7 +87,7 @@ class SimKvEnv final : public leveldb::Env {
   SimKvEnv(SimNode& node, SimVolume& volume) : node_(node), volume_(volume) {}
   ~SimKvEnv() override;
 
-  // From now on nothing is changed any more; every attempt fails. Releases the locks.
+  // Makes every later change fail, and releases the locks.
   void freeze();
   [[nodiscard]] bool frozen() const { return frozen_; }
   // Calls `f` before the `n`-th change from now on takes effect. Once.
@@ -95,9 +95,9 @@ class SimKvEnv final : public leveldb::Env {
   [[nodiscard]] uint64_t mutations() const { return mutations_; }
 
   [[nodiscard]] bool hasBackground() const { return !background_.empty(); }
-  // Has it run within `delay`, in an event of the node.
+  // Schedules the background work as an event of the node, within `delay`.
   void planBackground(Duration delay);
-  // Runs what LevelDB has scheduled, and what that schedules.
+  // Runs LevelDB's scheduled work, including any that is scheduled meanwhile.
   void runBackground();
 
   leveldb::Status NewSequentialFile(const std::string& path,
@@ -124,7 +124,7 @@ class SimKvEnv final : public leveldb::Env {
 
  private:
   friend class SimKvFile;
-  // Stands before every change: what stops it, if anything.
+  // Called before every change. Returns the error that prevents it, if any.
   leveldb::Status mutate(const std::string& path);
 
   SimNode& node_;

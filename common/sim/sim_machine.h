@@ -1,4 +1,4 @@
-// One simulated host: what survives its processes, and the ports they share.
+// One simulated host: the state that outlives its processes, and the ports they share.
 #pragma once
 
 #include <map>

@@ -124,8 +124,8 @@ void SimFabric::nodeDied(SimNode& node, Crash how) {
       if (how == Crash::kPower) {
         c.pipe[i].dropInFlight();
       } else if (!broken) {
-        // The kernel closes its sockets: with a reset if something was unread, else with the end of
-        // the stream after what it had taken. Either may be.
+        // The kernel closes a dead process's sockets: with a reset if data was unread, otherwise
+        // with end of stream after the data already sent. Pick one at random.
         if (world_.random().below(2) == 0)
           c.sendReset(i);
         else

@@ -1,10 +1,9 @@
-// The network of a simulated world: byte streams between its processes that behave as TCP does
-// where it matters. Bytes arrive in order, after the link's latency, in pieces cut at random; a
-// connection holds a bounded number of them, so a reader that stops stops the writer. A cut link
-// loses nothing and says nothing: traffic waits (TCP would retransmit) until the link heals or,
-// with LinkOptions::resetAfter, until the sender gives up. So a half-open connection shows only by
-// a reset or by the caller's own timeout. A host that lost power is silent; once it is up again it
-// answers traffic of old connections with a reset.
+// The simulated network: TCP-like byte streams between processes. Bytes arrive in order, after the
+// link's latency, in pieces of random size. Buffers are bounded, so a stalled reader blocks the
+// writer. A cut link loses no data and reports no error: traffic waits (TCP would retransmit) until
+// the link heals or, with LinkOptions::resetAfter, until the sender gives up. So only a reset or
+// the caller's own timeout reveals a half-open connection. A host that lost power is silent; once
+// it is up again, it answers traffic of old connections with a reset.
 #pragma once
 
 #include <deque>
@@ -26,7 +25,7 @@ class SimWorld;
 struct SimMachine;
 struct Connection;
 
-// All links and connections of a world, and the harness's hold on them.
+// All links and connections of a world, and the harness's controls for them.
 class SimFabric {
  public:
   explicit SimFabric(SimWorld& world);
@@ -81,7 +80,7 @@ class SimListener final : public Listener {
   void close() override;
   [[nodiscard]] uint16_t port() const override { return at_.port; }
 
-  // A connection that was made; false when the backlog is full.
+  // False if the backlog has no room for another connection.
   [[nodiscard]] bool hasRoom() const { return backlog_.size() < kBacklog; }
   void push(std::unique_ptr<Stream> stream);
   [[nodiscard]] SimNode& node() { return node_; }

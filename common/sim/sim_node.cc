@@ -33,7 +33,7 @@ void SimOp::await_suspend(std::coroutine_handle<> h) {
 }
 
 namespace {
-// Buffers of a simulated process are few: what it keeps for reuse need not be much.
+// A simulated process uses few buffers, so a small pool is enough.
 constexpr size_t kPoolBytes = 4u << 20;
 }  // namespace
 

@@ -1,6 +1,6 @@
-// One simulated process: everything a daemon gets from main(), on one simulated host. Made by
-// SimWorld::addNode, which keeps it until the world ends, also after it was killed: its coroutines
-// then still have to unwind. What is persistent belongs to the host (SimMachine).
+// One simulated process: everything a daemon gets from main(), on one simulated host. Created by
+// SimWorld::addNode. Even a killed node is kept until the world ends, because its coroutines still
+// have to unwind. Persistent state belongs to the host (SimMachine).
 //
 // A killed node has no more effect on anything outside it. Its operations in flight end with
 // kCanceled, and so does every later one, always posted, never inside the call: the daemon unwinds
@@ -40,7 +40,7 @@ struct NodeOptions {
   Duration wallOffset{};  // its wall clock against the world's
   int64_t driftPpm = 0;   // its monotonic clock against the world's
   Duration offloadLatency = 50us;
-  // LevelDB's background work runs up to so long after it was asked for. Zero: at once.
+  // The maximum delay of LevelDB's background work. Zero: it runs at once.
   Duration kvBackgroundDelay = 5ms;
   LogLevel logLevel = LogLevel::kInfo;
 };
@@ -98,7 +98,7 @@ class SimNode {
 
   // Starts `task` in this process. All have to end before the world does.
   void spawn(Task<void> task) { tasks_.spawn(std::move(task)); }
-  // The same; what it returns is found behind the pointer once it has ended.
+  // The same; the returned slot holds the task's result once it has ended.
   template <class T>
   std::shared_ptr<std::optional<T>> start(Task<T> task) {
     auto slot = std::make_shared<std::optional<T>>();

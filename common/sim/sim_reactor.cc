@@ -65,7 +65,8 @@ void SimReactor::resume() {
 void SimReactor::run() {
   if (paused_) return;
   fireTimers(clock_.now());
-  // What these post runs in another event, so that other nodes get their turn at this instant.
+  // Work posted by these items runs in another event, so that other nodes get a turn at this
+  // instant.
   size_t n = ready_.size();
   world_.trace(TraceKind::kRun, nodeId_, n);
   for (; n != 0 && !paused_; --n) {

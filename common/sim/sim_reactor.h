@@ -1,5 +1,5 @@
 // The reactor of one simulated process. All its code runs inside run(), which the world calls as an
-// event; while it is paused (SIGSTOP) nothing of it runs and everything waits in order.
+// event. While the process is paused (SIGSTOP), its work queues up in order.
 #pragma once
 
 #include <deque>
@@ -12,7 +12,7 @@ namespace cairn::sim {
 
 class SimWorld;
 
-// Simulated time as one process sees it: its wall clock may be off and its crystal may drift.
+// Simulated time as one process sees it, with an optional wall clock offset and drift.
 class SimClock final : public Clock {
  public:
   SimClock(const SimWorld& world, Duration wallOffset, int64_t driftPpm)

@@ -12,7 +12,7 @@ namespace cairn::sim {
 
 namespace {
 
-// More events than this without time moving on are a loop that does not wait.
+// More events than this at one instant indicate a loop that never waits.
 constexpr uint64_t kMaxEventsAtOneInstant = 5'000'000;
 // How long the nodes of a dying world get to unwind.
 constexpr Duration kUnwindLimit = std::chrono::hours(1);
@@ -29,7 +29,7 @@ SimWorld::SimWorld(uint64_t seed, WorldOptions options)
 }
 
 SimWorld::~SimWorld() {
-  // What the harness still had in mind refers to its own objects, which may be gone.
+  // Pending harness events refer to the harness's objects, which may be gone.
   std::erase_if(queue_, [](const Queued& q) { return q.harness; });
   std::make_heap(queue_.begin(), queue_.end());
   auto idle = [this] {
@@ -160,7 +160,7 @@ void SimWorld::runNext() {
   }
   now_ = next.at;
   next.f();
-  if (next.harness) noteTimers();  // it may have made objects that armed some
+  if (next.harness) noteTimers();  // the event may have armed timers
 }
 
 void SimWorld::run(Duration duration) {

@@ -45,7 +45,7 @@ enum class TraceKind : uint8_t {
 };
 
 struct WorldOptions {
-  size_t pipeBytes = 256u << 10;  // what a connection holds in one direction, unread bytes included
+  size_t pipeBytes = 256u << 10;  // a connection's capacity per direction, including unread bytes
   bool logToStderr = false;       // instead of logText()
 };
 
@@ -59,7 +59,7 @@ class SimWorld {
   [[nodiscard]] uint64_t seed() const { return seed_; }
   [[nodiscard]] TimePoint now() const { return now_; }
   [[nodiscard]] Duration elapsed() const { return now_ - kWorldStart; }
-  // The one source of chance of this world.
+  // The world's only source of randomness.
   [[nodiscard]] Random& random() { return random_; }
   [[nodiscard]] bool chance(double probability);
   // A point where a test may do something unusual: fires with this probability.
@@ -69,7 +69,7 @@ class SimWorld {
   // ---- Hosts and processes ----
   // The host of that name, made at first use, powered on.
   SimMachine& machine(const std::string& host);
-  // Null when nobody has named it yet.
+  // Null if the host does not exist yet.
   [[nodiscard]] SimMachine* findMachine(const std::string& host);
   // A new process on `host`, which is powered on if it was off.
   SimNode& addNode(const std::string& host, NodeOptions options = {});
@@ -83,7 +83,7 @@ class SimWorld {
   // Crashes in the middle of the database's work: before its `mutations`-th change of a file from
   // now on takes effect. Once.
   void crashDuringKv(SimNode& node, uint64_t mutations, Crash how);
-  void pause(SimNode& node);  // SIGSTOP: the kernel goes on for it
+  void pause(SimNode& node);  // SIGSTOP: its kernel-side work continues
   void resume(SimNode& node);
   [[nodiscard]] SimFabric& network() { return *fabric_; }
 
@@ -99,7 +99,7 @@ class SimWorld {
   bool await(SimNode& node, Task<void> task, Duration limit = std::chrono::minutes(10));
   // Runs until every task that was spawned on the node has ended.
   bool drain(SimNode& node, Duration limit = std::chrono::minutes(10));
-  // Calls `f` (a move of the harness: a fault, a kill) after `delay`. Dropped when the world ends.
+  // Calls `f` (a harness action: a fault, a kill) after `delay`. Dropped when the world ends.
   void after(Duration delay, std::function<void()> f);
 
   // ---- Trace and logs ----
@@ -107,7 +107,7 @@ class SimWorld {
   void trace(TraceKind kind, uint64_t a, uint64_t b = 0);
   [[nodiscard]] uint64_t traceHash() const { return traceHash_; }
   [[nodiscard]] uint64_t events() const { return nextEvent_; }
-  // What all nodes have logged.
+  // The log output of all nodes.
   [[nodiscard]] std::string logText() const;
 
   // ---- For the simulation ----
