@@ -90,7 +90,8 @@ void Pin::write(schema::TierPin::Builder out) const {
 
 Policy Policy::refinedBy(const Policy& own, WallNs now) const {
   Policy out = own.rule ? Policy{own.ino, own.rule, {}} : *this;
-  // Heat overrules no administrator, and means nothing once the rule has another first stage.
+  // A heat pin never overrides an administrator's pin, and is void if the rule's first stage
+  // changes.
   const bool overruled =
       own.pin.byHeat && (out.pin.pool || !out.rule || out.rule.stages.front().pool != own.pin.pool);
   if (own.pin.holdsAt(now) && !overruled) out.pin = own.pin;

@@ -30,7 +30,7 @@ uint64_t bytesAtMark(const OsdEntry& osd, unsigned percent);
 struct Stage {
   PoolId pool;
   Duration after{};          // the age from which a file belongs here
-  bool byMtime = false;      // reads do not make a file young
+  bool byMtime = false;      // reads do not reset a file's age
   uint64_t largerBytes = 0;  // only files above this size come here
   bool operator==(const Stage&) const = default;
 };
@@ -67,7 +67,7 @@ struct Pin {
   void write(schema::TierPin::Builder out) const;
 };
 
-// What is set on one inode, or what applies to it.
+// The rule and pin that are set on one inode, or that are in effect for it.
 struct Policy {
   InodeId ino;
   Rule rule;
@@ -75,15 +75,15 @@ struct Policy {
 
   bool operator==(const Policy&) const = default;
   explicit operator bool() const { return rule || pin.pool; }
-  // What applies to an inode with the policy `own` in a directory to which this one applies.
-  // A rule replaces the rule and the pin from above; a pin replaces only the pin.
+  // The effective policy of an inode with the policy `own`, in a directory with this effective
+  // policy. A rule replaces the inherited rule and pin; a pin replaces only the pin.
   [[nodiscard]] Policy refinedBy(const Policy& own, WallNs now) const;
 
   static Policy read(schema::TierPolicy::Reader in);
   void write(schema::TierPolicy::Builder out) const;
 };
 
-// What applies at the end of a path with these policies, the outermost first.
+// The effective policy at the end of a path with these policies, the outermost first.
 Policy effective(std::span<const Policy> path, WallNs now);
 
 }  // namespace tiering
