@@ -28,20 +28,20 @@ struct Slot {
   uint32_t version = kRingVersion;
   uint32_t reserved = 0;
   Uuid identity;
-  uint64_t salt = 0;          // drawn by format(): older logs in the same place do not count
-  uint64_t sequence = 0;      // the greater one of two valid slots counts
+  uint64_t salt = 0;          // random, from format(): invalidates older logs in the same place
+  uint64_t sequence = 0;      // the valid slot with the greater sequence is current
   uint64_t ringBlocks = 0;    // checked against the region given to open()
   uint64_t tailPosition = 0;  // of the oldest batch that may still be needed, or the head
   uint64_t tailBatchLsn = 0;  // first Lsn of the batch there
   uint64_t trimmedLsn = 0;    // records up to here are not needed
   uint64_t durableLsn = 0;    // records up to here were durable when the slot was written
   uint32_t reserved2 = 0;
-  uint32_t crc = 0;  // of all before it
+  uint32_t crc = 0;  // of all preceding fields
 };
 static_assert(sizeof(Slot) == 96);
 
-// Opens a batch. A position counts the blocks ever written to the ring: block `position %
-// ringBlocks`.
+// Starts a batch. A position counts the blocks ever written to the ring, and maps to ring block
+// `position % ringBlocks`.
 struct BatchHeader {
   uint64_t magic = kBatchMagic;
   uint32_t version = kRingVersion;
@@ -54,11 +54,11 @@ struct BatchHeader {
   uint32_t records = 0;
   uint32_t bodyBytes = 0;  // the records with their lengths, without the padding
   uint32_t bodyCrc = 0;    // of everything after the header, padding included
-  uint32_t headerCrc = 0;  // of all before it
+  uint32_t headerCrc = 0;  // of all preceding fields
 };
 static_assert(sizeof(BatchHeader) == 80);
 
-// What tells one log from every other.
+// Identifies a log uniquely.
 struct RingId {
   Uuid identity;
   uint64_t salt = 0;
@@ -87,13 +87,13 @@ Result<void> checkRegion(RingLog::Region region);
 
 // Fills in the CRC.
 void encodeSlot(Slot slot, MutBytes block);
-// Nothing unless magic and CRC are right; the caller judges version and identity.
+// nullopt unless magic and CRC are valid. The caller checks version and identity.
 std::optional<Slot> decodeSlot(Bytes block);
 
 // `batch` is the whole batch with its records in place after the header; fills in sizes that follow
 // from it and both CRCs.
 void sealBatch(BatchHeader header, MutBytes batch);
-// The header if magic, header CRC and id say that this log wrote it (somewhere, sometime).
+// Returns the header if its magic, CRC and id show that this log wrote it, at any position.
 std::optional<BatchHeader> decodeBatchHeader(Bytes block, const RingId& id);
 bool bodyIntact(const BatchHeader& header, Bytes batch);
 

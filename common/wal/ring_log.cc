@@ -87,8 +87,8 @@ class RingWriter final : public RingLog {
   Task<void> close() override {
     cancel();
     co_await scope_.join();
-    // Not needed for correctness: it makes the next open() short, and a head that rots afterwards
-    // is then told from a torn one.
+    // Not needed for correctness. It speeds up the next open(), and lets it distinguish later
+    // damage to the last batch from a torn write.
     auto lock = co_await slotLock_.lock();
     if (!failed_ && slotDirty_) (void)co_await writeSlot();
   }
@@ -152,7 +152,7 @@ class RingWriter final : public RingLog {
     env_.reactor.post(p->waiter);
   }
 
-  // What lies between the tail that a durable slot names and the head is never overwritten.
+  // Blocks between the durable slot's tail and the head are never overwritten.
   Task<Result<void>> waitForRoom(uint64_t blocks) {
     while (head_ + blocks > slotTailPosition_ + geometry_.ringBlocks) {
       if (tailPosition() > slotTailPosition_) {
@@ -257,7 +257,7 @@ class RingWriter final : public RingLog {
   Lsn trimmedLsn_;
   uint64_t slotSequence_;
   uint64_t slotTailPosition_;  // as the newest durable slot has it
-  bool slotDirty_;             // the slot says less than we know
+  bool slotDirty_;             // the slot on disk is out of date
   std::deque<Pending*> queue_;
   std::optional<Error> failed_;
   bool closed_ = false;
@@ -276,7 +276,7 @@ Task<Result<void>> RingLog::format(Env& env, File& file, Region region, Uuid ide
   slot.salt = env.random.next();
   slot.ringBlocks = geometry.ringBlocks;
   slot.tailBatchLsn = 1;
-  // Both copies, so that neither names an older log.
+  // Write both slots, so that neither refers to an older log.
   for (uint64_t i = 0; i < kSlots; ++i) {
     slot.sequence = i + 2;
     Buffer block = env.buffers.get(kBlockSize);
@@ -291,8 +291,8 @@ Task<Result<void>> RingLog::format(Env& env, File& file, Region region, Uuid ide
 
 Task<Result<std::unique_ptr<RingLog>>> RingLog::open(Env& env, File& file, Region region,
                                                      Uuid identity, Replay replay) {
-  // A process that was killed may have left a batch that the kernel has and the device has not.
-  // What is replayed below counts as durable, so it must be.
+  // A killed process may have left a batch in the kernel that has not reached the device. Replayed
+  // records count as durable, so sync first.
   CO_TRY(co_await file.sync());
   auto state = co_await readRing(env, file, region, identity, std::move(replay));
   CO_TRY(state);

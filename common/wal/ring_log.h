@@ -29,8 +29,8 @@ class RingLog {
  public:
   struct Region {
     uint64_t offset = 0;  // multiples of kBlockSize
-    // At least 1 MiB. Best written with zeros before (OpenOptions::zeroBytes): then no append
-    // changes extents of the host's file system. What it holds does not matter.
+    // At least 1 MiB. The initial contents do not matter, but zeroing the region first is best
+    // (OpenOptions::zeroBytes): then no append changes extents of the host's file system.
     uint64_t length = 0;
   };
   using Replay = std::function<Result<void>(Lsn, Bytes)>;
@@ -38,17 +38,17 @@ class RingLog {
   // Writes an empty log; durable when it completes. `identity` keeps records of another log in the
   // same place from being read.
   static Task<Result<void>> format(Env& env, File& file, Region region, Uuid identity);
-  // Replays, then the log is ready for append(). kCorrupt with the offset and the way out on
-  // damage; `replay`'s error ends it.
+  // Replays the log and makes it ready for append(). Damage gives kCorrupt, with the offset and the
+  // remedy. An error from `replay` aborts the open.
   static Task<Result<std::unique_ptr<RingLog>>> open(Env& env, File& file, Region region,
                                                      Uuid identity, Replay replay);
-  // close() was called.
+  // Requires: close() was called.
   virtual ~RingLog() = default;
 
-  // Queues the record (the parts in a row, at most a quarter of the region in all), gives its Lsn
-  // at once through `assigned` if that is not null, and completes when it is durable. Waits while
-  // the log is full: someone must trim. An I/O error fails this and every later append: the log's
-  // owner stops.
+  // Queues one record, the concatenation of `parts` (at most a quarter of the region), and
+  // completes when it is durable. Stores its Lsn in `assigned` at once, unless that is null. If the
+  // log is full, waits for a trim(). An I/O error fails this and every later append, and the log's
+  // owner must stop.
   virtual Task<Result<Lsn>> append(std::vector<Buffer> parts, Lsn* assigned = nullptr) = 0;
   // Records up to and including `lsn` are not needed any more. Becomes durable with the next batch
   // or checkpoint().
@@ -58,9 +58,10 @@ class RingLog {
   [[nodiscard]] virtual Lsn lastAppended() const = 0;  // 0 if none ever was
   [[nodiscard]] virtual uint64_t usedBytes() const = 0;
   [[nodiscard]] virtual uint64_t capacityBytes() const = 0;
-  // Nobody trims any more: what waits for room fails with kCanceled, and so do later appends.
+  // Call when no more trims will come. Appends that wait for room, and all later ones, fail with
+  // kCanceled.
   virtual void cancel() = 0;
-  // cancel(), and waits for what is queued.
+  // Calls cancel(), then waits for the queued records.
   virtual Task<void> close() = 0;
 };
 

@@ -12,7 +12,7 @@ namespace {
 
 constexpr uint64_t kWindowBlocks = kMiB / kBlockSize;
 
-// Reads the ring in large pieces; what it gave last stays valid until the next call.
+// Reads the ring in large pieces. The returned bytes stay valid until the next call.
 class Window {
  public:
   Window(Env& env, File& file, RingGeometry geometry)
@@ -34,9 +34,9 @@ class Window {
   }
 
  private:
-  // A sector that cannot be read is like one that holds something else. Most of the ring means
-  // nothing, and a drive may fail to read what was being written when the power went, until it is
-  // written again.
+  // An unreadable sector is treated like one with invalid contents. Most of the ring holds no live
+  // data, and a sector that was being written during a power loss may be unreadable until it is
+  // rewritten.
   Task<Result<void>> read(uint64_t at, uint64_t blocks, uint64_t offset) {
     auto done = co_await file_.read(buffer_.slice(at * kBlockSize, blocks * kBlockSize), offset);
     if (done || done.error().code != Errc::kIo) co_return done;
@@ -94,7 +94,7 @@ class Reader {
     std::optional<Slot> best;
     for (uint64_t i = 0; i < kSlots; ++i) {
       auto done = co_await file_.read(block, geometry_.slotOffset(i));
-      if (!done && done.error().code == Errc::kIo) continue;  // the other one may do
+      if (!done && done.error().code == Errc::kIo) continue;  // the other slot may be readable
       CO_TRY(done);
       auto slot = decodeSlot(block.bytes());
       if (slot && (!best || slot->sequence > best->sequence)) best = slot;
@@ -148,9 +148,9 @@ class Reader {
     co_return {};
   }
 
-  // A batch is written only after the one before it is durable. So at the head there may be what is
-  // left of a torn batch, but the header of a later one proves that the batch at the head was
-  // durable and is damaged (or that both newer checkpoints are, and the tail was overwritten).
+  // A batch is written only after the one before it is durable. So the head may hold the remains of
+  // a torn batch, but the header of a later batch proves that the one at the head was durable and
+  // is damaged (or that both newer checkpoints are damaged, and the tail was overwritten).
   Task<Result<void>> refuseLaterBatch() {
     for (uint64_t at = state_.head; at < state_.slotTailPosition + geometry_.ringBlocks; ++at) {
       auto block = co_await window_.get(at, 1);

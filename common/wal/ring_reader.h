@@ -16,10 +16,10 @@ struct BatchPlace {
   Lsn lastLsn = 0;
 };
 
-// Everything a writer needs to go on.
+// The state that a writer needs to continue the log.
 struct RingState {
   RingId id;
-  uint64_t slotSequence = 0;       // of the slot that counts
+  uint64_t slotSequence = 0;       // of the current slot
   uint64_t slotTailPosition = 0;   // nothing from here to the head may be overwritten
   std::deque<BatchPlace> batches;  // from the slot's tail to the head
   uint64_t head = 0;               // position of the next batch
@@ -27,8 +27,8 @@ struct RingState {
   Lsn trimmedLsn = 0;
 };
 
-// `replay` is called for each record after the latest durable trim, in order; its error ends the
-// reading. kCorrupt: damage before a valid batch, or fewer records than the log once promised.
+// `replay` is called for each record after the latest durable trim, in order; its error aborts the
+// read. kCorrupt: damage before a valid batch, or the log ends before the slot's durableLsn.
 // kWrongCluster: the region holds a log of another identity. kVersion: a newer format.
 Task<Result<RingState>> readRing(Env& env, File& file, RingLog::Region region, Uuid identity,
                                  RingLog::Replay replay);
