@@ -87,8 +87,8 @@ TlsSecret tlsSecretOf(const Secret& key) {
   return {hmac(key, "cairn tls name"), hmac(key, "cairn tls key")};
 }
 
-// This machine since it was started, and the network namespace of this process: the same address
-// means another place elsewhere.
+// Identifies this boot of the machine and the process's network namespace. On another machine or in
+// another namespace, the same address means a different endpoint.
 std::string thisMachine() {
   std::string boot;
   std::ifstream("/proc/sys/kernel/random/boot_id") >> boot;
@@ -115,7 +115,7 @@ Result<void> ClusterKeys::adopt(const std::string& file) {
 Result<void> ClusterKeys::read(const std::string& file, bool namedByServer) {
   if (!file.starts_with('/'))
     return fail(Errc::kInvalid, "\"" + file + "\": the path of a key file begins with \"/\"");
-  // A pipe must not hold us up, and a terminal must not become ours.
+  // Do not block on a pipe, and do not acquire a controlling terminal.
   const int fd = ::open(file.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
   if (fd < 0) return fail(errnoError(errno, file));
   struct stat st{};
@@ -149,7 +149,7 @@ void ClusterKeys::refresh() {
   if (file_.empty() || ::stat(file_.c_str(), &st) != 0) return;
   const Version now{st.st_ino, static_cast<uint64_t>(st.st_size),
                     st.st_ctim.tv_sec * 1'000'000'000 + st.st_ctim.tv_nsec};
-  // A file that cannot be read now changes nothing: it may be half written.
+  // If the file is unreadable, keep the old keys: it may be half written.
   if (now != version_) (void)read(std::string(file_), false);
 }
 

@@ -23,13 +23,13 @@ namespace cairn {
 inline constexpr size_t kSecretBytes = 32;
 using Secret = std::array<uint8_t, kSecretBytes>;
 
-// What the proofs of one connection cover.
+// The fields that the proofs of one connection cover.
 struct Handshake {
   Identity client, server;
   Secret clientRandom{}, serverRandom{};
   std::string reached;    // HOST:PORT of the server, as the client has reached it
   bool required = false;  // the server refuses peers that prove no key
-  // The client is on another machine, or may be, and has to come back with TLS.
+  // The client is or may be on another machine, and must reconnect with TLS.
   bool encrypt = false;
 };
 
@@ -39,7 +39,7 @@ class ClusterKeys {
     std::string file;                  // empty: the file that a server names is used
     bool required = true;              // with `file`: peers without a key are refused
     std::string machine;               // names this machine and its network namespace
-    std::function<uint64_t()> random;  // of the system: it must not be predictable
+    std::function<uint64_t()> random;  // must be unpredictable: the system's source
   };
   enum class Side : uint8_t { kClient, kServer };
   // Served connections, for `cairn status`.
@@ -65,24 +65,24 @@ class ClusterKeys {
     met_ = true;
     demanded_ |= required;
   }
-  // Whether a server that proves no key is a stranger in the place of one that did, which may come
-  // back.
+  // True if a server has proved the key before. A server without a proof has then taken the place
+  // of the right one, which may come back.
   [[nodiscard]] bool hasMet() const { return met_; }
   [[nodiscard]] const std::string& file() const { return file_; }
 
   [[nodiscard]] Secret random() const;
   // One proof for each key, one after the other.
   [[nodiscard]] std::vector<uint8_t> prove(Side side, const Handshake& handshake);
-  // If one of `proofs` was made with one of the keys: the secret for TLS with that key.
+  // If one of `proofs` matches one of the keys, returns that key's TLS secret.
   [[nodiscard]] std::optional<TlsSecret> accepts(Side side, const Handshake& handshake,
                                                  Bytes proofs);
-  // For TLS with each of the keys.
+  // The TLS secret of each key.
   [[nodiscard]] std::vector<TlsSecret> tlsSecrets() const;
 
   Connections connections;
 
  private:
-  // When a file was read, by what changes with its content.
+  // The key file's attributes when it was read, to detect changes.
   struct Version {
     uint64_t inode = 0, size = 0;
     int64_t changedNs = 0;
@@ -92,7 +92,7 @@ class ClusterKeys {
   void refresh();
 
   Options options_;
-  std::string file_;  // that was read
+  std::string file_;  // the file that was read
   Version version_;
   std::vector<Secret> keys_;
   bool met_ = false, demanded_ = false;

@@ -25,12 +25,12 @@ struct FrameLimits {
 class FrameReader {
  public:
   FrameReader(Stream& stream, BufferPool& buffers, FrameLimits limits);
-  // kUnavailable at the end of the stream, kBadMessage for what is not a frame or is over the
-  // limits: the connection is useless then.
+  // Errors: kUnavailable at the end of the stream; kBadMessage for a malformed or oversized frame,
+  // after which the connection is unusable.
   Task<Result<InMessage>> next();
-  // The first byte of what comes next.
+  // The next byte, without consuming it.
   Task<Result<uint8_t>> peek() { return in_.peek(); }
-  // What was received and is in no message yet.
+  // Bytes received but not yet part of a message.
   [[nodiscard]] Bytes staged() const { return in_.staged(); }
   void setLimits(FrameLimits limits) { limits_ = limits; }
 
@@ -40,8 +40,8 @@ class FrameReader {
   FrameLimits limits_;
 };
 
-// kInvalid for a message that a receiver with these limits would take for nonsense and break the
-// connection of: whoever sends must not.
+// Returns kInvalid if the message exceeds `limits`. Such a message must not be sent, because the
+// receiver would close the connection.
 Result<void> checkFits(OutMessage& message, FrameLimits limits);
 
 // Sends all messages in as few writes as the kernel allows. They stay valid meanwhile.

@@ -7,14 +7,14 @@
 namespace cairn {
 
 namespace {
-// Most headers fit; a larger one grows into more segments and is made one when it is sent.
+// Most headers fit. A larger one grows into several segments, which are merged when it is sent.
 constexpr unsigned kFirstSegmentWords = 96;
 }  // namespace
 
 OutMessage::OutMessage()
     : builder_(std::make_unique<capnp::MallocMessageBuilder>(kFirstSegmentWords)),
       header_(builder_->initRoot<schema::RpcHeader>()) {
-  header_.setKind(schema::RpcHeader::Kind::REQUEST);  // a hello, which is zero, says so itself
+  header_.setKind(schema::RpcHeader::Kind::REQUEST);  // the default is HELLO (zero)
 }
 
 void OutMessage::addPayload(Buffer part) {

@@ -18,8 +18,8 @@
 
 namespace cairn {
 
-// What is sent. Build the body with `body<schema::OsdRequest>()`; append payload parts (any sizes,
-// any alignment).
+// An outgoing message. Build the body with `body<schema::OsdRequest>()`; append payload parts (any
+// sizes, any alignment).
 class OutMessage {
  public:
   OutMessage();
@@ -51,9 +51,9 @@ class OutMessage {
   bool hasBody_ = false;
 };
 
-// What was received: owns the header's memory. Readers stay valid while it lives. The contents come
-// from a peer and may be anything a hostile peer likes: accessors may throw kj::Exception, which
-// RpcServer and RpcClient turn into a broken connection.
+// A received message. It owns the header's memory, so readers stay valid while it lives. The
+// contents are untrusted: accessors may throw kj::Exception, which RpcServer and RpcClient turn
+// into a broken connection.
 class InMessage {
  public:
   InMessage() = default;
@@ -74,7 +74,7 @@ class InMessage {
     kj::ArrayPtr<const capnp::word> segment;  // the reader's segment table: one entry
     std::optional<capnp::SegmentArrayMessageReader> reader;
   };
-  std::unique_ptr<Parsed> parsed_;  // its address stays: the reader points into it
+  std::unique_ptr<Parsed> parsed_;  // needs a stable address: the reader points into it
   schema::RpcHeader::Reader header_;
   Buffer payload_;
 };

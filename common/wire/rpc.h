@@ -20,7 +20,7 @@ namespace cairn {
 
 struct TlsSecret;
 
-// Who one end says it is.
+// The identity that one end claims.
 struct Identity {
   schema::Hello::Role role = schema::Hello::Role::ADMIN;
   Uuid cluster;       // zero: not known yet
@@ -38,20 +38,20 @@ struct RpcLimits {
   Duration helloTimeout = 10s;  // a connection that does not say hello in time is closed
 
   [[nodiscard]] FrameLimits frame() const { return {maxHeaderBytes, maxPayloadBytes}; }
-  // Of a peer that has not been greeted.
+  // The limits until the handshake is complete.
   static constexpr FrameLimits kHello{4096, 0};
 };
 
-// One connection to one peer, made on demand and made again after it broke. Not owned by calls;
-// must outlive them.
+// One connection to one peer, opened on demand and reopened after a failure. The RpcClient must
+// outlive its calls.
 class RpcClient {
  public:
   struct Options {
     Endpoint to;
     Identity self;
     Duration connectTimeout = 3s;
-    // A peer that answers nothing for so long while calls wait is taken for dead: the connection is
-    // closed and its calls fail.
+    // If the peer is silent for this long while calls wait, it is considered dead: the connection
+    // is closed and its calls fail.
     Duration silenceTimeout = 5s;
     RpcLimits limits;
     std::function<void(const InMessage&)> onPush;  // may be empty
@@ -60,14 +60,13 @@ class RpcClient {
     std::function<Task<Result<void>>(RpcClient&)> onConnect;  // may be empty; uses callNow()
   };
   RpcClient(Env& env, Options options);
-  ~RpcClient();  // closed and drained before: see close()
+  ~RpcClient();  // requires: close() has completed
   RpcClient(const RpcClient&) = delete;
   RpcClient& operator=(const RpcClient&) = delete;
 
-  // Sends `message` and waits for its answer. An error answer comes as its Error. kUnavailable:
-  // could not connect or the connection broke (whether it happened is then unknown unless nothing
-  // was sent); kTimeout after `timeout`; kInvalid for a message beyond the limits. Never retries by
-  // itself.
+  // Sends `message` and waits for the reply. Never retries. Errors: the peer's Error; kUnavailable
+  // if connecting failed or the connection broke (a request that was sent may have been executed);
+  // kTimeout after `timeout`; kInvalid for a message beyond the limits.
   Task<Result<InMessage>> call(OutMessage message, Duration timeout);
   // For onConnect only: uses the connection that is being set up.
   Task<Result<InMessage>> callNow(OutMessage message, Duration timeout);
@@ -78,9 +77,9 @@ class RpcClient {
   void disconnect();
 
   [[nodiscard]] const Endpoint& endpoint() const { return options_.to; }
-  // Whether a connection stands: the peer was greeted over it.
+  // True if a connection is open and its handshake is complete.
   [[nodiscard]] bool isConnected() const { return conn_ != nullptr; }
-  // What the peer answered to the latest hello.
+  // The identity in the peer's reply to the latest hello.
   [[nodiscard]] const Identity& peerIdentity() const { return peerIdentity_; }
   // Used in the hello of the next connection.
   void setIdentity(Identity self) { options_.self = self; }
@@ -91,11 +90,12 @@ class RpcClient {
   Task<Result<std::shared_ptr<Connection>>> connected(TimePoint deadline);
   Task<void> establish();
   Task<Result<void>> tryEstablish();
-  // Connects and greets, inside TLS if there is a `secret`. Gives the last answer. With a new
-  // `secret` the peer has asked for another connection, inside TLS.
+  // Connects and does the handshake, inside TLS if `secret` is set. Returns the last reply. If the
+  // call sets `secret`, the peer has asked for a new connection with TLS.
   Task<Result<InMessage>> reach(std::optional<TlsSecret>& secret);
   Task<Result<InMessage>> greet(std::shared_ptr<Connection> conn, std::optional<TlsSecret>& secret);
-  // Proves nothing: the error for it. Retryable only where the right server was there before.
+  // The error for a server that does not prove the key. Retryable only if the right server was
+  // reached before.
   [[nodiscard]] std::unexpected<Error> distrust(std::string why) const;
   Task<Result<InMessage>> exchange(std::shared_ptr<Connection> conn, OutMessage message,
                                    Duration timeout);
@@ -108,7 +108,7 @@ class RpcClient {
   Options options_;
   Identity peerIdentity_;
   std::shared_ptr<Connection> conn_;   // ready for calls
-  std::shared_ptr<Connection> setup_;  // being greeted
+  std::shared_ptr<Connection> setup_;  // in its handshake
   uint64_t attempts_ = 0;
   bool connecting_ = false, closed_ = false;
   Error lastError_;
@@ -129,11 +129,11 @@ class RpcPeer {
   virtual void disconnect() = 0;
 };
 
-// What a daemon implements. Calls arrive on the reactor's thread; many run at once.
+// The interface that a daemon implements. Calls arrive on the reactor's thread; many run at once.
 class RpcHandler {
  public:
   virtual ~RpcHandler() = default;
-  // Whom this daemon says it is; asked at every hello.
+  // This daemon's identity; called for every hello.
   virtual Identity identity() = 0;
   // May refuse a peer (after cluster and protocol were checked), or let it wait until identity()
   // is known.
@@ -144,8 +144,8 @@ class RpcHandler {
   // `request` and `peer` live until the task ends. The answer is the message or the Error.
   virtual Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) = 0;
   virtual void onConnected(RpcPeer& peer) { (void)peer; }
-  // The connection is gone: nobody gets the answers of what still runs for it. Whatever of that
-  // waits for other peers should end now: a newer connection of this one is greeted after it.
+  // The connection is gone, so the replies to its running requests are dropped. Requests that wait
+  // for other peers should end at once, because this peer's next handshake waits for them.
   virtual void onClosing(RpcPeer& peer) { (void)peer; }
   virtual void onDisconnected(RpcPeer& peer) { (void)peer; }  // last call for this peer
 };
@@ -166,11 +166,11 @@ class RpcServer {
   Task<void> serve(std::unique_ptr<Stream> stream);
   Task<void> writeLoop(std::shared_ptr<Conn> conn);
   Task<void> handleOne(std::shared_ptr<Conn> conn, InMessage request);
-  // False: the peer was asked to prove the cluster's key, and says hello again.
+  // False: the peer was asked to prove the cluster key, and will send another hello.
   Task<Result<bool>> welcome(std::shared_ptr<Conn> conn, const InMessage& hello);
   Result<bool> checkKey(Conn& conn, const InMessage& hello, const Identity& peer);
   void count(const Conn& conn, int change) const;
-  // `received`: what was read from the stream already.
+  // `received`: bytes already read from the stream.
   Task<void> openTls(Conn& conn, Bytes received);
 
   Env& env_;

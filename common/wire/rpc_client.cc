@@ -51,7 +51,7 @@ void RpcClient::broken(Connection& conn, Error why) {
     call->done.set();
   }
   conn.pending.clear();
-  // Who waited for this connection may find it made and broken again.
+  // A call that waited for this connection may resume only after it has broken again.
   lastError_ = conn.why;
   if (conn_.get() == &conn) conn_.reset();
   if (setup_.get() == &conn) setup_.reset();
@@ -94,7 +94,7 @@ Task<void> RpcClient::establish() {
   Result<void> outcome = fail(Errc::kBadMessage, options_.to.text() + ": unreadable hello");
   try {
     outcome = co_await tryEstablish();
-  } catch (const kj::Exception&) {  // `outcome` says it
+  } catch (const kj::Exception&) {  // `outcome` already holds the error
   }
   if (!outcome) {
     lastError_ = outcome.error();
@@ -128,7 +128,7 @@ OutMessage helloMessage(const Identity& self, const Handshake* handshake, Bytes 
   return hello;
 }
 
-// A peer that stops in the middle of a TLS handshake.
+// Shuts the stream down if the peer stalls in the TLS handshake.
 struct HandshakeTimer final : Timer {
   HandshakeTimer(Reactor& r, Stream& s) : Timer(r), stream(s) {}
   Stream& stream;
@@ -156,7 +156,8 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
   h.clientRandom = keys->random();
   h.reached = conn->stream->peer();
   auto reply = co_await exchange(conn, helloMessage(h.client, &h, {}), timeout);
-  // Any program at that address may have chosen this code, such as one that ends the session.
+  // Without a proof the error code is untrusted: any program at that address could have sent it,
+  // for example to end the session.
   if (!reply && !closed_ && keys->hasMet() && reply.error().code != Errc::kUnavailable &&
       reply.error().code != Errc::kTimeout)
     co_return distrust(reply.error().text());
@@ -183,7 +184,7 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
   h.required = challenge.getKeyRequired();
   h.encrypt = challenge.getEncrypt();
   const auto proof = challenge.getProof();
-  (void)keys->known();  // with what is in the file now
+  (void)keys->known();  // reloads the key file if it has changed
   const auto matching = keys->accepts(ClusterKeys::Side::kServer, h, {proof.begin(), proof.size()});
   if (!matching)
     co_return distrust("this server has another key than " + keys->file() +
@@ -291,7 +292,7 @@ Task<void> RpcClient::readLoop(std::shared_ptr<Connection> conn) {
       broken(*conn, Error(code, options_.to.text() + ": " + in.error().message));
       break;
     }
-    if (conn->dead.isSet()) break;  // what is said now may contradict the next connection
+    if (conn->dead.isSet()) break;  // a late frame may contradict the next connection
     conn->lastHeard = env_.reactor.now();
     conn->pinged = false;
     auto header = in->header();
@@ -313,7 +314,7 @@ Task<void> RpcClient::readLoop(std::shared_ptr<Connection> conn) {
       try {
         auto detail = header.getDetail();
         why.assign(detail.begin(), detail.size());
-      } catch (const kj::Exception&) {  // the sentence cannot be read; the code can
+      } catch (const kj::Exception&) {  // the detail is unreadable, but the code is valid
       }
       call->result = fail(static_cast<Errc>(header.getStatus()), std::move(why));
     } else {

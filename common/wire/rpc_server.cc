@@ -25,11 +25,11 @@ struct RpcServer::Conn final : RpcPeer {
   Event room;               // fewer requests than before, or dead
   Event idle;               // no handler runs
   Event dead;
-  bool claimed = false;                // `self` is known and older connections give way
+  bool claimed = false;                // `self` is known and supersedes older connections
   bool greeted = false;                // the hello was answered
   bool proven = false;                 // the peer has the cluster's key
   bool encrypted = false;              // and is inside TLS
-  std::optional<Handshake> challenge;  // what its proof has to cover
+  std::optional<Handshake> challenge;  // the fields that the peer's proof must cover
 
   [[nodiscard]] const Identity& identity() const override { return self; }
   [[nodiscard]] std::string address() const override { return stream->peer(); }
@@ -94,7 +94,7 @@ Task<void> RpcServer::acceptLoop() {
     if (closed_) break;
     if (!stream) {
       if (stream.error().code == Errc::kCanceled) break;
-      // Out of descriptors or memory: serve those who are here, then look again.
+      // Out of descriptors or memory: keep serving existing connections, and retry later.
       env_.log.warning("accept failed", {{"reason", stream.error().text()}});
       co_await pause.waitFor(100ms);
       continue;
@@ -111,7 +111,7 @@ Result<bool> RpcServer::checkKey(Conn& conn, const InMessage& message, const Ide
   ClusterKeys* keys = env_.keys;
   if (keys == nullptr || conn.encrypted || !keys->known()) return true;
   const auto refuse = [&](const std::string& why) {
-    // A mount that is in use waits for the way out; whatever starts now should say it.
+    // A mount with a session waits until the problem is fixed. Other peers fail and report it.
     const bool wait = peer.role == schema::Hello::Role::CLIENT && peer.peer != 0;
     return fail(wait ? Errc::kUnavailable : Errc::kPermission, why);
   };
@@ -145,8 +145,8 @@ Result<bool> RpcServer::checkKey(Conn& conn, const InMessage& message, const Ide
   const std::string here = conn.stream->local();
   h.encrypt = !onOneMachine(here, conn.stream->peer());
   h.required = keys->required();
-  // Another program may listen where the client looks for us, and pass on what it says. Inside TLS
-  // it sees and changes nothing.
+  // Another program may listen at the address that the client uses, and relay its frames. With TLS
+  // such a relay can neither read nor change them.
   if (!h.encrypt && h.reached != here)
     return refuse(
         "the peer has connected to " + h.reached + ", and this daemon is at " + here +
@@ -230,7 +230,7 @@ OutMessage errorAnswer(uint64_t id, const Error& error) {
   return m;
 }
 
-// A stranger who says nothing is closed; armed until the hello arrived.
+// Closes a connection that stays silent; armed until the hello arrives.
 struct HelloTimer final : Timer {
   HelloTimer(Reactor& r, RpcPeer& p) : Timer(r), peer(p) {}
   RpcPeer& peer;
@@ -286,7 +286,7 @@ Task<void> RpcServer::serve(std::unique_ptr<Stream> stream) {
       Result<bool> ok = fail(Errc::kBadMessage, "the hello is not readable");
       try {
         ok = co_await welcome(conn, *in);
-      } catch (const kj::Exception&) {  // `ok` says it
+      } catch (const kj::Exception&) {  // `ok` already holds the error
       }
       if (!ok) {
         env_.log.warning("peer refused",
@@ -324,7 +324,7 @@ Task<void> RpcServer::serve(std::unique_ptr<Stream> stream) {
       conn->idle.reset();
       mine.spawn(handleOne(conn, std::move(*in)));
     }
-    // Back-pressure: the socket is not read while too much of this peer's is unanswered.
+    // Back-pressure: stop reading while the peer has too many unanswered requests or bytes.
     while (!conn->dead.isSet() &&
            (conn->requests >= limits_.maxInFlight ||
             conn->requestBytes + conn->outBytes >= limits_.maxInFlightBytes)) {
