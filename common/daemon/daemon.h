@@ -14,7 +14,8 @@
 // and returns. Another one, a second or more later, ends the process at once. SIGPIPE is ignored.
 //
 // Exit code: the task's return value; 1 after "PROGRAM: THING: REASON; WAY OUT" on standard error
-// for any failure; 2 for usage. The reactor runs on the caller's thread.
+// for any failure; 2 for usage. Under a service manager, errors that only an administrator can fix
+// give 78 instead of 1. The reactor runs on the caller's thread.
 #pragma once
 
 #include <functional>
