@@ -16,11 +16,11 @@ class Allocator {
   Allocator(const Allocator&) = delete;
   Allocator& operator=(const Allocator&) = delete;
 
-  // The run was not free.
+  // Frees the run. Requires: it is not free already.
   void add(PhysRun run);
-  // Exactly `count` blocks, which must be free in all, appended to `out`: at `hint` if that is free
-  // (a file that grows stays in one piece), else one run near the last one taken, else the fewest
-  // pieces.
+  // Allocates exactly `count` blocks and appends them to `out`. Requires: that many are free.
+  // Prefers `hint` (so a growing file stays contiguous), then one run near the last allocation,
+  // then the fewest pieces.
   void take(uint64_t count, PhysBlock hint, std::vector<PhysRun>& out);
   [[nodiscard]] uint64_t freeBlocks() const { return freeBlocks_; }
   [[nodiscard]] size_t fragments() const { return byStart_.size(); }
@@ -33,7 +33,7 @@ class Allocator {
   Map byStart_;
   std::set<std::pair<uint64_t, PhysBlock>> bySize_;
   uint64_t freeBlocks_ = 0;
-  PhysBlock cursor_ = 0;  // next fit: behind what was taken last
+  PhysBlock cursor_ = 0;  // next fit: the end of the last allocation
 };
 
 }  // namespace cairn::osd

@@ -1,6 +1,5 @@
-// Counts the places of the disk that did not give back what was stored there, over the life of the
-// store: a disk that is dying shows itself here, although every block is mended from other copies.
-// One reactor thread.
+// Counts the places that the disk did not return as stored, over the life of the store. This
+// reveals a dying disk even if every block is repaired from other copies. One reactor thread.
 #pragma once
 
 #include <set>
@@ -16,11 +15,11 @@ class BadBlocks {
  public:
   // The name of the store's note that keeps text().
   static constexpr std::string_view kNote = "bad-blocks";
-  // From what text() gave; anything else counts as nothing.
+  // Parses the output of text(); ignores anything else.
   void load(std::string_view text);
   [[nodiscard]] std::string text() const;
 
-  // Counts the place, once until it was good() again.
+  // Counts the place. It is not counted again until good() is called for it.
   void found(PhysBlock at, WallNs now);
   void good(PhysBlock at) {
     if (!known_.empty()) known_.erase(at);
@@ -31,7 +30,7 @@ class BadBlocks {
 
  private:
   static constexpr size_t kMaxKnown = 65536;
-  std::set<PhysBlock> known_;  // beyond so many, a place may count again
+  std::set<PhysBlock> known_;  // places beyond kMaxKnown may be counted twice
   uint64_t count_ = 0;
   WallNs lastNs_ = 0;
 };

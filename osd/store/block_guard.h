@@ -1,6 +1,6 @@
-// Keeps freed blocks from being used again while an operation that was in flight when they were
-// freed may still touch them: a reader that would see another chunk's bytes, a deferred write that
-// would overwrite them. One reactor thread.
+// Delays the reuse of freed blocks until all operations in flight at the time have ended. Otherwise
+// a read could return another chunk's bytes, or a deferred write could overwrite them. One reactor
+// thread.
 #pragma once
 
 #include <deque>
@@ -17,7 +17,7 @@ class BlockGuard {
  public:
   BlockGuard(Reactor& reactor, Allocator& allocator) : allocator_(allocator), released_(reactor) {}
 
-  // Held by whoever has I/O on data blocks in flight.
+  // Held for the duration of I/O on data blocks.
   class Ticket {
    public:
     Ticket() = default;
@@ -44,7 +44,7 @@ class BlockGuard {
     return {this, epoch_};
   }
 
-  // Gives the runs to the allocator once every ticket that is out now has come back.
+  // Returns the runs to the allocator once all currently held tickets are released.
   void retire(const std::vector<PhysRun>& runs) {
     if (runs.empty()) return;
     for (const PhysRun& run : runs) retiredBlocks_ += run.count;
@@ -53,7 +53,7 @@ class BlockGuard {
   }
 
   [[nodiscard]] uint64_t retiredBlocks() const { return retiredBlocks_; }
-  // Until some retired blocks are free; only while there are some.
+  // Waits until some retired blocks are free. Requires: there are retired blocks.
   Task<void> someReleased() {
     released_.reset();
     co_await released_.wait();
@@ -81,7 +81,7 @@ class BlockGuard {
   Allocator& allocator_;
   Event released_;
   uint64_t epoch_ = 0;
-  std::map<uint64_t, uint32_t> active_;  // tickets out, by the epoch they were given in
+  std::map<uint64_t, uint32_t> active_;  // held tickets, by epoch of issue
   std::deque<std::pair<uint64_t, std::vector<PhysRun>>> retired_;
   uint64_t retiredBlocks_ = 0;
 };

@@ -1,5 +1,4 @@
-// The offline checker: everything is read, nothing is changed. What is only in the log yet is
-// applied in memory.
+// The offline checker: reads everything and changes nothing. It replays the log in memory only.
 #include <algorithm>
 
 #include "common/crc/crc32c.h"
@@ -11,10 +10,10 @@ namespace cairn::osd {
 
 namespace {
 
-constexpr size_t kGroupsAtOnce = 16;  // so many groups are read at the same time
+constexpr size_t kGroupsAtOnce = 16;  // groups read concurrently
 constexpr uint64_t kCacheBytes = 64 * kMiB;
 constexpr uint64_t kProgressBlocks = 10 * kGiB / kBlockSize;
-constexpr uint64_t kReportedBlocks = 1000;  // single lines; beyond, only the count
+constexpr uint64_t kReportedBlocks = 1000;  // further bad blocks are only counted
 
 struct GroupToCheck {
   ChunkId chunk;
@@ -51,7 +50,7 @@ class Checker {
                                [&groups](ChunkId chunk, uint32_t group, const ExtentGroup& map) {
                                  groups.push_back({chunk, group, map});
                                });
-      if (!next) {  // LevelDB itself: what lies behind cannot be reached
+      if (!next) {  // LevelDB failed, so later keys are unreachable
         problem(next.error().message);
         break;
       }

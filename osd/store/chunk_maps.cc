@@ -5,7 +5,7 @@
 namespace cairn::osd {
 
 namespace {
-// From so many missing groups on, one scan is cheaper than a get for each.
+// With at least this many groups to load, one scan is cheaper than a get for each.
 constexpr uint32_t kScanGroups = 8;
 
 std::unexpected<Error> damaged(ChunkId chunk, const std::string& what) {
@@ -14,8 +14,7 @@ std::unexpected<Error> damaged(ChunkId chunk, const std::string& what) {
                   " in the store's metadata is damaged: rebuild this store from its replicas");
 }
 
-// Calls visit(group, its first block that is meant, how many are) for each group that
-// [first, end) touches.
+// Calls visit(group index, first block within it, count) for each group that [first, end) touches.
 template <class F>
 void forGroups(uint32_t first, uint32_t end, F&& visit) {
   while (first < end) {
@@ -145,7 +144,7 @@ void ChunkMaps::account(std::list<Entry>::iterator entry) {
 }
 
 void ChunkMaps::evict() {
-  constexpr int kTries = 32;  // entries in use are passed over, but not all of them every time
+  constexpr int kTries = 32;  // bounds the search past entries that are in use
   auto it = lru_.end();
   for (int i = 0; cachedBytes_ > cacheBytes_ && i < kTries && it != lru_.begin(); ++i) {
     --it;
@@ -173,8 +172,7 @@ void ChunkMaps::storeGroup(ChunkMap& chunk, uint32_t index) {
   metadata_.put(std::move(key), std::move(value));
 }
 
-// The last change of the chunk is the one that `stamp` describes: header and history follow. Its
-// map is as it is after that.
+// Records `stamp` as the chunk's last change, in header and history. The map is already updated.
 void ChunkMaps::recordChange(ChunkMap& chunk, const Stamp& stamp, ChunkMap::State to) {
   using State = ChunkMap::State;
   const State from = chunk.state_;
@@ -185,7 +183,7 @@ void ChunkMaps::recordChange(ChunkMap& chunk, const Stamp& stamp, ChunkMap::Stat
   const GroupId group = header.group;
   history_.note({group, stamp.version, stamp.committed});
   if (to == State::kRemoved && std::max(before, stamp.version) <= history_.state(group).trimmed) {
-    forget(chunk);  // trimRemovals() does not come here again
+    forget(chunk);  // trimRemovals() has already passed this number
     return;
   }
   header.version = std::max(before, stamp.version);
@@ -206,7 +204,7 @@ void ChunkMaps::recordChange(ChunkMap& chunk, const Stamp& stamp, ChunkMap::Stat
   metadata_.put(std::move(key), std::move(value));
 }
 
-// Of a chunk without blocks.
+// Requires: the chunk has no blocks.
 void ChunkMaps::forget(ChunkMap& chunk) {
   using State = ChunkMap::State;
   ChunkHeader& header = chunk.header_;
@@ -379,7 +377,7 @@ Result<void> ChunkMaps::trimRemovals(GroupId group, ChunkVersion upTo) {
   const GroupState state = history_.state(group);
   upTo = std::min(upTo, state.last);
   if (upTo <= state.trimmed) return {};
-  // What lies before was looked at by those who trimmed up to there.
+  // Earlier calls have handled the entries up to `trimmed`.
   const Changed from{state.trimmed, ChunkId(UINT64_MAX)};
   std::vector<Changed> removals;
   ChunkVersion seen = state.trimmed;
@@ -395,7 +393,7 @@ Result<void> ChunkMaps::trimRemovals(GroupId group, ChunkVersion upTo) {
     if (change.removed) removals.push_back(change);
     return true;
   }));
-  history_.trimmed(group, upTo);  // first: it is never less than what is forgotten
+  history_.trimmed(group, upTo);  // first, so that `trimmed` covers every forgotten removal
   for (const Changed& change : removals) {
     auto opened = openHeader(change.chunk);
     TRY(opened);

@@ -1,6 +1,6 @@
-// The chunk maps: cached in memory (least recently used go first), loaded from the metadata group
-// by group, changed here and written behind; with each change that of its placement group's
-// history. One reactor thread; nothing here suspends.
+// The chunk maps: an LRU cache that loads them from the metadata group by group and writes changes
+// behind. Each change also updates the placement group's history. One reactor thread; nothing here
+// suspends.
 //
 // Errors: kIo from the database; kCorrupt, naming the chunk, when an entry does not match its
 // checksum.
@@ -26,13 +26,13 @@ class ChunkMap {
   explicit ChunkMap(ChunkId id) : id_(id) {}
   [[nodiscard]] ChunkId id() const { return id_; }
   [[nodiscard]] bool exists() const { return state_ == State::kExists; }
-  // Of a chunk that does not exist, zeros; or, if its removal is remembered, group and version.
+  // All zero for an absent chunk, except that a remembered removal keeps group and version.
   [[nodiscard]] const ChunkHeader& header() const { return header_; }
   [[nodiscard]] std::optional<Changed> lastChange() const {
     if (state_ == State::kUnknown) return std::nullopt;
     return Changed{header_.version, id_, state_ == State::kRemoved};
   }
-  // May a mutation name this group? Always, if nothing is known of the chunk.
+  // True if the chunk belongs to this group or is unknown.
   [[nodiscard]] bool mayBeOf(GroupId group) const {
     return state_ == State::kUnknown || header_.group == group;
   }
@@ -40,15 +40,15 @@ class ChunkMap {
   [[nodiscard]] const ExtentGroup* group(uint32_t index) const;
   [[nodiscard]] bool loaded(uint32_t index) const { return loaded_[index]; }
 
-  // What block `block` is, if its group is loaded.
+  // The mapping of one block. place() requires that the block's group is loaded.
   struct Place {
     PhysBlock phys = 0;
     uint32_t crc = 0;
     bool mapped = false;   // it has a place
     bool written = false;  // and data
   };
-  // Calls visit(Run, block of the chunk at its start) for what is mapped in [first, first+count),
-  // clipped to it.
+  // Calls visit(run, its first block in the chunk, its group) for each run in [first, first+count),
+  // clipped to that range.
   template <class F>
   void forRuns(uint32_t first, uint32_t count, F&& visit) const {
     const uint32_t end = first + count;
@@ -100,16 +100,16 @@ class ChunkMaps {
   Result<ChunkRef> openHeader(ChunkId chunk) { return open(chunk, 0, 0); }
   Result<ChunkRef> openAll(ChunkId chunk) { return open(chunk, 0, kChunkBlocks); }
 
-  // What a change did to the places' names. A place may have several: see clone().
+  // The places whose reference count a change affected; see clone().
   struct Renamed {
-    std::vector<PhysRun> lost;    // a name
-    std::vector<PhysRun> gained;  // one more
+    std::vector<PhysRun> lost;    // lost one reference
+    std::vector<PhysRun> gained;  // gained one reference
   };
-  // Makes the change of `record` here and in the metadata's buffer, and appends to `renamed`.
-  // Idempotent. kCorrupt also when a clone's source is not what its record says.
+  // Applies `record` to the cache and the metadata's buffer, and appends to `renamed`. Idempotent.
+  // Also returns kCorrupt if a clone's source does not match the record.
   Result<void> apply(const Record& record, Renamed& renamed);
-  // Forgets removals of the group up to `upTo`, or a part of them, the oldest: what one step may
-  // cost is bounded. The state's `trimmed` says how far it came.
+  // Forgets the group's removals up to `upTo`, oldest first. The work per call is bounded; the
+  // state's `trimmed` shows the progress.
   Result<void> trimRemovals(GroupId group, ChunkVersion upTo);
   // Hands the metadata's buffer, with all changes so far, to the database: see Metadata::flush.
   Result<void> flush(Lsn applied);

@@ -5,16 +5,16 @@
 namespace cairn::osd {
 
 namespace {
-// So much waits in memory for its place before it is written there; more merges better, and costs
-// memory and recovery time.
+// Deferred data is flushed at this size. A larger value merges more writes, but costs memory and
+// recovery time.
 constexpr uint64_t kDeferredBytes = 8 * kMiB;
-// Data writes in flight past the log.
+// Limit on concurrent data writes that bypass the log.
 constexpr uint64_t kDataWrites = 64;
-// The reserve may not eat a small store.
+// Limits the reserve to this fraction of a small store.
 constexpr uint64_t kReserveShare = 8;
-// Room that clients may fill with what they have buffered before they learn how little there is.
+// Headroom for data that clients buffer before they learn that the store is nearly full.
 constexpr uint64_t kLittleShare = 50, kLittleBlocks = kGiB / kBlockSize;
-// list() passes over so many groups of a chunk before it seeks the next chunk.
+// list() steps over this many groups of a chunk before it seeks to the next chunk.
 constexpr int kSkippedGroups = 8;
 }  // namespace
 
@@ -68,7 +68,7 @@ Result<void> ChunkStore::putNote(std::string_view name, std::string value) {
 
 Task<Result<void>> ChunkStore::keepNote(std::string name, std::string value) {
   CO_TRY(alive());
-  // Here too: an older value in the buffer would be written over it.
+  // Update the buffer too, or its next flush could restore an older value.
   metadata_.put(keys::note(name), value);
   if (auto put = co_await metadata_.putDurably(keys::note(name), std::move(value)); !put)
     co_return stop(put.error(), "metadata");
@@ -259,7 +259,7 @@ Task<void> ChunkStore::runCheckpoints() {
   checkpointing_ = false;
 }
 
-// Everything up to what is applied now leaves the log. Appends go on meanwhile.
+// Trims the log up to the record last applied at the start. Appends continue meanwhile.
 Task<Result<void>> ChunkStore::checkpoint() {
   Lsn upTo = applied_;
   CO_TRY(co_await deferred_.flush());

@@ -1,14 +1,14 @@
-// The Store on a File and a LevelDB: the object behind osd/store.h. Its parts:
-//   - ChunkMaps: which block lies where, with its checksum; History: which change of each placement
-//     group's chunks was the last; Metadata keeps both in LevelDB;
-//   - Allocator and BlockGuard: which blocks are free, and when a freed one may be used again;
-//     SharedPlaces: which have more names than one, so that a block which loses one is not free;
-//   - RingLog: makes changes durable; DeferredWrites: data that is durable only there so far.
+// Implements osd/store.h on a File and a LevelDB. Its parts:
+//  - ChunkMaps: the place and checksum of each block. History: the last change of each chunk, by
+//    placement group. Metadata stores both in LevelDB.
+//  - Allocator: the free blocks. BlockGuard: when a freed block may be reused. SharedPlaces: the
+//    reference counts of shared blocks.
+//  - RingLog: makes changes durable. DeferredWrites: data that is so far durable only in the log.
 //
-// A mutation plans (places, space), makes large data durable in fresh places, appends one record,
-// and when that is durable applies it to the maps, in one step, in the order of the log. Nothing is
-// visible before. A checkpoint brings places and LevelDB up to the log and trims it; it runs beside
-// everything else.
+// A mutation allocates places, makes large data durable in fresh ones, and appends one record. Once
+// the record is durable, it is applied to the maps in one step, in log order. Only then is it
+// visible. A checkpoint runs in the background: it brings places and LevelDB up to date, and trims
+// the log.
 #pragma once
 
 #include <functional>
@@ -111,28 +111,28 @@ class ChunkStore final : public Store {
   Result<std::string> note(std::string_view name) override;
 
  private:
-  // What a write to [first, first+count) finds there.
+  // The number of blocks of each kind in a range.
   struct Occupancy {
     uint64_t holes = 0;
     uint64_t reserved = 0;
     uint64_t written = 0;
   };
   static Occupancy occupancy(const ChunkMap& chunk, uint32_t first, uint32_t count);
-  // Which of the blocks have a place that others name too; empty: none. While the caller holds the
-  // range only fewer can become shared.
+  // For each block, whether its place is shared; empty if none is. While the caller holds the range
+  // lock, no further block can become shared.
   [[nodiscard]] std::vector<bool> sharedBlocks(const ChunkMap& chunk, uint32_t first,
                                                uint32_t count) const;
 
   // ---- Mutations (chunk_store_write.cc) ----
   [[nodiscard]] Result<void> alive() const;
-  // The chunk with the groups of [first, first+count) loaded, for a mutation of `group`. kInvalid.
+  // Opens the chunk and loads its map for [first, first+count). kInvalid if it is not in `group`.
   Result<ChunkRef> openToChange(ChunkId chunk, uint32_t first, uint32_t count, GroupId group);
-  // The store takes no more mutations, because of `error`, which this returns as the callers' own.
+  // Makes the store refuse all further mutations. Returns the error for the caller to pass on.
   std::unexpected<Error> stop(const Error& error, const std::string& what);
   Task<Result<void>> writeDirect(Record record, Buffer data, std::vector<PhysRun> fresh);
   Task<Result<void>> writeInline(Record record, Buffer data);
-  // `blocks` free ones, near the end of what lies before `first`; of them `overwriting` will
-  // replace written ones and may come out of the reserve. kNoSpace.
+  // Allocates `blocks` places, preferably after that of block `first` - 1. Of these, `overwriting`
+  // replace written blocks and may come from the reserve. Errors: kNoSpace.
   Task<Result<std::vector<PhysRun>>> takeBlocks(const ChunkMap& chunk, uint32_t first,
                                                 uint64_t blocks, uint64_t overwriting);
   Task<Result<void>> writeData(const std::vector<Piece>& pieces, Buffer data);
@@ -144,7 +144,7 @@ class ChunkStore final : public Store {
 
   // ---- Reading (chunk_store_read.cc) ----
   struct DiskRun {
-    uint32_t at;  // block of the answer
+    uint32_t at;  // first block within the result
     uint32_t count;
     PhysBlock phys;
   };
@@ -166,7 +166,7 @@ class ChunkStore final : public Store {
 
   Env& env_;
   const StoreOptions options_;
-  StoreFiles files_;  // but its kv, which metadata_ owns
+  StoreFiles files_;  // without its kv, which metadata_ owns
   Metadata metadata_;
   History history_;
   ChunkMaps maps_;
@@ -189,15 +189,15 @@ class ChunkStore final : public Store {
 
 // ---- Shared with the offline checker ----
 
-// Applies the log's records to maps, history and deferred data as they were applied when they were
-// written. Of records that the metadata already has (up to `applied`), only the data counts.
+// Replays log records into maps, history and deferred data. For records that the metadata already
+// has (up to `applied`), only the data is replayed.
 class Replayer {
  public:
   Replayer(Env& env, const Superblock& superblock, ChunkMaps& maps, DeferredWrites::Map& deferred,
            Lsn applied)
       : env_(env), superblock_(superblock), maps_(maps), deferred_(deferred), applied_(applied) {}
   Result<void> replay(Lsn lsn, Bytes bytes);
-  // The newest record that maps have now.
+  // The newest record applied to the maps.
   [[nodiscard]] Lsn applied() const { return applied_; }
 
  private:
@@ -209,24 +209,24 @@ class Replayer {
   Lsn applied_;
 };
 
-// Goes through every entry of the chunks: headers against maps, and that no block is used twice
-// but where all who name it say that it is shared.
+// Scans all chunk entries. Checks headers against maps, and that a place has several references
+// only if all are flagged as shared.
 class MapScanner {
  public:
-  // Told of each problem; false ends the scan with kCorrupt.
+  // Called for each problem; false ends the scan with kCorrupt.
   using Problem = std::function<bool(const std::string&)>;
   using Visit = std::function<void(ChunkId, uint32_t group, const ExtentGroup&)>;
   using VisitHeader = std::function<void(ChunkId, const ChunkHeader&)>;
   MapScanner(Metadata& metadata, const Superblock& superblock, Problem problem,
              VisitHeader visitHeader = {});
 
-  // Goes on for about so many groups; false at the end. `visit` may be empty.
+  // Scans about `groups` more groups; false at the end. `visit` may be empty.
   Result<bool> next(size_t groups, const Visit& visit);
   [[nodiscard]] uint64_t chunks() const { return chunks_; }
   [[nodiscard]] uint64_t usedBlocks() const { return usedBlocks_; }
-  // Gives what no map names.
+  // Adds all unreferenced places to the allocator.
   void addFree(Allocator& allocator) const;
-  // What more than one block names. At the end.
+  // The places with several references. Call after the scan.
   SharedPlaces takeShared();
 
  private:
@@ -244,7 +244,7 @@ class MapScanner {
   uint64_t chunks_ = 0;
   uint64_t usedBlocks_ = 0;
   std::vector<uint64_t> used_;  // one bit per data block
-  SharedPlaces shared_;         // those that are flagged as shared, with all their names
+  SharedPlaces shared_;         // places flagged as shared, counting all their references
   std::optional<std::string> fatal_;
 };
 

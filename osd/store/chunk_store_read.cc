@@ -21,10 +21,9 @@ Task<Result<void>> ChunkStore::readRun(const ReadData& out, DiskRun run, ChunkId
   Buffer into = out.data.slice(run.at * kBlockSize, run.count * kBlockSize);
   const uint64_t offset = files_.superblock.offsetOf(run.phys);
   if (auto done = co_await files_.file->read(into, offset); !done) {
-    // A sector that cannot be read is damage of what lies in it. What is written there anew the
-    // disk puts somewhere else.
+    // An unreadable sector counts as damaged data. The disk remaps it when it is rewritten.
     if (done.error().code != Errc::kIo) co_return fail(done.error());
-    // Of several the caller asks for each, to learn which are good.
+    // After a longer run fails, the caller reads each block to find the bad ones.
     if (run.count == 1) foundBad(chunk, first + run.at, run.phys);
     co_return fail(Errc::kCorrupt, "blocks " + std::to_string(first + run.at) + " to " +
                                        std::to_string(first + run.at + run.count - 1) +
@@ -59,7 +58,7 @@ void ChunkStore::foundBad(ChunkId chunk, uint32_t block, PhysBlock at) {
   background_.spawn(recordBad());
 }
 
-// One write for all that are found while the last one is under way.
+// One write covers all bad blocks found during the previous write.
 Task<void> ChunkStore::recordBad() {
   for (uint64_t written = 0; !stopped_ && written != bad_.count();) {
     written = bad_.count();
@@ -99,12 +98,12 @@ Task<Result<ReadData>> ChunkStore::read(ChunkId chunk, uint32_t offset, uint32_t
                   next = at + run.count;
                   for (uint32_t i = 0; i < run.count; ++i)
                     out.crcs[at + i] = group.crc(run.first + i);
-                  // From memory what is not in its place yet, the rest from the disk.
+                  // Deferred blocks come from memory, the rest from the disk.
                   auto deferred = deferred_.entries().lower_bound(run.phys);
                   for (uint32_t i = 0; i < run.count; ++i) {
                     PhysBlock phys = run.phys + i;
                     if (deferred != deferred_.entries().end() && deferred->first == phys) {
-                      // A block that is known to be lost is stored with a checksum that is wrong.
+                      // A lost block is deliberately stored with a wrong checksum.
                       const Bytes data = deferred->second.data.bytes();
                       if (crc32c(data) != out.crcs[at + i] && !bad) bad.emplace(block + i, phys);
                       std::memcpy(out.data.data() + (at + i) * kBlockSize, data.data(), kBlockSize);

@@ -7,14 +7,14 @@ namespace cairn::osd {
 
 namespace {
 
-// From here on data goes to its place first; below, the log carries it (one disk operation instead
-// of three before the answer, at the price of writing it twice).
+// Writes of at least this size go directly to their places. Smaller ones go through the log: the
+// data is written twice, but the reply waits for one disk operation instead of three.
 constexpr size_t kDirectBytes = 64 * kKiB;
-// Data of one record: with places and checksums well below a quarter of the smallest log.
+// Data limit of a record, which keeps the whole record well below a quarter of the smallest log.
 constexpr uint32_t kInlineBlocks = 512 * kKiB / kBlockSize;
-// Chunks of one remove record, and so the work of applying it in one step.
+// Chunks per remove record. Bounds the work of applying it in one step.
 constexpr size_t kRemoveChunks = 8;
-// The same for dropGroup(), which also meets chunks of which only the removal is left.
+// The same limit for dropGroup(), whose entries include tombstones.
 constexpr size_t kDropEntries = 512;
 // The metadata's buffer is written behind in steps that do not stall the reactor.
 constexpr size_t kMetadataBytes = 128 * kKiB;
@@ -58,8 +58,8 @@ class Fresh {
 
 enum class Keep { kReserved, kMapped };
 
-// Where each block of the range goes: where it is if `keep` covers that and it is not one of
-// `shared`, else to a fresh place.
+// Assigns a place to each block of the range. A block keeps its place if `keep` covers it and it is
+// not in `shared`; otherwise it gets a fresh one.
 std::vector<Piece> planPieces(const ChunkMap& chunk, uint32_t first, uint32_t count, Keep keep,
                               const std::vector<bool>& shared, const std::vector<PhysRun>& runs) {
   std::vector<Piece> pieces;
@@ -98,7 +98,7 @@ std::unexpected<Error> ChunkStore::stop(const Error& error, const std::string& w
     else
       text += "; check the disk, then start the daemon again";
     stopped_ = Error(error.code == Errc::kCanceled ? Errc::kCanceled : Errc::kIo, std::move(text));
-    if (log_) log_->cancel();  // there are no more checkpoints, so nothing makes room
+    if (log_) log_->cancel();  // without checkpoints, the log never gets free space
   }
   return fail(*stopped_);
 }
@@ -130,7 +130,7 @@ std::vector<bool> ChunkStore::sharedBlocks(const ChunkMap& chunk, uint32_t first
   chunk.forRuns(first, count, [&](const ExtentGroup::Run& run, uint32_t block, const ExtentGroup&) {
     if (!run.shared) return;
     for (uint32_t i = 0; i < run.count; ++i) {
-      if (!shared_.contains(run.phys + i)) continue;  // the others are gone
+      if (!shared_.contains(run.phys + i)) continue;  // the other references are gone
       if (shared.empty()) shared.resize(count);
       shared[block + i - first] = true;
     }
@@ -176,7 +176,7 @@ Task<Result<void>> ChunkStore::write(ChunkId chunk, uint32_t offset, Buffer data
   record.stamp = stamp;
   record.crcs = std::move(crcs);
   if (data.size() >= kDirectBytes) {
-    // What others name too stays where it is: to write over that is growth.
+    // Overwriting a shared block frees nothing, so it counts as growth.
     const auto kept = inParts == InParts::kIfNeeded
                           ? 0
                           : std::ranges::count(sharedBlocks(*map, first, count), true);
@@ -191,8 +191,7 @@ Task<Result<void>> ChunkStore::write(ChunkId chunk, uint32_t offset, Buffer data
     if (there.written == 0 || (count > kInlineBlocks && inParts == InParts::kNever))
       co_return fail(std::move(fresh).error());
   }
-  // What others name too is not overwritten: it gets places of its own, out of the reserve if need
-  // be.
+  // Copy on write: shared blocks get new places, from the reserve if necessary.
   const std::vector<bool> shared = sharedBlocks(*map, first, count);
   const auto copies = static_cast<uint64_t>(std::count(shared.begin(), shared.end(), true));
   auto fresh = co_await takeBlocks(*map, first, there.holes + copies, copies);
@@ -249,17 +248,17 @@ Task<Result<void>> ChunkStore::writeData(const std::vector<Piece>& pieces, Buffe
 
 Task<Result<void>> ChunkStore::writeDirect(Record record, Buffer data, std::vector<PhysRun> fresh) {
   if (auto written = co_await writeData(record.pieces, std::move(data)); !written) {
-    guard_.retire(fresh);  // nobody names them
+    guard_.retire(fresh);  // nothing references them
     co_return written;
   }
-  // The log's durable write does not carry other data with it: a device with forced unit access
-  // makes just that write durable. So the data is flushed before the record that names it exists.
+  // Sync the data before writing the record that references it. With forced unit access, the log's
+  // durable write would not flush other data.
   if (auto synced = co_await dataSync_.sync(); !synced) co_return stop(synced.error(), "disk");
   co_return co_await commit(std::move(record), {});
 }
 
 Task<Result<void>> ChunkStore::writeInline(Record record, Buffer data) {
-  // Our own copy: a slice of a receive buffer would keep all of that until the data is in place.
+  // Copy the data: a slice would pin the whole receive buffer until the data is flushed.
   data = env_.buffers.copyOf(data.bytes());
   if (record.crcs.size() <= kInlineBlocks)
     co_return co_await commit(std::move(record), std::move(data));
@@ -346,7 +345,7 @@ Task<Result<void>> ChunkStore::allocate(ChunkId chunk, uint32_t offset, uint32_t
   record.kind = RecordKind::kReserve;
   record.chunk = chunk;
   record.stamp = stamp;
-  // Only the holes: what has a place keeps it, and its data.
+  // Reserve only the holes: mapped blocks keep their places and data.
   Fresh places(*fresh);
   uint32_t next = first;
   auto fillTo = [&](uint32_t to) {
@@ -421,8 +420,8 @@ Result<void> ChunkStore::trimRemovals(GroupId group, ChunkVersion upTo) {
   return {};
 }
 
-// Chunks go as removed ones do, but nothing of them is remembered: what is left of the group after
-// a crash is whole, and the same again drops it.
+// Like remove(), but leaves no tombstones. After a crash the rest of the group is consistent, and
+// another call drops it.
 Task<Result<void>> ChunkStore::dropGroup(GroupId group) {
   CO_TRY(alive());
   const std::vector<GroupId> known = history_.groups();
@@ -469,7 +468,7 @@ Task<Result<void>> ChunkStore::commit(Record record, Buffer data) {
   if (!data.empty()) parts.push_back(data);
   auto lsn = co_await log_->append(std::move(parts));
   if (!lsn) co_return stop(lsn.error(), "log");
-  // Records behind one that could not be applied are not applied either: recovery does it all.
+  // If an earlier record could not be applied, this one is left to recovery too.
   CO_TRY(alive());
   CAIRN_ASSERT(*lsn == applied_ + 1, "records are applied in the order of the log");
   ChunkMaps::Renamed renamed;
@@ -486,7 +485,7 @@ Task<Result<void>> ChunkStore::commit(Record record, Buffer data) {
   co_return {};
 }
 
-// What nobody names any more is free.
+// Drops one reference to each place, and frees the places that have none left.
 void ChunkStore::forgetNames(const std::vector<PhysRun>& lost) {
   std::vector<PhysRun> freed;
   for (const PhysRun& run : lost) shared_.release(run, freed);

@@ -11,7 +11,7 @@ struct DeferredWrites::Run {
   PhysBlock start = 0;
   std::vector<Buffer> data;
   std::vector<Lsn> lsns;
-  BlockGuard::Ticket ticket;  // taken with the entries: a place freed later waits for this write
+  BlockGuard::Ticket ticket;  // a place freed meanwhile is not reused until this write ends
 };
 
 Task<Result<void>> DeferredWrites::flush() {

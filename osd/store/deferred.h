@@ -3,9 +3,9 @@
 // thread.
 //
 // Invariants
-//   - A place that has an entry here is read from here, never from the file.
-//   - At most one write per place is in flight: one flush at a time, and each visits a place once.
-//   - An entry goes only when the write of just that entry has completed, or its place was freed.
+//  - A place that has an entry here is read from here, never from the file.
+//  - At most one write per place is in flight: one flush at a time, and each visits a place once.
+//  - An entry is removed only when that very entry has been written, or its place is freed.
 #pragma once
 
 #include <map>
@@ -32,15 +32,15 @@ class DeferredWrites {
       : env_(env), file_(file), superblock_(superblock), guard_(guard), lock_(env.reactor) {}
 
   void put(PhysBlock place, Entry entry) { entries_.insert_or_assign(place, std::move(entry)); }
-  // The places were freed: nobody names them any more.
+  // Discards the entries of freed places.
   void drop(PhysRun run) {
     entries_.erase(entries_.lower_bound(run.start), entries_.lower_bound(run.start + run.count));
   }
   [[nodiscard]] Map& entries() { return entries_; }
   [[nodiscard]] uint64_t bytes() const { return entries_.size() * kBlockSize; }
 
-  // Everything put before the call is in its place when it completes; durable after the file's next
-  // sync. The first error ends it; the entries that were not written stay.
+  // Writes all entries added before the call to their places; the file's next sync makes them
+  // durable. Stops at the first error and keeps the unwritten entries.
   Task<Result<void>> flush();
 
  private:

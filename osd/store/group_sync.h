@@ -1,5 +1,5 @@
-// Many writers, one flush: a caller of sync() gets a flush of the file that began after its call,
-// shared with all who asked meanwhile. One reactor thread.
+// Batches the syncs of a file. Each caller of sync() waits for a flush that starts after its call;
+// concurrent callers share that flush. One reactor thread.
 #pragma once
 
 #include "common/disk/disk.h"

@@ -1,6 +1,6 @@
-// What is known of each placement group: its state, held in memory, and the index of its chunks'
-// last changes, in the metadata only. The chunk maps tell it of every change. One reactor thread;
-// nothing here suspends.
+// The history of each placement group: its state, cached in memory, and the index of its chunks'
+// last changes, kept only in the metadata. ChunkMaps reports every change to it. One reactor
+// thread; nothing here suspends.
 //
 // Invariants
 //   - A chunk that exists, or that was removed and is remembered, has exactly one entry, in the
@@ -21,48 +21,48 @@
 
 namespace cairn::osd {
 
-// As messages name it.
+// The group's name for messages.
 std::string nameOf(GroupId group);
 
 class History {
  public:
   explicit History(Metadata& metadata) : metadata_(metadata) {}
 
-  // Reads the states of all groups, before anything else. Goes on after a damaged one, and names
-  // the first.
+  // Loads the states of all groups; call it first. Skips damaged states and reports the first.
   Result<void> load();
 
   // All zero when nothing is known.
   [[nodiscard]] GroupState state(GroupId group) const;
   [[nodiscard]] std::vector<GroupId> groups() const;
-  // Behind `after`, ascending, until `visit` returns false. `visit` changes nothing here.
+  // Visits the entries after `after` in order, until `visit` returns false. `visit` must not modify
+  // the history.
   using Visit = std::function<bool(const Changed&)>;
   Result<void> scan(GroupId group, const Changed& after, const Visit& visit);
 
-  // A mutation of the group that `stamp` describes has been applied.
+  // Records that the mutation with this stamp has been applied.
   void note(const Stamp& stamp);
-  // One that filled holes, noted already; and the same taken back. Both again change nothing.
+  // Record a fill, after note(), and its rollback. Both are idempotent.
   void filled(GroupId group, const Fill& fill);
   void unfilled(GroupId group, ChunkVersion version);
-  // The fill of that number, if it may be taken back.
+  // The fill with that number, or null if it cannot be rolled back.
   [[nodiscard]] const Fill* fillOf(GroupId group, ChunkVersion version) const;
   void trimmed(GroupId group, ChunkVersion upTo);
-  // Some of its chunks are about to go unrecorded: what is committed says nothing any more.
+  // Resets the committed number, because chunks are about to be dropped without tombstones.
   void dropping(GroupId group);
-  // The index: of a chunk that has no entry, that has one, and that shall have none.
+  // Add, replace and erase a chunk's index entry.
   void add(GroupId group, const Changed& change);
   void replace(GroupId group, const Changed& before, const Changed& now);
   void erase(GroupId group, const Changed& change);
-  // A group without entries.
+  // Requires: the group has no index entries.
   void forget(GroupId group);
 
-  // Puts the states that changed into the metadata's buffer; whoever flushes that calls it first.
+  // Puts the changed states into the metadata's buffer. Call before flushing that buffer.
   void store();
 
  private:
   struct Group {
     GroupState state;
-    bool dirty = false;  // and listed there
+    bool dirty = false;  // listed in dirty_
   };
   void touched(GroupId id, Group& group);
 

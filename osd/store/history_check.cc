@@ -13,7 +13,7 @@ void HistoryCheck::lookUp(ChunkId chunk, const ChunkHeader& header, bool removed
   auto value = metadata_.get(key);
   if (!value) return problem_(nameOf(chunk) + ": " + value.error().message);
   auto flags = *value ? ChangeFlags::decode(key, **value) : std::nullopt;
-  // entry() reports one that is damaged.
+  // entry() reports damaged entries.
   if (!*value || (flags && flags->removed != removed))
     problem_(nameOf(chunk) + ": the history of " + osd::nameOf(header.group) +
              " does not have its last change, version " + std::to_string(header.version.value));
@@ -39,7 +39,7 @@ void HistoryCheck::entry(std::string_view key, std::string_view value) {
   auto stored = metadata_.get(of);
   if (!stored) return problem_(what + " names what cannot be read: " + stored.error().message);
   auto header = *stored ? ChunkHeader::decode(of, **stored) : std::nullopt;
-  // A damaged header is reported where it lies.
+  // A damaged header is reported when its own key is checked.
   if (!*stored || (header && (header->version != k->version || header->group != k->group)))
     problem_(what + " is not the chunk's last change");
   const GroupState state = history_.state(k->group);

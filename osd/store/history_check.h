@@ -1,6 +1,6 @@
-// The part of the offline checker that holds the history against the chunks: each chunk, and each
-// removal that is remembered, has one entry in the index of its group; each entry has its chunk or
-// removal; and each group's state covers its entries.
+// The part of the offline checker that compares the history with the chunks. Each chunk and each
+// remembered removal must have one entry in its group's index. Each entry must have a chunk or
+// removal, and each group's state must cover its entries.
 #pragma once
 
 #include <functional>
@@ -18,10 +18,10 @@ class HistoryCheck {
   HistoryCheck(Metadata& metadata, const History& history, Problem problem)
       : metadata_(metadata), history_(history), problem_(std::move(problem)) {}
 
-  // Of each chunk that exists.
+  // Call for each existing chunk.
   void header(ChunkId chunk, const ChunkHeader& header) { lookUp(chunk, header, false); }
-  // Everything in the metadata that is not of chunks that exist. kIo and kCorrupt of the database:
-  // what lies behind cannot be reached.
+  // Checks the metadata other than headers and maps. kIo or kCorrupt from the database leaves the
+  // later keys unchecked.
   Result<void> rest();
 
  private:

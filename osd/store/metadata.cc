@@ -6,7 +6,7 @@ namespace cairn::osd {
 
 namespace {
 
-// Values end in a CRC over key and value: LevelDB checks its blocks, this the meaning.
+// Values end in a CRC over key and value. LevelDB's own checksums cover only its blocks.
 void seal(std::string_view key, std::string& body) {
   uint32_t crc = crc32cExtend(crc32c(bytesOf(key)), bytesOf(body));
   body.append(reinterpret_cast<const char*>(&crc), sizeof crc);
@@ -228,7 +228,7 @@ void Metadata::put(std::string key, std::string value) {
 }
 
 void Metadata::putNew(std::string key, std::string value) {
-  // What the buffer deletes the database may have.
+  // If the buffer holds a deletion of the key, the database may still have the key.
   if (auto [it, added] = change(std::move(key), std::move(value)); added) it->second.isNew = true;
 }
 
@@ -244,7 +244,7 @@ Result<void> Metadata::scan(std::string_view from, const Visit& visit) {
   auto stored = kv_->iterate();
   auto buffered = buffer_.lower_bound(from);
   for (stored->seek(from);;) {
-    // It goes past what is damaged, to a key that may lie behind all that is wanted.
+    // Check at each step: the iterator skips damage, possibly to a key past the wanted range.
     TRY(stored->status());
     bool haveStored = stored->valid(), haveBuffered = buffered != buffer_.end();
     if (!haveStored && !haveBuffered) break;

@@ -1,7 +1,7 @@
-// The store's LevelDB: keys, values, and a write-behind buffer in front of it. The write-ahead log
-// makes changes durable, so they may wait here; a key that changes often is written once. Readers
-// see the buffer. One reactor thread. Errors: kIo and kCorrupt of the database; after a failed
-// write every later call fails, for the database no longer has what was dropped.
+// The store's LevelDB: keys, values, and a write-behind buffer. Changes may wait in the buffer
+// because the write-ahead log makes them durable; a key that changes often is then written once.
+// Reads include the buffer. One reactor thread. Errors: kIo and kCorrupt from the database. After a
+// failed write every later call fails, because the database lacks those changes.
 #pragma once
 
 #include <functional>
@@ -19,7 +19,7 @@
 
 namespace cairn::osd {
 
-// Of a chunk, or (without blocks) of what is left of one that was removed.
+// The header of a chunk or, with no blocks, the tombstone of a removed one.
 struct ChunkHeader {
   GroupId group;
   ChunkVersion version;
@@ -30,7 +30,7 @@ struct ChunkHeader {
   static std::optional<ChunkHeader> decode(std::string_view key, std::string_view value);
 };
 
-// The value of an entry of a group's index of changes, whose key says the rest.
+// The value of a history index entry. All other fields are in the key.
 struct ChangeFlags {
   bool removed = false;
 
@@ -41,7 +41,7 @@ struct ChangeFlags {
 std::string encodeGroupState(std::string_view key, const GroupState& state);
 std::optional<GroupState> decodeGroupState(std::string_view key, std::string_view value);
 
-// What the database says about itself.
+// Identifies the store and cluster that the database belongs to.
 struct StoreIdentity {
   Uuid store;
   Uuid cluster;
@@ -62,23 +62,23 @@ inline constexpr char kGroupPrefix = 'g';
 inline constexpr char kChangePrefix = 'i';
 inline constexpr char kRemovedPrefix = 'r';
 
-// A chunk's header, then its groups in order: what is read together lies together.
+// A chunk's header sorts directly before its groups, because they are read together.
 std::string header(ChunkId chunk);
 std::string group(ChunkId chunk, uint32_t group);
 struct ChunkKey {
   ChunkId chunk;
-  std::optional<uint32_t> group;  // without: the header
+  std::optional<uint32_t> group;  // nullopt for the header
 };
-// Nothing if it is neither.
+// nullopt unless it is the key of a header or a group.
 std::optional<ChunkKey> parse(std::string_view key);
 
-// What is left of a chunk that was removed.
+// The tombstone of a removed chunk.
 std::string removed(ChunkId chunk);
 std::optional<ChunkId> parseRemoved(std::string_view key);
 // The state of a placement group.
 std::string groupState(GroupId group);
 std::optional<GroupId> parseGroupState(std::string_view key);
-// An entry of its index of changes; in order of versions. All of a group begin alike.
+// History index entries sort by version. The keys of a group share a prefix of this length.
 inline constexpr size_t kChangeGroupBytes = 9;
 std::string change(GroupId group, ChunkVersion version, ChunkId chunk);
 struct ChangeKey {
@@ -95,18 +95,18 @@ class Metadata {
 
   Result<std::optional<std::string>> get(std::string_view key);
   void put(std::string key, std::string value);
-  // As put(), of a key that is neither here nor in the database: a del() that comes before the next
-  // flush leaves no trace of the two.
+  // Like put(), for a key that is in neither buffer nor database. A del() before the next flush
+  // cancels it, so that neither is written.
   void putNew(std::string key, std::string value);
   void del(std::string key);
-  // In order of keys from `from` on, until `visit` returns false. `visit` changes nothing here.
+  // Visits keys in order from `from`, until `visit` returns false. `visit` must not modify them.
   using Visit = std::function<bool(std::string_view key, std::string_view value)>;
   Result<void> scan(std::string_view from, const Visit& visit);
 
   [[nodiscard]] size_t bufferedBytes() const { return bufferedBytes_; }
-  // Writes the buffer to the database in one batch that says `applied`; not durable before sync().
+  // Writes the buffer and `applied` to the database in one batch; not durable before sync().
   Result<void> flush(Lsn applied);
-  // Past the buffer, durable when it completes.
+  // Bypasses the buffer. Durable when it completes.
   Task<Result<void>> putDurably(std::string key, std::string value);
   Task<Result<void>> sync();
 
@@ -117,7 +117,7 @@ class Metadata {
   };
   using Buffer = std::map<std::string, Buffered, std::less<>>;
   Result<void> alive() const;
-  // Says also whether the key was not there yet.
+  // The bool is true if the key is new to the buffer.
   std::pair<Buffer::iterator, bool> change(std::string key, std::optional<std::string> value);
 
   std::unique_ptr<Kv> kv_;

@@ -8,7 +8,7 @@ bool hasCrcs(RecordKind kind) {
          kind == RecordKind::kFill;
 }
 
-// Of whole chunks, or of none.
+// True for records that hold a list of chunks, possibly empty, instead of pieces.
 bool listsChunks(RecordKind kind) {
   return kind == RecordKind::kRemove || kind == RecordKind::kDrop || kind == RecordKind::kForget ||
          kind == RecordKind::kNote;

@@ -24,16 +24,16 @@ enum class RecordKind : uint8_t {
   kReserve = 3,  // the pieces are reserved, without data
   kZero = 4,     // the blocks of the one piece become holes (`phys` is zero)
   kRemove = 5,
-  kClone = 6,   // the pieces name places of another range, which goes on naming them
-  kDrop = 7,    // the chunks are gone, and the group's history knows nothing of them
-  kForget = 8,  // of a group without chunks, all that was known
+  kClone = 6,   // the pieces share the places of another range
+  kDrop = 7,    // removes the chunks together with their history entries
+  kForget = 8,  // deletes the state of a group without chunks
   kFill = 9,    // as kDirect, into holes; remembered until it is committed
-  kUnfill = 10,  // the blocks of the one piece, which the fill of that number stored, become holes
-  kNote = 11,    // nothing but what the stamp says
+  kUnfill = 10,  // rolls back the fill with that number: the one piece becomes a hole
+  kNote = 11,    // carries only the stamp
 };
 
-// Whose places a clone names: block `first` + n of the record's chunk those of block
-// `sourceFirst` + n of `source`, for n below `count`.
+// For n < `count`, block `first` + n of the record's chunk shares the place of block `sourceFirst`
+// + n of `source`.
 struct CloneRange {
   ChunkId source;
   uint32_t sourceFirst = 0;
@@ -44,12 +44,12 @@ struct CloneRange {
 
 struct Record {
   RecordKind kind = RecordKind::kZero;
-  Stamp stamp;    // kRemove: of the first chunk, the others follow; kDrop, kForget: only the group
-  ChunkId chunk;  // but of those with `chunks`, kForget and kNote
+  Stamp stamp;    // kRemove: of the first chunk, then counting up; kDrop, kForget: only the group
+  ChunkId chunk;  // unused by kRemove, kDrop, kForget and kNote
   std::vector<Piece> pieces;    // ascending
-  std::vector<uint32_t> crcs;   // kDirect, kInline, kClone, kFill: one per block, as the pieces are
+  std::vector<uint32_t> crcs;   // kDirect, kInline, kClone, kFill: one per block, in piece order
   std::vector<ChunkId> chunks;  // kRemove, kDrop
-  CloneRange clone = {};        // kClone: of its range, what no piece covers becomes a hole
+  CloneRange clone = {};        // kClone: blocks of the range outside the pieces become holes
 
   [[nodiscard]] uint32_t blocks() const;
   // The blocks become holes.
@@ -58,12 +58,12 @@ struct Record {
   }
   // Everything but the data of kInline, which the caller appends.
   [[nodiscard]] std::string encode() const;
-  // Nothing if malformed, or impossible in a store of `dataBlocks`. `data`: what follows, of the
-  // right size for kInline, else empty.
+  // nullopt if malformed, or impossible in a store of `dataBlocks`. Sets `data` to the payload of a
+  // kInline record, whose size is checked; otherwise to empty.
   static std::optional<Record> decode(Bytes bytes, uint64_t dataBlocks, Bytes& data);
 };
 
-// Appends a piece, merging it with the last if both places continue.
+// Appends a piece, merging it with the last if they are contiguous in the chunk and on disk.
 void appendPiece(std::vector<Piece>& pieces, Piece piece);
 
 }  // namespace cairn::osd

@@ -1,5 +1,5 @@
-// What happens when a store is opened: the log is replayed into the maps, the free space is rebuilt
-// from them, and the data that was only in the log goes to its places.
+// Recovery when a store is opened: replays the log into the maps, rebuilds the free space from
+// them, and writes deferred data to its places.
 #include <bit>
 
 #include "common/crc/crc32c.h"
@@ -27,13 +27,13 @@ Result<void> Replayer::replay(Lsn lsn, Bytes bytes) {
                                     " of the store's log is malformed although its checksum "
                                     "matches: rebuild this store from its replicas");
   if (lsn == applied_ + 1) {
-    ChunkMaps::Renamed renamed;  // counted when all is replayed
+    ChunkMaps::Renamed renamed;  // references are counted after the replay
     TRY(maps_.apply(*record, renamed));
     applied_ = lsn;
   }
-  // Whatever older data the log has for these places is void now, whoever it belonged to. A place
-  // that only lost a name keeps it: it may have others, and nothing is written there again without
-  // a record of its own.
+  // Older logged data for these places is obsolete, whichever chunk it belonged to. A place that
+  // only lost a reference keeps its data: it may have other references, and any new write to it has
+  // its own record.
   if (record->kind == RecordKind::kDirect || record->kind == RecordKind::kReserve ||
       record->kind == RecordKind::kFill)
     for (const Piece& piece : record->pieces) drop({piece.phys, piece.count});
@@ -185,7 +185,7 @@ Task<Result<void>> ChunkStore::finishRecovery() {
   if (files_.damagedSuperblock) {
     env_.log.warning("a superblock was damaged, and is written anew",
                      {{"reason", files_.damagedSuperblock->error.message}});
-    bad_.found(files_.superblock.dataBlocks, env_.reactor.wallNow());  // no place of data
+    bad_.found(files_.superblock.dataBlocks, env_.reactor.wallNow());  // not a data block's number
     CO_TRY(putNote(BadBlocks::kNote, bad_.text()));
   }
   if (applied_ != log_->lastAppended())
@@ -203,8 +203,8 @@ Task<Result<void>> ChunkStore::finishRecovery() {
   co_return {};
 }
 
-// What the maps name is used; what the log kept for a place counts if it is what they say is there.
-// The rest was freed or overwritten since, by changes that the metadata had already.
+// Marks referenced places as used, and keeps logged data only where it matches the map's checksum.
+// The rest was freed or overwritten by changes that the metadata already had.
 Result<void> ChunkStore::scanMaps() {
   MapScanner scanner(metadata_, files_.superblock, [](const std::string&) { return false; });
   DeferredWrites::Map& kept = deferred_.entries();

@@ -6,7 +6,7 @@
 
 namespace cairn::osd {
 
-// No run goes on across `at` afterwards.
+// Splits the run that crosses `at`, if any.
 void SharedPlaces::cutAt(PhysBlock at) {
   auto it = runs_.lower_bound(at);
   if (it == runs_.begin()) return;
@@ -17,7 +17,7 @@ void SharedPlaces::cutAt(PhysBlock at) {
   runs_.emplace(at, Run{end - at, it->second.names});
 }
 
-// Joins neighbours that begin in [from, to], and what lies before them, where they are alike.
+// Merges each run that begins in [from, to] into an adjacent predecessor with as many references.
 void SharedPlaces::mergeWithin(PhysBlock from, PhysBlock to) {
   auto it = runs_.lower_bound(from);
   if (it != runs_.begin()) --it;

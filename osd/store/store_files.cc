@@ -5,8 +5,8 @@ namespace cairn::osd {
 
 namespace {
 
-// Metadata is about 1/1000 of the data, twice that while LevelDB compacts; the ballast is what an
-// operator can free when the host's file system is full and the store has stopped.
+// Metadata is about 1/1000 of the data, twice that while LevelDB compacts. An operator can delete
+// the ballast when the host's file system is full and the store has stopped.
 constexpr uint64_t kBallastShare = 256;
 constexpr uint64_t kMinBallast = 4 * kMiB;
 constexpr uint64_t kMaxBallast = kGiB;
@@ -23,8 +23,7 @@ std::string rebuild(const std::string& directory) {
          directory + " and start again: the cluster fills the new store";
 }
 
-// Whether a directory without `block` has other parts of a store: then it is not a place for a new
-// one.
+// True if a directory without `block` has other parts of a store. No new store may be made there.
 Task<bool> holdsRemains(Env& env, const StoreOptions& options) {
   for (const std::string& path : {logPath(options), ballastPath(options)}) {
     auto file = co_await env.disk.open(path, OpenOptions{.writable = false, .exclusive = false});
@@ -34,7 +33,7 @@ Task<bool> holdsRemains(Env& env, const StoreOptions& options) {
   co_return kv || kv.error().code != Errc::kNotFound;
 }
 
-// What create() made, to be removed if it fails.
+// Tracks the files that create() made, to remove them if it fails.
 class Undo {
  public:
   Undo(Env& env, const StoreOptions& options) : env_(env), options_(options) {}
@@ -153,7 +152,7 @@ Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster
   batch.put(keys::kIdentity, StoreIdentity{layout.store, cluster}.encode());
   CO_TRY((*kv)->write(batch, true));
   CO_TRY(co_await RingLog::format(env, files.logFile(), layout.wal(), layout.store));
-  // Last, because they make it a store.
+  // The superblocks come last, because they mark the store as complete.
   CO_TRY(co_await writeSuperblocks(env, *files.file, layout));
   if (options.device) {
     OpenOptions o;
@@ -261,10 +260,10 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
     out.osdId = OsdId(Decoder(*osd).get<uint32_t>());
   else if (osd.error().code != Errc::kNotFound)
     CO_TRY(osd);
-  // If the disk does not take it, the good copy does alone, as before.
+  // Rewrite the damaged copy. If that fails, the good copy is still enough.
   if (writable && out.damagedSuperblock)
     (void)co_await writeSuperblock(env, *out.file, out.superblock, out.damagedSuperblock->copy);
-  // Before anything is written that an older program would not understand.
+  // Upgrade the version before writing anything that an older program would not understand.
   if (writable && out.superblock.old)
     CO_TRY(co_await writeSuperblocks(env, *out.file, out.superblock));
   co_return out;

@@ -13,7 +13,7 @@ namespace {
 constexpr char kMagic[8] = {'C', 'a', 'i', 'r', 'n', 'O', 'S', 'D'};
 constexpr char kDeviceMagic[8] = {'C', 'a', 'i', 'r', 'n', 'D', 'E', 'V'};
 constexpr uint32_t kVersion = 3;
-// The same without fills: what it says a program of today reads as it is.
+// Version 2 only lacks fills, so it is read without conversion.
 constexpr uint32_t kOldVersion = 2;
 constexpr uint32_t kDeviceVersion = 1;
 constexpr uint64_t kKnownIncompat = 0;  // bits this program understands
@@ -155,7 +155,7 @@ Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string&
   Buffer block = env.buffers.get(kBlockSize);
   std::optional<Superblock> good;
   std::optional<DamagedSuperblock> bad;
-  bool old = false;  // one of them: giving both today's version was interrupted
+  bool old = false;  // in either copy, because an upgrade may have been interrupted
   for (uint64_t i = 0; i < kSuperblockCopies; ++i) {
     std::string where = "superblock " + std::to_string(i) + " of " + path;
     auto read = co_await file.read(block, i * kBlockSize);
@@ -163,8 +163,8 @@ Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string&
                   : Result<Superblock>(fail(std::move(read).error()));
     if (s) old = std::exchange(s->old, false) || old;
     if (!s) {
-      // A newer format is the answer even when the other copy looks like ours; damage tells more
-      // than absence.
+      // Report a newer format even if the other copy is readable. Prefer "damaged" to "not found",
+      // because it says more.
       if (s.error().code == Errc::kVersion) co_return fail(std::move(s).error());
       if (!bad || bad->error.code == Errc::kNotFound) bad = {std::move(s).error(), i};
     } else if (!good) {

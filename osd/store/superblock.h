@@ -1,5 +1,5 @@
-// The first blocks of a store: what it is, whose it is, and where its parts lie. Written once, by
-// create(), in two copies; changed afterwards only to give a store today's version.
+// The first blocks of a store: its format, identity and layout. create() writes two copies. Their
+// contents change only when the store is upgraded to the current version.
 #pragma once
 
 #include <string>
@@ -20,7 +20,7 @@ struct Superblock {
   uint64_t walBytes = 0;
   uint64_t dataOffset = 0;
   uint64_t dataBlocks = 0;
-  bool old = false;  // of version 2, as read; always written as today's
+  bool old = false;  // read as version 2; always written as the current version
 
   [[nodiscard]] bool ownLogFile() const { return walOffset == 0; }
   [[nodiscard]] RingLog::Region wal() const { return {walOffset, walBytes}; }
@@ -41,14 +41,14 @@ Result<Superblock> decodeSuperblock(Bytes block, const std::string& where);
 
 // Both copies, durable when it completes.
 Task<Result<void>> writeSuperblocks(Env& env, File& file, const Superblock& superblock);
-// One of the two.
+// Writes one of the two copies.
 Task<Result<void>> writeSuperblock(Env& env, File& file, const Superblock& superblock,
                                    uint64_t copy);
 struct DamagedSuperblock {
   Error error;
   uint64_t copy = 0;
 };
-// The first copy that is whole. A damaged one is reported through `damage` if the other is good.
+// Returns the first intact copy. If the other is damaged, reports it through `damage`.
 Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string& path,
                                         std::optional<DamagedSuperblock>* damage);
 
