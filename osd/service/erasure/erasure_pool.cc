@@ -37,7 +37,7 @@ bool ErasurePool::changesReachAll() const {
   return false;
 }
 
-// Shards cannot take over from others: a change that is resolved with those in sync is certain.
+// One shard cannot replace the others, so a change resolved among the in-sync members is final.
 bool ErasurePool::commits(const Pool& pool, const PlacementGroup& lists) const {
   return true;
 }
@@ -58,7 +58,7 @@ Task<Result<void>> ErasurePool::reconcile(GroupRef group, Histories histories) {
     if (group->over) co_return fail(Errc::kStaleEpoch, "not the primary any more");
     if (groups_.lists(group->id)->complete.empty()) co_return Result<void>{};
     CO_TRY(co_await membership_.excludeComplete(group));
-    // The others are to be asked anew what they have.
+    // Restart peering, to query the members again.
     co_return fail(Errc::kUnavailable, "the group changed meanwhile");
   };
   auto done = co_await resolver_.resolve(group, std::move(known), alone, failed);
@@ -83,9 +83,9 @@ Task<Result<uint64_t>> ErasurePool::bringUp(GroupRef group, ChunkId chunk, Holde
 
 // ---- Scrub ----
 
-// Every change of a chunk concerns all of its parity: so those who hold parity agree on the
-// version, and nobody has a greater one. Where a row holds data its parity does, too: so they have
-// as many blocks, and nobody has more. A light scrub looks at the chunks of which that is not true.
+// Every change affects all parity shards, so they have the same version, and no shard has a greater
+// one. Every row with data has parity, so they have the same block count, and no shard has more. A
+// light scrub examines the chunks that violate this.
 Agreement ErasurePool::agreement(const Pool& pool, const PlacementGroup& lists,
                                  const ChunkCopies& copies) const {
   const auto holdsParity = [&](OsdId id) { return lists.shardOf(id) >= pool.ecData; };

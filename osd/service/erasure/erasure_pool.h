@@ -11,10 +11,10 @@ namespace cairn::osd {
 
 class ErasurePool final : public PoolKind {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   ErasurePool(const PoolParts& parts, ShardReader& shards, StagedSlots& slots, SlotSweeper& sweeper,
               std::function<void(const Error&)> onStoreError);
-  // Waits for the changes that are answered and not made yet.
+  // Waits for the changes that are acknowledged but not yet applied.
   Task<void> close() { return stripes_.close(); }
 
   Task<Result<OutMessage>> read(Context ctx, ChunkId chunk, uint32_t offset,
@@ -43,8 +43,8 @@ class ErasurePool final : public PoolKind {
   Task<Result<Mended>> mend(GroupRef group, ChunkId chunk) override;
 
  private:
-  // Blocks of a chunk whose rows are locked. Damage is healed on the way if they are exclusively;
-  // otherwise it is kCorrupt as long as it is not.
+  // Read blocks whose rows are locked. readBlocks() returns kCorrupt on damage. readHealed()
+  // repairs it, and needs the exclusive lock.
   Task<Result<ReadData>> readBlocks(GroupRef group, ChunkId chunk, BlockRange blocks);
   Task<Result<ReadData>> readHealed(GroupRef group, ChunkId chunk, BlockRange blocks);
   ReadData joined(const ShardLayout& layout, BlockRange blocks, const ShardRows& shards,
@@ -56,7 +56,7 @@ class ErasurePool final : public PoolKind {
   // The same, exclusively, for a change. kStale: the chunk was removed, or is lost.
   Task<Result<std::shared_ptr<RowLock>>> lockRowsToChange(const Context& ctx, ChunkId chunk,
                                                           BlockRange blocks, Served& served);
-  // kStale unless some shard is there of a chunk that was written.
+  // For a chunk that was written: kStale unless some shard of it exists.
   Task<Result<void>> checkShards(const Served& served, ChunkId chunk);
   Task<Result<OutMessage>> changeAll(Context ctx, Served served, ChunkId chunk,
                                      std::vector<StripeWriter::Change> changes, Held lock);

@@ -1,4 +1,4 @@
-// What clients ask of a group of an erasure-coded pool.
+// Client requests to a group of an erasure-coded pool.
 #include <algorithm>
 #include <bit>
 #include <cstring>
@@ -12,7 +12,7 @@ namespace cairn::osd {
 
 namespace {
 
-// Data of one change, so that what each shard is sent fits into a message.
+// Size limit of one change, so that each shard's part fits into a message.
 constexpr auto kMostBlocks = static_cast<uint32_t>(kMaxIoBytes / kBlockSize);
 
 uint32_t bytesIn(uint32_t blocks) {
@@ -68,8 +68,8 @@ Task<Result<std::shared_ptr<ErasurePool::RowLock>>> ErasurePool::lockRowsToChang
   co_return lock;
 }
 
-// Our shard alone may well have nothing of it, so others are asked. Not while the chunk is being
-// changed, or was just now: its first change may be decided, and not made yet.
+// Our own shard may rightly be empty, so ask the other members. Skip that during or just after a
+// change of the chunk: its first change may be decided but not yet applied.
 Task<Result<void>> ErasurePool::checkShards(const Served& served, ChunkId chunk) {
   auto here = store_.stat(inStore(chunk, served.at.group->shardOf(map_.self())));
   CO_TRY(here);
@@ -117,7 +117,7 @@ Task<Result<ReadData>> ErasurePool::readBlocks(GroupRef group, ChunkId chunk, Bl
   const ShardLayout layout = ShardLayout::of(*pool);
   const BlockRange rows = layout.rowsOf(blocks);
   const ShardSet wanted = layout.shardsOf(blocks);
-  // What lies in one unit is asked of one shard, and passed on as it comes.
+  // A range within one unit is read from one shard and returned as it is.
   if (std::popcount(wanted) == 1) {
     auto one = co_await shards_.direct(group, chunk, layout.shardOf(blocks.from), rows);
     if (one || isDamage(one.error())) co_return one;
@@ -160,8 +160,8 @@ Task<Result<OutMessage>> ErasurePool::read(Context ctx, ChunkId chunk, uint32_t 
   co_return out;
 }
 
-// Where the data shards have data. Of one that nobody holds it is taken to be where any other shard
-// of the row has some: where all the others are holes, it is one.
+// Reports the written ranges of the data shards. A missing shard is assumed to have data in each
+// row where any other shard has data, and a hole where all others have holes.
 Task<Result<OutMessage>> ErasurePool::extents(Context ctx, ChunkId chunk, uint32_t offset) {
   const auto first = static_cast<uint32_t>(offset / kBlockSize);
   Served served;
@@ -225,7 +225,7 @@ Task<Result<OutMessage>> ErasurePool::extents(Context ctx, ChunkId chunk, uint32
 
 // ---- Changing ----
 
-// Pieces lie in different stripes, so they run at once; each is whole or not at all.
+// The pieces lie in different stripes, so they run concurrently. Each is atomic.
 Task<Result<OutMessage>> ErasurePool::changeAll(Context ctx, Served served, ChunkId chunk,
                                                 std::vector<StripeWriter::Change> changes,
                                                 Held lock) {
@@ -274,7 +274,7 @@ Task<Result<OutMessage>> ErasurePool::write(Context ctx, ChunkId chunk, uint32_t
   co_return done;
 }
 
-// A stripe at whose edge a block is zeroed in part is written, whole stripes between become holes.
+// A stripe with a partially zeroed block is rewritten. Whole stripes in between become holes.
 Task<Result<OutMessage>> ErasurePool::zero(Context ctx, ChunkId chunk, uint32_t offset,
                                            uint32_t length) {
   const BlockRange blocks = blocksOf(offset, length);
@@ -305,7 +305,7 @@ Task<Result<OutMessage>> ErasurePool::zero(Context ctx, ChunkId chunk, uint32_t 
   for (uint32_t from = blocks.from; from < blocks.to;) {
     const uint32_t stripeEnd = roundDown(from, stripe) + stripe;
     const auto lastStripe = static_cast<uint32_t>(roundDown(blocks.to - 1, stripe));
-    // The first and the last stripe by themselves: they may have edges.
+    // The first and last stripes are separate changes, because they may have partial blocks.
     const uint32_t to = from == blocks.from || from >= lastStripe
                             ? std::min<uint32_t>(stripeEnd, blocks.to)
                             : lastStripe;
@@ -315,7 +315,7 @@ Task<Result<OutMessage>> ErasurePool::zero(Context ctx, ChunkId chunk, uint32_t 
   co_return co_await changeAll(ctx, std::move(served), chunk, std::move(changes), std::move(*lock));
 }
 
-// Whole stripes are cloned on each shard; what is left of others at the edges is copied.
+// Whole stripes are cloned on each shard. Partial stripes at the edges are copied.
 Task<Result<OutMessage>> ErasurePool::clone(Context ctx, Mutation what, bool sourceWritten) {
   const ChunkId source = what.source, target = what.chunk;
   if (source == target || what.sourceOffset != what.offset)
@@ -336,7 +336,7 @@ Task<Result<OutMessage>> ErasurePool::clone(Context ctx, Mutation what, bool sou
   auto served = gate_.recheck(ctx, Need::kPrimary, target);
   CO_TRY(served);
   CO_TRY(MapState::checkChunk(served->at, ctx.target, source));
-  // Removed ids are not remembered for ever. Who asks knows the chunk from the MDS and asks again.
+  // Removed ids are not remembered forever. The client knows the chunk from the MDS and asks again.
   auto there = co_await rebuilder_.exists(served->group, source);
   CO_TRY(there);
   if (!*there || chunks_.buried(source) || chunks_.buried(target))
@@ -350,7 +350,7 @@ Task<Result<OutMessage>> ErasurePool::clone(Context ctx, Mutation what, bool sou
     } else {
       auto data = co_await readBlocks(served->group, source, piece);
       if (!data && isDamage(data.error())) {
-        // A read mends it, under a lock of its own.
+        // A read repairs the damage, under its own lock.
         lock.reset();
         CO_TRY(co_await read(ctx, source, bytesIn(piece.from), bytesIn(piece.to - piece.from)));
         co_return co_await clone(ctx, std::move(what), sourceWritten);

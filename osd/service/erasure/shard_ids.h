@@ -1,9 +1,8 @@
-// What chunks and groups of an erasure-coded pool are called.
+// The ids of chunks and groups in erasure-coded pools.
 //
-// On the wire a shard of a chunk has the chunk's id: which shard is meant follows from who is
-// asked, for the map says which one each member holds. In an OSD's store the shard's number is part
-// of the name, of chunks and of groups. So what an OSD holds from a time in which it had another
-// shard of the same group is another group to it, of which nothing is taken for the new one.
+// On the wire a shard has the id of its chunk; the map says which shard the receiver holds. In the
+// store the shard number is part of both chunk and group ids. So if an OSD once held another shard
+// of the same group, that data forms a separate group and is never mistaken for the new shard.
 //
 // Beside each chunk there may be a staged one (staged_op.h), with the top bit of the id set, in the
 // same group. Replicated pools have shard 0 and nothing staged: all names are the same everywhere.

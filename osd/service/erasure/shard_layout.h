@@ -30,8 +30,8 @@ struct ShardLayout {
 
   [[nodiscard]] uint32_t shards() const { return data + parity; }
   [[nodiscard]] uint32_t stripe() const { return data * unit; }  // blocks
-  // Rows that every shard has. The last stripe of a chunk may be cut off: its blocks behind the
-  // chunk's end are holes for ever.
+  // The number of rows per shard. A chunk's last stripe may be short: its blocks past the end of
+  // the chunk are always holes.
   [[nodiscard]] uint32_t rows() const;
   [[nodiscard]] ShardSet dataShards() const { return (ShardSet{1} << data) - 1; }
   [[nodiscard]] ShardSet parityShards() const { return ((ShardSet{1} << parity) - 1) << data; }
@@ -47,7 +47,7 @@ struct ShardLayout {
   }
   // The rows of one data shard that hold blocks of the range; perhaps none.
   [[nodiscard]] BlockRange rowsOf(BlockRange blocks, uint8_t shard) const;
-  // The rows from the first to the last that hold any; `blocks` is not empty.
+  // The smallest row range that covers `blocks` on all shards. Requires: `blocks` is not empty.
   [[nodiscard]] BlockRange rowsOf(BlockRange blocks) const;
   // The data shards that hold blocks of the range.
   [[nodiscard]] ShardSet shardsOf(BlockRange blocks) const;

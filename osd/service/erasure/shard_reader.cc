@@ -47,7 +47,7 @@ Task<Result<ReadData>> ShardReader::direct(GroupRef group, ChunkId chunk, uint8_
   const PlacementGroup* lists = groups_.lists(group->id);
   if (group->over || lists == nullptr)
     co_return fail(Errc::kStaleEpoch, "not the primary any more");
-  // The primary is the first.
+  // Prefers the primary, which is first in the list.
   auto holder = std::ranges::find(lists->osds, shard, [&](OsdId id) { return lists->shardOf(id); });
   if (holder == lists->osds.end())
     co_return fail(Errc::kUnavailable, "nobody in sync holds shard " + std::to_string(shard) +
@@ -63,7 +63,7 @@ Task<Result<ShardReader::Decoded>> ShardReader::rows(GroupRef group, ChunkId chu
   const ShardLayout layout = ShardLayout::of(*of);
   Decoded out;
   ShardSet asked = avoid, ask = wanted & ~avoid;
-  bool unreachable = false;  // somebody who holds a shard
+  bool unreachable = false;  // the holder of some shard did not reply
   while (true) {
     const std::vector<uint8_t> numbers = numbersOf(ask);
     std::vector<Task<Result<ReadData>>> reads;
@@ -90,14 +90,14 @@ Task<Result<ShardReader::Decoded>> ShardReader::rows(GroupRef group, ChunkId chu
       CO_TRY(decode(layout, wanted & ~have, rows.to - rows.from, out.rows));
       co_return out;
     }
-    // As many more as are missing, of those that somebody holds.
+    // Request as many further available shards as decoding needs.
     ask = 0;
     for (uint8_t shard : numbersOf(held(group) & ~asked)) {
       if (std::popcount(have | ask) == static_cast<int>(layout.data)) break;
       ask |= bit(shard);
     }
     if (std::popcount(have | ask) < static_cast<int>(layout.data))
-      // Damage is for ever, what cannot be reached may come back.
+      // Damage is permanent, but an unreachable member may return.
       co_return fail(out.damaged != 0 && !unreachable ? Errc::kCorrupt : Errc::kUnavailable,
                      "only " + std::to_string(std::popcount(have | ask)) + " of the " +
                          std::to_string(layout.data) + " shards of chunk " +

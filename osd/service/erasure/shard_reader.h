@@ -1,5 +1,5 @@
-// Reads rows of the shards of a chunk: from who holds them, or, where nobody in sync does or can,
-// by decoding other ones.
+// Reads rows of a chunk's shards from their holders. If no in-sync member can supply a shard,
+// decodes it from the others.
 //
 // For the primary, with the rows locked at least shared. At most 4 MiB of one shard at a time.
 // Everything returned is verified. One reactor thread.
@@ -20,29 +20,29 @@ using ShardRows = std::map<uint8_t, ReadData>;
 
 class ShardReader {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   ShardReader(Env& env, Store& store, const MapState& map, const GroupTable& groups,
               MemberCalls& members)
       : env_(env), store_(store), map_(map), groups_(groups), members_(members) {}
 
-  // Rows of one shard from its holder. kUnavailable: there is none, or it does not answer;
-  // kCorrupt, kIo: they are damaged there.
+  // Reads rows of one shard from its holder. kUnavailable: there is no holder, or it does not
+  // reply. kCorrupt, kIo: the rows are damaged there.
   Task<Result<ReadData>> direct(GroupRef group, ChunkId chunk, uint8_t shard, BlockRange rows);
 
   struct Decoded {
-    ShardRows rows;        // of all that were wanted
-    ShardSet read = 0;     // shards that were read, not made from others
+    ShardRows rows;        // includes all wanted shards
+    ShardSet read = 0;     // shards that were read, not decoded
     ShardSet damaged = 0;  // shards that their holder could not read
   };
-  // Shards in `avoid` are not asked for. kCorrupt: so much is damaged that too few are left;
-  // kUnavailable: too few can be reached.
+  // Does not read the shards in `avoid`. kCorrupt: too few shards are intact. kUnavailable: too few
+  // are reachable.
   Task<Result<Decoded>> rows(GroupRef group, ChunkId chunk, ShardSet wanted, BlockRange rows,
                              ShardSet avoid = 0);
 
-  // Shards that somebody in sync holds.
+  // The shards that in-sync members hold.
   [[nodiscard]] ShardSet held(const GroupRef& group) const;
   [[nodiscard]] const ErasureCode& code(const ShardLayout& layout);
-  // Of the group's pool, as the map says now. Null if the group is gone, or is not erasure-coded.
+  // The group's pool in the current map. Null if it is gone or is not erasure-coded.
   [[nodiscard]] const Pool* pool(const GroupId& group) const;
 
  private:
@@ -57,7 +57,7 @@ class ShardReader {
   std::map<std::pair<uint32_t, uint32_t>, std::unique_ptr<ErasureCode>> codes_;
 };
 
-// `data` as if nothing were a hole: its bytes, zeros where there was one.
+// The bytes of `data`, or `zeros` if it is a hole.
 const uint8_t* bytesOrZeros(const ReadData& data, const Buffer& zeros);
 
 }  // namespace cairn::osd

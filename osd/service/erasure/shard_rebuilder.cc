@@ -23,7 +23,7 @@ Error ended() {
 
 }  // namespace
 
-// ---- What is there ----
+// ---- Surveying the members ----
 
 Task<Result<MemberDigest>> ShardRebuilder::first(GroupRef group, ChunkId chunk, OsdId member) {
   if (member != map_.self())
@@ -61,7 +61,7 @@ Task<Result<bool>> ShardRebuilder::exists(GroupRef group, ChunkId chunk) {
 
 // ---- A member that joins ----
 
-// What the member's shard holds: from another one in sync who holds it too, or decoded.
+// The correct contents of the member's shard: read from an in-sync holder, or decoded.
 Task<Result<ReadData>> ShardRebuilder::expected(const GroupRef& group, ChunkId chunk, Holder member,
                                                 BlockRange rows) {
   const PlacementGroup* lists = groups_.lists(group->id);
@@ -71,7 +71,7 @@ Task<Result<ReadData>> ShardRebuilder::expected(const GroupRef& group, ChunkId c
   co_return std::move(decoded->rows.at(member.shard));
 }
 
-// Row by row: those that cannot be made any more are lost there too.
+// Works row by row. Rows that cannot be decoded are marked as lost on the member too.
 Task<Result<Equalizer::Progress>> ShardRebuilder::levelDamaged(GroupRef group, ChunkId chunk,
                                                                Holder member, BlockRange rows,
                                                                ChunkVersion version) {
@@ -92,7 +92,7 @@ Task<Result<std::optional<Equalizer::Progress>>> ShardRebuilder::stretch(
     GroupRef group, ChunkId chunk, Holder member, BlockRange rows, ChunkVersion version) {
   auto entry = chunks_.use(chunk);
   auto guard = co_await entry->lock.lock(rows.from, rows.to, false);
-  // Perhaps it is being removed. If that fails it stays.
+  // A removal has started, but may fail. Check whether the chunk still exists.
   if (chunks_.buried(chunk)) {
     auto now = co_await survey(group, chunk, member.id);
     CO_TRY(now);
@@ -118,11 +118,11 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
   CO_TRY(known);
   if (!known->exists) co_return co_await removeThere(group, chunk, member);
   uint64_t sent = 0;
-  bool told = false;  // it has our number
+  bool told = false;  // the member has our version
   bool exists = false;
   const std::vector<BlockSet> parts = rows.parts(kStretch, kRowPiecesAtOnce);
   uint32_t end = known->end;
-  uint32_t from = 0;  // where all rows are looked at
+  uint32_t from = 0;  // next row, if rows.isAll()
   for (size_t next = 0;
        rows.isAll() ? from == 0 || uint64_t{from} * kBlockSize < end : next < parts.size();) {
     auto turn = co_await throttle.turn(kTurnWeight, map_.spare(group->id.pool, group->id.pg));
@@ -151,7 +151,7 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
     if (gone) co_return co_await removeThere(group, chunk, member);
   }
   if (told) co_return sent;
-  // A member may be asked one day what changed: its history has the chunk's number.
+  // Pass on the version: the member's history must be correct when it is later asked for changes.
   auto guard = co_await entry->lock.lock(0, 1, false);
   if (chunks_.buried(chunk)) {
     auto now = co_await survey(group, chunk, member.id);
@@ -164,7 +164,7 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
   co_return sent;
 }
 
-// Nobody in sync has it. With all of it locked nobody is making it.
+// Removes a chunk that no in-sync member has. With the whole chunk locked, no write is creating it.
 Task<Result<uint64_t>> ShardRebuilder::removeThere(GroupRef group, ChunkId chunk, Holder member) {
   auto entry = chunks_.use(chunk);
   auto guard = co_await entry->lock.lock(0, kBlocksPerChunk, false);
@@ -204,7 +204,7 @@ Task<Result<uint64_t>> ShardRebuilder::writeBlocks(const GroupRef& group, ChunkI
   for (OsdId id : lists->osds)
     if (lists->shardOf(id) == shard) holders.push_back(id);
   for (OsdId id : holders) {
-    // No new number: what the chunk holds does not change.
+    // No new number, because the chunk's contents do not change.
     CO_TRY(co_await replicator_.send(group, id, shard, m, {}, {}));
     env_.log.warning(
         "a damaged block was written anew",
@@ -220,7 +220,7 @@ Task<Result<uint64_t>> ShardRebuilder::heal(GroupRef group, ChunkId chunk, Block
   if (read && read->damaged == 0) co_return uint64_t{0};
   if (!read && read.error().code != Errc::kCorrupt) co_return fail(read.error());
   if (rows.to - rows.from > 1) {
-    // Down to the rows that are damaged.
+    // Bisect to find the damaged rows.
     const uint32_t middle = rows.from + (rows.to - rows.from) / 2;
     auto low = co_await heal(group, chunk, {rows.from, middle});
     auto high = co_await heal(group, chunk, {middle, rows.to});
@@ -244,8 +244,8 @@ Task<Result<uint64_t>> ShardRebuilder::heal(GroupRef group, ChunkId chunk, Block
   co_return written;
 }
 
-// Whether the shards of `rows` that somebody holds are words of the code: each that `sources` do
-// not contain is made from these and compared.
+// True if `shards` are consistent in this row: reconstructs the others from the first K of them,
+// and compares.
 bool ShardRebuilder::agree(const ShardLayout& l, const ShardRows& rows, ShardSet shards,
                            uint32_t row) {
   std::vector<const uint8_t*> from(l.shards(), nullptr);
@@ -266,7 +266,7 @@ bool ShardRebuilder::agree(const ShardLayout& l, const ShardRows& rows, ShardSet
   return true;
 }
 
-// The first row from `from` on whose blocks are all intact and yet do not belong together.
+// The first row of `rows` whose blocks are all intact but inconsistent with each other.
 Task<Result<std::optional<uint32_t>>> ShardRebuilder::firstWrong(GroupRef group, ChunkId chunk,
                                                                  BlockRange rows) {
   const Pool* pool = reader_.pool(group->id);
@@ -282,8 +282,8 @@ Task<Result<std::optional<uint32_t>>> ShardRebuilder::firstWrong(GroupRef group,
   co_return wrong;
 }
 
-// One shard is not what it should be, although its checksums are right: the one without which the
-// others agree. With fewer than two others beyond what is needed nobody can tell which.
+// Repairs a shard that is wrong despite valid checksums: the one without which the others are
+// consistent. Identifying it needs at least K+2 shards.
 Task<Result<uint64_t>> ShardRebuilder::mendRow(GroupRef group, ChunkId chunk, uint32_t row) {
   const Pool* pool = reader_.pool(group->id);
   if (group->over || pool == nullptr) co_return fail(ended());

@@ -1,5 +1,5 @@
-// Makes one member's shard of a chunk what the other shards say it is: catching up, rebuilding,
-// moving (compare Equalizer); and mends what is damaged on anybody in sync.
+// Rebuilds one member's shard of a chunk from the other shards, for catching up, rebuilding and
+// moving (compare Equalizer). Also repairs damage on in-sync members.
 //
 // One reactor thread. Errors: those of MemberCalls; kCorrupt: too much of a stripe is damaged;
 // kUnavailable: too few shards can be read; kStaleEpoch: the primaryship has ended.
@@ -16,7 +16,7 @@ namespace cairn::osd {
 
 class ShardRebuilder {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   ShardRebuilder(Env& env, Store& store, ChunkTable& chunks, const MapState& map,
                  const GroupTable& groups, MemberCalls& members, Equalizer& equalizer,
                  Replicator& replicator, ShardReader& reader, Probe& probe)
@@ -31,33 +31,33 @@ class ShardRebuilder {
         reader_(reader),
         probe_(probe) {}
 
-  // The shard of `member`, which is not us. A chunk that nobody in sync has is removed there. Each
-  // stretch waits for its turn. Only these rows can differ, and the number of the last change.
-  // Returns the bytes sent.
+  // Brings another member's shard up to date, if only `rows` and the version can differ. If no
+  // in-sync member has the chunk, removes it on `member`. Each stretch waits for its turn. Returns
+  // the bytes sent.
   Task<Result<uint64_t>> rows(GroupRef group, ChunkId chunk, Holder member, BlockSet rows,
                               Throttle& throttle);
-  // Whether anybody in sync has the chunk.
+  // True if any in-sync member has the chunk.
   Task<Result<bool>> exists(GroupRef group, ChunkId chunk);
-  // Writes anew what members in sync cannot read; the caller holds the exclusive lock of the rows.
-  // Returns how many blocks. kCorrupt when some cannot be rebuilt; all others are then.
+  // Rewrites the blocks that in-sync members cannot read, and returns their number. Requires: the
+  // rows are locked exclusively. kCorrupt if some cannot be rebuilt; the rest are still repaired.
   Task<Result<uint64_t>> heal(GroupRef group, ChunkId chunk, BlockRange rows);
-  // Reads all of the chunk everywhere, mends what is damaged, and compares parity with data: a
-  // shard that is intact and yet wrong is made anew where it is certain which one is. Returns how
-  // many blocks were written. Errors as of heal().
+  // Reads all shards of the chunk, repairs damage, and checks parity against data. A wrong shard
+  // with valid checksums is rebuilt if it can be identified with certainty. Returns the number of
+  // blocks written. Errors: as heal().
   Task<Result<uint64_t>> scrub(GroupRef group, ChunkId chunk, Throttle& throttle);
-  // The blocks of the chunk, not rows, that neither can be read nor made from others.
+  // The chunk's blocks (not rows) that can be neither read nor decoded.
   Task<Result<std::vector<BlockRange>>> lost(GroupRef group, ChunkId chunk, Throttle& throttle);
 
  private:
-  // What members in sync have of a chunk, all together.
+  // The state of a chunk, combined over the in-sync members.
   struct Survey {
     bool exists = false;
     ChunkVersion version;
-    uint32_t end = 0;  // behind the last stored block of any shard, in bytes
+    uint32_t end = 0;  // end of the longest shard, in bytes
   };
   Task<Result<Survey>> survey(GroupRef group, ChunkId chunk, OsdId without);
   Task<Result<MemberDigest>> first(GroupRef group, ChunkId chunk, OsdId member);
-  // Nothing: the chunk was removed.
+  // nullopt if the chunk was removed.
   Task<Result<std::optional<Equalizer::Progress>>> stretch(GroupRef group, ChunkId chunk,
                                                            Holder member, BlockRange rows,
                                                            ChunkVersion version);

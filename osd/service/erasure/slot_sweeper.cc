@@ -26,10 +26,10 @@ Task<Result<void>> SlotSweeper::sweep(GroupRef group, std::vector<ChunkId> chunk
 
 Task<Result<void>> SlotSweeper::sweepSome(GroupRef group, std::vector<ChunkId> chunks) {
   if (group->over) co_return fail(Errc::kStaleEpoch, "not the primary any more");
-  // A primaryship that comes next waits for it, so that it removes nothing of that.
+  // The next primaryship waits for this sweep, which therefore cannot remove its slots.
   const Counted counted(group->mutations);
   for (ChunkId id : chunks) {
-    while (slots_.closed(id)) {  // somebody else is at it
+    while (slots_.closed(id)) {  // another sweep is running
       if (group->over) co_return fail(Errc::kStaleEpoch, "not the primary any more");
       co_await group->changed.wait();
     }
@@ -39,7 +39,7 @@ Task<Result<void>> SlotSweeper::sweepSome(GroupRef group, std::vector<ChunkId> c
   Result<void> done = fail(Errc::kBadMessage, "a member's answer is not readable");
   try {
     done = co_await trySweep(group, chunks);
-  } catch (const kj::Exception&) {  // `done` says it
+  } catch (const kj::Exception&) {  // `done` already holds the error
   }
   for (ChunkId id : chunks) {
     if (done)
@@ -83,7 +83,7 @@ Task<Result<void>> SlotSweeper::trySweep(GroupRef group, const std::vector<Chunk
   for (size_t i = 0; i < results.size(); ++i) {
     if (results[i]) continue;
     if (i < counted || following[i - counted]->announced) co_return fail(results[i].error());
-    following[i - counted]->following = false;  // until its recovery is tried anew
+    following[i - counted]->following = false;  // until its recovery is retried
   }
   co_return Result<void>{};
 }

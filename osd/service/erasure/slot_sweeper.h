@@ -1,5 +1,5 @@
-// Removes the slots that changes of stripes have left (staged_slots.h) from every member, with the
-// staged chunk they lie in: for the primary, when the chunk has not been changed for a second.
+// Removes a staged chunk with its used slots (staged_slots.h) from every member, once the chunk has
+// not changed for a second. Runs on the primary.
 //
 // One reactor thread.
 #pragma once
@@ -14,7 +14,7 @@ namespace cairn::osd {
 
 class SlotSweeper {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   SlotSweeper(Env& env, const GroupTable& groups, Replicator& replicator, StagedSlots& slots)
       : env_(env),
         groups_(groups),
@@ -23,13 +23,13 @@ class SlotSweeper {
         stop_(env.reactor),
         scope_(env.reactor) {}
 
-  // A slot was left: until there is none it looks every second.
+  // Call when a change leaves a slot. Sweeps every second until no slots remain.
   void begin();
-  // Removes what changes of these chunks have left, once those under way have ended. An error: some
-  // member may still have it, and it will be tried again.
+  // Waits for these chunks' changes in flight, then removes their slots. After an error a member
+  // may still have them, and the sweep is retried later.
   Task<Result<void>> sweep(GroupRef group, std::vector<ChunkId> chunks);
 
-  // Ends soon once the groups do. No change is under way.
+  // Returns soon after the primaryships end. Requires: no change is in flight.
   Task<void> close() {
     stop_.set();
     return scope_.join();

@@ -80,7 +80,7 @@ Task<Result<std::vector<StagedOp>>> stagedIn(Store& store, GroupId group, uint8_
         }
         CO_TRY(block);
         auto op = decodeStaged(block->data.bytes(), chunk, at);
-        // A store may have taken the beginning of a slot only, when it was stopped.
+        // After a crash, the store may hold only the beginning of a slot.
         if (op && at + op->slotBlocks() <= end) ops.push_back(*op);
       }
       from = offset + length;

@@ -9,8 +9,8 @@ namespace cairn::osd {
 
 namespace {
 
-// `count` slots of `blocks` blocks each, from `first` on. A head alone, single rows, stripes, a
-// client's message of 1 MiB over four shards, the largest change over two.
+// `count` slots of `blocks` blocks each, from `first` on. The sizes fit a head alone, single rows,
+// stripes, a client's message of 1 MiB over four shards, and the largest change over two.
 struct Size {
   uint32_t blocks, first, count;
 };

@@ -1,13 +1,12 @@
-// Where in its staged chunk each change has its slot (staged_op.h), for the primary of the group.
+// Allocates the slots of staged chunks (staged_op.h), on the group's primary.
 //
-// A staged chunk is divided into slots of fixed sizes at fixed places: so what begins a slot never
-// lies where the rows of another one did, and what is left of an older, longer one means nothing.
+// Slots have fixed sizes and positions. So a head never lies where another slot had its rows, and
+// the remains of an older, longer slot are harmless.
 //
-// A slot is taken for a change, and when the change has been made everywhere it is left as it is:
-// most are written over by a later change, which costs nothing. Whoever writes over one, or removes
-// it, tells the member with the same that its change is committed: so of a change that some member
-// has no slot of, and of which nobody knows that it is committed, it is certain that it was never
-// decided.
+// A slot stays on disk after its change is applied everywhere. Usually a later change overwrites
+// it, at no extra cost. The mutation that overwrites or removes a slot also tells the member that
+// the slot's change is committed. So if a member lacks a change's slot, and no member knows the
+// change as committed, it was certainly never decided.
 //
 // One reactor thread; nothing here suspends.
 #pragma once
@@ -20,32 +19,32 @@
 
 namespace cairn::osd {
 
-// Whether a slot may begin at this block, and how many blocks it may have.
+// The position and capacity of a slot, in blocks.
 struct SlotPlace {
   uint32_t first = 0, blocks = 0;
 };
-// The place that `block` is the first of, if it is.
+// The slot that begins at `block`, if any.
 std::optional<SlotPlace> slotPlaceAt(uint32_t block);
 
 class StagedSlots {
  public:
-  // Where a change of the group may put `blocks` blocks; nothing while all such places are taken,
-  // or the staged chunk is being removed. What was left in an earlier primaryship is forgotten:
-  // members may still have it.
+  // Allocates a slot for `blocks` blocks. nullopt while all suitable slots are taken or the staged
+  // chunk is being removed. Forgets the slots of earlier primaryships, although members may still
+  // have them.
   std::optional<uint32_t> take(const GroupRef& group, ChunkId chunk, uint32_t blocks,
                                TimePoint now);
-  // The change came to nothing, or its slot is gone.
+  // Call when the change failed or its slot is gone.
   void free(ChunkId chunk, uint32_t slot);
-  // The change has been made everywhere.
+  // Call when the change has been applied everywhere.
   void leave(ChunkId chunk, uint32_t slot, ChunkVersion number);
 
   struct Idle {
     GroupRef group;
     std::vector<ChunkId> chunks;  // ascending
   };
-  // Of which nothing is taken, and was not since `before`.
+  // The chunks that have no slot in use and have taken none since `before`.
   [[nodiscard]] std::vector<Idle> idleSince(TimePoint before) const;
-  // What is left of primaryships that are over is for the next one.
+  // Forgets the slots of ended primaryships; the next primaryship cleans them up.
   void forgetOthers();
   // Whether something is staged for the chunk, or was lately, in this primaryship.
   [[nodiscard]] bool knows(const GroupRef& group, ChunkId chunk) const {
@@ -55,10 +54,10 @@ class StagedSlots {
   [[nodiscard]] bool empty() const { return chunks_.empty(); }
 
   // ---- Removing staged chunks ----
-  // Nothing is taken of it until it was removed, or that was given up.
+  // Blocks take() for the chunk until removed() or reopen().
   void close(const GroupRef& group, ChunkId chunk) { of(group, chunk).closed = true; }
   [[nodiscard]] bool closed(ChunkId chunk) const;
-  // Nothing of it is taken any more: the greatest number of what is left.
+  // The greatest number among the chunk's slots; nullopt while one is in use.
   [[nodiscard]] std::optional<ChunkVersion> settled(ChunkId chunk) const;
   void removed(ChunkId chunk) { chunks_.erase(chunk); }
   void reopen(ChunkId chunk) { chunks_.at(chunk).closed = false; }

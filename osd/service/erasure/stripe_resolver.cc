@@ -85,8 +85,9 @@ Task<Result<void>> StripeResolver::look(GroupRef group, const Members& members, 
   co_return Result<void>{};
 }
 
-// Most slots are left from changes that are committed, and mean nothing. Every change concerns all
-// parity: so another member that holds some, and can read all its slots, names each that counts.
+// True if an unreadable slot may hold an uncommitted change; most slots do not. Every change
+// affects all parity shards, so a parity holder that can read all its slots lists every such
+// change.
 bool StripeResolver::matters(const GroupRef& group, ChunkId chunk, const Unread& unread,
                              const std::vector<Unread>& all, const Members& members,
                              const AllFound& found) const {
@@ -104,7 +105,7 @@ bool StripeResolver::matters(const GroupRef& group, ChunkId chunk, const Unread&
   });
 }
 
-// Whether one of those that came later could begin only when this one had been made everywhere.
+// True if a later change proves that this one was applied everywhere (rule 2 in staged_op.h).
 bool StripeResolver::madeBefore(const Found& change, const AllFound& found) {
   const BlockRange& rows = change.op.rows;
   return std::any_of(found.upper_bound(change.op.number), found.end(), [&](const auto& item) {
@@ -125,7 +126,7 @@ Task<Result<void>> StripeResolver::settle(GroupRef group, const Members& members
   env_.log.debug("a change that was under way", {{"chunk", change.chunk.value},
                                                  {"number", op.number.value},
                                                  {"made", everywhere ? "yes" : "no"}});
-  // A fill that all have is made, a slot that some lack means nothing.
+  // A fill that all members have is complete. A slot that some lack is ignored.
   if (op.fill == everywhere) co_return Result<void>{};
   std::vector<Task<Result<void>>> sends;
   for (const Member& m : change.has)
@@ -148,15 +149,15 @@ Task<Result<void>> StripeResolver::removal(GroupRef group, const Members& member
 
 Task<Result<void>> StripeResolver::resolve(GroupRef group, Known known, const Alone& alone,
                                            std::optional<OsdId>& failed) {
-  // Who was asked is who is told in the end: not somebody who left meanwhile, and lacks what others
-  // have made since.
+  // Use one member list throughout. The committed number must not go to a member that left
+  // meanwhile and missed changes that the others have applied.
   const Members members = inSync(group);
   struct Removal {
     ChunkVersion version;
     size_t members = 0;  // that know of it
   };
   std::map<ChunkId, Removal> removed;
-  std::map<ChunkId, ChunkVersion> made;  // the last change of each that is no removal
+  std::map<ChunkId, ChunkVersion> made;  // each chunk's last change other than a removal
   std::set<ChunkId> chunks;
   for (const Changed& c : known.changed) {
     if (!c.removed) {
@@ -169,7 +170,8 @@ Task<Result<void>> StripeResolver::resolve(GroupRef group, Known known, const Al
     r.version = std::max(r.version, c.version);
     ++r.members;
   }
-  // A member that had to forget a chunk which nobody else had may not know that it was made since.
+  // Ignore a removal older than the chunk's last write. A member that had to remove a chunk which
+  // only it had may not know that the chunk was created later.
   std::erase_if(removed, [&](const auto& r) {
     const auto last = made.find(r.first);
     return last != made.end() && last->second > r.second.version;
@@ -185,7 +187,7 @@ Task<Result<void>> StripeResolver::resolve(GroupRef group, Known known, const Al
   for (auto& done : co_await whenAll(env_.reactor, std::move(tasks))) CO_TRY(done);
   if (found.empty()) {
     const PlacementGroup* lists = groups_.lists(group->id);
-    // Who might come back as they were may have what the others are told to mean nothing.
+    // An OSD that could return without recovery may have changes that the number would hide.
     if (known.least >= known.last || lists == nullptr || !lists->complete.empty())
       co_return Result<void>{};
   } else {
@@ -193,12 +195,12 @@ Task<Result<void>> StripeResolver::resolve(GroupRef group, Known known, const Al
   }
   tasks.clear();
   for (const auto& [number, change] : found)
-    // Who removed the source had waited for whoever read it.
+    // A removal of the source has waited for all clones from it.
     if (!madeBefore(change, found) && !removed.contains(change.op.source))
       tasks.push_back(settle(group, members, change, failed));
   for (auto& done : co_await whenAll(env_.reactor, std::move(tasks))) CO_TRY(done);
-  // Nobody is to settle them again, when others are in sync and there are newer ones; and everybody
-  // can remove what is left of them.
+  // Commit the changes, so that they are not resolved again with other members and newer changes,
+  // and so that every member can remove their slots.
   tasks.clear();
   for (const Member& m : members)
     tasks.push_back(send(group, m, toTell(), {}, known.last, failed));

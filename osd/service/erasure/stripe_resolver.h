@@ -1,6 +1,5 @@
-// What a former primary left of changes of stripes, by the new one before it serves: each is made
-// by all or forgotten by all (staged_op.h has the rules), and removals that reached some reach
-// everybody.
+// Resolves a former primary's unfinished stripe changes before the new primary serves. Each change
+// is applied on all members or on none (rules: staged_op.h). Partial removals are completed.
 //
 // One reactor thread.
 #pragma once
@@ -17,7 +16,7 @@ namespace cairn::osd {
 
 class StripeResolver {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   StripeResolver(Env& env, Store& store, const MapState& map, const GroupTable& groups,
                  MemberCalls& members, Replicator& replicator)
       : env_(env),
@@ -28,18 +27,18 @@ class StripeResolver {
         replicator_(replicator),
         atOnce_(env.reactor, 16) {}
 
-  // What the members in sync said, all of them.
+  // The combined replies of all in-sync members.
   struct Known {
-    ChunkVersion committed;  // the greatest; changes up to here have been made by all
-    ChunkVersion least;      // that any of them knows to be committed
+    ChunkVersion committed;  // the greatest; all members have applied the changes up to it
+    ChunkVersion least;      // the smallest committed number of any member
     ChunkVersion last;       // the greatest number that any has seen
-    // What has changed behind `least`; removals go on with few in sync, and one that comes back has
-    // missed them.
+    // The changes after `least`. Removals continue with few members in sync, so a returning member
+    // may have missed some.
     std::vector<Changed> changed;
   };
-  // `alone` is asked before anything is settled: it makes sure that nobody comes back into the
-  // group as it was, who may not have the change. `failed` is who did not do what it was asked, if
-  // that is the reason of an error; whatever was done until then may be done again.
+  // Calls `alone` before resolving any change. It must ensure that no OSD, which may lack the
+  // change, can return without recovery. If a member causes an error, `failed` names it. The call
+  // is safe to retry.
   using Alone = std::function<Task<Result<void>>()>;
   Task<Result<void>> resolve(GroupRef group, Known known, const Alone& alone,
                              std::optional<OsdId>& failed);
@@ -59,7 +58,7 @@ class StripeResolver {
 
   Task<Result<void>> look(GroupRef group, const Members& members, ChunkId chunk,
                           ChunkVersion committed, AllFound& found, std::optional<OsdId>& failed);
-  // A place of the chunk's staged one that a member cannot read.
+  // A slot whose head a member cannot read.
   struct Unread {
     Member member;
     uint32_t slot;

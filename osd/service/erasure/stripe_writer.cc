@@ -12,9 +12,9 @@ namespace cairn::osd {
 
 namespace {
 
-// Of one shard. With less, a slot is written in one disk operation and a fill in three.
+// Minimum rows per shard for a fill. Below this, a slot takes one disk operation and a fill three.
 constexpr uint32_t kLeastToFill = 64 * kKiB / kBlockSize;
-constexpr size_t kMostFills = 64;  // of a group, behind what is committed (Store::fill)
+constexpr size_t kMostFills = 64;  // uncommitted fills per group (Store::fill)
 
 bool isZero(const uint8_t* block) {
   return block[0] == 0 && std::memcmp(block, block + 1, kBlockSize - 1) == 0;
@@ -39,8 +39,7 @@ std::vector<Mutation> justOne(Mutation m) {
   return one;
 }
 
-// A failure that says that there is no room or no time, or something in the way, and certainly
-// changed nothing.
+// True if the member was full, was busy or found existing data, and so certainly changed nothing.
 bool isRefusal(const Error& e) {
   return e.code == Errc::kNoSpace || e.code == Errc::kBusyTryLater || e.code == Errc::kExists;
 }
@@ -61,7 +60,7 @@ struct StripeWriter::Op {
   StagedOp staged;
   std::map<uint8_t, NewRows> content;    // of the shards in `staged`; none if it zeroes
   std::map<uint8_t, FilledRows> filled;  // of all shards, if it fills
-  std::vector<Party> parties;            // who have confirmed all rounds until now
+  std::vector<Party> parties;            // the members that have confirmed all rounds so far
 };
 
 Mutation StripeWriter::slotOf(Mutation::Kind kind, const Op& op) {
@@ -82,7 +81,7 @@ Result<void> StripeWriter::still(const Op& op) const {
   return {};
 }
 
-// ---- Who takes part ----
+// ---- Participants ----
 
 std::vector<StripeWriter::Party> StripeWriter::parties(const GroupRef& group,
                                                        const StagedOp& staged) const {
@@ -95,10 +94,10 @@ std::vector<StripeWriter::Party> StripeWriter::parties(const GroupRef& group,
   };
   for (OsdId id : lists->osds) add(id);
   for (const auto& [id, joiner] : group->joiners) {
-    // One that failed a change after it was announced is counted as in sync until it is excluded.
+    // An announced joiner that failed a change counts as in sync until it is excluded.
     if (!joiner->following && !joiner->announced) continue;
-    // Only who has all of the source can take its rows. Another one is behind when this ends, and
-    // must not be taken for equal before.
+    // Only a member with the complete source can clone it. Any other joiner gets a backlog entry
+    // when this change ends, and must not count as up to date before then.
     if (!staged.source || joiner->announced)
       add(id);
     else
@@ -110,7 +109,7 @@ std::vector<StripeWriter::Party> StripeWriter::parties(const GroupRef& group,
 Task<Result<void>> StripeWriter::sendAll(GroupRef group, Party to, std::vector<Mutation> mutations,
                                          ChunkVersion number, ChunkVersion committed) {
   for (Mutation& m : mutations) {
-    // Not behind the back of who leads now, and may have made the rest.
+    // Stop when the primaryship ends: the new primary may have applied the rest.
     if (group->over) co_return fail(Errc::kStaleEpoch, "not the primary any more");
     CO_TRY(co_await replicator_.send(group, to.id, to.shard, m, number, committed));
   }
@@ -147,7 +146,7 @@ Task<Result<void>> StripeWriter::settle(Op& op, const std::vector<Result<void>>&
     auto joiner = op.group->joiners.find(party.id);
     if (joiner == op.group->joiners.end() || joiner->second->announced) out.push_back(party.id);
     if (joiner == op.group->joiners.end()) continue;
-    // It follows again when its recovery is tried anew.
+    // It follows again when its recovery is retried.
     joiner->second->following = false;
     if (joiner->second->tracked) joiner->second->behind.insert(op.chunk);
   }
@@ -156,8 +155,7 @@ Task<Result<void>> StripeWriter::settle(Op& op, const std::vector<Result<void>>&
   co_return Result<void>{};
 }
 
-// Joining members that took no part from the beginning to the end, and hold a shard that changed,
-// are behind.
+// Adds the chunk to the backlog of each joiner that holds an affected shard and missed a round.
 Task<Result<void>> StripeWriter::settleOthers(Op& op) {
   std::vector<OsdId> counted;
   const PlacementGroup* lists = groups_.lists(op.group->id);
@@ -176,7 +174,7 @@ Task<Result<void>> StripeWriter::settleOthers(Op& op) {
   co_return Result<void>{};
 }
 
-// ---- What the shards will hold ----
+// ---- Computing the new rows ----
 
 StripeWriter::NewRows& StripeWriter::makeRows(Op& op, uint8_t shard) {
   NewRows& rows = op.content[shard];
@@ -190,7 +188,7 @@ void StripeWriter::fill(Op& op, const Change& change, uint8_t shard) {
   NewRows& rows = op.content.at(shard);
   const BlockRange changed = op.layout.rowsOf(change.blocks, shard);
   for (uint32_t row = changed.from; row < changed.to;) {
-    // Rows of one stripe are neighbours in the change too.
+    // A shard's rows within one stripe are contiguous in `change` too.
     const uint32_t to =
         std::min(changed.to, row / op.layout.unit * op.layout.unit + op.layout.unit);
     const uint32_t at = row - op.staged.rows.from;
@@ -214,8 +212,8 @@ void StripeWriter::finishParity(Op& op) {
   }
 }
 
-// From the old rows of the one data shard that changes and of all parity; not if somebody is
-// missing of whom that is asked. With few data shards reading the others costs as much.
+// Computes parity from the old parity and the old rows of the one changed data shard. Returns false
+// if one of these shards is missing, or if reading the other data shards costs no more.
 Task<Result<bool>> StripeWriter::prepareByDelta(Op& op, const Change& change) {
   const ShardLayout& l = op.layout;
   const ShardSet touched = l.shardsOf(change.blocks);
@@ -246,14 +244,14 @@ Task<Result<bool>> StripeWriter::prepareByDelta(Op& op, const Change& change) {
   co_return true;
 }
 
-// From all data rows: what does not change is read.
+// Computes parity from all data rows, reading the unchanged ones.
 Task<Result<void>> StripeWriter::prepareWhole(Op& op, const Change& change) {
   const ShardLayout& l = op.layout;
   ShardSet wanted = 0;
   for (uint8_t shard = 0; shard < l.data; ++shard)
     if (l.rowsOf(change.blocks, shard) != op.staged.rows) wanted |= bit(shard);
   ShardReader::Decoded old;
-  // The last stripe of a chunk may be cut off: nothing is there to be read.
+  // A chunk's last stripe may be short; its missing part needs no read.
   const bool whole = l.wholeStripes(change.blocks);
   if (wanted != 0 && !whole) {
     auto read = co_await reader_.rows(op.group, op.chunk, wanted, op.staged.rows);
@@ -340,7 +338,7 @@ Task<Result<ChunkVersion>> StripeWriter::change(GroupRef group, ChunkId chunk, C
   co_return number;
 }
 
-// Our own shard tells it of all, but for stripes whose bytes here are zeros: their members say so.
+// Checks only our own shard. If that is a hole but other shards have data, they refuse the fill.
 bool StripeWriter::fillsHoles(const Op& op, const Change& change) {
   const PlacementGroup* lists = groups_.lists(op.group->id);
   auto zeros = [](uint32_t crc) { return crc == crc32cZeroBlock(); };
@@ -362,7 +360,7 @@ bool StripeWriter::fillsHoles(const Op& op, const Change& change) {
 Task<Result<void>> StripeWriter::begin(OpRef op, const std::function<Result<void>()>& allowed) {
   CO_TRY(allowed());
   CO_TRY(still(*op));
-  // From here to where it is sent nothing waits: numbers go out in their order.
+  // Nothing suspends between here and the send, so changes go out in number order.
   op->staged.number = op->group->take(1);
   op->parties = parties(op->group, op->staged);
   try {
@@ -433,7 +431,7 @@ Task<Result<void>> StripeWriter::stage(Op& op) {
     }
     return justOne(std::move(m));
   });
-  // What is stored need not be kept in memory.
+  // The rows are stored, so free their buffers.
   for (auto& [shard, rows] : op.content) {
     for (uint32_t i = 0; i < op.rows(); ++i)
       rows.holes.push_back(isZero(rows.slot.data() + bytesOf(1 + i)));
@@ -443,8 +441,8 @@ Task<Result<void>> StripeWriter::stage(Op& op) {
   co_return co_await confirm(op, std::move(results));
 }
 
-// Whether what all have been sent is decided. If a member in sync refused it, it shall not be,
-// anywhere: the others take it back.
+// Decides the change from the results of its first round. If an in-sync member refused it, all
+// members roll it back.
 Task<Result<void>> StripeWriter::confirm(Op& op, std::vector<Result<void>> results) {
   auto unknown = [&](const Error& why) {
     groups_.restart(op.group);
@@ -463,7 +461,7 @@ Task<Result<void>> StripeWriter::confirm(Op& op, std::vector<Result<void>> resul
                                     : slotOf(Mutation::Kind::kZero, op));
     });
   if (auto done = co_await settle(op, results); !done) co_return unknown(done.error());
-  // All who are left have it, but they may be too few: then it may still be lost with them.
+  // All remaining members have the change, but if they are too few it may be lost with them.
   if (auto enough = still(op); !enough) co_return unknown(enough.error());
   if (!refusal) co_return Result<void>{};
   op.group->settle(op.staged.number, 1);
@@ -474,7 +472,7 @@ Task<void> StripeWriter::complete(OpRef op) {
   Result<void> done = fail(Errc::kBadMessage, "a member's answer is not readable");
   try {
     done = co_await tryComplete(*op);
-  } catch (const kj::Exception&) {  // `done` says it
+  } catch (const kj::Exception&) {  // `done` already holds the error
   }
   if (done) co_return;
   freeSlot(*op);
@@ -536,7 +534,7 @@ Task<Result<void>> StripeWriter::allocate(GroupRef group, ChunkId chunk, BlockRa
     results.assign(op->parties.size(),
                    fail(Errc::kBadMessage, "a member's answer is not readable"));
   }
-  // It changes no byte: who has it or not makes no difference, but to whoever wants to rely on it.
+  // A reservation changes no data, so members may differ in it. A failure affects only the caller.
   group->settle(op->staged.number, 1);
   for (size_t i = 0; i < results.size(); ++i)
     if (!results[i] && !group->joiners.contains(op->parties[i].id))

@@ -1,21 +1,17 @@
-// Changes of stripes, by the primary of a group of an erasure-coded pool (staged_op.h has the
-// idea).
+// Changes stripes, on the primary of an erasure-coded group. staged_op.h describes the method.
 //
 // Invariants
-//   - A change goes through two rounds, each durable everywhere before what follows: every member
-//     concerned has its slot; every one has made the change. It is acknowledged after the first:
-//     from then on nothing but its completion is possible.
-//   - Whole stripes of data where nothing was stored, which is what most data comes as, go through
-//     one round: every member has its rows.
-//   - The exclusive lock of its rows is kept until the last round has ended, so that a read shows
-//     only what every member in sync holds, and a change finds made what it builds on.
-//   - Its slots are left (staged_slots.h), and removed when the chunk has not been changed for a
-//     second.
-//   - A member that does not confirm a round is taken out of the group before the next begins
-//     (Membership). If that cannot be had the outcome is unknown to us, and the group is served by
-//     nobody until a primary has resolved what is staged (StripeResolver).
-//   - Members that are joining and follow take part in all rounds. Those that do not follow have
-//     the chunk put on their list.
+//  - A change takes two rounds: every affected member stores its slot, then each applies it. A
+//    round is durable everywhere before the next step. The change is acknowledged after the first
+//    round, because from then on it can only complete.
+//  - Whole stripes written into holes, the common case, take one round that stores the rows.
+//  - The rows stay locked exclusively until the last round ends. So a read returns only data that
+//    every in-sync member holds, and a change builds only on applied changes.
+//  - The slots stay (staged_slots.h) until the chunk has not changed for a second.
+//  - A member that does not confirm a round is excluded before the next begins (Membership). If
+//    that fails, the outcome is unknown, and the group is not served until a primary has resolved
+//    the staged changes (StripeResolver).
+//  - Joiners that are `following` take part in all rounds. Others get the chunk in their backlog.
 //
 // One reactor thread.
 #pragma once
@@ -33,12 +29,12 @@
 
 namespace cairn::osd {
 
-// Locks, and whatever else lives as long as the last round of the changes that need it.
+// Locks and other resources that must live until the last round of their changes ends.
 using Held = std::shared_ptr<void>;
 
 class StripeWriter {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   StripeWriter(Env& env, Store& store, GroupTable& groups, MapState& map, Membership& membership,
                Replicator& replicator, ShardReader& reader, StagedSlots& slots,
                SlotSweeper& sweeper)
@@ -53,35 +49,35 @@ class StripeWriter {
         sweeper_(sweeper),
         scope_(env.reactor) {}
 
-  // Blocks of a chunk, whole ones; without data they become zeros, or what the same blocks of
-  // `source` are, if it is one: whole stripes, of which the source's are locked shared.
+  // A change of whole blocks. Without `data` they become zeros or, if `source` is set, a clone of
+  // the same blocks there. A clone covers whole stripes, and its source must be locked shared.
   struct Change {
     BlockRange blocks;
     Buffer data;
     std::vector<uint32_t> crcs;  // one per block, if there is data
     ChunkId source = {};
   };
-  // Changes one piece (ShardLayout::pieces). The rows are locked exclusively, by `held`; `allowed`
-  // is asked at the last moment before the change is numbered. Errors: its; kNoSpace: some member
-  // is full, and nothing changed; kCorrupt: what the stripe needs cannot be read; kUnavailable,
-  // kStaleEpoch: unknown.
+  // Changes one piece (ShardLayout::pieces). `held` locks the rows exclusively. `allowed` is called
+  // just before the change is numbered. Errors: those of `allowed`; kNoSpace: a member is full, and
+  // nothing changed; kCorrupt: required rows are unreadable; kUnavailable, kStaleEpoch: the outcome
+  // is unknown.
   Task<Result<ChunkVersion>> change(GroupRef group, ChunkId chunk, Change change,
                                     std::function<Result<void>()> allowed, Held held);
-  // Reserves space for the blocks on every shard concerned. Errors likewise; after kNoSpace some of
-  // it may be reserved.
+  // Reserves space for the blocks on every affected shard. Errors: as change(), but kNoSpace may
+  // leave a partial reservation.
   Task<Result<void>> allocate(GroupRef group, ChunkId chunk, BlockRange blocks);
 
   // Waits for the last rounds, which end soon once the groups do.
   Task<void> close() { return scope_.join(); }
 
  private:
-  // What a shard will hold: a slot, with room for its head.
+  // A shard's new rows, laid out as a slot with room for the head.
   struct NewRows {
     Buffer slot;                 // until it is staged
     std::vector<uint32_t> crcs;  // of the rows
     std::vector<bool> holes;     // rows of zeros, once it is staged
   };
-  // What a shard holds of stripes that are new, where it lies.
+  // A shard's rows of a fill, as slices of existing buffers.
   struct FilledRows {
     std::vector<Buffer> parts;
     std::vector<uint32_t> crcs;
@@ -101,8 +97,8 @@ class StripeWriter {
   void fill(Op& op, const Change& change, uint8_t shard);
   void finishParity(Op& op);
 
-  // The first round, or the only one. Errors: as change(); kExists, and nothing changed: what was
-  // to be filled is no hole everywhere.
+  // Runs the first or only round. Errors: as change(); kExists: a fill found data on some member,
+  // and nothing changed.
   Task<Result<void>> begin(OpRef op, const std::function<Result<void>()>& allowed);
   std::map<uint8_t, FilledRows> encoded(const Op& op, const Change& change);
   Task<Result<void>> fill(Op& op);
@@ -136,8 +132,8 @@ class StripeWriter {
   TaskScope scope_;
 };
 
-// What makes a staged change, on a member that has its slot. `holes`, if it is not empty, says of
-// each row whether it is to be one.
+// The mutations that apply a staged change on a member that has its slot. `holes`, if not empty,
+// marks the rows that become holes.
 std::vector<Mutation> toMake(const StagedOp& op, ChunkId chunk, const std::vector<bool>& holes);
 
 }  // namespace cairn::osd
