@@ -1,5 +1,5 @@
-// What a disk is used for already, as far as libblkid knows: a filesystem, a RAID or LVM member, an
-// encrypted volume, a partition table.
+// Uses libblkid to detect that a disk is already in use: as a filesystem, a RAID or LVM member, an
+// encrypted volume, or with a partition table.
 #pragma once
 
 #include <string>
@@ -8,8 +8,8 @@
 
 namespace cairn::osd {
 
-// In words ("ext4, labelled photos"); empty if nothing is known to be there. Reads the device and
-// blocks the thread meanwhile.
+// Describes the contents ("ext4, labelled photos"); empty if no signature is found. Blocks the
+// thread while it reads the device.
 Result<std::string> deviceSignature(const std::string& device);
 
 }  // namespace cairn::osd

@@ -54,7 +54,7 @@ Result<OsdOptions> osdOptions(const Config& config) {
   return o;
 }
 
-// Where others may reach this OSD: what the settings say, or else what this machine finds out.
+// The addresses of this OSD: from the settings, or else detected on this machine.
 Result<std::vector<Endpoint>> addresses(const Daemon& daemon, uint16_t port) {
   const Config& config = daemon.config();
   auto listen = parseEndpoint(config.text("osd.listen"));
@@ -73,7 +73,7 @@ Result<std::vector<Endpoint>> addresses(const Daemon& daemon, uint16_t port) {
   return out;
 }
 
-// The offline checker: findings and a summary on standard output; 1 with findings.
+// Runs the offline checker. Prints findings and a summary; returns 1 if there are findings.
 Task<Result<int>> check(Daemon& daemon, std::string directory) {
   StoreOptions store = storeOptions(daemon.config());
   store.directory = directory;
@@ -107,7 +107,7 @@ Task<void> watchSettled(Daemon& daemon, Osd& osd) {
   daemon.ready(osd.address());
 }
 
-// Mounts and logins of a machine wait for this service, and must not wait for an MDS that is away.
+// A machine's mounts and logins wait for this service, so an unreachable MDS must not block it.
 struct BootGoesOn final : Timer {
   explicit BootGoesOn(Reactor& reactor) : Timer(reactor) { arm(reactor.now() + 10s); }
   void fire() override { notifyServiceManager("READY=1"); }
@@ -134,7 +134,7 @@ Task<Result<int>> serve(Daemon& daemon) {
   const Error why = osd.failure();
   daemon.setHealth({});
   co_await osd.stop();
-  // Everybody who still waits sees that it is over.
+  // Wake the remaining watchers, so that they end.
   daemon.stopping().set();
   osd.failed().set();
   osd.settled().set();

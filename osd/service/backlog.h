@@ -1,4 +1,4 @@
-// What a member lacks, or may lack: of some chunks certain blocks, of others nobody knows which.
+// The data that a member may lack: for each chunk, specific blocks, or all if they are unknown.
 #pragma once
 
 #include <map>
@@ -9,10 +9,10 @@
 
 namespace cairn::osd {
 
-// Blocks of one chunk: some ranges, or all there are.
+// Blocks of one chunk: some ranges, or the whole chunk.
 class BlockSet {
  public:
-  // With more ranges than that, looking at everything costs little more.
+  // Beyond this many ranges, comparing the whole chunk costs little more.
   static constexpr size_t kMostRanges = 1024;
 
   static BlockSet all() {
@@ -24,11 +24,10 @@ class BlockSet {
   void add(const BlockSet& more);
 
   [[nodiscard]] bool isAll() const { return all_; }
-  // Ascending, none touches the next. None: the blocks are equal, and only the number of the
-  // chunk's last change may be missing.
+  // Sorted and not adjacent. If empty, the blocks are equal and only the chunk's version may
+  // differ.
   [[nodiscard]] const std::vector<BlockRange>& ranges() const { return ranges_; }
-  // The same in parts to be worked on one after the other: each of at most so many blocks, in at
-  // most so many ranges.
+  // Splits the set into batches of at most `blocks` blocks in at most `ranges` ranges.
   [[nodiscard]] std::vector<BlockSet> parts(uint32_t blocks, size_t ranges) const;
   [[nodiscard]] uint64_t count() const;  // unless isAll()
 
@@ -42,13 +41,13 @@ class Backlog {
   void insert(ChunkId chunk) { insert(chunk, BlockSet::all()); }
   void insert(ChunkId chunk, const BlockSet& blocks);
   void insert(const Backlog& more);
-  std::pair<ChunkId, BlockSet> takeFirst();  // there is one
+  std::pair<ChunkId, BlockSet> takeFirst();  // requires: not empty
   void clear() { *this = {}; }
 
   [[nodiscard]] bool empty() const { return chunks_.empty(); }
   [[nodiscard]] bool contains(ChunkId chunk) const { return chunks_.contains(chunk); }
   [[nodiscard]] size_t size() const { return chunks_.size(); }
-  // Chunks of which all blocks are to be looked at, and the blocks of the others.
+  // The number of chunks to compare completely, and the number of blocks in the other chunks.
   [[nodiscard]] size_t wholeChunks() const { return wholeChunks_; }
   [[nodiscard]] uint64_t blocks() const { return blocks_; }
 

@@ -1,5 +1,5 @@
-// Which blocks of one store are shared, told by their places on its disk. Places of different
-// stores cannot be compared. One reactor thread.
+// Identifies the shared blocks of one store by their places on its disk. Places of different stores
+// cannot be compared. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -16,11 +16,11 @@ inline constexpr uint64_t kNoPlace = UINT64_MAX;  // a hole
 // Where one member stores a range of a chunk.
 struct ChunkPlaces {
   ChunkVersion version;
-  bool shares = false;  // some of the places have another name, not counting the staged chunk
+  bool shares = false;  // some place has another reference, not counting the staged chunk
   std::vector<PlacedRun> runs;
 
   [[nodiscard]] uint64_t placeOf(uint32_t block) const;
-  // The block behind the last written one.
+  // One past the last written block.
   [[nodiscard]] uint32_t end() const {
     return runs.empty() ? 0 : runs.back().first + runs.back().count;
   }

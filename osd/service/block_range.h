@@ -20,7 +20,7 @@ inline BlockRange blocksOf(uint32_t offset, uint64_t length) {
           static_cast<uint32_t>((offset + length + kBlockSize - 1) / kBlockSize)};
 }
 
-// Ascending blocks become ranges.
+// Adds a block to `ranges`. Blocks must be added in ascending order.
 inline void addBlock(std::vector<BlockRange>& ranges, uint32_t block) {
   if (!ranges.empty() && ranges.back().to == block)
     ++ranges.back().to;

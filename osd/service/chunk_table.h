@@ -1,5 +1,4 @@
-// The chunks that something is going on with, and their range locks. A chunk that nobody uses has
-// no entry.
+// The chunks in use, and their range locks. An unused chunk has no entry.
 //
 // Lock order: a coroutine holds one lock of one chunk, or (remove, clone) one of each of several
 // chunks, in ascending id.
@@ -19,7 +18,7 @@ namespace cairn::osd {
 
 class ChunkTable {
  public:
-  // Removed ids that are remembered, so that a write which comes late does not make the chunk anew.
+  // How many removed ids are remembered, so that a late write does not recreate the chunk.
   static constexpr size_t kTombstones = 65536;
 
   struct Entry {

@@ -16,7 +16,7 @@ void CopyVote::count(Ballot& ballot, uint32_t block, const BlockHash& ours,
   for (const auto& [member, hash] : theirs)
     if (hash != kDamagedHash && voters.contains(member)) ++votes[hash];
   BlockHash right = ours;
-  // What is damaged here is healed, from whoever has it.
+  // A block that is damaged here is repaired from any member that has it.
   if (ours != kDamagedHash && votes.size() > 1) {
     ++ballot.disputed;
     for (const auto& [hash, n] : votes)
@@ -81,8 +81,8 @@ Task<Result<CopyVote::Outcome>> CopyVote::hold(GroupRef group, ChunkId chunk,
     auto guard = co_await entry->lock.lock(stretch.from, stretch.to, false);
     auto ballot = co_await ask(group, chunk, members, stretch);
     CO_TRY(ballot);
-    // With all of the chunk locked no write is under way that some have by now and others have not:
-    // who lacks changes then is behind.
+    // Ask again with the whole chunk locked. No write is then in flight, so a member that lacks
+    // changes is really stale.
     if (!ballot->unanimous()) {
       guard.unlock();
       guard = co_await entry->lock.lock(0, kBlocksPerChunk, false);

@@ -1,11 +1,11 @@
 // Compares the copies of a chunk block by block, as a deep scrub does, and decides which are right.
 //
-// Copies may differ although each matches its checksum: a store was set back, or a disk lost a
-// write together with the record of it. Then what most of them hold is right. With as many on
-// either side it is what the primary holds, for that is what everybody has read.
+// Copies may differ although each matches its checksum: a store was reverted, or a disk lost a
+// write together with its record. The majority then wins. The primary wins a tie, because clients
+// have read its copy.
 //
-// A copy has a vote if it has the primary's version of the chunk or a later one: who lacks changes
-// is behind, and not of another opinion. One reactor thread. All that is handed in outlives it.
+// A copy votes only if its version is at least the primary's; an older copy is merely stale. One
+// reactor thread. The constructor's arguments must outlive the object.
 #pragma once
 
 #include <set>
@@ -30,18 +30,18 @@ class CopyVote {
         probe_(probe) {}
 
   struct Outcome {
-    uint64_t taken = 0;      // blocks in which the primary was outvoted, and that it has taken over
-    std::set<OsdId> differ;  // who is to be made equal to the primary now
+    uint64_t taken = 0;      // blocks that the primary replaced because it was outvoted
+    std::set<OsdId> differ;  // members that must be made equal to the primary
   };
-  // Of all in sync, as the primary. Only what keeps it from looking is an error.
+  // Holds the vote among the in-sync members, on the primary. A difference is not an error.
   Task<Result<Outcome>> hold(GroupRef group, ChunkId chunk, std::vector<OsdId> members);
 
  private:
   struct Ballot {
     std::set<OsdId> differ;
-    std::vector<std::pair<uint32_t, OsdId>> outvoted;  // block, and who has the right one
-    uint32_t disputed = 0;                             // blocks with several intact opinions
-    uint64_t end = 0;  // behind the last block of any copy, in bytes
+    std::vector<std::pair<uint32_t, OsdId>> outvoted;  // block, and a member with the right copy
+    uint32_t disputed = 0;                             // blocks whose intact copies differ
+    uint64_t end = 0;  // end of the longest copy, in bytes
     [[nodiscard]] bool unanimous() const { return differ.empty() && outvoted.empty(); }
   };
   Task<Result<Ballot>> ask(const GroupRef& group, ChunkId chunk, const std::vector<OsdId>& members,

@@ -12,11 +12,11 @@ namespace cairn::osd {
 namespace {
 
 constexpr Duration kLookEvery = 1s;
-// Between two looks at one chunk: it may be written piece by piece.
+// Minimum time between two checks of a chunk, which may be rewritten piece by piece.
 constexpr Duration kRest = 5s;
 constexpr Duration kRecordEvery = 1s;
 constexpr std::string_view kNote = "damage";
-// In the store's note. Who has lost more finds the others again when they are read or scrubbed.
+// Suspects kept in the store's note. Any others are found again by reads or scrubs.
 constexpr size_t kMaxKept = 4096;
 
 }  // namespace
@@ -60,7 +60,7 @@ void DamageList::suspect(GroupId group, ChunkId chunk, BlockRange blocks) {
   if (auto known = lost_.find(chunk); known != lost_.end())
     for (const BlockRange& r : known->second.blocks)
       if (r.from <= blocks.from && blocks.to <= r.to) return;
-  // What a member could not read its primary is about to write anew.
+  // On a replica, delay the check: the primary is about to rewrite the blocks.
   const TimePoint at = groups_.find(group) ? TimePoint{} : env_.reactor.now() + kRest;
   suspects_.try_emplace(chunk, Suspect{group, false, true, at}).first->second.due = true;
   work_.set();
@@ -114,7 +114,7 @@ std::string DamageList::toKeep() const {
   return text;
 }
 
-// Not with each chunk: a disk that fails may have lost thousands, and takes long for each sync.
+// Rate-limited: a failing disk may have lost thousands of chunks, and its syncs are slow.
 Task<void> DamageList::record() {
   if (!unrecorded_ || env_.reactor.now() < recordAt_) co_return;
   recordAt_ = env_.reactor.now() + kRecordEvery;
@@ -143,7 +143,7 @@ Task<Result<void>> DamageList::lookAt(ChunkId chunk, GroupId id, const Look& loo
   if (!map_.map()) co_return fail(Errc::kUnavailable, "no map yet");
   const PlacementGroup* lists = groups_.lists(id);
   if (lists == nullptr) {
-    forget(chunk);  // with its pool
+    forget(chunk);  // its pool is gone
     co_return Result<void>{};
   }
   const uint8_t shard = lists->shardOf(map_.self());
@@ -160,15 +160,15 @@ Task<Result<void>> DamageList::lookAt(ChunkId chunk, GroupId id, const Look& loo
 Task<void> DamageList::run(Look look) {
   while (!stopped_) {
     work_.reset();
-    // What others lead is for them to say. Whoever leads a group from now on looks anew.
+    // Only a group's primary reports its losses. A new primary checks the chunks again.
     std::erase_if(lost_, [&](const auto& l) { return !groups_.find(l.second.group); });
-    const auto led = groups_.all();  // it may change meanwhile
+    const auto led = groups_.all();  // a copy: the table may change while we wait
     std::erase_if(asked_, [&](const auto& a) { return !led.contains(a.first); });
     for (const auto& [id, group] : led) {
       if (stopped_) break;
       const PlacementGroup* lists = groups_.lists(id);
       if (!group->committable || lists == nullptr) continue;
-      // One that came into sync may have good copies of what was lost without it.
+      // A member that became in-sync may have valid copies of lost blocks.
       const std::vector<OsdId> members = lists->osds;
       if (auto asked = asked_.find(id); asked != asked_.end() &&
                                         asked->second.group.lock() == group &&
@@ -178,7 +178,7 @@ Task<void> DamageList::run(Look look) {
       Result<void> done = fail(Errc::kBadMessage, "a member's answer is not readable");
       try {
         done = co_await askMembers(group);
-      } catch (const kj::Exception&) {  // `done` says it
+      } catch (const kj::Exception&) {  // `done` already holds the error
       }
       if (done) asked_[id] = {group, members};
     }
@@ -189,12 +189,12 @@ Task<void> DamageList::run(Look look) {
       if (stopped_) break;
       auto at = suspects_.find(chunk);
       if (at == suspects_.end()) continue;
-      at->second.due = false;  // unless it is changed from now on
+      at->second.due = false;  // a change during the check sets it again
       at->second.notBefore = env_.reactor.now() + kRest;
       Result<void> done = fail(Errc::kBadMessage, "a member's answer is not readable");
       try {
         done = co_await lookAt(chunk, group, look);
-      } catch (const kj::Exception&) {  // `done` says it
+      } catch (const kj::Exception&) {  // `done` already holds the error
       }
       if (at = suspects_.find(chunk); !done && at != suspects_.end()) at->second.due = true;
       co_await record();
@@ -202,7 +202,7 @@ Task<void> DamageList::run(Look look) {
     co_await record();
     co_await work_.waitFor(kLookEvery);
   }
-  // The store is closed next, which writes it.
+  // The store is closed next, which writes the note.
   if (unrecorded_) (void)store_.putNote(kNote, toKeep());
 }
 

@@ -1,17 +1,15 @@
-// The chunks of which something is lost, so that it goes on being said until it is not true any
-// more: `cairn fsck` names them, and the cluster's health counts them.
+// Tracks chunks with lost blocks for as long as the loss lasts. `cairn fsck` lists them, and the
+// cluster's health counts them.
 //
-// Every OSD *suspects* a chunk of which it could not read a block of its own, or, as the primary,
-// found no good copy. That is kept in the store. Whoever leads the group looks at what it or any
-// other member suspects as a deep scrub does, when it begins to lead; what cannot be mended then is
-// *lost*. So a restart forgets nothing, and a new primary learns what the one before it knew. A
-// chunk is looked at again when it was changed, and when another member came into sync, which may
-// have what was lost without it.
+// An OSD *suspects* a chunk if it cannot read one of its own blocks or, as primary, finds no valid
+// copy. Suspects are kept in the store. A new primary deep-scrubs the suspects of all members;
+// blocks that it cannot repair are *lost*. So the list survives restarts and changes of primary. A
+// chunk is checked again when it changes, and when another member becomes in-sync, because that
+// member may have the lost blocks.
 //
-// Who does not lead the group looks at its own blocks only: most have been healed by the primary
-// that found them.
+// Other members check only their own blocks. Usually the primary has already repaired them.
 //
-// One reactor thread. All that is handed in outlives it.
+// One reactor thread. The constructor's arguments must outlive the object.
 #pragma once
 
 #include <functional>
@@ -38,32 +36,31 @@ class DamageList {
   DamageList(const DamageList&) = delete;
   DamageList& operator=(const DamageList&) = delete;
 
-  // Blocks that no member has a good copy of, nor enough to make one.
+  // Blocks that have no valid copy on any member and cannot be reconstructed.
   struct Lost {
     GroupId group;
-    std::vector<BlockRange> blocks;  // at most kMaxRanges; the last may say too much
+    std::vector<BlockRange> blocks;  // at most kMaxRanges; the last may include intact blocks
   };
   static constexpr size_t kMaxRanges = 256;
-  // Of the groups that are led here.
+  // The lost chunks of the groups that this OSD leads.
   [[nodiscard]] const std::map<ChunkId, Lost>& lost() const { return lost_; }
-  // Of the groups that are led here, those with a chunk that is lost, or is still to be looked at;
-  // at most `limit`.
+  // At most `limit` groups that this OSD leads and that have a lost or still unchecked chunk.
   [[nodiscard]] std::set<GroupId> damagedGroups(size_t limit) const;
-  // Of any group, ascending, those behind `after`.
+  // The group's suspects after `after`, ascending. This OSD need not lead the group.
   [[nodiscard]] std::vector<ChunkId> suspects(GroupId group, ChunkId after, size_t limit) const;
 
-  // Some of these blocks could not be read: here, or, as who leads the group knows, anywhere.
+  // Reports that some of these blocks are unreadable here or, if we are the primary, everywhere.
   void suspect(GroupId group, ChunkId chunk, BlockRange blocks);
-  // It was written, zeroed or removed.
+  // Reports that the chunk was written, zeroed or removed.
   void changed(ChunkId chunk);
-  // All of the chunk was looked at by who leads its group. True if it is newly lost.
+  // Records the result of the primary's check of the whole chunk. True if it is newly lost.
   bool looked(GroupId group, ChunkId chunk, std::vector<BlockRange> lost);
-  // Of the group no other chunks are there any more.
+  // Forgets the group's chunks for which `exists` returns false.
   void forgetOthers(GroupId group, const std::function<bool(ChunkId)>& exists);
 
-  // Looks at a chunk as a deep scrub does, and says so with looked().
+  // Deep-scrubs a chunk and reports the result with looked().
   using Look = std::function<Task<Result<void>>(GroupRef, ChunkId)>;
-  // Until stop().
+  // Runs until stop().
   Task<void> run(Look look);
   void stop();
 
@@ -71,7 +68,7 @@ class DamageList {
   struct Suspect {
     GroupId group;
     bool kept = false;  // in the store
-    bool due = true;    // to be looked at
+    bool due = true;    // needs a check
     TimePoint notBefore{};
   };
   Task<Result<void>> askMembers(GroupRef group);
@@ -90,14 +87,14 @@ class DamageList {
   Throttle& throttle_;
   std::map<ChunkId, Suspect> suspects_;
   std::map<ChunkId, Lost> lost_;
-  // Primaryships in which the other members were asked, and those that they were.
+  // The primaryship in which the members were last asked for their suspects, and those members.
   struct Asked {
     std::weak_ptr<Group> group;
     std::vector<OsdId> members;
   };
   std::map<GroupId, Asked> asked_;
-  bool unrecorded_ = false;  // the store's note is older
-  TimePoint recordAt_{};     // not before
+  bool unrecorded_ = false;  // the store's note is out of date
+  TimePoint recordAt_{};     // earliest time to write the note
   bool stopped_ = false;
   Event work_;
 };

@@ -8,7 +8,7 @@ namespace cairn::osd {
 
 namespace {
 constexpr Duration kJudgeEvery = 100ms, kExamineEvery = 500ms;
-constexpr int kForgiven = 10;  // times the proof
+constexpr int kForgiven = 10;  // in multiples of proof_
 }  // namespace
 
 DiskHealth::DiskHealth(Env& env, WatchedDisk& disk, DiskHealthOptions options,
@@ -43,7 +43,7 @@ void DiskHealth::judge() {
   changed_();
 }
 
-// Also while it goes on serving, because nobody else could.
+// Probes an unfit disk, even if the OSD keeps serving because no other OSD can take over.
 Task<void> DiskHealth::examine() {
   co_await disk_.probe(env_.buffers.get(kBlockSize), env_.random.next());
   const TimePoint now = env_.reactor.now();

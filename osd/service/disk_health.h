@@ -1,5 +1,5 @@
-// Whether the OSD's own disk is fit to serve from: judged by what it was seen to do for some
-// seconds, and doubted for longer each time that it fails again. One reactor thread.
+// Decides whether the OSD's disk is fit to serve, from its behaviour over the last seconds. Each
+// repeated failure lengthens its probation. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -11,23 +11,23 @@
 namespace cairn::osd {
 
 struct DiskHealthOptions {
-  // A disk that has lost more time lately (WatchedDisk::lost) is not fit.
+  // The disk is unfit if it has recently lost more time than this (WatchedDisk::lost).
   Duration mostLost = 1500ms;
-  // For so long it must then do without a slow operation; twice as long if it fails again within
-  // ten times that, up to `longestProof`.
+  // An unfit disk must then run for `proof` without a slow operation. If it fails again within ten
+  // times that period, the period doubles, up to `longestProof`.
   Duration proof = 10s, longestProof = 10min;
 };
 
 class DiskHealth {
  public:
-  // `env` and `disk` outlive it. `changed` is told when fit() begins to say something else.
+  // `env` and `disk` outlive it. `changed` is called when the result of fit() changes.
   DiskHealth(Env& env, WatchedDisk& disk, DiskHealthOptions options, std::function<void()> changed);
 
   // Until stop(). All files of the disk stay open for as long as it runs.
   Task<void> run();
   void stop() { stopped_.set(); }
 
-  // kUnavailable: what is wrong with it, and what to do.
+  // kUnavailable if unfit; the message gives the problem and the remedy.
   [[nodiscard]] const Result<void>& fit() const { return fit_; }
 
  private:

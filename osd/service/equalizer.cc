@@ -40,7 +40,7 @@ std::vector<BlockHash> hashesOf(const ReadData& data, uint32_t blocks) {
   if (data.hole) return hashes;
   for (uint32_t i = 0; i < blocks; ++i) {
     const Bytes block = data.data.bytes().subspan(i * kBlockSize, kBlockSize);
-    // Whether zeros are stored or not is not for a member to differ in.
+    // Stored zeros compare equal to a hole.
     if (!isZero(block)) hashes[i] = hashOf(block);
   }
   return hashes;
@@ -56,7 +56,7 @@ Task<Result<uint64_t>> Equalizer::send(const GroupRef& group, Holder member, Mut
                                        ChunkVersion version) {
   CO_TRY(still(group));
   const uint64_t bytes = mutation.data.size();
-  // Says nothing of what is committed: the member is not done.
+  // Send no committed number: the member is not up to date yet.
   CO_TRY(co_await members_.replicate(member, group->id, &mutation, version, {}));
   co_return bytes;
 }
@@ -95,7 +95,7 @@ Task<Result<Equalizer::Progress>> Equalizer::differences(const GroupRef& group, 
                                                          ChunkVersion version) {
   const auto offset = static_cast<uint32_t>(range.from * kBlockSize);
   const uint32_t blocks = range.to - range.from;
-  // A member that has nothing there gets all that we have, whatever its hash.
+  // If the member has only holes here, skip hashing and send all our data.
   std::vector<BlockHash> hashes(blocks, kHoleHash);
   if (std::ranges::any_of(theirs.hashes, [](const BlockHash& h) { return h != kHoleHash; })) {
     hashes = hashesOf(ours, blocks);
@@ -139,11 +139,11 @@ Task<Result<Equalizer::Progress>> Equalizer::lose(const GroupRef& group, ChunkId
   CO_TRY(theirs);
   Progress progress{0, false, theirs->end, theirs->exists ? theirs->version : ChunkVersion{}};
   if (theirs->hashes.front() == kDamagedHash) co_return progress;
-  // It was away while too few were in sync for anything to change, and has all that was
-  // acknowledged: once it is in sync, ours is healed from it.
+  // The member left while too few were in sync for any change, so it has every acknowledged write.
+  // Once it is in sync, our copy is repaired from its copy.
   const auto lists = map_.map()->group(group->id.pool, group->id.pg);
   if (lists && std::ranges::count((*lists)->complete, member.id) != 0) co_return progress;
-  // What it has may be old, or the only good copy that is left: that is not for us to destroy.
+  // The member's block may be stale, or the last valid copy, so we must not overwrite it.
   if (theirs->hashes.front() != kHoleHash) co_return fail(std::move(why));
   Mutation lost;
   lost.kind = Mutation::Kind::kLose;
@@ -155,7 +155,7 @@ Task<Result<Equalizer::Progress>> Equalizer::lose(const GroupRef& group, ChunkId
   co_return progress;
 }
 
-// Block by block: those that are lost here must be lost there too.
+// Compares block by block. Blocks that are lost here are marked as lost on the member too.
 Task<Result<Equalizer::Progress>> Equalizer::compareDamaged(const GroupRef& group, ChunkId chunk,
                                                             OsdId member, BlockRange range) {
   Progress progress;
@@ -281,7 +281,7 @@ Task<Result<bool>> Equalizer::isNewer(GroupRef group, ChunkId chunk, OsdId membe
   co_return theirs->exists && theirs->version > known && !chunks_.buried(chunk);
 }
 
-// Under no number: until all of it has been taken the chunk is as old here as it was.
+// Writes without a number: the chunk keeps its old version until it is completely restored.
 Task<Result<uint64_t>> Equalizer::takeStretch(const GroupRef& group, ChunkId chunk, OsdId member,
                                               uint32_t offset) {
   constexpr auto kLength = static_cast<uint32_t>(kStretch * kBlockSize);
@@ -300,7 +300,7 @@ Task<Result<uint64_t>> Equalizer::takeStretch(const GroupRef& group, ChunkId chu
   co_return uint64_t{kLength};
 }
 
-// All of it is here: the first block once more, with the number that the chunk has there.
+// Completes a restore: rewrites the first block with the member's version.
 Task<Result<void>> Equalizer::takeVersion(const GroupRef& group, ChunkId chunk,
                                           ChunkVersion version) {
   auto first = co_await store_.read(chunk, 0, kBlockSize);
@@ -310,7 +310,7 @@ Task<Result<void>> Equalizer::takeVersion(const GroupRef& group, ChunkId chunk,
   if (!first->hole)
     co_return co_await store_.write(chunk, 0, std::move(first->data), std::move(first->crcs),
                                     stamp);
-  // Also of a chunk that holds nothing any more: zeroing alone does not make it.
+  // Allocate first: the chunk may hold no data, and zero() alone does not create it.
   CO_TRY(co_await store_.allocate(chunk, 0, kBlockSize, stamp));
   co_return co_await store_.zero(chunk, 0, kBlockSize, stamp);
 }
@@ -322,7 +322,7 @@ Task<Result<uint64_t>> Equalizer::takeNewer(GroupRef group, ChunkId chunk, OsdId
   if (!*newer) co_return uint64_t{0};
   auto entry = chunks_.use(chunk);
   auto turn = co_await throttle.turn();
-  // With all of it locked no change is under way that one of us has and the other one has not yet.
+  // With the whole chunk locked, no mutation in flight can explain a difference.
   auto guard = co_await entry->lock.lock(0, kBlocksPerChunk, true);
   CO_TRY(still(group));
   newer = co_await isNewer(group, chunk, member);
@@ -359,8 +359,8 @@ Task<Result<bool>> Equalizer::recall(GroupRef group, ChunkId chunk, std::vector<
   co_return false;
 }
 
-// We do not have the chunk. With all of it locked nobody is making it: so no mutation of it is
-// committed but perhaps its removal, and they are not to have it either.
+// Removes a chunk that we lack from the member. With the whole chunk locked, no write is creating
+// it. So no mutation of it is committed, except perhaps its removal.
 Task<Result<uint64_t>> Equalizer::removeThere(GroupRef group, const ChunkTable::Ref& chunk,
                                               OsdId member) {
   auto guard = co_await chunk->lock.lock(0, kBlocksPerChunk, false);
@@ -380,21 +380,21 @@ Task<Result<uint64_t>> Equalizer::removeThere(GroupRef group, const ChunkTable::
                           *removal ? (*removal)->version : theirs->version);
 }
 
-// A member may be asked one day what changed: its history has this chunk's last change under our
-// number, also if the bytes were equal before, or there are none.
+// Gives the member's chunk our version, even if the data was equal or empty. The member's history
+// must be correct when it is later asked for changes.
 Task<Result<void>> Equalizer::passVersion(GroupRef group, const ChunkTable::Ref& chunk,
                                           OsdId member) {
   auto guard = co_await chunk->lock.lock(0, 1, false);
   CO_TRY(still(group));
   auto info = store_.stat(chunk.id());
   CO_TRY(info);
-  if (!*info) co_return Result<void>{};  // removed meanwhile, there too
+  if (!*info) co_return Result<void>{};  // removed meanwhile, on the member too
   const ChunkVersion version = (*info)->version;
   auto theirs = co_await members_.digest(member, group->id, chunk.id(), 0, kBlockSize);
   CO_TRY(theirs);
   if (theirs->exists && theirs->version >= version) co_return Result<void>{};
   auto first = co_await store_.read(chunk.id(), 0, kBlockSize);
-  // What is damaged is not sent; the chunk is looked at again one day.
+  // Send nothing for a damaged block; the chunk is checked again later.
   if (!first) co_return Result<void>{};
   co_return co_await touch(group, chunk.id(), member, first->hole, theirs->exists, version);
 }
@@ -409,7 +409,7 @@ Task<Result<void>> Equalizer::touch(const GroupRef& group, ChunkId chunk, Holder
     CO_TRY(co_await send(group, member, std::move(m), version));
     co_return Result<void>{};
   }
-  // A hole leaves no trace in a chunk that is not there; a block that comes and goes does.
+  // Zeroing does not create a missing chunk, so write a block first.
   if (!exists) {
     Mutation block = m;
     block.data = env_.buffers.zeroed(kBlockSize);

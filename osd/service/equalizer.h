@@ -1,13 +1,12 @@
-// Makes a chunk of another member equal to ours: the one procedure behind catching up, rebuilding,
-// a new primary's reconciliation and the taking back of what failed.
+// Makes another member's copy of a chunk equal to ours. Used for catching up, rebuilding, a new
+// primary's reconciliation, and the rollback of failed mutations.
 //
-// Blocks are compared by hashes of their bytes and only those that differ are sent, as the
-// mutations that a member takes anyway. Stretch by stretch: while one is compared, its blocks are
-// locked shared, so that reads go on and nothing changes them; what changes others reaches the
-// member by itself, or the member is listed as behind again.
+// Blocks are compared by hash, and those that differ are sent as ordinary mutations. Each stretch
+// is locked shared while it is compared, so reads continue and writes wait. A write to another
+// stretch either reaches the member by replication or is added to its backlog.
 //
-// A block of ours that is damaged is healed first. If it cannot be, neither can the member be made
-// equal: kCorrupt; unless its own is damaged too.
+// A damaged local block is repaired first. If that is impossible, the result may be kCorrupt,
+// depending on the member's copy: see lose().
 //
 // One reactor thread. Other errors: those of MemberCalls; kStaleEpoch when the primaryship has
 // ended.
@@ -26,34 +25,33 @@ namespace cairn::osd {
 
 class Equalizer {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   Equalizer(Env& env, Store& store, ChunkTable& chunks, MapState& map, MemberCalls& members,
             Healer& healer)
       : env_(env), store_(store), chunks_(chunks), map_(map), members_(members), healer_(healer) {}
 
-  // A chunk that we do not have is removed there. Each stretch waits for its turn, if there is a
-  // throttle. Returns the bytes sent.
+  // Makes the whole chunk equal; if we lack it, removes it on the member. With a throttle, each
+  // stretch waits for its turn. Returns the bytes sent.
   Task<Result<uint64_t>> chunk(GroupRef group, ChunkId chunk, OsdId member, Throttle* throttle);
-  // The same where only these blocks can differ, and the number of the last change.
+  // Like chunk(), if only these blocks and the version can differ.
   Task<Result<uint64_t>> blocks(GroupRef group, ChunkId chunk, OsdId member, BlockSet blocks,
                                 Throttle* throttle);
-  // The same for blocks whose exclusive lock the caller has.
+  // Like chunk(), for a range that the caller has locked exclusively.
   Task<Result<uint64_t>> range(GroupRef group, ChunkId chunk, OsdId member, BlockRange range);
 
-  // The other way round: if the member has a later version of the chunk than we know of, our store
-  // has lost changes that were acknowledged (it was set back, or a disk lied), and takes the
-  // member's bytes. Returns how many were wrong here.
+  // Copies the chunk from the member if its version is later than any that we know. Our store has
+  // then lost acknowledged changes (it was reverted, or a disk lied). Returns the bytes replaced.
   Task<Result<uint64_t>> takeNewer(GroupRef group, ChunkId chunk, OsdId member, Throttle& throttle);
-  // The same for a chunk that we do not have, or not all of: from the first of the members who has
-  // it. Returns whether it is here now.
+  // Restores a missing or incomplete chunk from the first member that has it. Returns whether we
+  // have the chunk afterwards.
   Task<Result<bool>> recall(GroupRef group, ChunkId chunk, std::vector<OsdId> members,
                             Throttle& throttle);
 
   struct Progress {
     uint64_t sent = 0;          // bytes
-    bool changed = false;       // the member was sent something, and so our number
-    uint32_t theirEnd = 0;      // behind the member's last stored block
-    ChunkVersion theirVersion;  // before; 0 if it has not the chunk
+    bool changed = false;       // the member got a mutation, and with it our version
+    uint32_t theirEnd = 0;      // end of the member's last stored block
+    ChunkVersion theirVersion;  // before the call; 0 if the member lacked the chunk
 
     Progress& operator+=(const Progress& more) {
       sent += more.sent;
@@ -63,19 +61,19 @@ class Equalizer {
       return *this;
     }
   };
-  // Makes a locked stretch of the member's chunk what `ours` is.
+  // Makes a locked stretch of the member's chunk equal to `ours`.
   Task<Result<Progress>> level(const GroupRef& group, ChunkId chunk, Holder member,
                                BlockRange range, const ReadData& ours, ChunkVersion version);
-  // A block that is locked, and of which nobody in sync has anything good, for the reason `why`: it
-  // is to be damaged at the member too. Fails with `why` if the member has something else there,
-  // which may be old.
+  // Marks a locked block as lost on the member, because no in-sync member has a valid copy (`why`).
+  // A `complete` member keeps its copy. Fails with `why` if another member has data there, which
+  // may be stale.
   Task<Result<Progress>> lose(const GroupRef& group, ChunkId chunk, Holder member, uint32_t block,
                               ChunkVersion version, Error why);
-  // Gives the member's chunk our number without changing a byte. Requires: the first block is
-  // locked. `hole`: that block is one; `exists`: the member has the chunk.
+  // Gives the member's chunk our version without changing data. Requires: the first block is
+  // locked. `hole`: that block is a hole; `exists`: the member has the chunk.
   Task<Result<void>> touch(const GroupRef& group, ChunkId chunk, Holder member, bool hole,
                            bool exists, ChunkVersion version);
-  // One mutation of blocks that are locked. Returns the bytes sent.
+  // Sends one mutation. Requires: its blocks are locked. Returns the bytes sent.
   Task<Result<uint64_t>> send(const GroupRef& group, Holder member, Mutation mutation,
                               ChunkVersion version);
 
@@ -83,9 +81,9 @@ class Equalizer {
   Task<Throttle::Turn> turn(GroupRef group, Throttle& throttle);
   struct Compared {
     Progress progress;
-    bool told = false;  // it has our number
+    bool told = false;  // the member has our version
   };
-  // Of a chunk that we have; nothing if we do not. Takes the lock.
+  // Locks one stretch and makes it equal. nullopt if we lack the chunk.
   Task<Result<std::optional<Compared>>> stretch(GroupRef group, ChunkId chunk, OsdId member,
                                                 BlockRange blocks);
   Task<Result<Progress>> differences(const GroupRef& group, ChunkId chunk, Holder member,
@@ -111,12 +109,12 @@ class Equalizer {
   Healer& healer_;
 };
 
-// The offset behind the last stored block.
+// The end offset of the last stored block.
 Result<uint32_t> endOf(Store& store, ChunkId chunk);
-// Whether the store has the chunk, and does not just take it back from another member: until it has
-// all of it, it has no number.
+// True if the store has the complete chunk. A chunk that is being restored from another member has
+// no version until it is complete.
 Result<bool> isWhole(Store& store, ChunkId chunk);
-// A hash for each block of what a store answered for a range of `blocks`.
+// Hashes each block of a read result that covers `blocks` blocks.
 std::vector<BlockHash> hashesOf(const ReadData& data, uint32_t blocks);
 
 }  // namespace cairn::osd

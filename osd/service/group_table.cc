@@ -11,7 +11,7 @@ Result<bool> isGivenUp(Store& store, const PlacementGroup& group, GroupId stored
   if (!group.emptied) return false;
   auto state = store.groupState(stored);
   TRY(state);
-  // Who has nothing may have been told that all is committed up to the first new mutation.
+  // An empty member may have received the committed number just below the first new mutation.
   return state->last != ChunkVersion{} && state->last.value + 1 < firstNumber(group.emptied).value;
 }
 
@@ -52,8 +52,8 @@ Result<void> Group::counts(OsdId member) const {
 
 bool Group::lacksCommitted(OsdId member) const {
   const auto found = joiners.find(member);
-  // Who is in neither list left while a mutation was under way, and may be back as a joiner before
-  // our map says so.
+  // A member in neither list left during a mutation, and may be back as a joiner before our map
+  // shows it.
   if (found == joiners.end()) return !counts(member);
   const Joiner& joiner = *found->second;
   return !joiner.announced && !(joiner.listed && lacksNothing(joiner));
@@ -101,12 +101,12 @@ std::shared_ptr<UnderWay> GroupTable::underWay(GroupId id) {
   return underWay;
 }
 
-// `before`: our primaryship of the same group until now, if there was one.
+// `before`: our previous primaryship of the group, if any.
 void GroupTable::begin(GroupId id, const GroupRef& before) {
   auto group = std::make_shared<Group>(reactor_, id, underWay(id));
   groups_[id] = group;
   followJoiners(*group, *lists(id));
-  // The MDS may still come to count whom we had announced: Peering sees to it that it does not.
+  // The MDS may still act on an earlier announcement. Peering excludes these joiners.
   if (before)
     for (auto& [member, joiner] : group->joiners)
       if (auto was = before->joiners.find(member); was != before->joiners.end())
@@ -156,8 +156,8 @@ void GroupTable::follow() {
     }
 }
 
-// Below what is needed to read anything the MDS may count others again that were in sync before,
-// and we need not see the map that had too few.
+// When a group becomes unreadable, the MDS may return former members to the in-sync list. We may
+// miss the map that had too few, so an unexpected member also ends the primaryship.
 bool GroupTable::goesOn(const Group& group, const PlacementGroup& lists) const {
   if (!group.active) return true;
   return lists.inSync() >= pool(group.id)->needed() &&

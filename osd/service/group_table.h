@@ -1,9 +1,10 @@
-// The placement groups whose primary this OSD is: whether they are served already, the numbers of
-// their mutations, and how far those who are joining have come.
+// The placement groups that this OSD leads: whether they are active, the numbers of their
+// mutations, and the progress of their joiners.
 //
-// One Group object is one primaryship: from when a map made this OSD the primary until a map says
-// otherwise, or until the lease has lapsed: in that time another OSD may have been the primary,
-// unseen. Whoever works for a group holds a reference, and looks at `over` after every wait.
+// One Group object is one primaryship. It begins when a map makes this OSD the primary. It ends
+// when a map says otherwise, or when the lease expires, because another OSD may then have been
+// primary without our knowledge. A task that works for a group holds a reference, and checks `over`
+// after every wait.
 //
 // One reactor thread; nothing here suspends.
 #pragma once
@@ -29,33 +30,33 @@ constexpr ChunkVersion firstNumber(MapEpoch epoch) {
   return ChunkVersion{epoch.value << 32};
 }
 
-// What the store has of the group (by its name there) was given up for lost with all of the
-// group's data (PlacementGroup::emptied): nobody may rely on it, and Recovery removes it.
+// True if the store's data of the group (`stored`: its id there) was declared lost
+// (PlacementGroup::emptied). Such data must not be used, and Recovery removes it.
 Result<bool> isGivenUp(Store& store, const PlacementGroup& group, GroupId stored);
 
 class PoolKind;
 struct Sharing;  // sharer.cc
 
-// An OSD that belongs to a group and lacks something.
+// A member that is being brought up to date.
 struct Joiner {
   OsdId id;
-  uint8_t shard = 0;  // which it is to hold; with another one it begins anew
-  // From when this is set, every mutation either reaches it or its chunk is put into `behind`.
+  uint8_t shard = 0;  // its assigned shard; if that changes, recovery restarts
+  // Once set, every mutation either reaches the joiner or adds its chunk to `behind`.
   bool tracked = false;
-  bool following = false;  // it is sent new mutations
-  bool listed = false;     // `behind` has had all that it lacked
-  // Where it may differ from us, once what it lacked at the beginning was listed.
+  bool following = false;  // it receives new mutations
+  bool listed = false;     // the initial backlog has been added to `behind`
+  // The blocks in which it may differ from us. Complete once `listed` is set.
   Backlog behind;
   std::multiset<ChunkId> working;  // taken from `behind`, being made equal
   std::set<ChunkId> cloned;        // sources of clones that it was not sent
   std::shared_ptr<Sharing> sharing;
-  size_t fills = 0;  // it was sent, and not told that they are committed (Store::fill)
-  // Mutations below this may have passed it by while they were under way.
+  size_t fills = 0;  // fills that it received and does not know to be committed (Store::fill)
+  // It may have missed mutations in flight with numbers below this.
   ChunkVersion followsFrom;
-  // The MDS may count it as in sync from now on: so a mutation is acknowledged only if it is
-  // durable there, or the MDS has confirmed that it is not counted.
+  // The MDS may already count it as in sync. So a mutation is acknowledged only if it is durable on
+  // the joiner, or the MDS has confirmed the joiner's exclusion.
   bool announced = false;
-  TimePoint failedAt{};  // its recovery, last
+  TimePoint failedAt{};  // when its recovery last failed
   bool over = false;     // it left the group, or is in sync
 
   [[nodiscard]] bool lacks(ChunkId chunk) const {
@@ -70,7 +71,7 @@ struct UnderWay {
   Pulse ended;
 };
 
-// One of them, while it lives.
+// Counts one mutation in UnderWay for its own lifetime.
 class Counted {
  public:
   explicit Counted(std::shared_ptr<UnderWay> underWay) : underWay_(std::move(underWay)) {
@@ -92,23 +93,23 @@ class Group {
       : id(group), mutations(std::move(underWay)), changed(reactor) {}
 
   const GroupId id;
-  // All who are in sync hold the same, and nobody serves the group but us.
+  // All in-sync members hold the same data, and no other OSD serves the group.
   bool active = false;
-  // What they hold is committed: at some moment since it is active they were enough for that. (A
-  // change that reached us alone, and was never acknowledged, could still vanish with us.)
+  // Their data is committed: at some time since activation, enough members were in sync. (Before
+  // that, an unacknowledged change that reached only this OSD could be lost with it.)
   bool committable = false;
-  // Nobody who was away can come into sync as they were.
+  // No absent OSD can become in-sync again without first being compared.
   bool alone = false;
   bool over = false;
-  std::vector<OsdId> inSync;  // since it is active: made equal then, or brought up to date
+  std::vector<OsdId> inSync;  // made equal at activation, or recovered since
   std::map<OsdId, std::shared_ptr<Joiner>> joiners;
   const std::shared_ptr<UnderWay> mutations;
-  ChunkVersion trimmed;  // the greatest of all who are in sync
-  Pulse changed;         // any of the above, the map, or what is committed
+  ChunkVersion trimmed;  // the maximum over the in-sync members
+  Pulse changed;         // fires when a field above, the map or the committed number changes
 
   // ---- Numbers of mutations ----
-  // No two primaries of a group use the same numbers, also where nothing was recorded under one,
-  // nor two processes in one epoch: what the first had under way may be with others alone.
+  // No two primaries of a group use the same number, even one that was never recorded. Nor do two
+  // processes in one epoch: the first one's mutations may have reached only other members.
   void begin(ChunkVersion last, MapEpoch epoch) {
     constexpr uint64_t kMostUnderWay = 1 << 20;
     next_ = first_ = std::max(last.value + kMostUnderWay, firstNumber(epoch).value);
@@ -117,23 +118,23 @@ class Group {
   [[nodiscard]] ChunkVersion first() const { return ChunkVersion{first_}; }
   // The first of `count` numbers. Each is open until it is settled.
   ChunkVersion take(uint64_t count);
-  // The mutation is durable on all who are in sync, or on none of them.
+  // Call when the mutation is durable on all in-sync members, or on none.
   void settle(ChunkVersion first, uint64_t count);
-  // Everything up to here is durable on all who are in sync.
+  // All mutations up to this number are durable on all in-sync members.
   [[nodiscard]] ChunkVersion committed() const;
-  // What members in sync are told of that; what they have been told nobody looks at again. So it
-  // is nothing while others, who may have more or less, could be in sync with them tomorrow.
+  // The committed number to send to members. Changes below it are never rechecked, so it is 0 until
+  // `alone`: an OSD with more or fewer changes could still become in-sync.
   [[nodiscard]] ChunkVersion told() const { return alone ? committed() : ChunkVersion{}; }
 
-  // Who is joining may lack some of what is committed. As soon as it does not it is told what is,
-  // with every mutation: one of them may take away a slot that is committed since it was told last.
+  // True if `member` may lack committed changes, as a joiner may. Otherwise each mutation must
+  // bring it the committed number, because the mutation may replace a recently committed slot.
   [[nodiscard]] bool lacksCommitted(OsdId member) const;
-  // kUnavailable if `member` is not in sync any more: what it has may be older than what was
-  // acknowledged, whatever its number. To be asked with the chunk locked.
+  // kUnavailable if `member` is not in sync: it may then lack acknowledged writes, whatever its
+  // version. Requires: the chunk is locked.
   [[nodiscard]] Result<void> counts(OsdId member) const;
   // `joiner` is sent every mutation that begins from now on.
   void follow(Joiner& joiner) const;
-  // It lacks nothing: all that began before it followed has ended, and nothing is behind.
+  // True if the backlog is empty and all mutations that began before follow() have ended.
   [[nodiscard]] bool lacksNothing(const Joiner& joiner) const;
 
  private:
@@ -145,7 +146,7 @@ using GroupRef = std::shared_ptr<Group>;
 
 class GroupTable {
  public:
-  // `map` outlives it. `onNew` is told of each primaryship when it begins; it activates the group.
+  // `map` outlives it. `onNew` is called when a primaryship begins, and activates the group.
   GroupTable(Reactor& reactor, const MapState& map, std::function<void(GroupRef)> onNew)
       : reactor_(reactor), map_(map), onNew_(std::move(onNew)) {}
 
@@ -155,27 +156,27 @@ class GroupTable {
     erasure_ = &erasure;
   }
 
-  // The map or the lease has changed.
+  // Call when the map or the lease has changed.
   void follow();
   // Null when we are not its primary.
   [[nodiscard]] GroupRef find(GroupId id) const;
   // The members have been made equal in `epoch` of the group; `last` is the greatest number that
   // any of them has seen.
   void activate(const GroupRef& group, ChunkVersion last, MapEpoch epoch);
-  // A mutation's outcome is unknown: the members must be made equal before anything else happens in
-  // the group. Begins a new primaryship if it is (still) ours.
+  // Call when a mutation's outcome is unknown: the members must be made equal before the group
+  // serves again. Begins a new primaryship if we are still the primary.
   void restart(const GroupRef& group);
-  // Nothing is served any more.
+  // Ends all primaryships for good.
   void close();
 
   [[nodiscard]] const std::map<GroupId, GroupRef>& all() const { return groups_; }
-  // What the map says of the group now; null if it is not there.
+  // The group's entry in the current map, or null.
   [[nodiscard]] const PlacementGroup* lists(GroupId id) const;
   [[nodiscard]] const Pool* pool(GroupId id) const;
   // For a pool that is not in the map: the replicated kind, whose checks then refuse the group.
   [[nodiscard]] PoolKind& kind(GroupId id) const;
-  // False when so few are in sync that not all of the group's data can be read. A group of which
-  // that was true begins anew: others, who hold as much, may come into the list again.
+  // False if too few members are in sync to read all of the group's data. The primaryship then
+  // restarts, because other OSDs that are equally up to date may return to the in-sync list.
   [[nodiscard]] bool readable(GroupId id) const;
   [[nodiscard]] bool readableWithout(GroupId id, OsdId member) const;
 
@@ -191,7 +192,7 @@ class GroupTable {
   const MapState& map_;
   std::function<void(GroupRef)> onNew_;
   std::map<GroupId, GroupRef> groups_;
-  // Also of groups that are not led here at the moment, for as long as anything is under way.
+  // Includes groups that we have stopped leading, while they have mutations in flight.
   std::map<GroupId, std::weak_ptr<UnderWay>> underWay_;
   PoolKind* replicated_ = nullptr;
   PoolKind* erasure_ = nullptr;

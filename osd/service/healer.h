@@ -1,5 +1,4 @@
-// Gives the primary back what its own disk has lost: blocks that do not match their checksums are
-// fetched from another member that is in sync, and written anew.
+// Repairs the primary's damaged blocks: fetches them from another in-sync member and rewrites them.
 #pragma once
 
 #include <functional>
@@ -14,8 +13,8 @@ namespace cairn::osd {
 
 class Healer {
  public:
-  // All outlive it. `onStoreError` is told when the store cannot be changed any more, `onLost` of
-  // each block of which no member has a good copy.
+  // The references must outlive the Healer. `onStoreError` is called when the store stops accepting
+  // mutations, `onLost` for each block without a valid copy on any member.
   using OnLost = std::function<void(GroupId, ChunkId, BlockRange)>;
   Healer(Env& env, Store& store, const GroupTable& groups, MemberCalls& members, Probe& probe,
          std::function<void(const Error&)> onStoreError, OnLost onLost)
@@ -27,13 +26,14 @@ class Healer {
         onStoreError_(std::move(onStoreError)),
         onLost_(std::move(onLost)) {}
 
-  // The caller holds the exclusive lock of the range. Durable when it completes; returns how many
-  // blocks were written. kCorrupt when no other member has a good copy of some block; the others
-  // are healed then. kBusyTryLater when nobody knows, because a member did not answer: it does, or
-  // leaves the group. kUnavailable when the store takes nothing any more: others are to lead.
+  // Requires: the range is locked exclusively. Durable when it completes; returns the number of
+  // blocks written. Errors:
+  //  - kCorrupt: no member has a valid copy of some block. The other blocks are repaired.
+  //  - kBusyTryLater: a member did not reply. Eventually it replies or leaves the group.
+  //  - kUnavailable: the store has failed, and another OSD must take over.
   Task<Result<uint64_t>> heal(GroupRef group, ChunkId chunk, BlockRange range);
-  // Gives the primary what `member` has of a block, damaged here or not. Locked and durable
-  // likewise. kCorrupt, kIo: it cannot be read there.
+  // Replaces our block, damaged or not, with the copy of `member`. Locking and durability as for
+  // heal(). kCorrupt, kIo: the member cannot read it.
   Task<Result<void>> take(GroupRef group, ChunkId chunk, uint32_t block, OsdId member);
 
  private:

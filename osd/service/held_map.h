@@ -1,5 +1,5 @@
-// The newest cluster map that this OSD has acted on, kept in its store: restored metadata takes its
-// lists of groups from the newest of all. One reactor thread.
+// The newest cluster map that this OSD has acted on, kept in its store. After a metadata restore,
+// the MDS takes the groups' members from the newest map of all OSDs. One reactor thread.
 #pragma once
 
 #include "common/base/result.h"
@@ -14,7 +14,7 @@ class HeldMap {
   // `store` outlives it.
   explicit HeldMap(Store& store) : store_(store) {}
 
-  // Of the kept map; 0: there is none.
+  // The epoch of the kept map; 0 if there is none.
   [[nodiscard]] MapEpoch epoch();
   // Durable when it completes. A map that is not newer changes nothing.
   Task<Result<void>> keep(const ClusterMap& map);

@@ -1,4 +1,4 @@
-// What this OSD may act on: its copy of the cluster map and the lease on it.
+// This OSD's copy of the cluster map, and the lease that lets it act on the map.
 //
 // Invariant: no data request is served past the lease's end. The lease counts from when the request
 // to the MDS was SENT, and the MDS counts it from when it arrived, which is later; so the MDS
@@ -20,7 +20,7 @@
 
 namespace cairn::osd {
 
-// Whom a request is for, as the sender sees it.
+// The group that a request addresses, according to the sender's map.
 struct Target {
   PoolId pool;
   PgIndex pg;
@@ -49,7 +49,7 @@ class MapState {
   // Gives the lease up.
   void surrender() { leaseUntil_ = std::min(leaseUntil_, clock_.now()); }
   void setSelf(OsdId self) { self_ = self; }
-  // Called after each adopt() and renew() that changed something but the lease's end.
+  // The listener runs after each adopt() or renew() that changed more than the lease's end.
   void onChange(std::function<void()> listener) { onChange_ = std::move(listener); }
 
   [[nodiscard]] OsdId self() const { return self_; }
@@ -57,20 +57,20 @@ class MapState {
   [[nodiscard]] const std::shared_ptr<const ClusterMap>& map() const { return map_; }
   [[nodiscard]] bool leased() const { return map_ && clock_.now() < leaseUntil_; }
   [[nodiscard]] Duration leaseLeft() const;
-  // How often we were without a lease. Who finds the same number later knows that no other OSD can
-  // have served in our place meanwhile, but after a map that we have seen.
+  // Counts the gaps in our lease. While the count is unchanged, another OSD can have taken over
+  // only through a map that we have seen.
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
   // Every OSD that may serve has this epoch or a newer one.
   [[nodiscard]] MapEpoch adopted() const { return adopted_; }
 
-  // How many more of those in sync could fail before data of the group is lost; kWhole where it has
-  // all the copies or shards that it should.
+  // How many more in-sync members may fail without data loss; kWhole if the group has all its
+  // copies or shards.
   static constexpr size_t kWhole = SIZE_MAX;
   [[nodiscard]] size_t spare(PoolId pool, PgIndex pg) const;
 
-  // May we serve this now? kUnavailable without a lease; kStaleEpoch, with our epoch in the text,
-  // when the sender's map is old, or when we are not what `need` says. `target.epoch` newer than
-  // our map: the caller refreshes first (see epoch()).
+  // Checks that we may serve the request. kUnavailable without a lease. kStaleEpoch, with our epoch
+  // in the text, if the sender's map is old or we lack the role `need`. If `target.epoch` is newer
+  // than epoch(), the caller refreshes the map first.
   [[nodiscard]] Result<Placement> check(const Target& target, Need need) const;
   // kInvalid unless `chunk` lives in the target's group.
   static Result<void> checkChunk(const Placement& at, const Target& target, ChunkId chunk);

@@ -15,7 +15,7 @@ bool hopeless(const Error& error) {
          error.code == Errc::kPermission;
 }
 
-// The MDS does not want us as we are: under this address, for one, which another OSD may leave.
+// The MDS refuses this registration, for example because another OSD still has our address.
 bool refused(const Error& error) {
   return error.code == Errc::kInvalid || error.code == Errc::kBusy;
 }
@@ -86,7 +86,7 @@ Task<Result<void>> MdsLink::chooseAddress() {
     }
     problems += (problems.empty() ? "" : "; ") + candidate + ": " + reply.getUnreached().cStr();
   }
-  if (store_.osdId()) {  // a member goes on as it was: others may reach it
+  if (store_.osdId()) {  // a registered OSD continues: other peers may reach it
     env_.log.warning("the metadata server does not reach this OSD", {{"reason", problems}});
     addr_ = candidates_.front();
     co_return Result<void>{};
@@ -174,11 +174,11 @@ Task<Result<void>> MdsLink::beat() {
   const TimePoint sentAt = env_.reactor.now();  // the lease counts from here
   auto answer = co_await call(std::move(m), options_.callTimeout);
   if (!answer) {
-    // Not a matter of the connection: this MDS does not know us (any more) under this incarnation.
+    // Not a connection error: the MDS does not know this incarnation, so register again.
     if (!answer.error().retryable() && answer.error().code != Errc::kCanceled) enrolled_ = false;
     co_return fail(answer.error());
   }
-  // The others are waited for, which may be started when we are.
+  // Report readiness: the MDS waits for other OSDs, which may be started only after this one.
   if (tells) noteJoined();
   auto reply = answer->body<schema::MdsReply>();
   if (!reply.isHeartbeat()) co_return fail(Errc::kBadMessage, "not an answer to a heartbeat");
@@ -195,7 +195,7 @@ Task<Result<void>> MdsLink::beat() {
                                               ", the store belongs to " + store_.cluster().text());
     const uint64_t epoch = map.epoch.value;
     if (map.epoch > map_.epoch()) env_.log.info("map changed", {{"epoch", epoch}});
-    // Without a lease we do not act on it.
+    // Keep the map only if we get a lease to act on it.
     if (lease != Duration::zero()) CO_TRY(co_await held_.keep(map));
     map_.adopt(std::move(map));
   }
@@ -203,7 +203,7 @@ Task<Result<void>> MdsLink::beat() {
     co_return fail(Errc::kBadMessage, "the MDS is at map epoch " + std::to_string(news.getEpoch()) +
                                           ", we at " + std::to_string(map_.epoch().value));
   if (lease == Duration::zero()) {
-    // We are to rest. That we have stopped is said at once, so that nobody waits for our lease.
+    // The MDS lets us rest. Confirm at once, so that it need not wait for our lease to expire.
     if (map_.leased()) {
       env_.log.warning("serves nothing for now: others take over");
       map_.surrender();
@@ -230,7 +230,7 @@ Task<Result<void>> MdsLink::step() {
   try {
     if (!enrolled_) CO_TRY(co_await enroll());
     result = co_await beat();
-  } catch (const kj::Exception&) {  // `result` says it
+  } catch (const kj::Exception&) {  // `result` already holds the error
   }
   co_return result;
 }
@@ -268,8 +268,8 @@ Task<Result<void>> MdsLink::run() {
 }
 
 Task<Result<void>> MdsLink::refresh(MapEpoch atLeast) {
-  // However many ask for however wild an epoch: one attempt at a time, and whoever waited while one
-  // was begun takes its outcome, a failure too.
+  // Only one attempt runs at a time, whatever the number of callers and their epochs. If an attempt
+  // began while a caller waited, the caller starts no other, even after a failure.
   if (closed_) co_return fail(Errc::kCanceled, "closing");
   const uint64_t before = steps_;
   auto guard = co_await beating_.lock();
@@ -305,7 +305,7 @@ Task<void> MdsLink::close() {
   closed_ = true;
   poke();
   for (auto& c : clients_) co_await c->close();
-  auto guard = co_await beating_.lock();  // whoever waited for it has seen closed_
+  auto guard = co_await beating_.lock();  // all earlier waiters have seen closed_
   co_await seals_.close();
 }
 
@@ -330,7 +330,7 @@ Task<Result<ClusterMap>> askMap(Env& env, std::vector<Endpoint> mds, Duration pa
           ClusterMap map = ClusterMap::read(reply.getMap().getMap());
           if (map.cluster) co_return map;
         }
-      } catch (const kj::Exception&) {  // `error` says enough
+      } catch (const kj::Exception&) {  // `error` is already set
       }
     }
     if (error.code == Errc::kVersion || error.code == Errc::kPermission) co_return fail(error);

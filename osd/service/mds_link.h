@@ -27,7 +27,7 @@
 
 namespace cairn::osd {
 
-// What a primary says of another OSD of its group: see GroupChange in mds.capnp.
+// A primary's report about another member of its group: see GroupChange in mds.capnp.
 struct GroupReport {
   GroupId group;
   MapEpoch epoch;
@@ -35,17 +35,17 @@ struct GroupReport {
   bool synced = false;  // otherwise it failed
 };
 
-// What is still to be done for members that are joining the groups that we lead.
+// Remaining work for the joiners of the groups that we lead.
 struct RecoveryProgress {
   uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0;
 };
 
-// Of the groups that we lead.
+// Covers the groups that we lead.
 struct ScrubProgress {
   uint64_t groupsLeft = 0;
   uint64_t errorsFound = 0, errorsRepaired = 0;  // since the start
   uint64_t unrepairable = 0;                     // chunks
-  WallNs oldestNs = 0;        // when the group that was scrubbed longest ago was; 0: there is none
+  WallNs oldestNs = 0;        // last scrub of the least recently scrubbed group; 0: no groups
   std::set<GroupId> damaged;  // with unrepairable chunks, or chunks not looked at yet
   static constexpr size_t kMaxDamaged = 4096;
 };
@@ -56,10 +56,10 @@ class MapSource {
   virtual ~MapSource() = default;
   // Returns once the map is at `atLeast`, or an attempt that was begun after this call has ended.
   virtual Task<Result<void>> refresh(MapEpoch atLeast) = 0;
-  // Heartbeats at once, and so learns what others have adopted meanwhile.
+  // Sends a heartbeat at once, to learn which epoch the other OSDs have adopted.
   virtual void poke() = 0;
-  // Durable at the MDS when it completes, and the map is as new as that; what it made of each
-  // report the map tells. On failure whether it happened is unknown.
+  // On success the reports are durable at the MDS, and our map shows their effect. On failure the
+  // outcome is unknown.
   virtual Task<Result<void>> report(std::vector<GroupReport> changes) = 0;
 };
 
@@ -70,34 +70,35 @@ struct MdsLinkOptions {
   uint32_t pid = 0;
   uint64_t incarnation = 0;
   Duration callTimeout = 1s;
-  Duration retryEvery = 200ms;     // while nobody answers
+  Duration retryEvery = 200ms;     // while no MDS replies
   Duration refusalPatience = 15s;  // while the MDS refuses to register this OSD as it is
-  // Once: registered, and the first lease is held, or restored metadata waits for others.
+  // Called once, after registration: when the first lease is held, or when an MDS with restored
+  // metadata is waiting for other OSDs.
   std::function<void()> onJoined;
-  // Asked before each heartbeat. While it is not ok the MDS is told why, and may have us rest: we
-  // give up the lease, and others take over.
+  // Called before each heartbeat. An error is reported to the MDS, which may let this OSD rest: it
+  // gives up its lease, and others take over.
   std::function<Result<void>()> fit = [] { return Result<void>(); };
 };
 
 class MdsLink final : public MapSource {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   MdsLink(Env& env, MdsLinkOptions options, Store& store, MapState& map);
   MdsLink(const MdsLink&) = delete;
   MdsLink& operator=(const MdsLink&) = delete;
 
-  // Where we may be reached, HOST:PORT, the likeliest first; before run(). The first that the MDS
-  // reaches is registered. A new OSD that it does not reach is not registered.
+  // Sets our candidate addresses, as HOST:PORT, the likeliest first. Call before run(). The first
+  // that the MDS can reach is registered. A new OSD that it cannot reach is not registered.
   void setAddresses(std::vector<std::string> addrs) { candidates_ = std::move(addrs); }
-  // The one that is registered; empty before.
+  // The registered address; empty until then.
   [[nodiscard]] const std::string& address() const { return addr_; }
-  // Registers and sends heartbeats until close(), or until something makes it pointless: another
-  // cluster, another protocol, an id that is not ours, an address that is refused for long.
+  // Registers and sends heartbeats until close() or a permanent error: wrong cluster, wrong
+  // protocol, wrong OSD id, or an address that the MDS keeps refusing.
   Task<Result<void>> run();
   Task<Result<void>> refresh(MapEpoch atLeast) override;
   void poke() override;
   Task<Result<void>> report(std::vector<GroupReport> changes) override;
-  // Asked at each heartbeat.
+  // The callbacks run for each heartbeat.
   void showProgress(std::function<RecoveryProgress()> recovery,
                     std::function<ScrubProgress()> scrub, std::function<Activity()> activity) {
     activity_ = std::move(activity);
@@ -107,7 +108,7 @@ class MdsLink final : public MapSource {
   // Ends run() and every refresh; when it completes, no refresh runs. The owner joins run().
   Task<void> close();
 
-  // What went wrong last; ok when the latest attempt succeeded.
+  // The result of the latest attempt.
   [[nodiscard]] const Result<void>& lastOutcome() const { return outcome_; }
 
  private:

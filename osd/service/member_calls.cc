@@ -63,7 +63,7 @@ std::map<OsdId, TimePoint> MemberCalls::awaited(GroupId group) const {
 
 Task<Result<InMessage>> MemberCalls::demand(OsdId to, GroupId group, OutMessage message) {
   auto answer = co_await call(to, group, std::move(message));
-  // Damage there says nothing of ours.
+  // Callers must not mistake the member's damage for ours.
   if (!answer && (answer.error().code == Errc::kCorrupt || answer.error().code == Errc::kIo))
     co_return fail(Errc::kUnavailable,
                    "osd." + std::to_string(to.value) + ": " + answer.error().text());
@@ -93,7 +93,7 @@ Task<Result<void>> MemberCalls::replicate(Holder to, GroupId group, const Mutati
   CO_TRY(answer);
   try {
     peers_.noteSpace(to.id, answer->body<schema::OsdReply>().getNearlyFull());
-  } catch (const kj::Exception&) {  // it has the change all the same
+  } catch (const kj::Exception&) {  // the member has the change anyway
   }
   timer.ok();
   co_return Result<void>{};

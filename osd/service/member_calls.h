@@ -1,8 +1,8 @@
-// What the primary of a group asks of another member. Every call carries the epoch that the group
-// has in the map at that moment.
+// The primary's requests to other members of a group. Each carries the group's epoch from the
+// current map.
 //
-// Errors: kUnavailable: not reached, or not heard in time (whether it happened is then unknown), or
-// the member's store has failed; kStaleEpoch: its map is newer; kNoSpace; kBusyTryLater.
+// Errors: kUnavailable: the member is unreachable, timed out (the outcome is then unknown), or its
+// store has failed; kStaleEpoch: its map is newer; kNoSpace; kBusyTryLater.
 #pragma once
 
 #include <array>
@@ -20,15 +20,15 @@
 
 namespace cairn::osd {
 
-// One page of the changes that a member knows of, and where it stands.
+// One page of a member's history, and its state of the group.
 struct MemberChanges {
   GroupState state;
   std::vector<Changed> changes;
-  std::vector<uint32_t> blocks;  // if asked for: how many of each chunk have a place
+  std::vector<uint32_t> blocks;  // if requested: written or reserved blocks of each chunk
   bool more = false;
 };
 
-// What identifies the bytes of a block: the first half of its SHA-256. All zero: a hole.
+// Identifies a block's contents: the first half of its SHA-256. All zero: a hole.
 using BlockHash = std::array<uint8_t, 16>;
 BlockHash hashOf(Bytes block);
 inline constexpr BlockHash kHoleHash{};
@@ -41,11 +41,11 @@ inline constexpr BlockHash kDamagedHash = [] {
 struct MemberDigest {
   bool exists = false;
   ChunkVersion version;
-  uint32_t end = 0;               // behind its last stored block, in bytes
+  uint32_t end = 0;               // end of its last stored block, in bytes
   std::vector<BlockHash> hashes;  // of the range asked for
 };
 
-// A member, and the shard that it is taken to hold: in a replicated pool all hold shard 0.
+// A member and the shard that we expect it to hold. In a replicated pool all hold shard 0.
 struct Holder {
   OsdId id;
   uint8_t shard = 0;
@@ -54,12 +54,12 @@ struct Holder {
 
 class MemberCalls {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   MemberCalls(Env& env, Duration timeout, const GroupTable& groups, Peers& peers, Probe& probe)
       : env_(env), timeout_(timeout), groups_(groups), peers_(peers), probe_(probe) {}
 
-  // Durable at the member when it completes. `mutation` outlives the call. kStaleEpoch also if the
-  // map gives the member another shard by now: it would take these rows for that one's.
+  // Durable at the member when it completes. `mutation` outlives the call. Also kStaleEpoch if the
+  // map has given the member another shard, under which it would store these rows.
   Task<Result<void>> replicate(Holder to, GroupId group, const Mutation* mutation,
                                ChunkVersion number, ChunkVersion committed);
   Task<Result<MemberChanges>> changes(OsdId to, GroupId group, Changed after, bool sizes = false);
@@ -69,7 +69,7 @@ class MemberCalls {
   // Verified. At most 4 MiB. kCorrupt, kIo: the member cannot read them.
   Task<Result<ReadData>> fetch(OsdId to, GroupId group, ChunkId chunk, uint32_t offset,
                                uint32_t length);
-  // Of an erasure-coded pool. Where the member's shard has data: merged (offset, length) pairs.
+  // For erasure-coded pools: the written ranges of the member's shard, as merged (offset, length).
   Task<Result<std::vector<std::pair<uint32_t, uint32_t>>>> extents(OsdId to, GroupId group,
                                                                    ChunkId chunk, uint32_t offset);
   // The result of placesHere() on the member, without PlacedRun::shared. kStaleEpoch as with
@@ -77,19 +77,19 @@ class MemberCalls {
   Task<Result<ChunkPlaces>> places(Holder to, GroupId group, ChunkId chunk, BlockRange blocks);
   // The chunks of the group that share blocks there. Chunks that change meanwhile may be missing.
   Task<Result<std::set<ChunkId>>> sharing(OsdId to, GroupId group);
-  // What stagedIn() says of the member's shard.
+  // The result of stagedIn() on the member.
   Task<Result<std::vector<StagedOp>>> staged(OsdId to, GroupId group, ChunkId chunk);
-  // Chunks of the group of which it could not read everything.
+  // The group's chunks in which the member found unreadable blocks.
   Task<Result<std::vector<ChunkId>>> suspects(OsdId to, GroupId group);
 
-  // Members of the group that have not answered, and since when they owe it. Who did not in time
-  // stays here until it answers anything.
+  // The members with an outstanding reply, and since when. A member that timed out stays listed
+  // until it replies to any request.
   [[nodiscard]] std::map<OsdId, TimePoint> awaited(GroupId group) const;
 
  private:
   Result<void> checkShard(Holder member, GroupId group) const;
   Task<Result<InMessage>> call(OsdId to, GroupId group, OutMessage message);
-  // The same for changes: a member whose store is damaged cannot do what it is asked.
+  // Like call(), but reports a member with a damaged store as kUnavailable.
   Task<Result<InMessage>> demand(OsdId to, GroupId group, OutMessage message);
 
   Env& env_;

@@ -15,8 +15,8 @@ constexpr Duration kLeaseCheck = 100ms;
 Membership::Membership(Env& env, MapState& map, GroupTable& groups, MapSource& source)
     : env_(env), map_(map), groups_(groups), source_(source), work_(env.reactor) {}
 
-// Whether the MDS can no longer come to count `member` beside us: it does not now, and the group
-// has another epoch than any report of ours that would make it.
+// True if the MDS does not count `member` as in sync and cannot start to: the group's epoch is
+// newer than any of our announcements.
 bool Membership::excluded(const GroupId& group, const PlacementGroup& lists, OsdId member,
                           const Wish& wish) const {
   const bool returns = std::ranges::count(groups_.kind(group).mayReturn(lists), member) != 0;
@@ -73,7 +73,7 @@ void Membership::announce(const GroupRef& group, Joiner& joiner) {
   work_.set();
 }
 
-// What is still to be said; drops what has come true or is not ours to say.
+// Returns the reports still to send. Drops fulfilled requests and those of ended primaryships.
 std::vector<GroupReport> Membership::due() {
   std::vector<GroupReport> reports;
   std::erase_if(wishes_, [&](auto& item) {
@@ -83,7 +83,7 @@ std::vector<GroupReport> Membership::due() {
     const Wish& wish = item.second;
     if (!ours || lists == nullptr || wish.group.lock() != ours) return true;
     if (wish.synced) {
-      // What an earlier primaryship announced is not for this one to say.
+      // Do not repeat the announcement of an earlier primaryship.
       auto joiner = ours->joiners.find(member);
       if (joiner == ours->joiners.end() || !joiner->second->announced || !joiner->second->tracked)
         return true;
@@ -107,7 +107,7 @@ Task<void> Membership::run() {
         co_await work_.waitFor(kLeaseCheck);
       continue;
     }
-    // Those that fail come first: writes wait for them.
+    // Failure reports come first, because writes wait for them.
     std::ranges::partition(reports, [](const GroupReport& r) { return !r.synced; });
     const MapEpoch before = map_.epoch();
     auto told = co_await source_.report(std::move(reports));

@@ -1,5 +1,5 @@
-// What a primary asks the MDS, who alone decides who is in a group: that a member which lacks a
-// mutation is not counted as in sync any more, and that one which lacks nothing is.
+// A primary's requests to the MDS, which alone decides a group's membership: to exclude a member
+// that missed a mutation, and to count a recovered joiner as in sync.
 //
 // One reactor thread. Reports of all groups travel together, one message at a time.
 #pragma once
@@ -14,18 +14,18 @@ namespace cairn::osd {
 
 class Membership {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   Membership(Env& env, MapState& map, GroupTable& groups, MapSource& source);
   Membership(const Membership&) = delete;
   Membership& operator=(const Membership&) = delete;
 
-  // Returns once the MDS does not count `member` as in sync, and will not because of an earlier
-  // announce(). kStaleEpoch: we are not the primary any more; kUnavailable: the lease is over, or
-  // without it too few would be left to read what the group holds.
+  // Returns once the MDS does not count `member` as in sync and no earlier announce() can change
+  // that. kStaleEpoch: the primaryship has ended. kUnavailable: the lease has expired, or the group
+  // would be unreadable without the member.
   Task<Result<void>> exclude(GroupRef group, OsdId member);
-  // The same of all who could return as they were (PlacementGroup::complete).
+  // Excludes all OSDs that could return without recovery (PlacementGroup::complete).
   Task<Result<void>> excludeComplete(GroupRef group);
-  // `joiner` lacks nothing. It is `announced` from now on.
+  // Reports `joiner` as in sync and sets its `announced`. Requires: it lacks nothing.
   void announce(const GroupRef& group, Joiner& joiner);
 
   // Sends the reports, until stop().
@@ -35,9 +35,9 @@ class Membership {
  private:
   struct Wish {
     bool synced = false;
-    // Failed: the joiner could be counted by a report of this epoch or before.
+    // For an exclusion: an announcement from this epoch or earlier may still take effect.
     MapEpoch announcedAt;
-    // The primaryship that wishes it: what an earlier one thought of a member is of no use.
+    // The requesting primaryship. Requests of earlier primaryships are dropped.
     std::weak_ptr<Group> group;
   };
   using Key = std::pair<GroupId, OsdId>;

@@ -13,10 +13,11 @@
 
 namespace cairn::osd {
 
-// A change of whole blocks of one chunk, or the removal of chunks. kLose: of these blocks nobody
-// has anything good; a member that has none stores some that cannot be read, so that it is equal to
-// the others, and what is lost stays lost aloud. kFill: a write into holes that kUnfill can take
-// back. kNone: only the number up to which all is committed is told.
+// A change of whole blocks of one chunk, or the removal of chunks.
+//  - kLose: no member has a valid copy. Members that lack the blocks store unreadable ones, so all
+//    members are equal and reads fail instead of returning zeros.
+//  - kFill: a write into holes, which kUnfill can roll back.
+//  - kNone: carries only the committed number.
 struct Mutation {
   enum class Kind : uint8_t {
     kWrite,
@@ -37,7 +38,7 @@ struct Mutation {
   ChunkId source = {};              // kClone: each member's own copy of it is cloned
   uint32_t sourceOffset = 0;
   std::vector<ChunkId> removed = {};  // kRemove: ascending
-  // kFill: the data, as kWrite's; in whole blocks that lie where the client's message put them.
+  // kFill: the data, in slices of whole blocks that may point into the client's message.
   std::vector<Buffer> parts = {};
 
   // How many of the group's numbers it takes.

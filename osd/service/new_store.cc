@@ -21,7 +21,7 @@ size_t groupsLostWith(const ClusterMap& map, OsdId id) {
 
 Result<void> mayMakeStore(const ClusterMap& map, const std::vector<Endpoint>& addresses,
                           Replace replace, const std::string& directory) {
-  const OsdEntry* last = nullptr;  // those before it have lost their place already
+  const OsdEntry* last = nullptr;  // earlier OSDs at this address are already replaced
   for (const auto& [id, osd] : map.osds)
     if (std::ranges::any_of(addresses, [&](const Endpoint& e) { return e.text() == osd.addr; }))
       last = &osd;

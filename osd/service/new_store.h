@@ -1,5 +1,5 @@
-// Whether a new store may be made for an OSD that finds none: its disk may only not be mounted, and
-// its address may be that of another OSD. Before anything is written, the cluster map says so.
+// Decides from the cluster map, before anything is written, whether an OSD without a store may
+// create one. Its disk may simply not be mounted, or another OSD may have its address.
 #pragma once
 
 #include <string>
@@ -11,15 +11,15 @@
 
 namespace cairn::osd {
 
-// With an OSD in the map that had this address, a new store is made:
+// When to create a new store if an OSD in the map had the same address.
 enum class Replace : uint8_t {
   kNever,   // not before an administrator has removed that OSD
   kSpared,  // if the other OSDs have all of its data
   kAlways,
 };
 
-// kBusy: an OSD that is up has one of the addresses. kExists: one that is down had it, and
-// `replace` does not allow to take its place. The message names `directory` and the way out.
+// kBusy: an OSD that is up has one of the addresses. kExists: an OSD that is down had it, and
+// `replace` forbids replacing it. The message names `directory` and the remedy.
 Result<void> mayMakeStore(const ClusterMap& map, const std::vector<Endpoint>& addresses,
                           Replace replace, const std::string& directory);
 

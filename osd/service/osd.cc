@@ -14,7 +14,7 @@ Result<std::vector<Endpoint>> addressesAt(uint16_t port, const OsdOptions& optio
 
 }  // namespace
 
-// An OSD that was killed a moment ago is up until its lease is over.
+// Retries on kBusy: an OSD that was just killed counts as up until its lease expires.
 Task<Result<Uuid>> Osd::clusterToJoin(Env& env, const OsdOptions& options, Event& stopping,
                                       std::vector<Endpoint> addresses) {
   const TimePoint deadline = env.reactor.now() + options.joinPatience;
@@ -35,7 +35,7 @@ Task<Result<std::unique_ptr<Store>>> Osd::openOrCreate(Env& env, const OsdOption
   auto opened = co_await Store::open(env, options.store);
   if (opened || opened.error().code != Errc::kNotFound) co_return opened;
   {
-    // Before anything is made: could it serve at all?
+    // Check that the port is free before creating anything.
     auto probe = env.network.listen(options.listen);
     CO_TRY(probe);
     (*probe)->close();

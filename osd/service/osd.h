@@ -1,5 +1,5 @@
-// One OSD, whole: its store, its place in the cluster and its service. cairn-osd runs one for a
-// process; the simulator runs many in a thread.
+// A complete OSD: its store, its link to the MDS and its service. cairn-osd runs one per process;
+// the simulator runs many in one thread.
 //
 //   auto osd = co_await Osd::start(env, options, stopping);   // the store is open and served
 //   co_await osd->settled().wait();                           // joined, or failed
@@ -29,23 +29,23 @@ namespace cairn::osd {
 struct OsdOptions {
   StoreOptions store;
   Endpoint listen;
-  MdsLinkOptions link;  // `incarnation` 0: picked
+  MdsLinkOptions link;  // `incarnation` 0: chosen at random
   ServiceOptions service;
   RpcLimits limits;
   DiskHealthOptions disk;
-  // With no store yet: how long to look for an MDS that says which cluster to make one for, and to
-  // wait for another OSD to leave the address.
+  // Before creating a store: how long to wait for an MDS to identify the cluster, and for another
+  // OSD to release the address.
   Duration joinPatience = 15s;
   Replace replace = Replace::kNever;
 };
 
 class Osd {
  public:
-  // Opens the store, or makes one for the cluster of the MDS where there is none; then listens and
-  // joins in the background. `stopping` ends the wait for an MDS (kCanceled). A failure leaves
-  // nothing half made: a store is made after the port was found free, and whole or not at all.
-  // `addresses` says where others may reach us, given the port, the likeliest first; empty: at the
-  // host of options.listen. `env` outlives the Osd.
+  // Opens the store, or creates one for the MDS's cluster; then listens, and joins in the
+  // background. `stopping` cancels the wait for an MDS (kCanceled). A store is created only after
+  // the port was found free, and a failure leaves no partial store. `addresses` maps the port to
+  // our candidate addresses, the likeliest first; if empty, the host of options.listen is used.
+  // `env` outlives the Osd.
   using Addresses = std::function<Result<std::vector<Endpoint>>(uint16_t port)>;
   static Task<Result<std::unique_ptr<Osd>>> start(Env& env, OsdOptions options, Event& stopping,
                                                   Addresses addresses = {});
@@ -53,12 +53,12 @@ class Osd {
   Osd(const Osd&) = delete;
   Osd& operator=(const Osd&) = delete;
 
-  // Refuses what comes, ends what runs, closes the store. Once.
+  // Refuses new requests, ends running ones, and closes the store. Call once.
   Task<void> stop();
 
   // Set when it has joined the cluster, or cannot go on: see failure().
   [[nodiscard]] Event& settled() { return settled_; }
-  // Set when it cannot go on: the store failed, or the cluster does not want it.
+  // Set on a fatal error: the store failed, or the cluster rejects this OSD.
   [[nodiscard]] Event& failed() { return failed_; }
   [[nodiscard]] const Error& failure() const { return failure_; }
   // For /healthz: ok while it would serve.
@@ -66,14 +66,14 @@ class Osd {
 
   [[nodiscard]] OsdId id() const { return map_.self(); }
   [[nodiscard]] uint16_t port() const { return server_.port(); }
-  // Under which it is registered.
+  // The registered address.
   [[nodiscard]] const std::string& address() const { return link_.address(); }
   [[nodiscard]] Store& store() { return *store_; }
   [[nodiscard]] const MapState& map() const { return map_; }
   [[nodiscard]] const Service& service() const { return service_; }
 
  private:
-  // The world as the store and the service see it: with a disk that is watched.
+  // The Env of the store and the service, with the disk wrapped in a WatchedDisk.
   struct Watched {
     explicit Watched(Env& env);
     WatchedDisk disk;

@@ -20,7 +20,7 @@ Task<Result<std::vector<BlockHash>>> ownHashes(Store& store, ChunkId stored, Blo
   auto data = co_await readBlocks(store, stored, range);
   if (data) co_return hashesOf(*data, range.to - range.from);
   if (data.error().code != Errc::kCorrupt) co_return fail(data.error());
-  // Block by block: one that is damaged says nothing of the others.
+  // Retry block by block, because the other blocks may be intact.
   std::vector<BlockHash> hashes;
   for (uint32_t block = range.from; block < range.to; ++block) {
     auto one = co_await readBlocks(store, stored, {block, block + 1});

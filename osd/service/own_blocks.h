@@ -1,4 +1,4 @@
-// What of a chunk this OSD's own store can read, whatever is damaged. One reactor thread.
+// Reads chunks of the local store that may have damaged blocks. One reactor thread.
 #pragma once
 
 #include "osd/service/block_range.h"
@@ -9,10 +9,10 @@
 
 namespace cairn::osd {
 
-// One for each block: as MemberDigest::hashes. The caller has the range locked.
+// One hash per block, as in MemberDigest::hashes. Requires: the range is locked.
 Task<Result<std::vector<BlockHash>>> ownHashes(Store& store, ChunkId stored, BlockRange range);
-// The blocks of a shard of the chunk that do not match their checksums, or that the disk does not
-// give. Takes the lock. All that is handed in by reference outlives it.
+// The blocks of the chunk's shard that fail their checksums or cannot be read. Takes the lock.
+// Reference arguments must outlive the call.
 Task<Result<std::vector<BlockRange>>> unreadable(Store& store, ChunkTable& chunks, ChunkId chunk,
                                                  uint8_t shard, Throttle& throttle);
 

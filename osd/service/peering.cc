@@ -53,7 +53,7 @@ Task<void> Peering::activate(GroupRef group) {
     Result<void> done = fail(Errc::kBadMessage, "a member's answer is not readable");
     try {
       done = co_await attempt(group);
-    } catch (const kj::Exception&) {  // `done` says it
+    } catch (const kj::Exception&) {  // `done` already holds the error
     }
     groupsAtOnce_.release();
     if (done || group->over) break;
@@ -68,7 +68,7 @@ Task<void> Peering::activate(GroupRef group) {
 Task<Result<void>> Peering::attempt(const GroupRef& group) {
   if (group->over) co_return fail(Errc::kStaleEpoch, "not the primary any more");
   if (!map_.leased()) co_return fail(Errc::kUnavailable, "no lease");
-  const auto joiners = group->joiners;  // they may change meanwhile
+  const auto joiners = group->joiners;  // a copy: they may change while we wait
   for (const auto& [id, joiner] : joiners)
     if (joiner->announced) CO_TRY(co_await membership_.exclude(group, id));
   while (group->mutations->count != 0) {
@@ -90,7 +90,7 @@ Task<Result<void>> Peering::attempt(const GroupRef& group) {
   CO_TRY(givenUp);
   if (*givenUp) co_return fail(Errc::kUnavailable, "what is left of lost data is being removed");
   auto ours = store_.groupState(stored);
-  if (!ours) onStoreError_(ours.error());  // others are to lead it
+  if (!ours) onStoreError_(ours.error());  // another OSD must take over
   CO_TRY(ours);
   const std::vector<OsdId> others(lists->osds.begin() + 1, lists->osds.end());
 
@@ -99,7 +99,7 @@ Task<Result<void>> Peering::attempt(const GroupRef& group) {
   if (!kind.changesReachAll()) {
     std::vector<Task<Result<MemberChanges>>> states;
     for (OsdId id : others) states.push_back(changesOf(group, id, ChunkVersion{UINT64_MAX}));
-    // Who does not answer is dealt with below.
+    // Members that do not reply are handled below.
     for (auto& state : co_await whenAll(env_.reactor, std::move(states)))
       if (state) from = std::min(from, state->state.committed);
   }
@@ -132,7 +132,7 @@ Task<Result<void>> Peering::attempt(const GroupRef& group) {
     histories.others.emplace_back(others[i], std::move(answers[i]->changes));
   CO_TRY(co_await kind.reconcile(group, std::move(histories)));
 
-  // Whoever came or left meanwhile has not been asked.
+  // The result does not cover members that joined or left meanwhile.
   if (group->over || !map_.leased() || groups_.lists(group->id)->epoch != epoch)
     co_return fail(Errc::kUnavailable, "the group changed meanwhile");
   group->trimmed = trimmed;

@@ -1,17 +1,15 @@
-// What a primary does before it serves a group: it waits until nobody else can, and makes all
-// members that are in sync equal, for a mutation whose primary died may have reached only some.
+// Prepares a group for serving. The primary waits until no other OSD can serve it, and makes all
+// in-sync members equal: a failed primary's last mutations may have reached only some.
 //
-// What it keeps: of a mutation that was acknowledged all members have the same. Of another, what
-// this OSD has is what counts from now on; either outcome is right, so long as it is one.
+// All members already have every acknowledged mutation. For other mutations this OSD's state wins;
+// either outcome is correct if all members agree.
 //
-// Mutations that were under way when it began are waited for, here and at the members: none lands
-// after that was asked.
+// Each member, including this one, finishes its mutations in flight before it lists its changes.
 //
-// How little is compared: every member knows a number up to which all mutations are committed.
-// Members can differ only in chunks whose last change, on one or the other, has a greater number
-// than the greatest of those; and of what changed lately it is known which blocks did
-// (recent_changes.h). (PacificA: Lin, Yang, Zhang, Zhou, Microsoft Research 2008, calls
-// this reconciliation.)
+// Little data is compared. Members can differ only in chunks whose version, on either side, is
+// above the greatest committed number of any member. For recent changes even the blocks are known
+// (recent_changes.h). PacificA (Lin, Yang, Zhang, Zhou, Microsoft Research 2008) calls this
+// reconciliation.
 //
 // One reactor thread.
 #pragma once
@@ -25,15 +23,14 @@ namespace cairn::osd {
 
 class Peering {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   Peering(Env& env, Store& store, MapState& map, GroupTable& groups, MapSource& source,
           MemberCalls& members, Membership& membership, Replicator& replicator,
           std::function<void(const Error&)> onStoreError);
   Peering(const Peering&) = delete;
   Peering& operator=(const Peering&) = delete;
 
-  // Until the group is active, or its primaryship is over. A member that does not answer is taken
-  // out of the group.
+  // Runs until the group is active or the primaryship ends. Excludes members that do not reply.
   Task<void> activate(GroupRef group);
 
  private:
@@ -52,7 +49,7 @@ class Peering {
   Semaphore groupsAtOnce_;
 };
 
-// All changes of our own store behind `after`. The group is named as there, chunks as on the wire.
+// The local store's changes after `after`. Takes the group's store id; returns wire ids of chunks.
 Result<std::vector<Changed>> changesHere(Store& store, GroupId group, ChunkVersion after);
 
 }  // namespace cairn::osd

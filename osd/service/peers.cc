@@ -6,14 +6,14 @@
 namespace cairn::osd {
 
 namespace {
-constexpr Duration kBelieved = 5s;  // of a peer that has little room; the MDS knows it by then, too
+constexpr Duration kBelieved = 5s;  // lifetime of a peer's nearlyFull; by then the MDS knows
 }  // namespace
 
 Peers::Peers(Env& env, const MapState& map, Uuid cluster)
     : env_(env), map_(map), cluster_(cluster), scope_(env.reactor) {}
 
 Task<Result<void>> Peers::verifyPeer(RpcClient& client, OsdId expected) {
-  // Ports are reused: after a restart somebody else may listen where the map says.
+  // Ports are reused: after a restart, another process may listen at the address in the map.
   const Identity& peer = client.peerIdentity();
   if (peer.role != schema::Hello::Role::OSD || peer.peer != expected.value)
     co_return fail(Errc::kUnavailable, client.endpoint().text() + ": not osd." +

@@ -1,8 +1,8 @@
 // Connections to the other OSDs, one each, at the address that the map says.
 //
-// Order, which replication relies on: a request that was answered with kTimeout may still run at
-// the peer. The connection is dropped then, and the peer drains it before it greets the next
-// (PROTOCOL.md), so nothing sent later overtakes it.
+// Replication relies on request order. A request that timed out may still run at the peer. So a
+// timeout drops the connection, and the peer drains it before it accepts the next (PROTOCOL.md). No
+// later request can overtake the old one.
 //
 // A peer that could not be reached is suspect until it answers again. One reactor thread; owns the
 // clients.
@@ -25,18 +25,18 @@ class Peers {
   Peers(const Peers&) = delete;
   Peers& operator=(const Peers&) = delete;
 
-  // An error answer comes as its Error; kUnavailable: not reached, or not heard in time; whether it
-  // happened is then unknown.
+  // Returns an error reply as its Error. kUnavailable: the peer is unreachable or timed out, and
+  // the outcome is unknown.
   Task<Result<InMessage>> call(OsdId to, OutMessage message, Duration timeout);
-  // Asks a suspect whether it serves; true when it does, and is trusted again.
+  // Pings a suspect. If it serves, clears the suspicion and returns true.
   Task<bool> probe(OsdId peer, Duration timeout);
 
   [[nodiscard]] bool isSuspect(OsdId peer) const { return suspects_.contains(peer); }
   [[nodiscard]] const std::set<OsdId>& suspects() const { return suspects_; }
-  // What it said of its room when it last answered a change; it counts for some seconds.
+  // Records the nearlyFull flag of the peer's last reply to a mutation. It expires after seconds.
   void noteSpace(OsdId peer, bool nearlyFull);
   [[nodiscard]] bool isNearlyFull(OsdId peer) const;
-  // After a change of the map: calls to OSDs that are down in it fail now.
+  // Call after a map change. Fails the pending calls to OSDs that are down.
   void follow();
 
   // Fails the waiting calls and waits until nothing runs here.

@@ -37,7 +37,7 @@ struct PoolParts {
 // The answers of the members in sync to a new primary.
 struct Histories {
   ChunkVersion committed;  // the greatest
-  ChunkVersion from;       // the lists hold the changes behind this number
+  ChunkVersion from;       // the lists hold the changes after this number
   ChunkVersion last;       // the greatest number that any member has seen
   std::vector<Changed> here;
   std::vector<std::pair<OsdId, std::vector<Changed>>> others;
@@ -46,7 +46,7 @@ struct Histories {
 // One member's copy or shard of a chunk, as the member lists it.
 struct ChunkCopy {
   ChunkVersion version;
-  uint32_t blocks = 0;  // that have a place; 0 unless sizes were asked for
+  uint32_t blocks = 0;  // written or reserved; 0 unless sizes were requested
   bool operator==(const ChunkCopy&) const = default;
 };
 using ChunkCopies = std::map<OsdId, ChunkCopy>;
@@ -54,7 +54,7 @@ using ChunkCopies = std::map<OsdId, ChunkCopy>;
 // The verdict of a light scrub on one chunk.
 struct Agreement {
   bool exists = false;
-  bool versions = false, sizes = false;  // they fit together
+  bool versions = false, sizes = false;  // consistent across the members
 };
 
 struct Mended {
@@ -89,12 +89,11 @@ class PoolKind {
   [[nodiscard]] virtual std::span<const OsdId> mayReturn(const PlacementGroup& lists) const = 0;
 
   // ---- Peering and recovery ----
-  // Gives each change that is not committed one outcome on all members in sync. A member that fails
-  // is taken out of the group.
+  // Gives each uncommitted change the same outcome on all in-sync members. Excludes a member that
+  // fails.
   virtual Task<Result<void>> reconcile(GroupRef group, Histories histories) = 0;
   virtual Task<Result<bool>> exists(GroupRef group, ChunkId chunk) = 0;
-  // Makes these blocks of a joiner's chunk right, under the throttle. Returns the bytes
-  // sent.
+  // Recovers these blocks of a joiner's chunk, under the throttle. Returns the bytes sent.
   virtual Task<Result<uint64_t>> bringUp(GroupRef group, ChunkId chunk, Holder member,
                                          BlockSet blocks) = 0;
 

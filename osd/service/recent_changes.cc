@@ -15,7 +15,7 @@ void RecentChanges::note(const Mutation& m, const Stamp& stamp,
     if (!known) return;
     log = logs_.emplace(stamp.group, Log{*known, {}}).first;
   }
-  if (!stamp.committed) {  // it brings us up to date
+  if (!stamp.committed) {  // a recovery write
     log->second.since = std::max(log->second.since, stamp.version);
     cut(log->second, log->second.entries.end());
     return;
@@ -42,7 +42,7 @@ void RecentChanges::forget(GroupId group, ChunkVersion upTo) {
   size_ -= std::erase_if(log.entries, [&](const Entry& e) { return e.number <= upTo; });
 }
 
-// The same is sent to all shards.
+// Skips duplicates, because the same change is sent to all shards.
 void RecentChanges::add(Log& log, Entry entry) {
   if (!log.entries.empty() && log.entries.back() == entry) return;
   log.entries.push_back(entry);
@@ -55,7 +55,7 @@ void RecentChanges::cut(Log& log, std::vector<Entry>::iterator end) {
   log.entries.erase(log.entries.begin(), end);
 }
 
-// The older half of the longest list goes.
+// Evicts the older half of the longest log.
 void RecentChanges::shorten() {
   Log& log = std::ranges::max_element(logs_, {}, [](const auto& l) {
                return l.second.entries.size();

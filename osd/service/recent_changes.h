@@ -1,23 +1,22 @@
-// Which blocks the latest mutations of each placement group have changed here, by their numbers: so
-// that a member which was away for a moment is compared in these blocks alone. (The history of the
-// store knows the chunks, for ever, and no blocks.) In memory, and bounded.
+// A bounded in-memory log of the blocks that each group's latest mutations changed, by number.
+// After a member's short absence, only these blocks are compared. (The store's history is
+// permanent, but records only chunks.)
 //
-// Invariant, on which recovery and peering rest: each mutation of a group with a number behind
-// `since` whose effect is in our store is listed, with all the blocks that it may have changed.
-// Where that cannot be said `since` moves on:
-//   - The process started, or the group was not known: to the greatest number in the store.
-//   - There is no room for older ones.
-//   - We were joining the group. What others bring us up to date with stands for mutations that
-//     were never sent to us, and blocks that were equal by chance are not sent at all. Whatever
-//     arrives in that way bears the number of the chunk's last change, or a greater one.
-//   - The group is erasure-coded, and its primaryship began: changes concern only some shards, and
-//     nobody knows them all but the primary that made them. Blocks are rows there.
+// Recovery and peering rely on this invariant: each mutation above `since` that affected our store
+// is listed, with all blocks that it may have changed. To maintain it, `since` advances when:
+//  - The process starts, or the group is new: to the greatest number in the store.
+//  - Old entries are evicted.
+//  - We are joining the group. Recovery writes stand for mutations that we never received, and omit
+//    blocks that happen to be equal. They carry the chunk's version or a greater number.
+//  - A primaryship of an erasure-coded group begins. A change affects only some shards, so only the
+//    primary that made the changes knows them all. In such groups, blocks mean rows.
 //
-// Whoever was in sync up to a number K (GroupState::committed) then differs from us in blocks of
-// three kinds alone: those listed behind K; those of mutations behind K that reached it and not
-// us; those that it changed while it was joining, which are among the former. The second kind has
-// numbers that are not listed here. So a chunk whose last change there has the number N is known
-// when all of K+1 to N are listed.
+// A member that was in sync up to number K (GroupState::committed) can differ from us only in:
+//  1. blocks listed after K;
+//  2. blocks of mutations after K that reached the member but not us;
+//  3. blocks that it changed while joining, which are among the above.
+// Mutations of the second kind have numbers that are not listed here. So if a chunk has version N
+// on the member, its changed blocks are known if all of K+1 to N are listed.
 //
 // One reactor thread.
 #pragma once
@@ -35,18 +34,18 @@ namespace cairn::osd {
 
 class RecentChanges {
  public:
-  // `most`: how many are kept, of all groups together. 24 bytes each.
+  // `most`: the limit on entries, over all groups. An entry takes 24 bytes.
   explicit RecentChanges(size_t most = 256 * 1024) : most_(most) {}
 
-  // We know of nothing up to `upTo`.
+  // Treats all mutations up to `upTo` as unknown.
   void forget(GroupId group, ChunkVersion upTo);
-  // Before the mutation begins to have an effect. `last`: the greatest number of the group in the
-  // store, asked where the group is new.
+  // Call before the mutation takes effect. `last` returns the group's greatest number in the store;
+  // it is called only for a new group.
   void note(const Mutation& mutation, const Stamp& stamp,
             const std::function<Result<ChunkVersion>()>& last);
 
-  // Where a member may differ from us that was in sync up to `known`. `here` and `there`: the
-  // histories behind that, ours and its own.
+  // The blocks in which a member that was in sync up to `known` may differ from us. `here` and
+  // `there` are our history and the member's after `known`.
   [[nodiscard]] Backlog differences(GroupId group, ChunkVersion known,
                                     const std::vector<Changed>& here,
                                     const std::vector<Changed>& there) const;
@@ -62,7 +61,7 @@ class RecentChanges {
     std::map<ChunkId, Chunk> chunks;
     ChunkVersion unbroken;  // every number up to this one is listed
   };
-  // Everything behind `known`; nothing when it is not all known here.
+  // All changes after `known`; nullopt if the log does not reach back that far.
   [[nodiscard]] std::optional<Listed> behind(GroupId group, ChunkVersion known) const;
   struct Entry {
     ChunkVersion number;
@@ -72,7 +71,7 @@ class RecentChanges {
   };
   struct Log {
     ChunkVersion since;
-    std::vector<Entry> entries;  // as they came: nearly in the order of their numbers
+    std::vector<Entry> entries;  // in order of arrival, so nearly sorted by number
   };
   void add(Log& log, Entry entry);
   void cut(Log& log, std::vector<Entry>::iterator end);

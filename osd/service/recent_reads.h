@@ -13,7 +13,7 @@ namespace cairn::osd {
 
 class RecentReads {
  public:
-  // All fit into one answer. Beyond, the chunk that was read longest ago is forgotten.
+  // This many fit into one reply. Beyond that, the least recently read chunk is forgotten.
   static constexpr size_t kMaxChunks = 32768;
 
   void note(ChunkId chunk, InodeId file, TimePoint now);

@@ -10,7 +10,7 @@
 namespace cairn::osd {
 
 namespace {
-constexpr size_t kJoinersAtOnce = 8;  // of groups that are as endangered as each other
+constexpr size_t kJoinersAtOnce = 8;  // for each value of MapState::spare
 constexpr size_t kChunksPerJoiner = 4;
 constexpr Duration kPause = 200ms;  // after a failure
 constexpr Duration kProbe = 1s;
@@ -42,8 +42,7 @@ Recovery::Recovery(Env& env, Store& store, ChunkTable& chunks, MapState& map, Gr
       stop_(env.reactor),
       scope_(env.reactor) {}
 
-// The most endangered first; of those that are alike, who has failed waits behind those who have
-// not been tried since.
+// The most endangered groups come first. Among equals, the joiner that failed last comes last.
 std::vector<Recovery::Case> Recovery::waiting() {
   std::vector<Case> cases;
   if (!map_.leased()) return cases;
@@ -59,10 +58,10 @@ std::vector<Recovery::Case> Recovery::waiting() {
   return cases;
 }
 
-// What is more endangered, or less, has places of its own: so nobody waits for a long move, nor
-// behind those that fail again and again. Who of those that run gets on first the throttle decides.
+// Each level of danger has its own concurrency limit, so an urgent recovery never queues behind a
+// long move or behind joiners that keep failing. The throttle prioritizes the running ones.
 void Recovery::begin() {
-  std::map<size_t, size_t> running;  // by what can be spared
+  std::map<size_t, size_t> running;  // by MapState::spare
   for (const auto& [joiner, group] : running_) ++running[map_.spare(group.pool, group.pg)];
   for (Case& c : waiting()) {
     if (running[c.spare] >= kJoinersAtOnce) continue;
@@ -76,7 +75,7 @@ Task<void> Recovery::run() {
   while (!stopped_) {
     work_.reset();
     begin();
-    // Beside the rest: removing a large group takes a while.
+    // In a separate task, because removing a large group takes a while.
     if (!tidying_ && env_.reactor.now() - tidied_ >= kTidyEvery) scope_.spawn(tidyOnce());
     co_await work_.waitFor(kPause);
   }
@@ -93,7 +92,7 @@ Task<void> Recovery::bringUp(GroupRef group, JoinerRef joiner) {
   Result<void> done = fail(Errc::kBadMessage, "its answer is not readable");
   try {
     done = co_await attempt(group, joiner);
-  } catch (const kj::Exception&) {  // `done` says it
+  } catch (const kj::Exception&) {  // `done` already holds the error
   }
   if (!done && !joiner->over && !stopped_) {
     env_.log.debug("recovery has to wait", {{"osd", joiner->id.value},
@@ -126,14 +125,14 @@ Task<Result<void>> Recovery::finish(const GroupRef& group, const JoinerRef& join
   ChunkVersion told;
   while (!joiner->over && !stopped_ && joiner->following && joiner->behind.empty()) {
     if (!group->lacksNothing(*joiner)) {
-      co_await group->changed.event().waitFor(kPause);  // for what began before it followed
+      co_await group->changed.event().waitFor(kPause);  // for mutations older than follow()
     } else if (!groups_.kind(group->id).mayReturn(*groups_.lists(group->id)).empty()) {
-      // Nobody can be told what is committed while these could return as they were. Once this one
-      // is in sync they could not any more, but then it is too late to tell it.
+      // The committed number cannot be sent while these OSDs could return without recovery. That
+      // ends when the joiner is in sync, but the joiner needs the number before then.
       CO_TRY(co_await membership_.excludeComplete(group));
     } else if (const ChunkVersion committed = group->told();
                committed && told.value + 1 < joiner->followsFrom.value) {
-      // Whoever leads one day is to know that what it took no part in was settled (staged_op.h).
+      // A future primary must know that the changes the joiner missed are settled (staged_op.h).
       CO_TRY(co_await replicator_.send(group, joiner->id, joiner->shard, none, {}, committed));
       told = committed;
       joiner->fills = 0;
@@ -148,7 +147,7 @@ Task<Result<void>> Recovery::finish(const GroupRef& group, const JoinerRef& join
   co_return Result<void>{};
 }
 
-// Everything behind `from` in the member's history.
+// All entries after `from` in the member's history.
 Task<Result<std::vector<Changed>>> Recovery::changesOf(GroupRef group, OsdId member, Changed from) {
   std::vector<Changed> all;
   while (true) {
@@ -171,7 +170,7 @@ Task<Result<void>> Recovery::list(const GroupRef& group, const JoinerRef& joiner
   CO_TRY(ours);
   const ChunkVersion known = theirs->state.committed;
   group->follow(*joiner);
-  // Whole or not at all: what is on the list is taken for all that it lacks.
+  // Discard a partial backlog on failure, because it would be taken as complete.
   struct Listing {
     Joiner& joiner;
     bool done = false;
@@ -185,7 +184,7 @@ Task<Result<void>> Recovery::list(const GroupRef& group, const JoinerRef& joiner
     }
   } listing(*joiner);
   joiner->listed = false;
-  // It may still have chunks whose removal is forgotten.
+  // The joiner may still have chunks whose removal has been trimmed.
   const ChunkVersion trimmed = std::max(ours->trimmed, group->trimmed);
   Changed from{known, ChunkId{UINT64_MAX}, false};
   if (known < trimmed) from = {};
@@ -197,7 +196,7 @@ Task<Result<void>> Recovery::list(const GroupRef& group, const JoinerRef& joiner
   if (joiner->over || group->over) co_return fail(Errc::kStaleEpoch, "it left the group");
   CO_TRY(co_await forgotten(group, *joiner, known, *has));
   if (!kind.changesReachAll()) {
-    // A change of a stripe may have concerned others in sync, and not us.
+    // A stripe change may have affected only other in-sync members.
     if (const PlacementGroup* lists = groups_.lists(group->id); lists != nullptr) {
       const std::vector<OsdId> others(lists->osds.begin() + 1, lists->osds.end());
       for (OsdId id : others) {
@@ -214,8 +213,8 @@ Task<Result<void>> Recovery::list(const GroupRef& group, const JoinerRef& joiner
   co_return Result<void>{};
 }
 
-// What the member has not changed behind `known`, but was listed because removals are forgotten:
-// chunks that are there are none of those.
+// Takes the entries up to `known` out of `has`; they were listed only because removals have been
+// trimmed. Adds their chunks to the backlog if they do not exist in the group.
 Task<Result<void>> Recovery::forgotten(const GroupRef& group, Joiner& joiner, ChunkVersion known,
                                        std::vector<Changed>& has) {
   const auto old = std::ranges::partition(has, [&](const Changed& c) { return c.version > known; });
@@ -249,7 +248,7 @@ Task<Result<void>> Recovery::work(GroupRef group, JoinerRef joiner) {
       done = co_await sharer_.bring(group, *joiner, chunk, blocks, [&](BlockSet rest) {
         return kind.bringUp(group, chunk, {joiner->id, joiner->shard}, std::move(rest));
       });
-    } catch (const kj::Exception&) {  // `done` says it
+    } catch (const kj::Exception&) {  // `done` already holds the error
     }
     joiner->working.erase(working);
     if (!done) {
@@ -277,7 +276,7 @@ RecoveryProgress Recovery::progress() {
   return p;
 }
 
-// ---- What is not needed any more ----
+// ---- Cleanup ----
 
 Task<void> Recovery::tidyOnce() {
   tidying_ = true;
@@ -295,15 +294,15 @@ Task<void> Recovery::tidy() {
     if (stopped_) co_return;
     const PlacementGroup* lists = groups_.lists(onWire(id));
     if (lists == nullptr) {
-      // A pool that the map does not know yet, or not any more because the MDS lost metadata, was
-      // not removed.
+      // Keep the data of a pool that was never removed: the map may not know it yet, or the MDS may
+      // have lost metadata.
       if (id.pool < map_.map()->poolsEnd) co_await dropIfLeft(id);
       continue;
     }
     auto givenUp = isGivenUp(store_, *lists, id);
     if (!givenUp) co_return;
     if (*givenUp) {
-      // Nobody can use the group here while it is there.
+      // The group is unusable on this OSD until the old data is gone.
       if (auto done = co_await drop(id); !done) onStoreError_(done.error());
       continue;
     }
@@ -323,8 +322,8 @@ Task<void> Recovery::tidy() {
   }
 }
 
-// What was committed so long ago every member has heard of, or the map would not call the group
-// whole any more. So none of them is listed as a whole only because it was restarted.
+// Trims up to the number that was committed kLeftFor ago. Every member has received that number, or
+// the map would not show full redundancy. So a mere restart never forces a full listing.
 Result<void> Recovery::forgetRemovals(GroupId id) {
   auto state = store_.groupState(id);
   if (!state || state->trimmed >= state->committed) return {};
@@ -336,13 +335,13 @@ Result<void> Recovery::forgetRemovals(GroupId id) {
   return store_.trimRemovals(id, committed);
 }
 
-// For longer than any lease: so its primary has seen that we left, and if we come back, that.
+// Waits longer than any lease, so that the primary has seen us leave and will see us return.
 Task<void> Recovery::dropIfLeft(GroupId stored) {
   const TimePoint since = left_.try_emplace(stored, env_.reactor.now()).first->second;
   if (env_.reactor.now() - since >= kLeftFor) (void)co_await drop(stored);
 }
 
-// The group has all its copies elsewhere, or its pool is gone, or all of its data.
+// Requires: all copies of the group are elsewhere, its pool is gone, or its data was declared lost.
 Task<Result<void>> Recovery::drop(GroupId stored) {
   const GroupId group = onWire(stored);
   env_.log.info(
@@ -359,8 +358,7 @@ Task<Result<void>> Recovery::drop(GroupId stored) {
   co_return done;
 }
 
-// A primary removes what its changes have staged; what it left when it failed, nobody else knows
-// of.
+// Removes staged chunks that a failed primary left behind, which no other OSD keeps track of.
 Task<void> Recovery::tidyStaged() {
   std::map<ChunkId, std::pair<ChunkVersion, TimePoint>> seen;
   std::map<GroupId, std::vector<ChunkId>> ours;
@@ -378,7 +376,7 @@ Task<void> Recovery::tidyStaged() {
       if (c.info.version > state->committed || now.second - known.second < kStagedFor) continue;
       const GroupRef group = groups_.find(onWire(c.info.group));
       const PlacementGroup* lists = groups_.lists(onWire(c.info.group));
-      // Of another shard than ours drop() takes all.
+      // drop() removes all data of shards other than ours.
       if (lists == nullptr || lists->shardOf(map_.self()) != shardOf(c.info.group)) continue;
       const ChunkId chunk = unstaged(onWire(c.id));
       if (!group)

@@ -1,15 +1,15 @@
-// Brings the members that are joining our groups up to date: those that were away, those that are
-// new, those that failed in a mutation. And gives back what a group left here that moved away.
+// Brings the joiners of our groups up to date: members that were away, are new, or failed a
+// mutation. Also frees the local data of groups that have moved away.
 //
-// A joiner is sent every new mutation from when its recovery begins; then what it may lack is
-// listed once: all that changed, here or there, behind the number up to which it knows all to be
-// committed; of what changed lately, only the blocks that did (recent_changes.h). (The store's
-// history of a group is never cut off but for removals: if it was cut behind what the joiner has,
-// it is asked for all its chunks, and those that are nowhere else go.) Each is made equal; when
-// nothing is left, the MDS is told and counts it as in sync.
+// From the start of its recovery, a joiner receives every new mutation. Its backlog is then built
+// once: all chunks that changed, on either side, after its committed number; for recent changes,
+// only the changed blocks (recent_changes.h). Only removals are ever trimmed from the history. If
+// the joiner may have missed trimmed removals, all its chunks are listed, and those that exist
+// nowhere else are removed. When the whole backlog has been made equal, the MDS is told to count
+// the joiner as in sync.
 //
-// Groups that are nearest to losing data come first, always; moves, and what keeps failing, get a
-// small share beside them. One reactor thread.
+// The groups closest to losing data always come first. Moves, and joiners that keep failing, get a
+// small share. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -26,7 +26,7 @@ namespace cairn::osd {
 
 class Recovery {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   Recovery(Env& env, Store& store, ChunkTable& chunks, MapState& map, GroupTable& groups,
            MemberCalls& members, Peers& peers, Membership& membership, Replicator& replicator,
            Sharer& sharer, const StagedSlots& slots, SlotSweeper& sweeper,
@@ -34,14 +34,14 @@ class Recovery {
   Recovery(const Recovery&) = delete;
   Recovery& operator=(const Recovery&) = delete;
 
-  // Until stop(); ends when all that it began has ended.
+  // Runs until stop(), then waits for its tasks.
   Task<void> run();
   void stop();
   // The map or a group changed.
   void wake() { work_.set(); }
 
   [[nodiscard]] RecoveryProgress progress();
-  // What is left of the group, by its name in the store, is being removed: nobody may rely on it.
+  // True while the local data of the group (by its store id) is being removed and must not be used.
   [[nodiscard]] bool dropping(GroupId stored) const { return dropping_.contains(stored); }
 
  private:
@@ -84,10 +84,10 @@ class Recovery {
   const std::function<void(const Error&)> onStoreError_;
   std::map<JoinerRef, GroupId> running_;
   std::set<GroupId> dropping_;
-  // Staged chunks, by their names in the store, that were not changed since.
+  // For each staged chunk, by store id: its version, and when that version was first seen.
   std::map<ChunkId, std::pair<ChunkVersion, TimePoint>> staged_;
-  std::map<GroupId, TimePoint> left_;  // since when a group (in the store) is not ours any more
-  // What was committed in a group (in the store) that was whole, and when.
+  std::map<GroupId, TimePoint> left_;  // by store id: when we saw that we had left the group
+  // By store id: a committed number seen while the group had full redundancy, and when.
   std::map<GroupId, std::pair<ChunkVersion, TimePoint>> settled_;
   uint64_t bytesDone_ = 0;
   bool stopped_ = false, tidying_ = false;

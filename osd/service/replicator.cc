@@ -11,15 +11,15 @@ namespace cairn::osd {
 
 namespace {
 
-// True for a failure that certainly changed nothing. (kUnavailable says nothing of the kind.)
+// True for a failure that certainly changed nothing. kUnavailable does not guarantee that.
 bool changedNothing(const Error& e) {
   return e.code == Errc::kNoSpace || e.code == Errc::kStale || e.code == Errc::kInvalid ||
          e.code == Errc::kBusyTryLater;
 }
 
-// What makes the mutation undone where a member has no room for it: what it has filled or reserved
-// becomes a hole again, and nothing that had a place before it, data or reserved. None: it changes
-// what had one, and goes on without the member.
+// The mutations that roll `m` back if a member is full. They restore the holes that `m` filled or
+// reserved, and spare all blocks that already had a place. Empty if `m` overwrites such blocks: it
+// then proceeds without that member.
 Result<std::vector<Mutation>> holesOf(Store& store, const Mutation& m) {
   std::vector<Mutation> holes;
   if (!m.takesRoom()) return holes;
@@ -38,7 +38,7 @@ Result<std::vector<Mutation>> holesOf(Store& store, const Mutation& m) {
   return holes;
 }
 
-// What a member that lacks the mutation is behind in.
+// Adds a missed mutation to a member's backlog.
 void addTo(Backlog& behind, const Mutation& m) {
   if (m.kind != Mutation::Kind::kRemove) {
     BlockSet blocks;
@@ -46,7 +46,7 @@ void addTo(Backlog& behind, const Mutation& m) {
     behind.insert(m.chunk, blocks);
   }
   for (ChunkId chunk : m.removed)
-    if (!isStaged(chunk)) behind.insert(chunk);  // the staged one goes with it
+    if (!isStaged(chunk)) behind.insert(chunk);  // this covers its staged chunk
 }
 
 }  // namespace
@@ -74,7 +74,7 @@ Task<void> Replicator::applied(GroupId group) {
   while (pending()) co_await appliedOne_.wait();
 }
 
-// What is stored here lies in one piece. (Other members' part goes to the socket from where it is.)
+// The store needs one contiguous buffer. (Parts for other members are sent without copying.)
 Buffer Replicator::joined(const std::vector<Buffer>& parts) const {
   if (parts.size() == 1) return parts.front();
   size_t size = 0;
@@ -85,7 +85,7 @@ Buffer Replicator::joined(const std::vector<Buffer>& parts) const {
   return all;
 }
 
-// What a slot does not hold must not be made: holes would come of it.
+// Refuses a clone from an empty slot, which would punch holes into the chunk.
 std::optional<Error> Replicator::slotGone(const Mutation& m) {
   if (!isStaged(m.source)) return std::nullopt;
   auto hole = store_.isHole(m.source, m.sourceOffset, m.length);
@@ -112,7 +112,8 @@ Task<Result<void>> Replicator::apply(Mutation m, Stamp stamp, uint8_t shard) {
   Result<void> done;
   switch (m.kind) {
     case Mutation::Kind::kWrite:
-      // Of a slot that is written in parts nothing of an older one may seem to belong to it.
+      // Never overwrite a slot in steps: after a crash, old rows could pass for part of the new
+      // slot.
       done = co_await store_.write(
           m.chunk, m.offset, m.data, m.crcs, stamp,
           isStaged(m.chunk) ? Store::InParts::kNever : Store::InParts::kIfNeeded);
@@ -133,7 +134,7 @@ Task<Result<void>> Replicator::apply(Mutation m, Stamp stamp, uint8_t shard) {
         break;
       }
       done = co_await store_.clone(m.source, m.sourceOffset, m.chunk, m.offset, m.length, stamp);
-      // The primary has the source; that we do not says that it holds no data.
+      // The primary has the source. If we lack it, it holds no data.
       if (!done && done.error().code == Errc::kNotFound)
         done = co_await store_.zero(m.chunk, m.offset, m.length, stamp);
       break;
@@ -160,14 +161,14 @@ Task<Result<void>> Replicator::apply(Mutation m, Stamp stamp, uint8_t shard) {
   appliedOne_.fire();
   if (!done && (done.error().code == Errc::kIo || done.error().code == Errc::kCorrupt)) {
     onStoreError_(done.error());
-    // To the sender this OSD is gone; what it wanted may succeed elsewhere.
+    // Report this OSD as unavailable, because the request may succeed on another one.
     done = fail(Errc::kUnavailable, "osd." + std::to_string(map_.self().value) +
                                         ": its store failed: " + done.error().message);
   }
   co_return done;
 }
 
-// Those in sync but us, as the map says now.
+// The other in-sync members, according to the current map.
 std::vector<OsdId> Replicator::inSync(const GroupRef& group) const {
   const PlacementGroup* lists = groups_.lists(group->id);
   if (group->over || lists == nullptr) return {};
@@ -179,7 +180,7 @@ uint8_t Replicator::ownShard(const GroupRef& group) const {
   return lists == nullptr ? 0 : lists->shardOf(map_.self());
 }
 
-// Fewer are in sync than the pool asks for, as it asks now.
+// True if fewer members are in sync than the pool's current minSize.
 bool Replicator::tooFew(const GroupRef& group, const Mutation& mutation) const {
   if (mutation.kind == Mutation::Kind::kRemove) return false;
   const Pool* pool = map_.map()->pool(group->id.pool);
@@ -235,7 +236,7 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
   const Counted counted(group->mutations);
   auto holes = holesOf(store_, mutation);
   CO_TRY(holes);
-  // From here to where it is sent nothing waits: numbers go out in their order.
+  // Nothing suspends between here and the send, so mutations go out in number order.
   const uint64_t numbers = mutation.numbers();
   const ChunkVersion number = group->take(numbers);
   const Stamp stamp{group->id, number, group->told()};
@@ -245,10 +246,10 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
     if (id != map_.self()) outcomes.push_back({id, {}});
   const size_t others = outcomes.size();
   for (const auto& [id, joiner] : group->joiners) {
-    // One that failed a change after it was announced is counted as in sync until it is excluded.
+    // An announced joiner that failed a change counts as in sync until it is excluded.
     if (!joiner->following && !joiner->announced) continue;
-    // Only a member that has all of the source can clone it. Another one is behind when this ends,
-    // and must not be taken for equal before.
+    // Only a member with the complete source can clone it. Any other joiner gets a backlog entry
+    // when this mutation ends, and must not count as up to date before then.
     if (mutation.kind != Mutation::Kind::kClone || joiner->announced)
       outcomes.push_back({id, {}});
     else
@@ -270,11 +271,11 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
     groups_.restart(group);
     return fail(why.code == Errc::kStaleEpoch ? Errc::kStaleEpoch : Errc::kUnavailable, why.text());
   };
-  // Nobody may have been told otherwise meanwhile.
+  // The results count only if the primaryship has lasted.
   if (group->over) co_return unknown(Error(Errc::kStaleEpoch, "not the primary any more"));
 
-  // Reserved space is there on all or on none, and what had data before is no reason to do without
-  // a member that has no room for more.
+  // A reservation succeeds on all members or on none. Even if the range holds some data, a member
+  // is not excluded for lacking space for the rest.
   const bool reserves = mutation.kind == Mutation::Kind::kAllocate;
   const Error* full = nullptr;
   if (reserves && !ours && ours.error().code == Errc::kNoSpace) full = &ours.error();
@@ -282,7 +283,7 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
     if (!changedNothing(ours.error())) co_return unknown(ours.error());
     if (auto done = co_await agree(group, mutation, ours.error(), outcomes); !done)
       co_return unknown(done.error());
-    // Those who are joining have what we have not.
+    // The joiners may have applied the mutation that failed here.
     for (Outcome& o : joining) o.result = fail(ours.error());
     if (auto done = co_await settleJoiners(group, mutation, joining); !done)
       co_return unknown(done.error());
@@ -313,14 +314,14 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
   }
   if (auto done = co_await settleJoiners(group, mutation, joining); !done)
     co_return unknown(done.error());
-  // It is on all who are left, but they are too few: it may still be lost with them.
+  // All remaining members have the mutation, but they are too few: it may be lost with them.
   if (tooFew(group, mutation))
     co_return unknown(Error(Errc::kUnavailable, "too few copies are left to go on; try again"));
   group->settle(number, numbers);
   co_return number;
 }
 
-// We did not take the mutation, and nothing here changed: nor shall it at the others.
+// The mutation failed here without any effect, so undo it on the other members.
 Task<Result<void>> Replicator::agree(const GroupRef& group, const Mutation& mutation,
                                      const Error& ours, const std::vector<Outcome>& others) {
   for (const Outcome& o : others) {
@@ -338,7 +339,7 @@ Task<Result<void>> Replicator::agree(const GroupRef& group, const Mutation& muta
   co_return Result<void>{};
 }
 
-// What went into a hole found no room somewhere: it is a hole again. Zeroing needs no room.
+// Restores a hole after a member had no space to fill it. Zeroing needs no space.
 Task<Result<void>> Replicator::takeBack(const GroupRef& group, const Mutation& hole,
                                         std::vector<Outcome> joining) {
   const ChunkVersion number = group->take(1);
@@ -357,13 +358,13 @@ Task<Result<void>> Replicator::takeBack(const GroupRef& group, const Mutation& h
   co_return Result<void>{};
 }
 
-// Those who are joining and did not take the mutation are behind in its chunks.
+// Adds the mutation to the backlog of each joiner that did not apply it.
 Task<Result<void>> Replicator::settleJoiners(const GroupRef& group, const Mutation& mutation,
                                              const std::vector<Outcome>& sent) {
   auto took = [&](OsdId id) {
     return std::ranges::any_of(sent, [&](const Outcome& o) { return o.member == id && o.result; });
   };
-  std::vector<OsdId> counted;  // perhaps
+  std::vector<OsdId> counted;  // the MDS may count these as in sync
   for (const auto& [id, joiner] : group->joiners) {
     if (!joiner->tracked || took(id)) continue;
     addTo(joiner->behind, mutation);

@@ -1,18 +1,14 @@
-// A mutation on every member of its group, by the primary.
+// Applies a mutation on every member of its group. Runs on the primary.
 //
 // Invariants
-//   - A mutation succeeds only when it is durable on every member that is in sync when the answer
-//   is
-//     given. A member that did not confirm it is taken out of the group first (Membership).
-//   - It goes out with the exclusive lock of its blocks held, and the lock is kept until its
-//   outcome
-//     is the same on all who are in sync: members see the mutations of a block in the primary's
-//     order, and a read shows only what every one of them holds.
-//   - A mutation that fails is there on no member in sync: where some had room and others had not,
-//     the former take it back.
-//   - If none of that can be had, because the primaryship or the lease ends, the outcome is
-//   unknown.
-//     Then the group is served by nobody until a primary has made its members equal (Peering).
+//  - A mutation succeeds only if it is durable on every member that is in sync at the time of the
+//    reply. A member that did not confirm it is excluded first (Membership).
+//  - Its blocks are locked exclusively from before it is sent until it has the same outcome on all
+//    in-sync members. So members see the mutations of a block in the primary's order, and a read
+//    returns only data that all of them hold.
+//  - A failed mutation is on no in-sync member: if only some had space, they roll it back.
+//  - If the primaryship or the lease ends first, the outcome is unknown. The group is then not
+//    served until a primary has made its members equal (Peering).
 #pragma once
 
 #include <functional>
@@ -32,30 +28,31 @@ namespace cairn::osd {
 
 class Replicator {
  public:
-  // All outlive it. `onStoreError` is told of kIo and kCorrupt from mutations of the store.
+  // The references must outlive it. `onStoreError` is called when a mutation of the store fails
+  // with kIo or kCorrupt.
   Replicator(Env& env, Store& store, MapState& map, GroupTable& groups, MapSource& source,
              MemberCalls& members, Membership& membership, Equalizer& equalizer,
              std::function<void(const Error&)> onStoreError);
   Replicator(const Replicator&) = delete;
   Replicator& operator=(const Replicator&) = delete;
 
-  // For the primary of an active group, with the exclusive lock of the mutation's blocks held and
-  // `at` checked under it. kNoSpace: some member is full, and nothing changed; kStale: a chunk was
-  // removed; kUnavailable: fewer members than the pool asks for; kUnavailable, kStaleEpoch:
-  // unknown, the same mutation may be sent again.
+  // Requires: we are the primary of an active group, the blocks are locked exclusively, and `at`
+  // was checked under that lock. Errors:
+  //  - kNoSpace: a member is full; nothing changed.
+  //  - kStale: a chunk was removed.
+  //  - kUnavailable: fewer members are in sync than the pool requires.
+  //  - kUnavailable, kStaleEpoch: the outcome is unknown; the mutation may be retried.
   Task<Result<ChunkVersion>> mutate(Placement at, GroupRef group, Mutation mutation);
-  // On this OSD alone, which holds `shard` of the group: what a member does. The lock is held.
+  // Applies the mutation only to the local store, which holds `shard`. Requires: the lock is held.
   Task<Result<void>> apply(Mutation mutation, Stamp stamp, uint8_t shard);
-  // On one member, us or another, that holds `shard`; the caller settles what becomes of it.
-  // `mutation` outlives the call. Sent again for as long as the member only says that its map is
-  // newer than ours.
+  // Applies the mutation on one member, possibly this OSD, that holds `shard`. The caller handles
+  // the outcome. `mutation` outlives the call. Retries while the member only reports a newer map.
   Task<Result<void>> send(GroupRef group, OsdId member, uint8_t shard, const Mutation& mutation,
                           ChunkVersion number, ChunkVersion committed);
-  // Returns when every apply() of the group that was begun before has ended: what the store says of
-  // the group then holds for all that came before.
+  // Waits for all earlier apply() calls of the group, so that the store's history includes them.
   Task<void> applied(GroupId group);
   [[nodiscard]] const RecentChanges& recent() const { return recent_; }
-  // Our primaryship of the group begins to serve. Of stripes, nobody knows what others changed.
+  // Call when the group becomes active. Stripe changes of earlier primaries then count as unknown.
   void activated(const Group& group);
 
  private:

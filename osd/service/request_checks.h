@@ -1,4 +1,4 @@
-// What every request is checked for before anything is done for it: the peer may send anything.
+// Validates requests before they are processed, because a peer may send anything.
 #pragma once
 
 #include <vector>
@@ -13,19 +13,18 @@
 
 namespace cairn::osd {
 
-// kInvalid unless the bytes [offset, offset + length) are some and lie within a chunk, and, with
-// `wholeBlocks`, both are multiples of kBlockSize.
+// kInvalid unless [offset, offset + length) is not empty and lies within a chunk. With
+// `wholeBlocks`, offset and length must also be multiples of kBlockSize.
 Result<void> checkRange(uint64_t offset, uint64_t length, bool wholeBlocks);
 
 // kInvalid unless the payload has the length that the request names, at most kMaxIoBytes; kCorrupt
 // unless `crcs` are its block checksums.
 Result<void> checkPayload(uint32_t offset, uint32_t length, const Buffer& payload, Bytes crcs);
 
-// kInvalid unless source and target are whole blocks within their chunks, and apart if they are in
-// one.
+// kInvalid unless source and target are whole blocks within their chunks and do not overlap.
 Result<void> checkClone(schema::Clone::Reader clone);
 
-// `wire` is what checkPayload() has checked.
+// Requires: checkPayload() has checked `wire`.
 std::vector<uint32_t> toCrcs(Bytes wire);
 
 inline Bytes asBytes(capnp::Data::Reader data) {

@@ -19,7 +19,7 @@ OutMessage RequestGate::reply(const Target& target) const {
   auto group = map_.map() ? map_.map()->group(target.pool, target.pg) : fail(Errc::kNotFound);
   if (!group) return m;
   body.setPgEpoch((*group)->epoch.value);
-  // Others ask their own peers: what one has heard of us comes from us.
+  // Only the primary includes its peers' state, so that a peer never gets the flag second-hand.
   const auto& members = (*group)->osds;
   if (!members.empty() && members.front() == map_.self() &&
       std::ranges::any_of(members, [this](OsdId id) { return peers_.isNearlyFull(id); }))
@@ -105,8 +105,8 @@ Task<Locked> RequestGate::lock(const Mutation& m) {
   if (m.kind == Mutation::Kind::kClone) {
     const BlockRange read = blocksOf(m.sourceOffset, m.length);
     BlockRange& changed = parts.front().range;
-    // Within one chunk both ranges, and what lies between, in one step: a second lock could wait
-    // behind somebody who waits for the first.
+    // Within one chunk, take one lock that spans both ranges. A second lock could queue behind a
+    // request that waits for the first, and deadlock.
     if (m.source == m.chunk)
       changed = {std::min(changed.from, read.from), std::max(changed.to, read.to)};
     else

@@ -13,12 +13,12 @@
 
 namespace cairn::osd {
 
-// A request's frame of reference.
+// The fields common to all requests.
 struct Context {
   Target target;
-  TimePoint deadline;  // the sender waits no longer
-  SessionId session;   // of the client that asks; none for everybody else
-  MapEpoch mapEpoch;   // our map is to be at least this new
+  TimePoint deadline;  // when the sender stops waiting
+  SessionId session;   // unset unless the sender is a client
+  MapEpoch mapEpoch;   // our map must be at least this new
   bool written;        // the sender knows that data was stored in the chunk
 };
 
@@ -49,11 +49,11 @@ class RequestGate {
         probe_(probe),
         dropping_(std::move(dropping)) {}
 
-  // Map, lease and fence, refreshing the map when the sender's is newer; the primary also waits
-  // until the group is active. Waits for one answer of an MDS at the most, or for the lack of it,
-  // and for activation as long as the sender does, a second at most. No chunk: those of the group.
+  // Checks map, lease and fence, first refreshing the map if the sender's is newer (one MDS call at
+  // most). The primary also waits for the group to become active, until the sender's deadline and
+  // for a second at most. Without `chunk`, only the group is checked.
   Task<Result<Served>> admit(const Context& ctx, Need need, std::optional<ChunkId> chunk);
-  // The same without waiting: to be asked once the lock is held.
+  // The same checks without waiting. Call once the lock is held.
   Result<Served> recheck(const Context& ctx, Need need, std::optional<ChunkId> chunk);
   // The first step of admit(): whether the sender's map is newer, and the fetch of it.
   [[nodiscard]] bool isBehind(const Context& ctx) const;

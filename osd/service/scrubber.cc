@@ -53,8 +53,8 @@ WallNs Scrubber::now() const {
   return env_.reactor.wallNow();
 }
 
-// What was asked for or done later than the clock says is taken for now, in the order that it had:
-// a clock that was set back must not keep scrubs from coming, nor have one come again and again.
+// Clamps future request and scrub times to the present, preserving their order. A clock that was
+// set back must neither suppress scrubs nor repeat one endlessly.
 void Scrubber::heedClock() {
   const WallNs latest = now();
   for (WallNs Times::* kind : {&Times::light, &Times::deep}) {
@@ -79,8 +79,8 @@ Scrubber::Times Scrubber::times(GroupId group) {
   auto [at, isNew] = known_.try_emplace(group);
   if (isNew) {
     if (auto note = store_.note(noteOf(group))) read(*note, at->second.light, at->second.deep);
-    // The interval of a group that was never scrubbed here, or at a time that is still to come,
-    // begins now; what was asked for is due.
+    // If the group was never scrubbed here, or its time is in the future, its interval starts now.
+    // A requested scrub is still due.
     if (at->second.light == 0 || std::max(at->second.light, at->second.deep) > now()) {
       auto begin = [&](WallNs asked) { return asked == 0 ? now() : std::min(now(), asked - 1); };
       at->second = {begin(asked_.light), begin(asked_.deep)};
@@ -104,9 +104,9 @@ GroupRef Scrubber::next(Due& what) {
   heedClock();
   if (!map_.leased()) return nullptr;
   for (const auto& [id, group] : groups_.all()) {
-    // Who is joining is looked at when it has joined.
+    // A group with joiners is scrubbed after they have joined.
     if (!group->committable || !group->joiners.empty()) continue;
-    // One that fails does not keep the others waiting.
+    // A group whose scrub fails must not block the others.
     if (auto at = failed_.find(id);
         at != failed_.end() && env_.reactor.now() - at->second < kAfterFailure)
       continue;
@@ -129,7 +129,7 @@ Task<void> Scrubber::run() {
     Result<void> done = fail(Errc::kBadMessage, "a member's answer is not readable");
     try {
       done = co_await scrub(group, what == Due::kDeep);
-    } catch (const kj::Exception&) {  // `done` says it
+    } catch (const kj::Exception&) {  // `done` already holds the error
     }
     if (stopped_) break;
     if (!done) {

@@ -1,19 +1,18 @@
-// Looks for what has gone bad before somebody needs it, and mends it: for the groups that this OSD
-// leads, one chunk after the other.
+// Finds and repairs damage before clients need the data. Scrubs the groups that this OSD leads, one
+// chunk at a time.
 //
-//   light   every member has the same chunks with the same versions and as many blocks; those that
-//           differ are looked at as in a deep one
-//   deep    every block of every member is read, verified and compared; the primary's damaged
-//           blocks are fetched from a member, and members are made equal to it. Where intact copies
-//           differ they vote (copy_vote.h)
+//  - Light: checks that all members have the same chunks, versions and block counts. Chunks that
+//    differ get a deep scrub.
+//  - Deep: reads, verifies and compares every block of every member. The primary's damaged blocks
+//    are fetched from a member, and members are made equal to the primary. If intact copies differ,
+//    they vote (copy_vote.h).
 //
-// Members may hold different numbers of blocks and yet the same: one stores zeros or keeps space
-// reserved where another one has a hole. Such a chunk is compared once, and again when it has
-// changed.
+// Equal copies may have different block counts: one member stores zeros or reserves space where
+// another has a hole. Such a chunk is compared once, and again after it changes.
 //
-// A group is due when an interval has passed since it was scrubbed, or when somebody asked. That,
-// and when it was done, is kept in the store, so that a restart goes on where it was; a new primary
-// knows only of its own scrubs. One chunk at a time, under the throttle. One reactor thread.
+// A group is due when the interval since its last scrub has passed, or on request. The times of
+// requests and scrubs are kept in the store, so scrubbing resumes after a restart. A new primary
+// knows only its own scrubs. Runs under the throttle. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -29,29 +28,28 @@ namespace cairn::osd {
 
 struct ScrubOptions {
   Duration light = 24h, deep = 7 * 24h;  // 0: only when asked
-  // Chunks of which it is remembered that they are equal although the members hold different
-  // numbers of blocks. The others are compared at each scrub.
+  // How many chunks are remembered as equal despite different block counts. Any others are compared
+  // at each scrub.
   size_t remembered = 65536;
 };
 
 class Scrubber {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   Scrubber(Env& env, ScrubOptions options, Store& store, MapState& map, GroupTable& groups,
            MemberCalls& members, DamageList& damage);
   Scrubber(const Scrubber&) = delete;
   Scrubber& operator=(const Scrubber&) = delete;
 
-  // All groups that are or will be led here are due.
+  // Makes a scrub due for all groups that this OSD leads or will lead.
   Result<void> request(bool deep);
 
-  // Until stop().
+  // Runs until stop().
   Task<void> run();
   void stop();
 
   [[nodiscard]] ScrubProgress progress();
-  // What a deep scrub does with one chunk of a group that is led here. What is lost of it the
-  // damage list knows then.
+  // Deep-scrubs one chunk of a group that we lead, and reports lost blocks to the damage list.
   Task<Result<void>> look(GroupRef group, ChunkId chunk);
 
  private:
@@ -61,7 +59,7 @@ class Scrubber {
   };
   void heedClock();
   Times times(GroupId group);
-  // What is due of it now: nothing, a light or a deep scrub.
+  // The kind of scrub that a group is due for.
   enum class Due : uint8_t { kNothing, kLight, kDeep };
   Due due(GroupId group);
   GroupRef next(Due& what);
@@ -84,10 +82,10 @@ class Scrubber {
   DamageList& damage_;
   Times asked_;
   std::map<GroupId, Times> known_;
-  std::map<GroupId, TimePoint> failed_;  // when
-  // Chunks that were found equal although their copies have such different numbers of blocks.
+  std::map<GroupId, TimePoint> failed_;  // time of the last failure
+  // Chunks that were found equal despite these different block counts.
   std::map<GroupId, std::map<ChunkId, ChunkCopies>> equal_;
-  AsyncMutex looking_;  // one chunk at a time, whoever asks
+  AsyncMutex looking_;  // one chunk at a time, across all callers
   uint64_t found_ = 0, repaired_ = 0;
   bool stopped_ = false;
   Event work_;

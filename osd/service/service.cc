@@ -77,7 +77,7 @@ PoolParts Service::poolParts() {
 }
 
 Service::~Service() {
-  // The registry may be read after us.
+  // The registry may be read after the service is destroyed.
   for (auto& [name, help, sample] : gauges()) env_.metrics.gauge(name, help, [] { return 0.0; });
 }
 
@@ -159,7 +159,7 @@ Task<void> Service::close() {
   damage_.stop();
   if (running_ != 0) co_await quiet_.waitFor(kDrain);
   co_await peers_.close();
-  co_await erasure_.close();  // whose last changes leave slots
+  co_await erasure_.close();  // before the sweeper: its last changes leave slots
   co_await sweeper_.close();
   co_await scope_.join();
 }
@@ -168,9 +168,9 @@ Identity Service::identity() {
   return {schema::Hello::Role::OSD, store_.cluster(), map_.self().value};
 }
 
-// Others may hear from the MDS of a new OSD before it hears its own number.
+// Peers may learn of a new OSD from the MDS before the OSD learns its own id.
 Task<Result<void>> Service::onHello(const Identity& peer) {
-  // The MDS tries our address before it gives us a number.
+  // The MDS tests our address before it assigns an id.
   if (peer.role != schema::Hello::Role::MDS) co_await named_.wait();
   co_return Result<void>{};
 }
@@ -211,8 +211,8 @@ Task<Result<OutMessage>> timed(OpMetrics& op, Clock& clock, Task<Result<OutMessa
 
 }  // namespace
 
-// What is damaged says so (kCorrupt), and is read elsewhere. Other failures are of a store that can
-// be read no more, perhaps only where it is not cached: then others are to lead our groups.
+// Passes kCorrupt on, because damaged data is read elsewhere. kIo and kNoSpace mean that the store
+// is unreadable, except perhaps for its cache, so other OSDs must take over our groups.
 Task<Result<OutMessage>> Service::fromStore(Task<Result<OutMessage>> task) {
   auto result = co_await std::move(task);
   if (result || (result.error().code != Errc::kIo && result.error().code != Errc::kNoSpace))

@@ -1,18 +1,17 @@
-// What an OSD answers: reads, writes and the rest of osd.capnp, for clients, other OSDs, the MDS
-// and tools.
+// The OSD's request handler: serves osd.capnp to clients, other OSDs, the MDS and tools.
 //
 // Every data request is served only under a lease on the cluster map, by the right OSD of the
 // group, for a sender whose map agrees with ours on that group (map_state.h). That is checked again
 // once the blocks are locked, because both may have changed while the request waited.
 //
-// A client's session that the map fences is served nothing. Whoever may meet what such a session
-// did carries the epoch of its fence (OsdRequest.mapEpoch), and waits here until our map is as new.
-// Invariant: after a request that carried the fence's epoch was let in, no mutation of a fenced
-// session is ordered; those ordered before still hold the locks of their blocks.
+// All requests of a fenced session are refused. A client that may access the same data sends the
+// fence's epoch (OsdRequest.mapEpoch), and its request waits until our map is that new. Invariant:
+// once such a request is admitted, no mutation of the fenced session is ordered. Mutations ordered
+// earlier still hold their block locks.
 //
-// A read locks its blocks shared, a mutation exclusive and until every replica has it (see
-// replicator.h): what a read returns is durable on every in-sync replica. A clone is a read of its
-// source and a mutation of its target.
+// A read locks its blocks shared. A mutation locks them exclusively until every replica has it
+// (replicator.h). So a read returns only data that is durable on every in-sync replica. A clone is
+// a read of its source and a mutation of its target.
 //
 // Errors: kUnavailable and kBusyTryLater: try again; kStaleEpoch: fetch the map (the text says our
 // epoch); kSessionExpired: fenced; kStale: the chunk was removed; kCorrupt, kIo: of the stored
@@ -43,27 +42,28 @@
 namespace cairn::osd {
 
 struct ServiceOptions {
-  // For an answer of another member. One that is slower is taken out of the group.
+  // A member that takes longer than this to reply is excluded from the group.
   Duration memberTimeout = 5s;
   ScrubOptions scrub;
   uint64_t incarnation = 0;  // of this run of the daemon
-  // Of clients together; replication between OSDs is bounded by its connections, so that one OSD's
-  // clients cannot starve another's writes.
+  // Limits for all clients together. Replication between OSDs is limited per connection instead, so
+  // that one OSD's clients cannot starve another's writes.
   size_t maxOps = 4096;
   size_t maxBytes = 256 * kMiB;
 };
 
 class Service final : public RpcHandler {
  public:
-  // All outlive it. `onStoreError` is told when the store cannot be changed or read any more.
+  // The references must outlive it. `onStoreError` is called when the store can no longer be
+  // changed or read.
   Service(Env& env, ServiceOptions options, Store& store, MapState& map, MapSource& source,
           std::function<void(const Error&)> onStoreError);
   ~Service() override;
 
   // Activates groups, brings members up to date, until close().
   void start();
-  // From here on everything is refused; waits a little for what runs, then cuts its replication
-  // off. The RpcServer is closed after it.
+  // Refuses new requests, waits briefly for running ones, then cancels their replication. Close the
+  // RpcServer afterwards.
   Task<void> close();
 
   Identity identity() override;
@@ -75,7 +75,7 @@ class Service final : public RpcHandler {
   [[nodiscard]] const Throttle& throttle() const { return throttle_; }
   [[nodiscard]] RecoveryProgress recovery() { return recovery_.progress(); }
   [[nodiscard]] ScrubProgress scrub() { return scrubber_.progress(); }
-  // For clients.
+  // Statistics of client requests.
   [[nodiscard]] Activity activity() const;
 
  private:
@@ -117,17 +117,17 @@ class Service final : public RpcHandler {
     RangeLock::Guard guard;
     ChunkId stored;  // its name in the store
   };
-  // For the primary of the group, or also for administrators.
+  // The sender must be the group's primary or, with `admins`, an administrator.
   Task<Result<MemberRange>> lockForRead(const Context& ctx, ChunkId chunk, uint32_t offset,
                                         uint32_t length, Identity sender, bool admins);
-  // kStaleEpoch unless the sender is the group's primary, and another OSD than we.
+  // kStaleEpoch unless the sender is the group's primary and is not this OSD.
   Result<void> checkPrimary(const Placement& at, const Identity& sender) const;
 
-  // ---- Anybody ----
+  // ---- Any sender ----
   Task<Result<OutMessage>> stat(Context ctx, schema::Stat::Reader of);
   Result<OutMessage> list(schema::Inventory::Reader what);
   Result<OutMessage> damaged(schema::Inventory::Reader what);
-  // What this OSD could not read all of, for the primary of the group.
+  // Lists this OSD's chunks with unreadable blocks, for the group's primary.
   Result<OutMessage> suspects(const Context& ctx, schema::Inventory::Reader what);
   Result<OutMessage> ping();
   Result<OutMessage> awaited(const Context& ctx);
@@ -168,7 +168,7 @@ class Service final : public RpcHandler {
   size_t ops_ = 0, bytes_ = 0;  // of clients, in flight
   size_t running_ = 0;          // everything in flight
   Event quiet_;                 // closed and nothing runs
-  Event named_;                 // we know our number
+  Event named_;                 // we know our OSD id
   TaskScope scope_;
 };
 

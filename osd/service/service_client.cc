@@ -49,7 +49,7 @@ Task<Result<OutMessage>> Service::remove(Context ctx, std::vector<ChunkId> chunk
   Mutation m;
   m.kind = Mutation::Kind::kRemove;
   m.removed = kindOf(ctx).removedWith(std::move(chunks));
-  // From here on nobody makes them anew; whoever is at work on them is waited for.
+  // Prevent the chunks from being recreated, then wait for the operations that use them.
   for (ChunkId id : m.removed) chunks_.bury(id);
   const Locked locked = co_await gate_.lock(m);
   auto served = gate_.recheck(ctx, Need::kPrimary, std::nullopt);

@@ -1,4 +1,4 @@
-// What the primary of a group asks of this OSD as another member; digests also administrators.
+// Requests from a group's primary to this OSD as a member. Administrators may also request digests.
 #include <algorithm>
 #include <cstring>
 
@@ -11,7 +11,7 @@ namespace cairn::osd {
 
 namespace {
 constexpr uint32_t kMaxChanges = 4096;
-constexpr uint32_t kMaxSizes = 256;  // each is a look at a chunk's header
+constexpr uint32_t kMaxSizes = 256;  // each needs a lookup of a chunk header
 }  // namespace
 
 Result<void> Service::checkPrimary(const Placement& at, const Identity& sender) const {
@@ -32,7 +32,7 @@ Task<Result<OutMessage>> Service::replicate(Context ctx, schema::Replicate::Read
   const Stamp stamp{{ctx.target.pool, ctx.target.pg},
                     ChunkVersion{request.getVersion()},
                     ChunkVersion{request.getCommitted()}};
-  // What recovery sends says nothing of what is committed, or only that.
+  // Exclude recovery traffic, which carries either no committed number or nothing else.
   if (stamp.committed && m->kind != Mutation::Kind::kNone) throttle_.noteMember();
   CO_TRY(co_await gate_.admit(ctx, Need::kMember, std::nullopt));
   const Locked locked = co_await gate_.lock(*m);
@@ -115,7 +115,7 @@ Task<Result<Service::MemberRange>> Service::lockForRead(const Context& ctx, Chun
 
 Task<Result<OutMessage>> Service::digest(Context ctx, ChunkId chunk, uint32_t offset,
                                          uint32_t length, Identity sender) {
-  // A check of the whole asks it, too.
+  // Administrators may ask too, for fsck.
   auto held = co_await lockForRead(ctx, chunk, offset, length, sender, true);
   CO_TRY(held);
   const BlockRange range = blocksOf(offset, length);

@@ -41,7 +41,7 @@ Result<OutMessage> Service::list(schema::Inventory::Reader what) {
   auto found = store_.list(inStore(what.getStaged() ? staged(first) : first, shard), limit);
   TRY(found);
   const bool more = found->size() == limit;
-  // In the order of their names in the store, those of one kind are neighbours.
+  // Store ids sort by staged bit and shard, so the requested chunks are contiguous.
   const size_t all = found->size();
   std::erase_if(*found, [&](const ListedChunk& c) {
     if (shardOf(c.info.group) != shard || isStaged(c.id) != what.getStaged()) return true;
@@ -100,7 +100,7 @@ Result<OutMessage> Service::suspects(const Context& ctx, schema::Inventory::Read
 }
 
 Result<OutMessage> Service::awaited(const Context& ctx) {
-  constexpr Duration kUsual = 500ms;  // an answer takes less
+  constexpr Duration kUsual = 500ms;  // a normal reply takes less
   auto members = members_.awaited({ctx.target.pool, ctx.target.pg});
   const TimePoint now = env_.reactor.now();
   std::erase_if(members, [&](const auto& m) { return now - m.second < kUsual; });

@@ -8,7 +8,7 @@
 namespace cairn::osd {
 
 namespace {
-// Blocks that are locked together, which is how long a client's write may wait.
+// Blocks that are locked together. Bounds the wait of a client's write.
 constexpr uint32_t kCloneWindow = 1024;
 static_assert(kCloneWindow / 2 <= BlockSet::kMostRanges, "a window's set never becomes all()");
 constexpr size_t kClonesAtOnce = 64, kDecodedAtOnce = 8;
@@ -47,7 +47,7 @@ struct Sharer::Job {
 // The block from which the joiner may be able to clone one block.
 struct Sharer::Origin {
   ChunkId chunk;      // 0: none
-  int32_t shift = 0;  // its number, less that of the target block
+  int32_t shift = 0;  // source block number minus target block number
   auto operator<=>(const Origin&) const = default;
 };
 
@@ -204,7 +204,7 @@ Task<Result<void>> Sharer::cloneAll(Job& job) {
 
   CO_TRY(co_await updateIndexes(job));
   std::vector<Origin> origins = originsOf(job);
-  // A removed chunk hides the older names of its places.
+  // In the index, a removed chunk hides older chunks that reference the same places.
   if (std::ranges::any_of(origins, [&](const Origin& o) { return chunks_.buried(o.chunk); })) {
     job.joiner.sharing->indexes.clear();
     CO_TRY(co_await updateIndexes(job));

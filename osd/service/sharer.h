@@ -19,7 +19,7 @@ namespace cairn::osd {
 
 class Sharer {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   Sharer(Env& env, Store& store, ChunkTable& chunks, const MapState& map, const GroupTable& groups,
          MemberCalls& members, Equalizer& equalizer, ShardReader& reader, Throttle& throttle)
       : env_(env),

@@ -8,7 +8,7 @@ namespace {
 constexpr size_t kAtOnce = 16;
 constexpr uint64_t kOldestEvery = 8;
 constexpr Duration kClientsLinger = 100ms;
-// For a client that asks for something now and then, and beside many requests.
+// Pause factors under light and heavy client load.
 constexpr uint32_t kFewRests = 1, kManyRests = 5, kRequestsPerRest = 4;
 constexpr Duration kLongestRest = 500ms;
 }  // namespace
@@ -86,7 +86,7 @@ Throttle::Turn::Turn(Throttle& throttle, int weight)
 Throttle::Turn::~Turn() {
   if (throttle_ == nullptr) return;
   const TimePoint now = throttle_->reactor_.now();
-  // For a whole stretch all the rests, for a few blocks one.
+  // The pause factor grows from 1 for a few blocks to its full value for a whole stretch.
   const uint64_t rests = kStretch + (throttle_->rests() * weight_ - 1) * blocks_;
   throttle_->restsUntil_ =
       now + std::min<Duration>((now - began_) * rests / kStretch, kLongestRest);

@@ -1,11 +1,11 @@
-// Background work (recovery, scrub) beside clients: with nobody else there it may do much at once;
-// while clients are being served it does one thing at a time and then rests for some times as long
-// as that took: they keep more than three fifths of what they have alone, also where processors are
-// scarce (test/bench/failures.py). What is small mostly waits for its turn at disks and disturbs
-// nobody meanwhile: it rests about as long as it took.
+// Throttles background work (recovery, scrub). Without client load, many turns run at once. While
+// clients are served, one turn runs at a time, followed by a pause of a multiple of its duration.
+// Clients then keep more than three fifths of their throughput, even with few CPUs
+// (test/bench/failures.py). A small turn mostly waits for disks and hardly disturbs clients, so its
+// pause is only about as long as the turn.
 //
-// Whoever works for the data that is nearest to being lost goes first. One turn in eight is for who
-// has waited longest, so that nobody waits for ever. One reactor thread.
+// Work for the most endangered data goes first. One turn in eight goes to the oldest waiter, to
+// prevent starvation. One reactor thread.
 #pragma once
 
 #include <algorithm>
@@ -25,15 +25,15 @@ class Throttle {
   Throttle(const Throttle&) = delete;
   Throttle& operator=(const Throttle&) = delete;
 
-  // A client's request was taken.
+  // Call when a client's request is admitted.
   void noteClient();
-  // A primary had its part of what a client asked for done here.
+  // Call when a primary replicates a client's mutation to this OSD.
   void noteMember() { lastClient_ = reactor_.now(); }
   [[nodiscard]] bool clientsServed() const;
-  // How many times as long as a turn took is to be rested after it.
+  // The pause after a turn, as a multiple of the turn's duration.
   [[nodiscard]] int rests() const;
 
-  // Leave to do one thing, of about a stretch, until it dies.
+  // Permission to work on about one stretch. The turn ends when the object is destroyed.
   class Turn {
    public:
     Turn(Throttle& throttle, int weight);
@@ -44,7 +44,7 @@ class Throttle {
           began_(o.began_) {}
     Turn& operator=(Turn&&) = delete;
     ~Turn();
-    // How much is worked on, if it is less than a stretch.
+    // Declares the size of the work, if it is less than a stretch.
     void covers(uint64_t blocks) { blocks_ = std::min<uint64_t>(blocks, kStretch); }
 
    private:
@@ -53,15 +53,15 @@ class Throttle {
     uint64_t blocks_ = kStretch;
     TimePoint began_;
   };
-  // `weight`: how many other OSDs work for it meanwhile, who do not rest. `spare`: of the group
-  // (MapState::spare).
+  // `weight`: how many other OSDs work for this turn without pausing themselves. `spare`: the
+  // group's MapState::spare.
   Task<Turn> turn(int weight = 1, size_t spare = MapState::kWhole);
 
  private:
   struct Waiting;
   [[nodiscard]] Waiting* next() const;
   void wakeNext();
-  // Until the next one may begin, if nothing happens before.
+  // Time until the next turn may begin, unless the state changes first.
   [[nodiscard]] Duration pause() const;
 
   Reactor& reactor_;

@@ -21,7 +21,7 @@ Task<Result<void>> fetchBlock(const BlockReader& read, uint32_t blockOffset, Mut
   co_return Result<void>{};
 }
 
-// `kept` are the stored bytes of a block; those in [from, to) become zero.
+// Reads the block, zeroes its bytes [from, to), and appends it to `out`. Skips a hole.
 Task<Result<void>> addZeroedBlock(Env& env, const BlockReader& read, uint32_t blockOffset,
                                   uint32_t from, uint32_t to, std::vector<WholeBlocks>& out) {
   auto stored = co_await read(blockOffset);

@@ -1,7 +1,6 @@
-// Writes of any bytes become writes of whole blocks: the first and the last block, where covered
-// only in part, are read (and so verified), merged and given a new checksum; the blocks between
-// keep the payload's bytes and the checksums that the client computed, so that one checksum spans
-// the way from the client's memory to the disk.
+// Turns a write of any byte range into a write of whole blocks. A partially covered first or last
+// block is read, verified, merged and given a new checksum. The other blocks keep the client's
+// bytes and checksums, so one checksum protects them from the client's memory to the disk.
 //
 // The caller holds the exclusive lock of all blocks touched.
 #pragma once
@@ -28,8 +27,8 @@ using BlockReader = std::function<Task<Result<ReadData>>(uint32_t offset)>;
 Task<Result<WholeBlocks>> completeBlocks(Env& env, const BlockReader& read, uint32_t offset,
                                          Buffer payload, Bytes wireCrcs);
 
-// What zeroing the bytes [offset, offset + length) writes in the blocks that it covers in part:
-// none to two pieces of one block each. A block that is a hole already needs none.
+// The writes that zero the partially covered blocks of [offset, offset + length): up to two pieces
+// of one block each. A block that is already a hole needs none.
 Task<Result<std::vector<WholeBlocks>>> zeroEdges(Env& env, const BlockReader& read, uint32_t offset,
                                                  uint32_t length);
 

@@ -40,7 +40,7 @@ bool ReplicatedPool::commits(const Pool& pool, const PlacementGroup& lists) cons
   return lists.inSync() >= pool.minSize;
 }
 
-// A copy that returns as it was replaces those in sync, and does not join them.
+// A copy that returns without recovery replaces the in-sync members instead of joining them.
 std::span<const OsdId> ReplicatedPool::mayReturn(const PlacementGroup& lists) const {
   return {};
 }
@@ -84,7 +84,7 @@ Task<Result<uint64_t>> ReplicatedPool::equalize(GroupRef group, OsdId member, Ch
   Result<uint64_t> done = fail(Errc::kBadMessage, "its answer is not readable");
   try {
     done = co_await equalizer_.blocks(group, chunk, member, std::move(blocks), nullptr);
-  } catch (const kj::Exception&) {  // `done` says it
+  } catch (const kj::Exception&) {  // `done` already holds the error
   }
   chunksAtOnce_.release();
   co_return done;
@@ -96,8 +96,8 @@ Task<Result<bool>> ReplicatedPool::exists(GroupRef group, ChunkId chunk) {
 
 Task<Result<uint64_t>> ReplicatedPool::bringUp(GroupRef group, ChunkId chunk, Holder member,
                                                BlockSet blocks) {
-  // Our store may have lost the chunk, or have taken back only a part of it: that must not cost the
-  // member its own.
+  // Our store may have lost the chunk, or restored only part of it. Restore it first, so that we do
+  // not destroy the member's copy.
   auto here = isWhole(store_, chunk);
   CO_TRY(here);
   if (const PlacementGroup* lists = groups_.lists(group->id); !*here && lists != nullptr) {
@@ -133,7 +133,7 @@ Task<Result<Mended>> ReplicatedPool::mend(GroupRef group, ChunkId chunk) {
   const uint64_t healedBefore = probe_.healed, unhealedBefore = probe_.unhealed;
   uint64_t sent = 0;
   bool lost = false;
-  // Who has something later that cannot be taken is left as it is: it may be all that is left.
+  // Leave a member alone if it has a newer version that we cannot copy: it may be the last copy.
   std::vector<OsdId> equal;
   for (OsdId member : members) {
     auto taken = co_await equalizer_.takeNewer(group, chunk, member, throttle_);

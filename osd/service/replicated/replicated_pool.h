@@ -40,19 +40,18 @@ class ReplicatedPool final : public PoolKind {
   Task<Result<Mended>> mend(GroupRef group, ChunkId chunk) override;
 
  private:
-  // requests.cc
-  // A chunk that was written and is not here is taken back from a member that has it. kStale: there
-  // is none.
+  // ---- requests.cc ----
+  // Restores a written chunk that is missing here from another member. kStale if none has it.
   Task<Result<void>> recall(GroupRef group, ChunkId chunk);
-  // Admits a client's mutation and locks its blocks, with all that was written in place. kStale: a
-  // chunk was removed, or is lost.
+  // Admits a client's mutation and locks its blocks, after restoring missing chunks. kStale: a
+  // chunk was removed or is lost.
   Task<Result<Locked>> lockToChange(const Context& ctx, const Mutation& m, Served& served,
                                     bool sourceWritten = false);
-  // `locked`: what the pieces change; outlives the call.
+  // `locked` covers the blocks of all pieces, and outlives the call.
   Task<Result<OutMessage>> mutateAll(Context ctx, Served served, std::vector<Mutation> pieces,
                                      const Locked& locked);
 
-  // replicated_pool.cc
+  // ---- replicated_pool.cc ----
   Task<Result<void>> reconcileMember(GroupRef group, OsdId member, Backlog chunks);
   Task<Result<uint64_t>> equalize(GroupRef group, OsdId member, ChunkId chunk, BlockSet blocks);
 

@@ -31,9 +31,9 @@ Mutation changeOf(Mutation::Kind kind, ChunkId chunk, uint64_t from, uint64_t to
   return m;
 }
 
-// Pieces that fit into a message: an unaligned 4 MiB becomes two. Cut also where data ends and a
-// hole begins, and where reserved space does: a piece that finds no room on some member is taken
-// back only if it went into a hole, and what had a place before must not share its fate.
+// Splits a write into pieces that fit into a message: an unaligned 4 MiB becomes two. Also splits
+// at the boundaries between data, holes and reserved space. If a member is full, only pieces that
+// went into holes are rolled back, and that must not affect blocks that already had a place.
 Result<std::vector<Mutation>> writesOf(Store& store, ChunkId chunk, const WholeBlocks& b) {
   std::vector<Mutation> pieces;
   const auto bytes = static_cast<uint32_t>(b.data.size());
@@ -47,7 +47,7 @@ Result<std::vector<Mutation>> writesOf(Store& store, ChunkId chunk, const WholeB
   }
   enum class Before : uint8_t { kNothing, kReserved, kData };
   auto gap = gaps.begin();
-  auto before = [&](uint32_t offset) -> Result<Before> {  // asked in ascending order
+  auto before = [&](uint32_t offset) -> Result<Before> {  // called in ascending order
     while (gap != gaps.end() && gap->first + gap->second <= offset) ++gap;
     if (gap != gaps.end() && gap->first <= offset) return Before::kNothing;
     auto hole = store.isHole(chunk, offset, kBlockSize);
@@ -102,8 +102,8 @@ Task<Result<OutMessage>> ReplicatedPool::read(Context ctx, ChunkId chunk, uint32
     data = co_await store_.read(chunk, offset, length);
   }
   CO_TRY(data);
-  // Zeros would hide that it is lost. What was written has a chunk as long as it is not removed,
-  // however much of it is zeroed, on every member.
+  // Zeros would hide a lost chunk. A written chunk exists on every member until it is removed, even
+  // if all of it is zeroed.
   if (ctx.written && data->hole) {
     auto here = isWhole(store_, chunk);
     CO_TRY(here);
@@ -151,8 +151,8 @@ Task<Result<OutMessage>> ReplicatedPool::extents(Context ctx, ChunkId chunk, uin
 
 // ---- Changing ----
 
-// What is put into a chunk that was lost here would make it anew, with zeros for all the rest, and
-// the members that still have it would be made equal to that.
+// Restores a locally lost chunk first. Otherwise the write would recreate it with zeros in all
+// other blocks, and the intact members would later be made equal to that.
 Task<Result<Locked>> ReplicatedPool::lockToChange(const Context& ctx, const Mutation& m,
                                                   Served& served, bool sourceWritten) {
   CO_TRY(co_await gate_.admit(ctx, Need::kPrimary, m.chunk));
@@ -186,8 +186,8 @@ Task<Result<OutMessage>> ReplicatedPool::mutateAll(Context ctx, Served served,
                                                    const Locked& locked) {
   ChunkVersion version;
   for (Mutation& piece : pieces) {
-    // Reading the edges or storing the piece before took time: the fence may have come meanwhile,
-    // or another map. From here to where the mutation is numbered and sent nothing waits.
+    // A fence or a new map may have arrived while we read the edges or stored the previous piece.
+    // Nothing suspends between this check and numbering and sending the mutation.
     auto now = gate_.recheck(ctx, Need::kPrimary, std::nullopt);
     CO_TRY(now);
     if (now->group != served.group) co_return fail(Errc::kUnavailable, "the group began anew");
@@ -264,7 +264,7 @@ Task<Result<OutMessage>> ReplicatedPool::clone(Context ctx, Mutation what, bool 
   Served served;
   auto locked = co_await lockToChange(ctx, what, served, sourceWritten);
   CO_TRY(locked);
-  // Removed ids are not remembered for ever. Who asks knows the chunk from the MDS and asks again.
+  // Removed ids are not remembered forever. The client knows the chunk from the MDS and asks again.
   auto there = store_.stat(source);
   CO_TRY(there);
   if (!*there) co_return fail(removedChunk(source));
