@@ -75,7 +75,7 @@ Task<Result<int>> serve(Daemon& daemon, Mds& mds) {
   const Error why = mds.failure();
   daemon.setHealth({});
   co_await mds.stop();
-  // Everybody who still waits sees that it is over.
+  // Wake the watchers that are still waiting.
   daemon.stopping().set();
   mds.failed().set();
   co_await scope.join();
@@ -111,7 +111,7 @@ Task<Result<int>> run(Daemon& daemon) {
   CO_TRY(directory);
   const bool fresh = directory->fresh();
   if (fresh) {
-    // Before anything is made: could it serve at all?
+    // Check that the address can be bound before creating anything.
     auto probe = daemon.env().network.listen(options->listen);
     CO_TRY(probe);
     (*probe)->close();
