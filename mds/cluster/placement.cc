@@ -12,7 +12,7 @@ bool usable(const OsdEntry& osd, const Pool& pool) {
   return osd.in && osd.weight > 0 && (pool.anyClass || osd.deviceClass == pool.deviceClass);
 }
 
-// The name of the domain an OSD lies in; OSDs are domains of their own and have none.
+// The name of the OSD's rack or host. Not used if each OSD is its own domain.
 std::string_view domainName(const OsdEntry& osd, schema::FailureDomain domain) {
   return domain == schema::FailureDomain::RACK ? osd.rack : osd.host;
 }
@@ -51,8 +51,8 @@ size_t groupBytes(const Pool& pool) {
   constexpr size_t kPgBytes = 40;  // the epoch and four pointers
   constexpr auto words = [](size_t bytes) { return (bytes + 7) / 8 * 8; };
   const size_t lists = 2 * words(pool.width() * sizeof(uint32_t));
-  // Who is complete is not in sync: the two lists are counted as one, and 8 for the rounding. In a
-  // replicated pool that is left to the room between kMaxMapBytes and a message.
+  // `complete` and `osds` are disjoint, so they count as one list, plus 8 bytes for rounding. For a
+  // replicated pool, the margin between kMaxMapBytes and the message limit covers that.
   return kPgBytes + lists + (pool.erasureCoded() ? words(2 * pool.width()) + 8 : 0);
 }
 

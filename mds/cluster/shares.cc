@@ -25,7 +25,7 @@ std::vector<uint32_t> divide(uint64_t total, uint32_t most, const std::vector<Cl
   }
   order.erase(order.begin(), next);
 
-  // Rounded down; what is left goes to those who have a fraction due, one each.
+  // Round down, then give the remaining units to claims with a fractional share, one each.
   struct Fraction {
     uint32_t of;
     bool hasIt;

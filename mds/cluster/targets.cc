@@ -22,10 +22,10 @@ struct Step {
 
 enum class Reached : uint8_t { kNow, kNot, kEnd };
 
-// The shortest exchange that begins with `start` and ends with somebody who has room. `next(from,
-// reach)` calls reach(step) for whatever could follow when `from` is to give something up, until
-// that says kEnd. A group changes once in an exchange at most, for its members are looked at one by
-// one. Empty if there is none.
+// Finds the shortest chain of steps from `start` to an OSD with room; empty if there is none.
+// `next(from, reach)` calls reach(step) for each step in which `from` could give up a place, until
+// reach returns kEnd. A chain changes each group at most once, because members are checked one at a
+// time.
 template <typename Next, typename HasRoom>
 std::vector<Step> findExchange(size_t osds, uint32_t start, const Next& next,
                                const HasRoom& hasRoom) {
@@ -61,8 +61,8 @@ class Correction {
     OsdId id;
     uint64_t weight = 0;
     uint32_t domain = 0;
-    uint32_t share = 0;            // how many groups it is to be in
-    std::vector<uint32_t> groups;  // in which it is
+    uint32_t share = 0;            // number of groups it should be in
+    std::vector<uint32_t> groups;  // the groups it is in
     [[nodiscard]] bool hasRoom() const { return groups.size() < share; }
   };
   // Members with holes (kNobody).
@@ -78,12 +78,12 @@ class Correction {
   }
   void setShares();
   void dropSurplus();
-  // What fits() is about: a place in `group`, that of `from` or one that is free.
+  // Selects the place that fits() tests: the place of `from` in `group`, or a free one.
   void consider(uint32_t group, uint32_t from);
   [[nodiscard]] bool fits(uint32_t osd) const { return marks_[osds_[osd].domain] != mark_; }
   [[nodiscard]] uint32_t returning(uint32_t group, uint32_t from) const;
   uint32_t newcomer();
-  // Gives the place to whoever can have it at once.
+  // Gives the place to an OSD that can take it without an exchange.
   bool replace(uint32_t group, uint32_t from);
   void put(const Step& step);
   void fill();
@@ -91,7 +91,7 @@ class Correction {
   bool exchange(uint32_t from, uint32_t hole);
   void choosePrimaries();
 
-  const bool paused_;  // groups that are whole stay as they are, with their primary
+  const bool paused_;  // full groups keep their members and their primary
   const Pool& pool_;
   const Members& holders_;
   const uint64_t seed_;
@@ -99,7 +99,7 @@ class Correction {
   std::vector<Osd> osds_;        // the usable ones, by id
   std::vector<uint32_t> index_;  // by OsdId: in osds_
   std::vector<Group> groups_;
-  std::vector<uint32_t> room_;   // who has room, once for each place; some are taken by now
+  std::vector<uint32_t> room_;   // OSDs with room, once per place; some are stale
   std::vector<uint64_t> marks_;  // by domain: the last `mark_` for which it was taken
   uint64_t mark_ = 0;
 };
@@ -127,7 +127,7 @@ void Correction::consider(uint32_t group, uint32_t from) {
     if (osd != kNobody && osd != from) marks_[osds_[osd].domain] = mark_;
 }
 
-// Members that cannot stay leave holes: they are gone, out, or in one domain with another one.
+// A member leaves a hole if it was removed, is out, or shares a domain with another member.
 void Correction::read(const Members& targets) {
   for (uint32_t g = 0; g < groups_.size(); ++g) {
     Group& group = groups_[g];
@@ -176,8 +176,8 @@ void Correction::setShares() {
   }
 }
 
-// Groups of a pool that is to have fewer copies: who is no member goes, who holds nothing, and who
-// is in too many others.
+// Shrinks groups when the pool has fewer copies. Drops holes first, then members without the data,
+// then the members with the most groups relative to their share.
 void Correction::dropSurplus() {
   for (uint32_t g = 0; g < groups_.size(); ++g) {
     Group& group = groups_[g];
@@ -195,7 +195,7 @@ void Correction::dropSurplus() {
   }
 }
 
-// Somebody who holds what the group stores. Of a shard, nobody else of the group may have it.
+// Finds an OSD that already has the group's data. No other member may hold the same shard.
 uint32_t Correction::returning(uint32_t group, uint32_t from) const {
   if (group >= holders_.size()) return kNobody;
   const auto& shards = pool_.pgs[group].shards;
@@ -243,7 +243,7 @@ void Correction::fill() {
   for (uint32_t g = 0; g < groups_.size(); ++g)
     for (uint32_t osd : groups_[g])
       if (osd == kNobody) holes.push_back(g);
-  // First to those who hold it, wherever that is possible.
+  // Prefer OSDs that already have the data.
   std::erase_if(holes, [&](uint32_t g) {
     consider(g, kNobody);
     const uint32_t osd = returning(g, kNobody);
@@ -262,7 +262,7 @@ void Correction::giveAway(uint32_t from) {
     uint32_t group;
     auto operator<=>(const Choice&) const = default;
   };
-  // What it does not hold goes first: else it would keep that, and have to make it.
+  // Give away groups whose data the OSD lacks first; keeping them would force it to copy the data.
   std::vector<Choice> choices;
   for (uint32_t g : osd.groups) {
     consider(g, from);
@@ -278,8 +278,9 @@ void Correction::giveAway(uint32_t from) {
   }
 }
 
-// Where nobody who has room can take over directly: others make room. It begins with a place of
-// `from`, or with the hole in a group. What somebody does not hold yet goes first.
+// If no OSD with room can take a place directly, other OSDs swap places to make room. The chain
+// starts at a place of `from`, or at the hole in a group. Each OSD first gives up groups whose data
+// it does not have yet.
 bool Correction::exchange(uint32_t from, uint32_t hole) {
   const auto nobody = static_cast<uint32_t>(osds_.size());
   std::vector<uint32_t> left(osds_.size());
