@@ -16,10 +16,10 @@
 
 namespace cairn::mds {
 
-// Where a single member keeps its log, and what it has to fit to.
+// The location of a single member's log, and the cluster and database that it must match.
 struct SingleLogOptions {
   std::string path;     // one file
-  uint64_t bytes = 0;   // its size, when it is made; a multiple of kBlockSize, at least 1 MiB
+  uint64_t bytes = 0;   // size at creation; a multiple of kBlockSize, at least 1 MiB
   Uuid identity;        // of the cluster; the log of another one is refused
   LogIndex applied;     // the database holds the effects of every command up to here
   bool create = false;  // make it if it is missing, provided that `applied` is zero
@@ -32,26 +32,26 @@ class CommandLog {
   using OnCommitted = std::function<Result<void>(LogIndex first, std::span<const Bytes> commands)>;
 
   virtual ~CommandLog() = default;  // close() was called
-  // Appends; completes after the command is committed (durable on a quorum) AND OnCommitted has
-  // returned for it. Commands commit in the order of the calls. kNotLeader: ask another member;
-  // kUnavailable/kTimeout: whether it will be committed is unknown. kTooBig: nothing was appended.
-  // Every other error stopped the log for good: the daemon must end, and recovery decides.
+  // Appends a command. Completes after it is committed (durable on a quorum) AND OnCommitted has
+  // returned for it. Commands commit in call order. Errors: kNotLeader (ask another member);
+  // kUnavailable, kTimeout (the outcome is unknown); kTooBig (nothing was appended). Any other
+  // error stops the log permanently: the daemon must exit, and recovery determines the outcome.
   virtual Task<Result<LogIndex>> append(Buffer command) = 0;
   [[nodiscard]] virtual bool isLeader() const = 0;
-  // The state machine holds everything up to here durably.
+  // Requires: all commands up to `upTo` are durable in the state machine.
   virtual void trim(LogIndex upTo) = 0;
-  // Bytes until a trim is needed, as a fraction of the capacity: 0 empty .. 1 full. append() waits
-  // while it is full.
+  // Used fraction of the capacity: 0 empty .. 1 full. While the log is full, append() waits for a
+  // trim.
   [[nodiscard]] virtual double fullness() const = 0;
-  // Waits for what was appended; later appends fail with kCanceled.
+  // Waits for pending appends; later appends fail with kCanceled.
   virtual Task<void> close() = 0;
 
-  // Makes an empty log for a database that is there already; `applied` and `create` do not count.
-  // Durable when it completes. kExists.
+  // Creates an empty log for an existing database; ignores `applied` and `create`. Durable when it
+  // completes. Errors: kExists.
   static Task<Result<void>> makeSingle(Env& env, SingleLogOptions options);
-  // One member, one file. Commands after `applied` are replayed through `onCommitted` first.
-  // kBusy: another process has it. kWrongCluster: of another cluster. kNotFound: missing though the
-  // database has commands. kCorrupt: damaged, or does not join up with the database.
+  // Opens a single member's log file, and first replays the commands after `applied` through
+  // `onCommitted`. Errors: kBusy (another process has it open), kWrongCluster, kNotFound (missing
+  // although the database has commands), kCorrupt (damaged, or not contiguous with the database).
   static Task<Result<std::unique_ptr<CommandLog>>> openSingle(Env& env, SingleLogOptions options,
                                                               OnCommitted onCommitted);
 };

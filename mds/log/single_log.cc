@@ -1,8 +1,8 @@
 // One member's command log: a RingLog in a file of its own. See FORMAT.md.
 //
 // Invariants
-//   - `queued_` holds the commands from appliedUpTo_ + 1 on, in order of index, whose fate is open.
-//   - A command is handed to OnCommitted only when it, and everything before it, is durable.
+//   - `queued_` holds the pending commands from appliedUpTo_ + 1 on, in index order.
+//   - A command is passed to OnCommitted only when it and all earlier commands are durable.
 #include <algorithm>
 #include <cstring>
 #include <deque>
@@ -33,7 +33,7 @@ uint64_t decodeIndex(Bytes record) {
   return index;
 }
 
-// Lets everything run that was posted before.
+// Lets all previously posted work run first.
 struct Yield {
   Reactor& reactor;
   bool await_ready() const { return false; }
@@ -75,8 +75,8 @@ class SingleLog final : public CommandLog {
     if (lsn) {
       CAIRN_ASSERT(*lsn + offset_ == index, "records are numbered in the order of the calls");
       durableUpTo_ = std::max(durableUpTo_, index);
-      // The ring wakes a whole batch at once: when all of it has been here, the first one back
-      // hands it over.
+      // The ring wakes a whole batch at once. Yield until all its appends have reached this point;
+      // the first to resume passes the batch to OnCommitted.
       co_await Yield{env_.reactor};
       if (appliedUpTo_ < index && !failed_) handOver();
     } else if (!failed_) {
@@ -90,7 +90,7 @@ class SingleLog final : public CommandLog {
   bool isLeader() const override { return true; }
 
   void trim(LogIndex upTo) override {
-    // After a failure the database may be ahead of what we know to be handed over.
+    // After a failure the database may be ahead of appliedUpTo_.
     const uint64_t index = std::min(upTo.value, appliedUpTo_);
     if (index > offset_) ring_->trim(index - offset_);
   }
@@ -106,7 +106,7 @@ class SingleLog final : public CommandLog {
   }
 
  private:
-  // Under the ring's limit of a quarter, with room for its batch header.
+  // The ring limits a batch to a quarter of its capacity. Leave room for the batch header.
   [[nodiscard]] uint64_t maxRecordBytes() const {
     return ring_->capacityBytes() / 4 - 2 * kBlockSize;
   }
@@ -128,7 +128,7 @@ class SingleLog final : public CommandLog {
   std::unique_ptr<File> file_;
   std::unique_ptr<RingLog> ring_;
   const uint64_t offset_;
-  uint64_t lastIndex_;  // given out
+  uint64_t lastIndex_;  // last index assigned
   uint64_t durableUpTo_;
   uint64_t appliedUpTo_;
   std::deque<Buffer> queued_;
@@ -139,7 +139,7 @@ class SingleLog final : public CommandLog {
   Event idle_;
 };
 
-// Collects replayed commands into groups and checks that they join up with the database.
+// Collects replayed commands into groups and checks that they are contiguous with the database.
 class Recovery {
  public:
   Recovery(std::string path, uint64_t applied, const CommandLog::OnCommitted& onCommitted)
@@ -214,7 +214,7 @@ class Recovery {
 
 constexpr uint64_t kScanBytes = kMiB;
 
-// Whether the whole file is zeros: made, but its first start was interrupted before the ring was.
+// True if the file is all zeros: the first start was interrupted before it formatted the ring.
 Task<Result<bool>> isBlank(Env& env, File& file) {
   for (uint64_t at = 0; at < file.size(); at += kScanBytes) {
     Buffer b = env.buffers.get(std::min(kScanBytes, roundDown(file.size() - at, kBlockSize)));
