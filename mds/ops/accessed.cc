@@ -1,7 +1,7 @@
-// Reads, told by the mount they came through: times of last access, and nothing else of an inode.
+// Updates atime, and no other attribute, for reads that a mount reports.
 //
-// Whether one is due is decided here, by the record as it is now: of many readers the first counts.
-// A reader's clock that is ahead of ours does not take the time ahead of ours.
+// The current record decides whether an update is due, so only the first of many readers causes
+// one. A reader's time is capped at the MDS's clock.
 //
 // Errors: none of its own. An inode that is gone is left out.
 #include <algorithm>

@@ -12,8 +12,8 @@ namespace {
 
 constexpr uint32_t kVersion = 2;  // POSIX_ACL_XATTR_VERSION
 constexpr size_t kHeaderBytes = 4, kEntryBytes = 8;
-constexpr uint32_t kUndefinedId = ~0u;  // of the entries that name nobody
-// Where the mode has the bits of each class.
+constexpr uint32_t kUndefinedId = ~0u;  // for entries without a user or group
+// Position of each class's bits in the mode.
 constexpr uint32_t kOwnerShift = 6, kGroupShift = 3, kOtherShift = 0;
 
 template <typename T>
@@ -56,7 +56,7 @@ Result<Acl> Acl::parse(std::string_view bytes) {
     acl.entries_.push_back(e);
   }
   if (acl.entries_.empty()) return acl;
-  // In the order of the tags' values, each of the unnamed at most once.
+  // Entries must be sorted by tag, and each tag without an id may appear only once.
   size_t counts[kOther + 1] = {};
   uint16_t before = 0;
   for (const Entry& e : acl.entries_) {

@@ -1,11 +1,11 @@
-// POSIX access control lists, acl(5), from POSIX 1003.1e draft 17 as Linux has it. They lie in the
-// extended attributes system.posix_acl_access and system.posix_acl_default, in the bytes in which
-// Linux passes them: u32 version 2, then for each entry u16 tag, u16 permissions, u32 id, all
-// little-endian. The kernel of each mount enforces them; here they are kept in step with the mode.
+// POSIX access control lists, acl(5), as Linux implements POSIX 1003.1e draft 17. They are stored
+// in the extended attributes system.posix_acl_access and system.posix_acl_default, in Linux's
+// format: u32 version 2, then for each entry u16 tag, u16 permissions, u32 id, all little-endian.
+// Each mount's kernel enforces them; the MDS keeps them consistent with the mode.
 //
-// An access list says in USER_OBJ, GROUP_OBJ and OTHER what the mode says; where it has a MASK, the
-// group bits of the mode are the mask. A list of those three alone says nothing more than the mode,
-// and is not kept.
+// USER_OBJ, GROUP_OBJ and OTHER of an access list mirror the mode. If the list has a MASK, the
+// mode's group bits mirror the mask. A list with only those three entries is equivalent to the mode
+// and is not stored.
 #pragma once
 
 #include <optional>
@@ -26,16 +26,15 @@ class Acl {
   static Result<Acl> parse(std::string_view bytes);
   [[nodiscard]] std::string encode() const;
 
-  // No entries: what Linux passes to remove a list.
+  // Linux passes an empty list to remove one.
   [[nodiscard]] bool empty() const { return entries_.empty(); }
-  // Says no more than its mode().
+  // True if the list is equivalent to its mode().
   [[nodiscard]] bool minimal() const { return entries_.size() == 3; }
-  // The nine permission bits. Not of an empty list.
+  // The nine permission bits. Requires: not empty().
   [[nodiscard]] uint32_t mode() const;
-  // chmod(2): the mode's bits become those of the list.
+  // chmod(2): copies the mode's bits into the list.
   void setMode(uint32_t mode);
-  // As the access list of something new that its maker gives `mode`: permissions that the maker did
-  // not ask for go.
+  // For the access list of an inode created with `mode`: removes permissions that `mode` lacks.
   void limit(uint32_t mode);
 
  private:

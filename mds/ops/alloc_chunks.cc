@@ -1,11 +1,11 @@
-// Makes the missing chunks of a range and answers with all of it. Chunks are placed in the file's
-// pool by their id; ids grow and are never reused. A chunk that is to be near another, for a copy
-// that shares its blocks (osd.capnp, Clone), gets an id that is placed there. That costs nothing
-// but ids: no record says where a chunk lies, and no map is changed.
+// Allocates the missing chunks of a range and replies with the whole range. A chunk's id determines
+// its group in the file's pool; ids grow and are never reused. A chunk that is to share blocks with
+// another (osd.capnp, Clone) gets an id that maps to the same group. That only uses up ids: no
+// record stores a chunk's location, and no map changes.
 //
-// A chunk that a snapshot holds is never changed. To change it, a client asks for a spare, copies
-// it there, and says so with the next commitWrite. Until then the file keeps the chunk, so that
-// nothing is lost if that client dies.
+// A frozen chunk never changes. A client asks for a spare, copies the chunk into it, and reports
+// that with the next commitWrite. Until then the file keeps the old chunk, so no data is lost if
+// the client dies.
 //
 // Errors: kStale, kIsDirectory, kInvalid (not a file; no chunks or too many), kTooBig.
 #include <algorithm>
@@ -22,7 +22,7 @@ Result<void> allocChunks(OpContext& ctx, schema::Chunks::Reader args) {
   auto found = ctx.regularFile(InodeId(args.getIno()));
   TRY(found);
   Inode& file = **found;
-  // As long as a file has no chunks, whoever makes the first finds nothing behind the end.
+  // A file without chunks has a clean tail for the session that allocates the first one.
   noteWriter(file, ctx.session(), false);
   std::vector<Chunk> existing;
   if (file.chunkCount != 0) {
@@ -47,8 +47,8 @@ Result<void> allocChunks(OpContext& ctx, schema::Chunks::Reader args) {
         chunks.push_back(chunk);
         continue;
       }
-      // It is of before a truncation that purge has not reached yet; or it holds nothing, like the
-      // first chunk, which is made with the file.
+      // The chunk is condemned but not purged yet, or it is empty, like the first chunk that is
+      // allocated with the file.
       discard(ctx, file, chunk);
     }
     chunks.push_back(allocate(ctx, file, index, wanted));

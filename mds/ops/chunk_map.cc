@@ -13,10 +13,10 @@ bool isServed(const ClusterMap& map, const Pool& pool, PgIndex pg) {
   return pgState(map, pool, pool.pgs[pg.value]) != PgState::kUnavailable;
 }
 
-// The next id that is placed in the group of `near`. Where a chunk lies follows from its id alone
-// and ids only grow, so ids are passed over until one fits: with n groups, n on average, of 2^64.
-// An id costs a hash, 2 ns: 1 ms for a pool of the 333,333 groups of 10^4 OSDs. That it takes more
-// than kTries * n happens once in e^kTries; the chunk then goes anywhere, which is always allowed.
+// The next id that maps to group `wanted`. The id alone determines the group and ids only grow, so
+// ids are skipped until one matches: with n groups, n on average, out of 2^64. Each id costs a 2 ns
+// hash, or 1 ms in total for the 333,333 groups of 10^4 OSDs. One search in e^kTries needs more
+// than kTries * n ids; the chunk then goes to any group, which is always allowed.
 std::optional<ChunkId> nextNear(uint64_t next, const Pool& pool, PgIndex wanted) {
   constexpr uint64_t kTries = 16;
   for (uint64_t id = next; id - next < kTries * pool.pgs.size(); ++id)
@@ -24,7 +24,7 @@ std::optional<ChunkId> nextNear(uint64_t next, const Pool& pool, PgIndex wanted)
   return std::nullopt;
 }
 
-// The next id whose group takes writes: new files do not wait for those that have lost too much.
+// The next id whose group accepts writes, so that new files do not wait for unavailable groups.
 ChunkId nextServed(uint64_t next, const ClusterMap& map, const Pool& pool) {
   constexpr uint64_t kTries = 64;
   for (uint64_t id = next; id - next < kTries; ++id)
@@ -168,7 +168,7 @@ Result<void> discardCondemned(OpContext& ctx, Inode& file, size_t& budget) {
     TRY(chunks);
     for (const auto& chunk : *chunks)
       if (chunk.id.value < steps[0].below) discard(ctx, file, chunk);
-    // Starting behind what is done spares the next step a walk over LevelDB's tombstones.
+    // Advance `from`, so that the next step does not scan LevelDB's tombstones.
     if (chunks->size() == budget)
       steps[0].from = chunks->back().index + 1;
     else

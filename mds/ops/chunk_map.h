@@ -5,7 +5,7 @@
 
 namespace cairn::mds::ops {
 
-// What one command frees at once; the rest of a larger truncation is condemned and freed by purge.
+// Most chunks that one command frees. A larger truncation condemns the rest, for purge to free.
 inline constexpr size_t kMaxDiscards = 4096;
 // An unlinked inode with no more chunks or xattrs than this is freed by the command that unlinks
 // it.
@@ -15,32 +15,32 @@ inline constexpr uint32_t kMaxChunksPerCommand = 1024;
 // Large truncations of one file that may wait for purge at the same time.
 inline constexpr size_t kMaxCondemned = 16;
 
-// Of them, that may be asked to be in the group of another chunk.
+// Most chunks per command that may be requested in the group of another chunk.
 inline constexpr uint32_t kMaxNear = 64;
 
-// A new chunk at `index`, where there is no record: in a group that takes writes, if there is one;
-// with `near`, in the group in which that chunk is, if it takes writes and is of the file's pool.
+// Allocates a chunk at `index`, which must have no record. Prefers a group that accepts writes.
+// With `near`, uses that chunk's group if it accepts writes and is in the file's pool.
 Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near = {});
-// A new chunk that no record names yet, in a group with all its copies; none if no such is found.
+// Allocates an unreferenced chunk in a group with full redundancy; none if no such group is found.
 ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool);
 // Whether the chunk is where allocate() would put it.
 bool isNear(OpContext& ctx, const Inode& file, const Chunk& chunk, ChunkId near);
-// Data is stored in the chunk. Nothing happens if the file has another one there by now, or none.
+// Records that the chunk holds data. Does nothing if it is not the file's chunk at `index`.
 Result<void> markWritten(OpContext& ctx, const Inode& file, uint32_t index, ChunkId chunk);
 // A new spare for a frozen chunk, in its group if that takes writes; an older one becomes garbage.
 ChunkId allocateSpare(OpContext& ctx, const Inode& file, const Chunk& chunk);
-// The chunk at `index` was copied to its spare, which takes its place. Nothing happens if that is
-// not its spare any more.
+// Replaces the chunk at `index` with `spare`, its copy. Does nothing if `spare` is not the chunk's
+// current spare.
 Result<void> replaceBySpare(OpContext& ctx, Inode& file, uint32_t index, ChunkId spare,
                             bool written);
-// No chunk map names it any more: to the garbage queue.
+// Queues a chunk that no chunk map references as garbage.
 void discardChunk(OpContext& ctx, ChunkId id, PoolId pool);
-// From the chunk map to the garbage queue, or to the snapshot that holds it.
+// Moves a chunk from the chunk map to the garbage queue, or to the snapshot that holds it.
 void discard(OpContext& ctx, Inode& file, const Chunk& chunk);
-// Every chunk at or after `from`: the first kMaxDiscards now, the others as condemned.
-// kBusyTryLater if too many such truncations wait already.
+// Discards the first kMaxDiscards chunks at or after `from` and condemns the rest. Errors:
+// kBusyTryLater if too many such truncations are pending.
 Result<void> discardFrom(OpContext& ctx, Inode& file, uint32_t from);
-// Up to `budget` condemned chunks; what was done is taken off `file.condemned` and `budget`.
+// Discards up to `budget` condemned chunks, and updates `file.condemned` and `budget`.
 Result<void> discardCondemned(OpContext& ctx, Inode& file, size_t& budget);
 
 // kInvalid for no chunks or more than kMaxChunksPerCommand, kTooBig beyond the largest file.

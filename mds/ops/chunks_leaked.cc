@@ -1,17 +1,17 @@
-// Chunks that OSDs store and nothing names go to the garbage queue, and with it from the OSDs.
+// Queues chunks that OSDs store but no record references as garbage, so that they get deleted.
 //
-// Invariant: nothing that a file uses, or may come to use, gets there. An id is given out once
-// (Counters::nextChunk only grows), into a chunk map: that of an open file whose writer has not
-// committed yet, of an orphan, or condemned, as well. From there it goes to the garbage queue, and
-// from there nowhere. So an id that was given out, and that at one later moment is in no chunk map
-// and not in the queue, is in none for ever: what was seen by the leader when `below` was the next
-// id (findLeaked in mds/server) is still so now, whatever was done in between. What it cannot have
-// seen are ids given out since, and these are not below `below`.
+// Invariant: no chunk that a file uses, or may use later, is queued. An id is allocated once
+// (Counters::nextChunk only grows), directly into a chunk map. That includes uncommitted chunks of
+// open files, chunks of orphans and condemned chunks. From there it moves to the garbage queue and
+// never returns. So once an allocated id is in no chunk map and not in the queue, it stays
+// unreferenced. The result of the leader's scan (findLeaked in mds/server) therefore still holds,
+// whatever happened since. `below` was the next id at the scan, so it excludes the newer ids that
+// the scan could not see.
 //
-// The leader proposes these one after another, and each after it has seen the one before: so none
-// comes into the queue twice. A pool that is gone is skipped, and its chunks with it.
+// The leader proposes these commands one at a time, each after the previous one is applied, so no
+// chunk is queued twice. Chunks of a removed pool are skipped.
 //
-// Errors: kInvalid (ids out of order, none below `below`, or that was never the next id); then
+// Errors: kInvalid (ids out of order, an id not below `below`, or `below` above the next id); then
 // nothing is queued.
 #include "mds/ops/ops.h"
 

@@ -15,7 +15,7 @@ Result<void> commitWrite(OpContext& ctx, schema::CommitWrite::Reader args) {
   auto found = ctx.regularFile(InodeId(args.getIno()));
   TRY(found);
   Inode& file = **found;
-  // Whoever extends a file has found or made its tail clean before.
+  // A client that extends a file has already found its tail clean, or cleaned it.
   const bool extends = args.getSize() > file.size;
   if (args.getTailCleaned()) file.tailUnclean = false;
   noteWriter(file, ctx.session(), args.getTailCleaned() || extends);
@@ -37,10 +37,9 @@ Result<void> commitWrite(OpContext& ctx, schema::CommitWrite::Reader args) {
   if (args.getClearSuid() || args.getDropCapability()) TRY(dropCapability(ctx, file));
   ++file.dataVersion;
   ctx.touch(file);
-  // The file changed when it was written, and its writer has shown that ctime since: it must not
-  // move when we hear of it, which tar(1) would take for a change. But it moves on with every
-  // change, and not ahead of our clock, whatever the writer's says. A commit without a time belongs
-  // to writes that an earlier one has dated.
+  // The writer has reported the time of the write as ctime. The commit must keep that value, or
+  // tar(1) would see a change. Still, ctime advances with every change, and the writer's time is
+  // capped at our clock. A commit without a time covers writes that an earlier commit dated.
   if (args.getSetMtime()) {
     file.mtimeNs = args.getMtimeNs();
     file.ctimeNs = std::max(file.ctimeNs + 1, std::min(file.mtimeNs, ctx.timeNs()));

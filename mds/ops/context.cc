@@ -94,8 +94,8 @@ void OpContext::touch(Inode& inode) {
 void OpContext::changed(Inode& inode) {
   touch(inode);
   if (std::exchange(loaded(inode).dated, true)) return;
-  // Backup and make(1) rely on it that ctime moves on with every change, also if the clock was set
-  // back, or is behind that of the leader before.
+  // Backups and make(1) need ctime to advance with every change, even if the clock was set back or
+  // is behind the previous leader's.
   inode.ctimeNs = std::max(inode.ctimeNs + 1, timeNs());
 }
 

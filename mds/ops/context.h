@@ -1,12 +1,12 @@
-// What one command works with: the state, the command's own values (time, session), the inodes it
-// has touched and the answer it builds. Lives for one command; one thread.
+// The context of one command: the state, the command's own values (time, session), the inodes it
+// has touched and its reply. Lives for one command; one thread.
 //
-// Nothing an operation does here outlives its failure: records go to the transaction, which is
-// rolled back; everything else is kept here and moved into the state by finish(). So operations
-// check and change in whatever order reads best, and return an error wherever they find one.
+// A failed operation has no effect. Records go to the transaction, which is rolled back; all other
+// changes stay here until finish() moves them into the state. So operations may mix checks and
+// changes in any order, and return an error at any point.
 //
 // Inodes are an identity map: asking twice for one inode gives the same object, which stays valid
-// for the command's life. That is what makes rename(a, b) right when the two parents are one.
+// for the command's life. rename(a, b) relies on this when both have the same parent.
 #pragma once
 
 #include <map>
@@ -23,8 +23,8 @@ namespace cairn::mds {
 
 class OpContext {
  public:
-  // `state`, the command's memory and `scratch` outlive it. `scratch` is zeroed, and is again when
-  // this dies: the answer's first segment.
+  // `state`, the command's memory and `scratch` outlive it. `scratch` holds the reply's first
+  // segment; it must be zeroed, and is zeroed again on destruction.
   OpContext(State& state, schema::Command::Reader command, kj::ArrayPtr<capnp::word> scratch);
 
   [[nodiscard]] State& state() { return state_; }
@@ -34,35 +34,35 @@ class OpContext {
   [[nodiscard]] int64_t timeNs() const { return command_.getTimeNs(); }
 
   // ---- inodes ----
-  // kStale when it is gone, or unlinked and held by nobody.
+  // kStale if the inode is gone, or is unlinked and has no holder.
   Result<Inode*> inode(InodeId ino);
-  // The same, as it is stored: also one that only waits to be purged. nullptr when there is none.
+  // Also returns an inode that only waits to be purged. nullptr if there is no record.
   Result<Inode*> storedInode(InodeId ino);
-  // Also kNotDirectory, and kNotFound for a directory that was removed but is held open.
+  // Like inode(); also kNotDirectory, and kNotFound for a removed directory that is still open.
   Result<Inode*> directory(InodeId ino);
-  // Also kIsDirectory, and kInvalid for what is neither file nor directory.
+  // Like inode(); also kIsDirectory, and kInvalid for other types that are not regular files.
   Result<Inode*> regularFile(InodeId ino);
-  // A new one: number, generation and times are set; the caller links it.
+  // Creates an inode with number, generation and times set; the caller links it.
   Inode& newInode(uint32_t mode, uint32_t uid, uint32_t gid, PoolId pool);
   // The root directory of a new filesystem.
   Inode& newRoot(PoolId pool);
-  // Stores the record; what differs in it counts as no change of the inode. Not in a command that
-  // also changes it.
+  // Stores the record without counting a change of the inode. Do not use it in a command that also
+  // changes the inode.
   void store(Inode& inode) { loaded(inode).dirty = true; }
-  // The inode's record changed: stores it and counts one version a command. If a snapshot sees the
-  // record as it was, that is kept.
+  // Stores the changed record and raises its change version, once per command. Keeps the old record
+  // if a snapshot sees it.
   void touch(Inode& inode);
   // The inode changed in a way that stat(2) shows: touch() and ctime.
   void changed(Inode& inode);
-  // Its contents did: changed() and mtime. For directories, an entry came or went.
+  // The contents changed, or a directory gained or lost an entry: changed() and mtime.
   void modified(Inode& inode);
-  // Its new chunks or files go there.
+  // Sets the pool for the inode's new chunks or files.
   void setPool(Inode& inode, PoolId pool);
   // Deletes the record.
   void dropInode(Inode& inode);
 
   // ---- snapshots (mds/state/versions.h) ----
-  // The newest that sees the inode, or its contents, as they were before this command; 0: none.
+  // The newest snapshot that sees the inode or its contents as of before this command; 0: none.
   uint64_t snapshotOf(InodeId ino);
   // Whether a snapshot holds the chunk: then the chunk must not change.
   bool isFrozen(const Inode& file, ChunkId chunk) {
@@ -72,12 +72,12 @@ class OpContext {
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
   void setParentsFilled() { parentsFilled_ = true; }
-  // everySec 0: none any more.
+  // everySec 0 removes the schedule.
   void putSchedule(InodeId dir, const Schedule& schedule) { newSchedules_[dir] = schedule; }
   void dropSnapshot(uint64_t number) { newSnapshots_[number] = std::nullopt; }
 
   // ---- orphans: inodes with work left to do (state_machine.h) ----
-  // Who holds it; nullptr when it is none. Until the next change of that orphan.
+  // The holders; nullptr if the inode is not an orphan. Valid until that orphan changes.
   [[nodiscard]] const std::vector<SessionId>* orphan(InodeId ino) const;
   void setOrphan(InodeId ino, std::vector<SessionId> holders) {
     orphans_[ino] = std::move(holders);
@@ -88,13 +88,13 @@ class OpContext {
   // The entry's inode; nullptr when there is none of that name.
   Result<Inode*> child(Inode& dir, std::string_view name);
   Result<bool> hasEntry(const Inode& dir, std::string_view name);
-  // One entry more or less in a directory, with its counts of entries and subdirectories; times and
-  // the child's nlink are the caller's. attach() also sets a directory's parent.
+  // Add or remove a directory entry and update the counts of entries and subdirectories. The caller
+  // updates times and the child's nlink. attach() also sets the child's parent.
   void attach(Inode& dir, std::string_view name, Inode& child);
   void detach(Inode& dir, std::string_view name, const Inode& child);
 
   // ---- counts and memory that finish() moves into the state ----
-  // More or less that refers to the pool.
+  // A change in the number of references to a pool.
   struct UseChange {
     int64_t chunks = 0, inodes = 0, garbage = 0;
   };
@@ -107,25 +107,25 @@ class OpContext {
   }
   ClusterState& changeCluster();
 
-  // ---- the answer ----
+  // ---- the reply ----
   schema::MdsReply::Builder reply();
   void replyAttr(const Inode& inode) { inode.write(reply().initAttr()); }
   void replyEntry(const Inode& inode, const std::vector<Chunk>& chunks = {});
   void replyChunks(const std::vector<Chunk>& chunks);
 
-  // Keeps what snapshots see of the inodes that were changed. Before finish().
+  // Saves the old versions of changed inodes that snapshots see. Call before finish().
   Result<void> preserveInodes();
   // Ends a command that succeeded: writes its inodes and moves the rest into the state. Cannot
   // fail.
   void finish();
-  // The answer as one flat segment; empty if none was built.
+  // The reply as one flat segment; empty if none was built.
   std::string takeReply();
 
  private:
   struct Loaded {
     Inode inode;
     bool dirty = false, gone = false;
-    bool changed = false;  // not only its time of last access
+    bool changed = false;  // more than atime changed
     bool dated = false;    // its ctime is this command's
   };
   Inode& add(InodeId ino, uint32_t mode);
@@ -140,7 +140,7 @@ class OpContext {
   std::optional<SessionInfo> opened_;
   std::optional<SessionId> ended_;
   std::optional<ClusterState> newCluster_;
-  std::map<uint64_t, std::optional<Snapshot>> newSnapshots_;  // nullopt: it goes
+  std::map<uint64_t, std::optional<Snapshot>> newSnapshots_;  // nullopt: delete it
   std::map<InodeId, Schedule> newSchedules_;
   bool parentsFilled_ = false;
   std::map<InodeId, uint64_t> snapshotOf_;

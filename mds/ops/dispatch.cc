@@ -92,7 +92,7 @@ Result<void> dispatch(OpContext& ctx) {
     case Kind::AUDIT:
       return ctx.state().trail.apply(m.getAudit(), ctx.timeNs());
   }
-  // Written by a newer program. Every member of this version answers the same, and the log goes on.
+  // A newer program wrote it. All members of this version return this error, and the log continues.
   return fail(Errc::kNotSupported, "this MDS does not know that kind of mutation");
 }
 

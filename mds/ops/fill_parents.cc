@@ -1,6 +1,6 @@
-// Files that were made before they knew their directory learn it, if they have one name: an entry
-// names it. That is no change of them: no version is kept, and times stay. The leader repeats it
-// from the first entry to the last.
+// Records the parent directory in files that have one name but were created before parents were
+// stored. This does not count as a change: no version is kept, and times stay. The leader repeats
+// the command from the first dentry to the last.
 //
 // Errors: kInvalid (limit 0).
 #include <algorithm>

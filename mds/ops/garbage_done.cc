@@ -1,5 +1,5 @@
-// The OSDs have given these chunks' space back. Positions that are not in the queue are ignored: a
-// new leader may repeat what its predecessor had said.
+// Dequeues chunks whose space the OSDs have freed. Positions that are not in the queue are ignored,
+// because a new leader may repeat its predecessor's command.
 #include "mds/ops/ops.h"
 #include "mds/state/records.h"
 

@@ -1,17 +1,18 @@
-// What the primaries of groups say of their members, as the leader let it through: it has checked
-// that the reporter was the primary, and may have turned the accusation round (GroupReports in
-// mds/server). One epoch for all that counts, none if nothing does.
+// Applies primaries' reports about their members. The leader has checked that the reporter was the
+// primary, and may have chosen to remove the reporter instead (GroupReports in mds/server). All
+// valid changes share one new epoch; without any, the epoch stays.
 //
-// synced: a joining member moves into `osds`. failed: a member leaves `osds`, or begins anew to
-// join. It stays if fewer than Pool::needed() would be in sync without it: the last copy, or a
-// shard of the last few from which the others can be made at all. Nobody could ever make it equal
-// again. A member of an erasure-coded group that is `complete` is so no longer. Then the rule of
-// groups.h: who failed and is up and belongs there is joining at once. The group gets a new epoch
-// in each case, so whatever was under way between the members under the old one is over.
+// synced: a joining member moves into `osds`.
+// failed: a member leaves `osds`, or restarts joining. It stays if fewer than Pool::needed() would
+// remain in sync: the last copy, or one of the last shards needed to decode, could never be
+// rebuilt. In an erasure-coded group, a failed member also leaves `complete`.
+// Then the rule of groups.h applies: a failed member that is up and in the target starts joining at
+// once. In each case the group gets a new epoch, which ends all work in flight between its members
+// under the old one.
 //
-// A change counts only while the group has the epoch that it names: its primary and members are
-// then those that the reporter spoke of. What does not count is skipped without an error: the
-// reporter sees the group's epoch in its next map, and says it again if it is still so.
+// A change is valid only while the group has the epoch that it names, and thus the same primary and
+// members. Other changes are skipped without an error: the reporter sees the group's epoch in its
+// next map, and reports again if necessary.
 //
 // Errors: none.
 #include <algorithm>
@@ -25,8 +26,8 @@ namespace {
 
 bool move(const Pool& pool, PlacementGroup& group, OsdId member, bool synced) {
   auto in = [member](const auto& list) { return std::ranges::find(list, member) != list.end(); };
-  // Also of one that is up and joins: it would come back into `osds` as it is all the same.
-  // With too few in sync there is no primary that could speak: it is of an earlier time.
+  // A joining member leaves `complete` too, or it could return to `osds` without catching up. With
+  // too few in sync no primary serves, so the report must be stale.
   const bool forgotten = !synced && pool.erasureCoded() && group.inSync() >= pool.needed() &&
                          std::erase(group.complete, member) != 0;
   if (in(group.joining)) {

@@ -14,8 +14,8 @@ bool contains(const std::vector<OsdId>& list, OsdId id) {
   return std::ranges::find(list, id) != list.end();
 }
 
-// Until something lies in the groups their failure domain may follow what registers. After that it
-// stays: groups of one pool must not follow different rules.
+// While the groups hold no data, the failure domain adapts to the OSDs that register. After that it
+// is fixed, because all groups of a pool must follow the same rule.
 void chooseDomain(ClusterState& cluster, Pool& pool, bool nothingStored) {
   if (!cluster.autoDomain.contains(pool.id)) return;
   const bool placed = std::ranges::any_of(pool.pgs, [](const auto& g) { return !g.osds.empty(); });
@@ -30,9 +30,8 @@ bool isUp(const ClusterMap& map, OsdId id) {
   return osd != nullptr && osd->up;
 }
 
-// Where two of the target hold one shard, all but one give it up, and with it the trust in what
-// they hold. Who is in sync keeps it, rather than who is complete, rather than who is back with
-// what it had, rather than who has only begun to make it.
+// If several target OSDs hold the same shard, one keeps it and the data of the others is not
+// trusted any more. Order of preference: in sync, complete, away, only started to rebuild it.
 void separate(const std::vector<OsdId>& target, PlacementGroup& group, std::vector<OsdId>& away) {
   auto trust = [&](OsdId id) {
     return contains(group.osds, id) ? 3 : contains(group.complete, id) ? 2 : contains(away, id);
@@ -50,8 +49,8 @@ void separate(const std::vector<OsdId>& target, PlacementGroup& group, std::vect
     }
 }
 
-// Gives whoever of the target has no shard one that the target lacks: those who are up first, and
-// first the shards that nobody in sync holds. The others only move.
+// Assigns the shards that the target lacks to its OSDs without one. OSDs that are up come first,
+// and so do shards that no in-sync member holds; the other shards only need to move.
 void fill(const ClusterMap& map, const Pool& pool, const std::vector<OsdId>& target,
           PlacementGroup& group) {
   std::set<uint8_t> taken, inSync;
@@ -80,8 +79,8 @@ std::string domainOf(const Pool& pool, const OsdEntry& osd) {
   }
 }
 
-// Of those in sync, as many as there are to be, each with a shard of its own, in the order in which
-// they are listed; preferably those of the target.
+// Picks up to pool.width() in-sync members with distinct shards, preferring target OSDs. Keeps
+// their order in `osds`.
 std::vector<OsdId> stayers(const Pool& pool, const std::vector<OsdId>& target,
                            const PlacementGroup& group) {
   std::vector<OsdId> chosen;
@@ -97,7 +96,7 @@ std::vector<OsdId> stayers(const Pool& pool, const std::vector<OsdId>& target,
   return inOrder;
 }
 
-// Who has no part in the group any more finds nothing there when it comes again.
+// Forgets the shards of OSDs that have no role in the group. If they rejoin, they start empty.
 void forgetOthers(const std::vector<OsdId>& target, const std::vector<OsdId>& away,
                   PlacementGroup& group) {
   std::erase_if(group.shards, [&](const auto& held) {
@@ -106,7 +105,7 @@ void forgetOthers(const std::vector<OsdId>& target, const std::vector<OsdId>& aw
   });
 }
 
-// Whether all that a message says of the group is the same.
+// True if both groups have the same members and shards in the map message.
 bool sameMembers(const PlacementGroup& a, const PlacementGroup& b) {
   if (a.osds != b.osds || a.joining != b.joining || a.complete != b.complete) return false;
   auto sameShard = [&](OsdId id) { return a.shardOf(id) == b.shardOf(id); };
@@ -130,7 +129,7 @@ std::vector<OsdId> pausedTarget(const ClusterMap& map, const Pool& pool,
     if (const OsdEntry* osd = map.osd(id)) domains.insert(domainOf(pool, *osd));
   };
   for (OsdId id : std::vector<OsdId>(members)) take(id);
-  for (OsdId id : away | std::views::reverse) {  // who left last lacks least
+  for (OsdId id : away | std::views::reverse) {  // the last to leave lacks the least
     const OsdEntry* osd = map.osd(id);
     const bool comesBack = osd != nullptr && osd->in && !contains(members, id);
     const bool needed =
@@ -192,7 +191,7 @@ void settle(ClusterState& cluster, const Pool& pool, PgIndex index, PlacementGro
 
 namespace {
 
-// By group, who has on its disk what the group stores, or nearly.
+// Per group, the OSDs that have all or most of its data.
 Members holders(const ClusterState& cluster, const Pool& pool) {
   Members out;
   out.reserve(pool.pgs.size());
@@ -220,7 +219,7 @@ void newEpoch(ClusterState& cluster, const Counters& counters) {
       PlacementGroup& group = pool.pgs[i];
       const std::vector<OsdId>& target = targets[i];
       PlacementGroup next = group;
-      // One that lost its data goes on like its pool does, with fewer where there are no more.
+      // A group that lost its data may restart below full width, like the rest of its pool.
       const bool begins = group.osds.empty() && group.emptied &&
                           target.size() >= std::max<size_t>(pool.minSize, pool.needed());
       if (begins || (target.size() == pool.width() && (group.osds.empty() || nothingStored))) {

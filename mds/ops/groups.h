@@ -1,54 +1,51 @@
-// Placement groups of the map that an operation changes: who is in sync, who joins, and who holds
-// which shard.
+// Maintains the membership of placement groups: in-sync members, joining members and their shards.
 //
-// The rule, for a group that has a list:
-//   1. Who is down leaves `osds`. If nobody of it is up, it stays as it is: nobody else may hold
-//      every acknowledged write. The exception is `complete`, below.
-//   2. When a target of full width is in `osds` altogether, `osds` becomes the target, in its
-//      order: surplus members leave, and the target's first is the primary again. With fewer
-//      failure domains than copies, nobody who is in sync leaves.
-//   3. Whoever of the target is up and not in `osds` is `joining`.
-// Every change of either list, or of the shard of a member, gives the group the map's epoch.
-// Nothing else moves.
+// The rule, for a group that has a member list:
+//   1. An OSD that is down leaves `osds`. If all are down the list stays, because other OSDs may
+//      lack acknowledged writes. The exception is `complete`, below.
+//   2. Once a full-width target is entirely in `osds`, `osds` becomes the target, in its order:
+//      surplus members leave, and the target's first OSD is the primary again. With fewer failure
+//      domains than copies, no in-sync member leaves.
+//   3. Each target OSD that is up and not in `osds` is `joining`.
+// Any change of either list, or of a member's shard, sets the group's epoch to the map's. Nothing
+// else moves.
 //
-// A pause of rebalancing: the target of a group is then whom it has in sync (pausedTarget). Where
-// that is fewer than it should be, those who left meanwhile come back to it, unless they are out;
-// what nobody brings back goes to OSDs of the usual target, in failure domains that have nobody
-// else. So a group that is whole stays as it is, and a short absence moves nothing. Whoever was
-// joining only to take over what others have is no member any more, and what it has got is removed
-// there: a member that is kept and given no data would have to be sent every write all the same, or
-// be looked at all over in the end. So a move that is interrupted begins anew.
+// While rebalancing is paused, a group's target is its in-sync members (pausedTarget). If these are
+// too few, OSDs that left meanwhile are added unless they are out. Remaining places go to OSDs of
+// the usual target, in unused failure domains. So a full group stays in place, and a short absence
+// moves no data. An OSD that was joining only to rebalance leaves the group and deletes the data
+// that it received, so an interrupted move restarts. Keeping it as a member would mean sending it
+// every write anyway, or comparing all its data at the end.
 //
-// Who comes into `osds`: the first list, and members that the primary reports as equal
+// An OSD enters `osds` with the first list, or when the primary reports it as synced
 // (group_report.cc). So every member holds every acknowledged write, or its shard of it.
 //
-// `complete`. Three OSDs of a group lose power together, and are called down one after another:
-// the one heard last is then the only one in sync, and if it alone never returns, two whole copies
-// would be worth nothing. But since the group has had fewer in sync than minSize, it has
-// acknowledged no mutation (PoolInfo.minSize), so whoever left in that time by being down still
-// holds all of them. These are remembered, and return as soon as they are up when those in sync who
-// are up are fewer than Pool::needed(): no copy, or too few shards to read anything. Nobody serves
-// the group then, so nothing changes in it. A member that left by report lacks a mutation, and is
-// never among them.
-// Copies that return replace those that are gone. Shards that return join those that are left, and
-// may lack a mutation that was begun and not acknowledged. So the primary of an erasure-coded group
-// that finds such a one has them forgotten first, by report, before it makes it.
+// `complete`. Suppose three OSDs of a group lose power together and are marked down one by one.
+// Only the last stays in sync; if it never returns, two full copies would be useless. But a group
+// with fewer than minSize in sync acknowledges no mutation (PoolInfo.minSize), so an OSD that went
+// down during that time still holds all acknowledged ones. `complete` lists these OSDs.
+//   - They return to `osds` once they are up, if fewer than Pool::needed() in-sync members are up
+//     (no copy, or too few shards to read). The group is not served then, so it cannot change.
+//   - A member removed by a report lacks a mutation and is never `complete`.
+//   - Returning copies replace the missing ones. Returning shards join the remaining ones, and may
+//     lack a mutation that was started but not acknowledged. So before the primary of an
+//     erasure-coded group finishes such a mutation, it removes them from `complete` by a report.
 //
-// Shards, of an erasure-coded pool. What counts as in sync is different shards
-// (PlacementGroup::inSync), and members are not like each other:
-//   - The first of the first list holds shard 0, and so on. After that, whoever has a shard keeps
-//     it, down or up, as long as it is in one of the lists or in the target, or is `away`: it only
-//     has to catch up when it is back. The primary may hold any shard.
-//   - Who comes into the target gets a shard that nobody else in the target holds. A surplus member
-//     may hold it: the shard moves from it to the newcomer, and both are members until that is in
-//     sync and rule 2 holds.
-//   - Members of the target hold different shards, or the target could be wholly in sync with
-//     a shard missing. Where changes of the target bring two holders of one shard together, the
-//     one in sync keeps it, or else the one that was, and the other begins anew with another.
+// Shards. In an erasure-coded pool members are not interchangeable, and only distinct shards count
+// as in sync (PlacementGroup::inSync).
+//   - In the first list, member i holds shard i. An OSD then keeps its shard, up or down, while it
+//     is in one of the lists, in the target, or `away`, so it only has to catch up when it returns.
+//     The primary may hold any shard.
+//   - An OSD that enters the target gets a shard that no other target OSD holds. If a surplus
+//     member holds that shard, the shard moves to the new OSD. Both are members until the new one
+//     is in sync and rule 2 applies.
+//   - Target OSDs hold distinct shards; otherwise the whole target could be in sync with a shard
+//     missing. If a target change brings two holders of one shard together, the one that is in sync
+//     keeps it, or else the one that was. The other starts over with a different shard.
 //
-// Away (ClusterState.away): who left `osds` and was not equal since. What it held is on its disk
-// still, so that it only has to catch up when it is back; in a group that has replaced it, too.
-// Who is up and no member any more has removed what it held, and is forgotten.
+// Away (ClusterState.away): OSDs that left `osds` and have not been in sync since. They keep their
+// data, so they only have to catch up when they return, even if the group has replaced them. An OSD
+// that is up and not a member has deleted the data, and is dropped from the list.
 #pragma once
 
 #include "mds/cluster/placement.h"
@@ -56,28 +53,28 @@
 
 namespace cairn::mds::ops {
 
-// Makes the next epoch of `cluster`: corrects where groups belong (mds/cluster/targets.h) and
-// applies the rule to all of them. Groups without a list get their target, once it has full width:
-// nobody may write to half a group (but to one that was given up for lost, with as many as writes
-// need). While no chunk was ever made that is done to all groups, so
-// that every OSD that comes gets its share at once.
+// Starts the next epoch of `cluster`: corrects the targets (mds/cluster/targets.h) and applies the
+// rule to all groups. A group without a list gets its target once that has full width, so that
+// clients cannot write to a partial group. A group that was given up as lost needs only enough
+// members for writes. Until the first chunk is allocated, all groups are reset to their targets, so
+// every new OSD gets its share at once.
 void newEpoch(ClusterState& cluster, const Counters& counters);
 
-// The rule, to one group that has a list; the epochs are the caller's. `placed` is where it
-// belongs, `away` its list of ClusterState.
+// Applies the rule to one group that has a list; the caller updates the epochs. `placed` is the
+// group's target, and `away` its entry in ClusterState.
 void settle(const ClusterMap& map, const Pool& pool, const std::vector<OsdId>& placed,
             PlacementGroup& group, std::vector<OsdId>& away);
 
-// The same to a group of the cluster, that is to become `next`: who is not in its `osds` any more
-// has failed.
+// The same for `next`, the new state of a group in the cluster. Members missing from its `osds`
+// have failed.
 void settle(ClusterState& cluster, const Pool& pool, PgIndex index, PlacementGroup& next);
 
-// Who the members of a group are to be while rebalancing is paused.
+// The target of a group while rebalancing is paused.
 std::vector<OsdId> pausedTarget(const ClusterMap& map, const Pool& pool,
                                 const std::vector<OsdId>& placed, const PlacementGroup& group,
                                 const std::vector<OsdId>& away);
 
-// An OSD serves (again): in, too, if it is out only because it was away for long.
+// Marks an OSD up. Also marks it in, if it was put out automatically after a long absence.
 inline void comeUp(OsdEntry& osd) {
   osd.up = true;
   osd.in = osd.in || osd.autoOut;

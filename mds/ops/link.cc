@@ -16,8 +16,8 @@ Result<void> link(OpContext& ctx, schema::Link::Reader args) {
   TRY(source);
   Inode& inode = **source;
   if (inode.isDirectory()) return fail(Errc::kPermission);
-  // An orphan stays one: purge must not meet an inode that has a name again. But what never had a
-  // name may get one while it is held.
+  // An unlinked inode cannot be relinked, because purge relies on it staying unlinked. An inode
+  // that never had a name may be linked while it is held.
   if (inode.nlink == 0 && !inode.linkable) return fail(Errc::kNotFound);
   auto taken = ctx.hasEntry(**parent, name);
   TRY(taken);

@@ -33,7 +33,7 @@ Result<void> checkType(uint32_t mode, schema::Make::Reader args) {
     default:
       return fail(Errc::kInvalid);
   }
-  // Only regular files are opened here: the others need no chunk, so it saves them nothing.
+  // Only regular files are opened here. Other types need no chunk, so they would gain nothing.
   if (args.getOpen()) return fail(Errc::kInvalid);
   return {};
 }
@@ -52,7 +52,7 @@ Result<void> make(OpContext& ctx, schema::Make::Reader args) {
   const auto name = nameOf(args.getName());
   const bool named = !args.getUnnamed();
   if (named) TRY(checkName(name));
-  if (!named && !args.getOpen()) return fail(Errc::kInvalid);  // nobody would hold it
+  if (!named && !args.getOpen()) return fail(Errc::kInvalid);  // it would have no holder
   uint32_t mode = args.getMode() & (S_IFMT | kPermissionBits);
   if ((mode & S_IFMT) == 0) mode |= S_IFREG;  // mknod(2)
   if (S_ISLNK(mode)) mode = S_IFLNK | 0777;
@@ -85,7 +85,7 @@ Result<void> make(OpContext& ctx, schema::Make::Reader args) {
   }
 
   std::vector<Chunk> chunks;
-  // Whoever creates a file writes to it next: its first chunk comes with the same round trip.
+  // A write follows the create, so return the first chunk in the same round trip.
   if (args.getOpen()) {
     chunks.push_back(allocate(ctx, made, 0));
     made.writer = ctx.session();

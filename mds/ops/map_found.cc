@@ -1,16 +1,16 @@
-// The newest cluster map that any OSD holds takes the place of the one that came with restored
-// metadata (mds/server/map_search.h).
+// Replaces the cluster map of restored metadata with the newest map that any OSD holds
+// (mds/server/map_search.h).
 //
-//   - OSDs, and the lists of placement groups, are those of the newer map.
-//   - Pools are those of both. One that was made since comes back, for its chunks are on the OSDs;
-//     one that was removed since stays, for restored files are in it: reading them fails.
+//   - OSDs and the member lists of groups come from the newer map.
+//   - Pools are the union of both maps. A pool created since is added, because its chunks are on
+//     the OSDs. A pool removed since stays, because restored files use it; reading them fails.
 //   - Sessions that this metadata does not know are fenced: their mounts may still write.
-//   - Where groups belong, and which OSDs are away from them, is worked out anew.
+//   - Targets and away lists are recomputed.
 //
-// mapLost begins the search where an OSD shows that this metadata is an old copy that was started
+// mapLost starts the search when an OSD reveals that this metadata is an old copy that was started
 // without a restore.
 //
-// Errors: kInvalid (nothing is searched for, or the map is another cluster's).
+// Errors: kInvalid (no search is running, or the map belongs to another cluster).
 #include <algorithm>
 
 #include "mds/ops/groups.h"
@@ -19,7 +19,7 @@
 namespace cairn::mds::ops {
 namespace {
 
-// Lists of a pool that is gone may name OSDs that are, too.
+// The lists of a removed pool may contain removed OSDs.
 void dropUnknown(const ClusterMap& map, Pool& pool) {
   const auto unknown = [&map](OsdId id) { return map.osd(id) == nullptr; };
   for (PlacementGroup& group : pool.pgs) {
@@ -35,7 +35,7 @@ void dropUnknown(const ClusterMap& map, Pool& pool) {
 }  // namespace
 
 Result<void> mapLost(OpContext& ctx) {
-  // Of files that were made under the newer metadata mounts may still hold the numbers.
+  // Mounts may still hold inode numbers that the newer metadata allocated.
   constexpr uint64_t kInodes = 1u << 20;
   ctx.counters().nextInode += kInodes;
   ctx.changeCluster().mapLost = true;
@@ -70,7 +70,7 @@ Result<void> mapFound(OpContext& ctx, schema::ClusterMap::Reader args) {
   for (const auto& [id, session] : ctx.state().sessions)
     map.fence.alive.insert(map.fence.alive.end(), id);
   cluster.fenceEpoch = map.epoch;
-  // Whatever OSDs and clients hold of a group is older than this.
+  // Supersede every group epoch that OSDs and clients hold.
   for (auto& [id, pool] : map.pools)
     for (PlacementGroup& group : pool.pgs) group.epoch = map.epoch;
   return {};

@@ -1,6 +1,6 @@
-// One function for each kind of mutation, each in the file of its name. An operation reads and
-// changes through its context; on failure it simply returns the error (context.h). What each means
-// is written at its definition; the messages are in common/schema/mds.capnp.
+// One function per kind of mutation, each defined and documented in the file of the same name. An
+// operation reads and writes through its context; on failure it simply returns the error
+// (context.h). The messages are in common/schema/mds.capnp.
 #pragma once
 
 #include "mds/ops/context.h"
@@ -47,9 +47,8 @@ Result<void> fillParents(OpContext& ctx, schema::FillParents::Reader args);
 Result<void> snapshotPurge(OpContext& ctx, schema::SnapshotPurge::Reader args);
 Result<void> bootstrap(OpContext& ctx, schema::Bootstrap::Reader args);
 
-// Picks the one that `ctx.command()` asks for. kUnavailable before the cluster was bootstrapped;
-// kNotSupported for a kind this program does not know. May throw kj::Exception on a malformed
-// message.
+// Runs the operation of `ctx.command()`. Errors: kUnavailable before the cluster is bootstrapped;
+// kNotSupported for an unknown kind. May throw kj::Exception on a malformed message.
 Result<void> dispatch(OpContext& ctx);
 
 }  // namespace cairn::mds::ops

@@ -1,5 +1,5 @@
-// An OSD says what it is and that it serves: a new store gets an id, a known one keeps its. The
-// answer is the id. A registration that changes nothing makes no epoch; bytesUsed does not count.
+// Registers an OSD, marks it up and replies with its id. A new store gets a new id; a known store
+// keeps its id. If nothing but bytesUsed changes, the epoch stays.
 //
 // Errors: kInvalid (no uuid, no address, texts of unreasonable length, unknown class).
 #include "mds/ops/groups.h"

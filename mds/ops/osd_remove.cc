@@ -1,10 +1,11 @@
-// An OSD that will not come back: the map forgets it, and its id is never used again. Its store, if
-// it ever registers, is refused its old id.
+// Removes an OSD from the map permanently. Its id is never reused, not even if its store registers
+// again.
 //
-// Errors: kNotFound, kBusy (it is up, or some group may need what it holds; `force` is for groups
-// whose other members hold every acknowledged write too: one copy, or enough different shards;
-// `loseData` for those that have lost theirs: they begin anew, empty, and clients get errors for
-// chunks that were written. It is also for groups of which blocks are damaged on all others).
+// Errors: kNotFound, kBusy (the OSD is up, or a group may need its data).
+// `force` overrides this for groups whose other members also hold every acknowledged write: one
+// copy, or enough distinct shards. `loseData` overrides it for groups that lose their data: they
+// restart empty, and clients get errors for written chunks. `loseData` is also required if a group
+// has blocks that are damaged on all other members.
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -19,7 +20,7 @@ bool drop(std::vector<OsdId>& list, OsdId id) {
   return std::erase(list, id) != 0;
 }
 
-// Whether the OSD has on its disk what the group stored while it was a member.
+// True if the OSD still has the group's data from its time as a member.
 bool holds(const ClusterState& cluster, const Pool& pool, PgIndex index, OsdId id) {
   const PlacementGroup& group = pool.pgs[index.value];
   const auto away = cluster.away.find({pool.id, index});
@@ -75,7 +76,7 @@ Result<void> osdRemove(OpContext& ctx, schema::OsdRemove::Reader args) {
         group.emptied = next;
         cluster.away.erase({poolId, PgIndex(static_cast<uint32_t>(&group - pool.pgs.data()))});
       }
-      // It was the last one heard of. A group without a list would be taken for a new one.
+      // It was the last in-sync member. A group with an empty list would look like a new one.
       if (group.osds.empty()) group.osds = std::exchange(group.complete, {});
       group.epoch = next;
     }

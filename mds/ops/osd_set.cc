@@ -1,6 +1,6 @@
-// What an administrator decides of an OSD: in or out, and its weight. Out: its groups move to
-// others, and it serves until they have. An OSD that an administrator put out stays so whatever it
-// does. One epoch if something changed.
+// An administrator sets an OSD in or out, or sets its weight. An OSD that is out keeps serving
+// until its groups have moved. It never comes back in automatically if an administrator put it out.
+// Starts one new epoch if anything changed.
 //
 // Errors: kNotFound (no such OSD).
 #include "mds/ops/groups.h"

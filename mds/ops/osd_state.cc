@@ -1,5 +1,5 @@
-// Up and down, as the leader heard or missed them: one epoch for all that changed, none if nothing
-// did. Who is up is so for its lease; the leader alone knows when that is over.
+// Marks OSDs up or down, according to the heartbeats that the leader received. Starts one new epoch
+// if anything changed. An OSD stays up for its lease; only the leader knows when that ends.
 //
 // Errors: kNotFound (no such OSD).
 #include "mds/ops/groups.h"

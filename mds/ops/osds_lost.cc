@@ -1,6 +1,6 @@
-// OSDs that have been down for too long: out, so that others get what they held. They come in again
-// by themselves when they are up (comeUp). One that is up by now, was put out by an administrator,
-// or is gone, is left as it is.
+// Puts out OSDs that have been down for too long, so that others take over their groups. They come
+// back in automatically once they are up (comeUp). Skips an OSD that is up again, was put out by an
+// administrator, or was removed.
 //
 // Errors: none.
 #include "mds/ops/groups.h"

@@ -1,4 +1,4 @@
-// A new pool; the answer is its id.
+// Creates a pool and replies with its id.
 //
 // Errors: kExists, kInvalid (name, redundancy, stripe unit, groups), kNoSpace (too many pools).
 #include <algorithm>
@@ -36,7 +36,7 @@ Result<void> checkRedundancy(const Pool& pool) {
   return {};
 }
 
-// 0: what is usual.
+// 0 selects the default.
 Result<void> setStripeUnit(Pool& pool, uint32_t bytes) {
   if (!pool.erasureCoded()) {
     if (bytes != 0) return fail(Errc::kInvalid, "a pool of whole copies has no stripe unit");

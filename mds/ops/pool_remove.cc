@@ -1,4 +1,4 @@
-// A pool that nothing uses any more goes; its id is never used again.
+// Removes an unused pool; its id is never reused.
 //
 // Errors: kNotFound, kBusy (files or directories use it, or deleted chunks in it are still to be
 // freed).

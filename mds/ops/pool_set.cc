@@ -1,8 +1,8 @@
-// Another number of copies, smallest size or class for a pool in use. Data follows: members join
-// where there are to be more or others, and leave when nobody who belongs there is missing. One
-// epoch if something changed.
+// Changes the number of copies, minSize or class of a pool in use. The data follows: new members
+// join, and surplus members leave once the whole target is in sync. Starts one new epoch if
+// anything changed.
 //
-// Errors: kNotFound, kInvalid (not for this pool; or groups that take writes would stop to),
+// Errors: kNotFound, kInvalid (invalid for this pool, or groups would stop accepting writes),
 // kNoSpace (not enough failure domains).
 #include <algorithm>
 #include <string>

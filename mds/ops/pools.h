@@ -6,7 +6,7 @@
 
 namespace cairn::mds::ops {
 
-// 0: what is usual. kInvalid: no number of members that could acknowledge a write.
+// 0 selects the default. Errors: kInvalid outside [pool.needed(), pool.width()].
 inline Result<void> setMinSize(Pool& pool, uint16_t minSize) {
   const size_t least = pool.needed();
   if (minSize != 0 && (minSize < least || minSize > pool.width()))

@@ -1,4 +1,4 @@
-// One step of freeing: of an unlinked inode that nobody holds, or of what large truncations left.
+// One step of freeing an unlinked inode without holders, or the chunks left by large truncations.
 // The leader repeats it while orphans() lists the inode without holders, or with condemned chunks.
 //
 // Errors: kNotFound (nothing left to do there), kBusy (held by a session, with nothing condemned),

@@ -1,5 +1,4 @@
-// Data stops moving for the sake of balance alone, or goes on (groups.h). One epoch if that changes
-// something.
+// Pauses or resumes rebalancing (groups.h). Starts one new epoch if the setting changes.
 //
 // Errors: none.
 #include "mds/ops/groups.h"

@@ -1,5 +1,5 @@
-// A session closed an unlinked inode. With the last holder, it is freed at once if that is little
-// work, otherwise by purge. Releasing what is not held succeeds: a repeated close does no harm.
+// A session closed an unlinked inode. After the last holder, a small inode is freed at once and a
+// large one by purge. Releasing an inode that is not held succeeds, so a repeated close is safe.
 #include <algorithm>
 
 #include "mds/ops/ops.h"

@@ -1,5 +1,5 @@
-// removexattr(2). Errors: kStale, kNoAttribute (but of access control lists: that there is none is
-// what was asked for).
+// removexattr(2). Errors: kStale, kNoAttribute (but removing an absent access control list
+// succeeds).
 #include "mds/ops/ops.h"
 #include "mds/ops/xattrs.h"
 

@@ -1,8 +1,8 @@
 // renameat2(2) with all its flags.
 //
-// Errors: kNotFound, kExists (NOREPLACE), kIsDirectory / kNotDirectory / kNotEmpty (what it would
-// replace), kLoop (a directory below itself), kTooManyLinks (also: a directory too deep), kInvalid
-// (flags), and those of a directory and a name (make.cc).
+// Errors: kNotFound, kExists (NOREPLACE), kIsDirectory / kNotDirectory / kNotEmpty (the inode to be
+// replaced), kLoop (a directory below itself), kTooManyLinks (also: a directory too deep), kInvalid
+// (flags), and the directory and name errors of make.cc.
 #include <sys/stat.h>
 
 #include "mds/ops/limits.h"
@@ -15,8 +15,8 @@ namespace {
 
 enum Flag : uint32_t { kNoReplace = 1, kExchange = 2, kWhiteout = 4, kAllFlags = 7 };
 
-// Whether `dir` is `ancestor` or lies below it. Directories have one parent, so this is a walk to
-// the root. Anybody can nest directories without end: what is too deep is refused.
+// True if `dir` is `ancestor` or lies below it. Directories have one parent, so this walks to the
+// root. Any user can nest directories without limit, so the walk fails at kMaxDepth.
 Result<bool> isBelow(OpContext& ctx, const Inode& dir, const Inode& ancestor) {
   const Inode* at = &dir;
   for (uint32_t depth = 0; depth < kMaxDepth; ++depth) {
@@ -92,7 +92,7 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
   ctx.attach(to, newName, *source);
   if (exchange) ctx.attach(from, name, *target);
   if ((flags & kWhiteout) != 0) {
-    // What overlay filesystems take for "deleted here": a character device 0:0.
+    // Overlay filesystems mark a deleted entry with a character device 0:0.
     const uint32_t gid = (from.mode & S_ISGID) != 0 ? from.gid : 0;
     Inode& whiteout = ctx.newInode(S_IFCHR, 0, gid, from.pool);
     TRY(inheritAcl(ctx, from, whiteout, 0));

@@ -1,6 +1,6 @@
-// A session is over, closed or expired: it holds no orphan any longer and its remembered answers
-// go. One that expired may still be at work somewhere, and is fenced: a new epoch of the map says
-// that OSDs refuse it. Ending one that is unknown (ended before) succeeds and does nothing.
+// Ends a closed or expired session: releases its orphans and deletes its stored replies. An expired
+// client may still be running, so it is fenced: a new map epoch tells OSDs to refuse it. Ending an
+// unknown (already ended) session succeeds and does nothing.
 #include <algorithm>
 
 #include "mds/ops/ops.h"
@@ -8,9 +8,8 @@
 namespace cairn::mds::ops {
 namespace {
 
-// The fence covers all sessions that ended below the last one that expired: those that ended by
-// themselves too, which have nothing left to ask of an OSD. So it grows with the sessions that
-// live, not with those that were.
+// The fence covers all ended sessions up to the highest expired id. That includes closed sessions,
+// which send no more OSD requests. So its size depends only on the number of live sessions.
 void fenceOff(OpContext& ctx, SessionId expired) {
   ClusterState& cluster = ctx.changeCluster();
   Fence& fence = cluster.map.fence;
@@ -28,7 +27,7 @@ Result<void> sessionEnd(OpContext& ctx, schema::SessionEnd::Reader args) {
   const SessionId session(args.getSession());
   const State& state = ctx.state();
   if (!state.sessions.contains(session)) return {};
-  // Those that nobody holds now are left to purge: their number has no bound.
+  // Leave orphans without holders to purge, because their number is unbounded.
   for (const auto& [ino, heldBy] : state.orphans) {
     auto holders = heldBy;
     if (std::erase(holders, session) != 0) ctx.setOrphan(ino, std::move(holders));

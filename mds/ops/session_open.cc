@@ -1,4 +1,4 @@
-// A mount says hello and gets its number. Errors: kInvalid (texts of unreasonable length).
+// Opens a session for a mount and replies with its id. Errors: kInvalid (texts too long).
 #include "mds/ops/limits.h"
 #include "mds/ops/ops.h"
 

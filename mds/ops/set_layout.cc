@@ -1,6 +1,7 @@
-// The pool that new files below a directory use, or that an empty file's chunks go to.
+// Sets the pool for new files below a directory, or for the chunks of an empty file.
 //
-// Errors: kStale, kNotFound (no such pool), kInvalid (a file with chunks, or neither).
+// Errors: kStale, kNotFound (no such pool), kInvalid (a file with chunks, or an inode that is
+// neither file nor directory).
 #include "mds/ops/ops.h"
 
 namespace cairn::mds::ops {

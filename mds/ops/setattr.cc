@@ -16,12 +16,12 @@ namespace {
 
 Result<void> resize(OpContext& ctx, Inode& file, uint64_t size) {
   if (size > kMaxFileSize) return fail(Errc::kTooBig);
-  // A shorter file has nothing behind its new end but what tailUnclean says.
+  // After a shrink, tailUnclean alone tracks stale data past the new end.
   noteWriter(file, ctx.session(), size != file.size);
   if (size < file.size) {
     TRY(discardFrom(ctx, file, static_cast<uint32_t>(roundUp(size, kChunkSize) / kChunkSize)));
-    // What the chunk with the new end holds beyond it must never be seen again: whoever extends
-    // the file zeroes it first.
+    // Data past the new end in the last chunk must never reappear. A client zeroes it before it
+    // extends the file.
     file.tailUnclean = false;
     if (size % kChunkSize != 0) {
       const auto index = static_cast<uint32_t>(size / kChunkSize);
@@ -55,7 +55,7 @@ Result<void> setattr(OpContext& ctx, schema::Setattr::Reader args) {
   const bool any = args.getSetSize() || args.getClearSuid() || args.getSetMode() ||
                    args.getSetUid() || args.getSetGid() || args.getSetAtime() || args.getSetMtime();
   if (args.getHeldNs() != 0) {
-    // The holder has shown this ctime, so it is stored, unless it is ahead of this clock.
+    // The lease holder has already exposed this ctime, so store it unless it is ahead of our clock.
     ctx.touch(inode);
     inode.ctimeNs =
         std::clamp(args.getHeldNs(), inode.ctimeNs, std::max(inode.ctimeNs + 1, ctx.timeNs()));

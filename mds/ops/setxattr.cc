@@ -2,9 +2,9 @@
 //
 // Errors: kStale, kNoBuffer (name empty or above 255 bytes), kInvalid (NUL in the name, flags, a
 // damaged access control list), kTooBig (value above 64 KiB), kExists (CREATE), kNoAttribute
-// (REPLACE), kNoSpace (all names together above what listxattr(2) can show), kNotSupported (what
-// the system keeps in "system." and we do not, access control lists of symlinks), kAccess (a
-// default access control list of what is no directory).
+// (REPLACE), kNoSpace (the names would exceed the limit of listxattr(2)), kNotSupported (an
+// unsupported "system." attribute, an access control list on a symlink), kAccess (a default access
+// control list on a non-directory).
 #include <sys/stat.h>
 
 #include "mds/ops/limits.h"

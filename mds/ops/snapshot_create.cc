@@ -1,5 +1,5 @@
-// A snapshot of a directory and all below it, or of one file, as it is at this command: one record.
-// The server has made sure that all writes of clients are known here (mds/server/snapshots.cc).
+// Takes a snapshot of a directory tree or of one file as of this command, by writing one record.
+// The server has ensured that clients committed all their writes (mds/server/snapshots.cc).
 //
 // Errors: kStale, kNotDirectory, kNotFound (the directory was removed; a scheduled one has no
 // schedule; the name does not lead to the file), kExists, kNoSpace (too many snapshots), and those
@@ -53,7 +53,7 @@ Result<void> snapshotCreate(OpContext& ctx, schema::SnapshotCreate::Reader args)
     made.fileDir = dir;
     made.file = file;
   }
-  // The view that was free for the longest time: clients may still know the inodes of an older one.
+  // Use the view that has been free longest: clients may still cache inodes of a removed snapshot.
   made.view = static_cast<uint32_t>((made.number - 1) % (kListView - 1)) + 1;
   while (views.contains(made.view)) made.view = made.view % (kListView - 1) + 1;
   if (made.scheduled) {

@@ -1,4 +1,4 @@
-// The check of a new snapshot's name. The server makes it too, before it holds up writers.
+// Checks a new snapshot's name. The server also runs this check before it blocks writers.
 #pragma once
 
 #include "mds/state/state_machine.h"

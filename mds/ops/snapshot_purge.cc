@@ -1,6 +1,6 @@
-// One step of freeing what a removed snapshot keeps. A version that an older snapshot sees too goes
-// to that one; a chunk that none sees goes to the garbage queue. The leader repeats it until the
-// snapshot is gone.
+// One step of freeing a removed snapshot's versions. A version that an older snapshot also sees
+// passes to that snapshot; a chunk that none sees goes to the garbage queue. The leader repeats the
+// step until the snapshot is gone.
 //
 // Errors: kNotFound (no such snapshot), kBusy (it is not removed), kInvalid (limit 0).
 #include <algorithm>

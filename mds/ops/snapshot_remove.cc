@@ -1,6 +1,5 @@
-// A snapshot's name goes, and nothing of it is shown any more. What only it kept is freed by
-// snapshotPurge, in steps. Without `file` all of DIR/.snap/NAME goes, also snapshots of single
-// files.
+// Marks a snapshot as removed, which hides it. snapshotPurge then frees the data that only it
+// holds, in steps. Without `file`, removes all of DIR/.snap/NAME, including single-file snapshots.
 //
 // Errors: kNotFound.
 #include "mds/ops/ops.h"

@@ -1,13 +1,12 @@
-// An MDS begins to serve: the first command of each start. Ids of chunks, ids of sessions and the
-// epoch of the map jump to numbers that the clock gives.
+// The first command after each MDS start. Advances chunk ids, session ids and the map epoch to
+// values derived from the clock.
 //
-// Reason: the database may be an old copy. Later ids are then in use already: OSDs store chunks and
-// hold maps, mounts hold sessions, that this database has never heard of. No id is given out twice
-// as long as a cluster uses fewer than 2^20 chunks, 2^16 sessions and one epoch a second on
-// average.
+// Reason: the database may be an old copy. OSDs then have chunks and maps, and mounts have
+// sessions, with later ids that this database does not know. No id is allocated twice as long as a
+// cluster uses fewer than 2^20 chunks, 2^16 sessions and one epoch per second on average.
 //
-// Chunk ids that are jumped over are remembered (State::foreignChunks): a chunk with such an id
-// belongs to what was stored after the copy was made, and is never taken for a leaked one.
+// Skipped chunk ids are recorded (State::foreignChunks). A chunk with such an id was stored after
+// the copy was made, and is never treated as leaked.
 //
 // Errors: none.
 #include <algorithm>
@@ -29,7 +28,7 @@ Result<void> skipChunks(OpContext& ctx, uint64_t to) {
   uint64_t from = next;
   auto foreign = ctx.state().foreignChunks();
   TRY(foreign);
-  // Where none was given out since the last jump the two are one.
+  // Merge with the previous range if no id was allocated since.
   if (!foreign->empty() && std::prev(foreign->intervals().end())->second == next)
     from = std::prev(foreign->intervals().end())->first;
   ctx.state().putForeignChunks(from, to);

@@ -1,7 +1,7 @@
-// A client has made zeros of all that lay behind the end of the file in its last chunk. Chunks
-// behind that one, which another writer may have filled before it was expired, are given up here:
-// the client holds the write lease, so nobody knows them. It counts only if the file still ends
-// there: another truncation would have left another tail.
+// A client has zeroed the file's last chunk past the end of the file. This discards later chunks,
+// which another writer may have filled before it expired. The client holds the write lease, so no
+// other client caches them. Applies only if the size is unchanged, because another truncation would
+// leave a different tail.
 //
 // Errors: kStale, kIsDirectory, kInvalid (not a file).
 #include "mds/ops/attributes.h"
@@ -21,7 +21,7 @@ Result<void> tailCleaned(OpContext& ctx, schema::TailCleaned::Reader args) {
     file.tailUnclean = false;
     uncount(file);
     noteWriter(file, ctx.session(), true);
-    ctx.touch(file);  // no data that anybody may read has changed: times stay
+    ctx.touch(file);  // no readable data changed, so times stay
   }
   ctx.replyAttr(file);
   return {};

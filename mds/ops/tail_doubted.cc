@@ -1,7 +1,7 @@
-// Something is stored behind the end of a file that nobody is writing, and its last writer does not
-// know: it would come to be seen when that one makes the file longer. From now on nobody vouches
-// for the tail, so whoever makes the file longer zeroes it first (Inode::tailUncleanFor). It counts
-// only if the file still ends there.
+// Marks the tail as untrusted. Used when a file that is not being written has data past its end,
+// and its last writer does not know: that writer would expose the data by extending the file.
+// Afterwards every session zeroes the tail before extending (Inode::tailUncleanFor). Applies only
+// if the size is unchanged.
 //
 // Errors: kStale, kIsDirectory, kInvalid (not a file).
 #include "mds/ops/attributes.h"
@@ -15,7 +15,7 @@ Result<void> tailDoubted(OpContext& ctx, schema::TailCleaned::Reader args) {
   Inode& file = **found;
   if (file.size == args.getSize()) {
     file.writer = {};
-    ctx.touch(file);  // no data that anybody may read has changed: times stay
+    ctx.touch(file);  // no readable data changed, so times stay
   }
   ctx.replyAttr(file);
   return {};

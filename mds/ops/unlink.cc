@@ -10,7 +10,7 @@
 namespace cairn::mds::ops {
 namespace {
 
-// The leader named them before the command was ordered: a session may have ended since.
+// The leader listed the holders before the command was ordered: a session may have ended since.
 std::vector<SessionId> holders(OpContext& ctx, bool alsoOwn) {
   std::vector<SessionId> out;
   if (alsoOwn) out.push_back(ctx.session());
@@ -55,7 +55,7 @@ Result<void> release(OpContext& ctx, Inode& inode) {
   if (inode.chunkCount <= kMaxFreedAtOnce && inode.xattrCount <= kMaxFreedAtOnce) {
     size_t budget = 2 * kMaxFreedAtOnce;
     if (inode.chunkCount == 1) {
-      // Small files are most files: one get instead of an iterator.
+      // Most files are small: use one get instead of an iterator.
       auto only = ctx.state().chunk(inode.ino, 0);
       TRY(only);
       if (*only)
@@ -77,7 +77,7 @@ Result<void> release(OpContext& ctx, Inode& inode) {
 
 Result<void> freeContents(OpContext& ctx, Inode& inode, size_t& budget) {
   if (inode.chunkCount != 0) {
-    // All of them are condemned; the first step's `from` remembers how far earlier calls came.
+    // Condemn all chunks. The first step's `from` records the progress of earlier calls.
     constexpr uint64_t kAll = std::numeric_limits<uint64_t>::max();
     if (inode.condemned.size() != 1 || inode.condemned[0].below != kAll)
       inode.condemned = {{0, kAll}};

@@ -1,20 +1,18 @@
-// The end of an inode: its last name goes, its last holder goes, its contents are freed. Used by
-// the operations.
+// Helpers that delete an inode: drop its last name, release its last holder, free its contents.
 #pragma once
 
 #include "mds/ops/context.h"
 
 namespace cairn::mds::ops {
 
-// One name less (a directory has only one). An inode without a name becomes an orphan while
-// sessions of the command's openBy hold it, or its own if it is to `keep` it (Remove.keep in
-// mds.capnp), and is freed otherwise. `victim` may be gone afterwards.
+// Drops one link (a directory has only one). After the last link, the inode becomes an orphan held
+// by the sessions in the command's openBy and, with `keep`, by the command's own session
+// (Remove.keep in mds.capnp). Without holders it is freed, so `victim` may be gone afterwards.
 Result<void> dropName(OpContext& ctx, Inode& victim, bool keep);
-// Frees an unlinked inode that nobody holds: at once if that is little work, otherwise in steps by
-// purge.
+// Frees an unlinked inode without holders: at once if it is small, otherwise in steps by purge.
 Result<void> release(OpContext& ctx, Inode& inode);
-// Frees up to `budget` chunks and xattrs of an unlinked inode that nobody holds, and the inode with
-// the last; what was done is taken off `budget`.
+// Frees up to `budget` chunks and xattrs of an unlinked inode without holders, and the inode itself
+// once none is left. Subtracts the work from `budget`.
 Result<void> freeContents(OpContext& ctx, Inode& inode, size_t& budget);
 
 }  // namespace cairn::mds::ops

@@ -1,5 +1,5 @@
-// Extended attributes of one inode: the records, and the inode's count of them. Times and answers
-// are the caller's.
+// Maintains an inode's extended attributes and its count of them. The caller updates times and
+// builds the reply.
 #pragma once
 
 #include <optional>
@@ -11,29 +11,28 @@
 
 namespace cairn::mds::ops {
 
-// A directory with this attribute is a view of the client's: its inode says so (Attr.view).
+// Marks a directory as a client-side view. The inode mirrors this in Attr.view.
 inline constexpr std::string_view kViewMark = "user.cairn.kind";
 
 Result<bool> hasXattr(OpContext& ctx, const Inode& inode, std::string_view name);
-// kNoSpace: all names together above what listxattr(2) can show.
+// Errors: kNoSpace if the names would exceed the limit of listxattr(2).
 Result<void> putXattr(OpContext& ctx, Inode& inode, std::string_view name, std::string_view value);
-// Before the record of one is changed or deleted, if there is one: a snapshot may see it.
+// Keeps the xattr, if it exists, for snapshots that see it. Call before changing or deleting it.
 Result<void> preserveXattr(OpContext& ctx, const Inode& inode, std::string_view name);
 // False if there was none.
 Result<bool> dropXattr(OpContext& ctx, Inode& inode, std::string_view name);
 
-// Data or owner of a file changed hands: it loses security.capability (capabilities(7)),
-// whichever user changed it.
+// Removes security.capability (capabilities(7)) when any user changes a file's data or owner.
 Result<void> dropCapability(OpContext& ctx, Inode& inode);
 
-// The list that is kept under one of the two names; nullopt: none.
+// The list stored under kAccessAcl or kDefaultAcl; nullopt: none.
 Result<std::optional<Acl>> aclOf(OpContext& ctx, const Inode& inode, std::string_view name);
-// Keeps the list, and the mode in step with an access list.
+// Stores the access list and updates the mode to match.
 Result<void> setAccessAcl(OpContext& ctx, Inode& inode, const Acl& acl);
-// chmod(2): the mode's permission bits, and the access list in step with them.
+// chmod(2): sets the permission bits and updates the access list to match.
 Result<void> setMode(OpContext& ctx, Inode& inode, uint32_t mode);
-// For something new in `dir`: the mode that it gets, and its lists, if it inherits any. `umask`
-// counts only where none are inherited.
+// Sets the mode and inherited lists of a new inode in `dir`. `umask` applies only if no list is
+// inherited.
 Result<void> inheritAcl(OpContext& ctx, const Inode& dir, Inode& made, uint32_t umask);
 
 }  // namespace cairn::mds::ops
