@@ -1,4 +1,4 @@
-// Times of last access: what becomes a command, and who is told (common/schema/LEASES.md).
+// Turns reported reads into atime commands and notifies lease holders (common/schema/LEASES.md).
 #include <algorithm>
 #include <map>
 
@@ -8,8 +8,8 @@
 
 namespace cairn::mds {
 
-// Nobody's lease is in the way, and nothing is recalled: a file that many read at once after a
-// change costs one command, and those who hold leases on it one message.
+// An atime update conflicts with no lease and recalls none. If many clients read a file after a
+// change, that costs one command, and one message per lease holder.
 Task<Result<OutMessage>> Server::accessed(schema::MdsRequest::Reader request) {
   const SessionId session{request.getSession()};
   auto asked = request.getMutate().getAccessed();
@@ -58,7 +58,7 @@ Task<Result<OutMessage>> Server::accessed(schema::MdsRequest::Reader request) {
   co_return out;
 }
 
-// A session that is not connected doubts what it knows when it is again.
+// A disconnected session needs no push: it distrusts its cached times when it reconnects.
 void Server::pushAccessed(SessionId session, const std::vector<InodeId>& inodes) {
   auto to = peerOf_.find(session);
   if (to == peerOf_.end()) return;
@@ -68,7 +68,7 @@ void Server::pushAccessed(SessionId session, const std::vector<InodeId>& inodes)
   to->second->push(std::move(push));
 }
 
-// Whoever reads a file knows its attributes; of what else is read they come with the answer.
+// A client that reads a file already has its attributes. Other reads get the times in the reply.
 void Server::addTimes(Result<OutMessage>& answer, InodeId ino) {
   if (!answer) return;
   auto inode = state_.inode(ino);

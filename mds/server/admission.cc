@@ -122,7 +122,7 @@ Result<void> checkWriters(capnp::List<schema::Caller>::Reader writers) {
   return {};
 }
 
-// Every pointer of the mutation is followed here: a text or list that is none throws now, not while
+// Follows every pointer of the mutation, so that a malformed text or list throws here and not while
 // the command is applied.
 Result<void> admitMutation(MdsRequest::Reader request, Role role) {
   auto m = request.getMutate();

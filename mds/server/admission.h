@@ -1,6 +1,5 @@
-// What a peer may ask, and whether what it sent is readable to its last field: everything is
-// checked before it becomes a command, because a command in the log must be applied. Pure; any
-// thread.
+// Checks that a peer may send a request and that every field is readable. This happens before the
+// request becomes a command, because a logged command must be applied. Pure; any thread.
 #pragma once
 
 #include <string_view>
@@ -15,7 +14,7 @@
 namespace cairn::mds {
 
 inline constexpr size_t kMaxReaddirEntries = 4096;
-inline constexpr size_t kMaxReplyBytes = 512u << 10;  // of a readdir, about
+inline constexpr size_t kMaxReplyBytes = 512u << 10;  // of a readdir, roughly
 inline constexpr size_t kMaxPathBytes = 4096;
 inline constexpr uint32_t kMaxChunksAsked = 1024;
 inline constexpr size_t kChunksListed = 4096;   // in an answer to chunkList
@@ -26,11 +25,11 @@ inline constexpr uint32_t kMaxGroupChanges = 16384;
 inline constexpr size_t kMaxCommandBytes = 1u << 20;
 inline constexpr size_t kMaxLabelBytes = 1024;  // addresses, host names, mount points
 inline constexpr size_t kMaxPoolNameBytes = 64;
-// Of leases; they begin as nanoseconds since 1970.
+// Upper bound of lease serials, which start at nanoseconds since 1970.
 inline constexpr uint64_t kSerialsEnd = uint64_t{1} << 62;
 
-// kPermission: only the leader makes such commands, or the peer's role may not. kInvalid,
-// kNameTooLong, kTooBig: a limit. Throws kj::Exception where the message is damaged.
+// Errors: kPermission (only the leader issues such commands, or the peer's role forbids it);
+// kInvalid, kNameTooLong, kTooBig (a limit). Throws kj::Exception if the message is damaged.
 Result<void> admit(schema::MdsRequest::Reader request, schema::Hello::Role role);
 
 // "lookup", "make", …: for metrics and logs.

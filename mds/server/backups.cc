@@ -112,7 +112,7 @@ void Backups::note(const Result<Backup>& made) {
 Task<Result<Backup>> Backups::makeAlone() {
   if (stop_) co_return fail(Errc::kCanceled);
   leveldb::Env& files = env_.kv.files();
-  static_cast<void>(files.CreateDir(options_.directory));  // the dump says what is wrong with it
+  static_cast<void>(files.CreateDir(options_.directory));  // the dump reports any failure
   auto free = co_await env_.disk.freeBytes(options_.directory);
   CO_TRY(free);
   const uint64_t room = *free - std::min(*free, options_.reserve);
@@ -138,7 +138,7 @@ Task<Result<std::vector<Backup>>> Backups::list() {
   std::vector<Backup> all;
   co_await offloaded(env_.reactor, [&] {
     std::vector<std::string> names;
-    static_cast<void>(files.GetChildren(options_.directory, &names));  // fails where there is none
+    static_cast<void>(files.GetChildren(options_.directory, &names));  // fails if it is missing
     for (std::string& name : names) {
       if (!isBackupName(name)) continue;
       uint64_t bytes = 0;

@@ -1,6 +1,6 @@
-// Keeps dumps of the database (mds/state/dump.h): one when an interval has passed since the newest,
-// made while the server works, and as many old ones as fit into a bound. Each dump reads every
-// record, so it also finds damage. One reactor thread; the dump itself is made on a pool thread.
+// Writes periodic dumps of the database (mds/state/dump.h) while the server runs, and keeps as many
+// old ones as fit a size limit. Each dump reads every record, so it also finds damage. One reactor
+// thread; the dump itself is written on a pool thread.
 #pragma once
 
 #include <atomic>
@@ -18,7 +18,7 @@ namespace cairn::mds {
 struct BackupOptions {
   std::string directory;       // empty: none are made
   Duration interval = 1h;      // 0: only when asked for
-  uint64_t bytes = 10 * kGiB;  // of all dumps together; the newest is kept all the same
+  uint64_t bytes = 10 * kGiB;  // total of all dumps; the newest is always kept
   uint64_t reserve = 0;        // stays free on the file system
 };
 
@@ -27,8 +27,8 @@ struct Backup {
   uint64_t bytes = 0;
 };
 
-// Those that are kept no longer, of `all`, ascending by name: beside the newest 24 one a day is
-// kept for 7 days, and of these the oldest go while all take more than `bytes`. The newest stays.
+// Returns the dumps to delete; `all` is sorted by name. Keeps the newest 24, plus one per day for 7
+// days. Of these, drops the oldest while the total exceeds `bytes`, but never the newest.
 std::vector<Backup> outdated(std::vector<Backup> all, uint64_t bytes);
 
 class Backups {
@@ -39,10 +39,10 @@ class Backups {
   // Until stop().
   Task<void> run();
   void stop();
-  // A new one, of a moment after this call; durable when it completes. kCorrupt: the metadata is
-  // damaged. kNoSpace, kNotSupported (there is no directory for them), kCanceled.
+  // Writes a dump of a moment after this call; durable when it completes. Errors: kCorrupt (the
+  // metadata is damaged), kNoSpace, kNotSupported (no dump directory), kCanceled.
   Task<Result<Backup>> make();
-  // Some of a dump; empty at its end. kNotFound.
+  // Reads part of a dump; empty at its end. Errors: kNotFound.
   Task<Result<std::string>> read(std::string name, uint64_t offset);
 
   // Sentences for `cairn status`: damage that the latest dump has found, and why there is no dump.

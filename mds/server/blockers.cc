@@ -1,4 +1,4 @@
-// Who keeps others waiting at an inode: for `cairn why`, which itself waits for nobody.
+// Lists the sessions that block others on an inode, for `cairn why`. Never waits itself.
 #include <algorithm>
 
 #include "mds/server/server.h"

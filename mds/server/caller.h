@@ -1,9 +1,9 @@
-// On whose behalf a request waits, and how that wait ends. One reactor thread.
+// Ties a waiting request to its connection, so that closing it ends the wait. One reactor thread.
 //
-// A request may wait for what other clients do: for a name, for a lease that they hold. When its
-// connection is gone, nobody gets its answer, and it must not wait any longer: the client's next
-// connection is welcomed only after the requests of this one have ended (common/wire/PROTOCOL.md),
-// and what others wait for may be what this very client gives back over its next connection.
+// A request may wait for a name or a lease that another client holds. Once its connection closes,
+// the reply cannot be delivered and the wait must end. The client's next connection is accepted
+// only after the old one's requests have ended (common/wire/PROTOCOL.md), and other requests may be
+// waiting for a lease that this client returns over that next connection.
 #pragma once
 
 #include <coroutine>
@@ -17,7 +17,7 @@ namespace cairn::mds {
 
 class Wait;
 
-// One connection. Outlives what waits on its behalf.
+// One connection. Outlives the waits of its requests.
 class Caller {
  public:
   Caller() = default;
@@ -25,14 +25,14 @@ class Caller {
   Caller(const Caller&) = delete;
   Caller& operator=(const Caller&) = delete;
 
-  // The connection is gone: whatever waits is woken, and nothing waits any more.
+  // Called when the connection closes. Wakes all waits and prevents new ones.
   void leave();
-  // kUnavailable: it is gone. kBusyTryLater: it waits for too much already.
+  // Errors: kUnavailable (the connection is closed), kBusyTryLater (it has too many waits).
   [[nodiscard]] Result<void> mayWait() const;
   [[nodiscard]] bool gone() const { return gone_; }
 
-  // Far fewer than a connection may have requests under way (RpcLimits::maxInFlight): there is
-  // always room for those that others wait for, and they wait for nobody.
+  // Far below RpcLimits::maxInFlight, so that a connection always has room for the requests that
+  // other clients wait for. Those requests never wait for another client.
   static constexpr size_t kMaxWaits = 1024;
 
  private:
@@ -41,8 +41,8 @@ class Caller {
   bool gone_ = false;
 };
 
-// `co_await wait` until wake() or until the caller is gone, whichever comes first. Wakes may be
-// spurious: whoever waits looks again. May be awaited again and again, by one coroutine.
+// `co_await wait` suspends until wake() or until the caller leaves. Wakeups may be spurious, so
+// recheck the condition. One coroutine may await it repeatedly.
 class Wait {
  public:
   Wait(Reactor& reactor, Caller& caller) : reactor_(reactor), caller_(caller) {}

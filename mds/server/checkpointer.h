@@ -1,5 +1,5 @@
-// Makes the database durable and trims the log behind it: when the log is half full, and at the
-// latest some time after a change, so that the next start replays little. One reactor thread.
+// Syncs the database and trims the log. Runs when the log is half full, and within a bounded time
+// after a change, so that the next start replays little. One reactor thread.
 #pragma once
 
 #include "common/base/env.h"
@@ -19,7 +19,7 @@ class Checkpointer {
   // Runs until stop(); ends with the database's error if there is one.
   Task<Result<void>> run();
   void stop();
-  // Once, now.
+  // Takes one checkpoint immediately.
   Task<Result<void>> checkpoint();
 
  private:

@@ -5,7 +5,7 @@
 namespace cairn::mds {
 namespace {
 
-// Of some sessions: none, one, or several.
+// Tracks whether a set has zero, one or several sessions.
 class Who {
  public:
   void add(SessionId session) {
@@ -23,7 +23,7 @@ class Who {
   bool any_ = false, several_ = false;
 };
 
-// What stands before a place in a queue.
+// Summary of the claims ahead of a position in a queue.
 class Before {
  public:
   [[nodiscard]] bool admits(const Claims::Entry& e) const {

@@ -1,9 +1,9 @@
-// What waits to be done to inodes, in the order in which it came: who may go ahead, who waits for
-// whom. A plain data structure, used by leases.h. One reactor thread.
+// Per-inode FIFO queues of claims, which decide whether a claim proceeds or waits. A plain data
+// structure, used by leases.h. One reactor thread.
 //
-// Changes go side by side. Whoever acquires (a lease, or the true attributes of a file that another
-// session writes) excludes the claims of other sessions. Nobody overtakes: a claim is admitted when
-// everything before it on its inode goes with it.
+// Changes run concurrently. A claim that acquires (a lease, or the current attributes of a file
+// that another session writes) excludes the claims of other sessions. There is no overtaking: a
+// claim is admitted when it is compatible with all earlier claims on its inode.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ enum class ClaimKind : uint8_t { kChange, kAcquireRead, kAcquireWrite };
 
 class Claims {
  public:
-  // One claim on one inode; owned by who claims, and in no queue when it dies.
+  // One claim on one inode. The claimant owns it and must dequeue it before destroying it.
   struct Entry {
     InodeId ino;
     SessionId session;
@@ -34,9 +34,9 @@ class Claims {
   Claims(const Claims&) = delete;
   Claims& operator=(const Claims&) = delete;
 
-  // At the end of its inode's queue; says in `admitted` whether it has to wait.
+  // Appends the entry to its inode's queue, and sets `admitted` if it need not wait.
   void add(Entry& entry);
-  // Calls `admit` for each claim that is admitted by this.
+  // Calls `admit` for each claim that the removal unblocks.
   void remove(Entry& entry, const std::function<void(Entry&)>& admit);
   void forEachAdmitted(InodeId ino, const std::function<void(Entry&)>& f) const;
   // Whether another session has a claim on the inode, admitted or not.

@@ -102,7 +102,7 @@ Result<DataDirectory> DataDirectory::open(const std::string& path) {
                                     "directory, for this cairn-mds the line " +
                                     std::to_string(kDirectoryFormat));
   if (!ours) {
-    // Somebody else's directory is left as it is: not even a lock is put there.
+    // Do not touch an unrelated directory, not even to create the lock file.
     TRY(d.checkEmpty());
     return d;
   }
@@ -149,7 +149,7 @@ Result<void> DataDirectory::checkEmpty() const {
 
 Result<void> DataDirectory::readFormat() {
   std::error_code ec;
-  if (fs::exists(at("making"), ec)) return {};  // never got as far as to serve anybody
+  if (fs::exists(at("making"), ec)) return {};  // it never served a request
   const auto version = readText(at("version"));
   if (!version) return fail(Errc::kCorrupt, at("version") + ": cannot be read; put the file back");
   if (*version != std::to_string(kDirectoryFormat))
@@ -195,7 +195,7 @@ Result<void> DataDirectory::prepare() {
                                  "again");
   }
   prepared_ = true;
-  // The marker first: what an interrupted start leaves behind it is cleared by the next.
+  // Write the marker first, so that the next start clears the remains if this one is interrupted.
   TRY(writeText(at("making"), "this directory is being made"));
   for (const char* name : kOurs)
     if (std::string_view(name) != "making") fs::remove_all(at(name), ec);
@@ -267,7 +267,7 @@ Result<std::string> DataDirectory::replaceMetadata(WallNs now) {
 
 void DataDirectory::discard() {
   std::error_code ec;
-  if (prepared_) {  // otherwise what is there is another's
+  if (prepared_) {  // otherwise the contents are not ours
     clear();
     fs::remove(at("lock"), ec);
   }

@@ -1,13 +1,12 @@
-// The data directory of cairn-mds on the host's file system: whose it is, in which format, and that
-// one daemon at a time uses it. Used before anything is served: its calls block. Not durable until
-// commit().
+// The data directory of cairn-mds on the host's file system. Records its cluster and format, and
+// admits one daemon at a time. Calls block, so use it before serving. Not durable until commit().
 //
-//   version   the format's number; another one is refused (kVersion)
+//   version   the format's number; any other is refused (kVersion)
 //   cluster   the cluster's UUID
 //   lock      locked (flock) while a daemon uses the directory; holds its process id
-//   making    there while the directory is being made: what lies beside it is worth nothing yet
-//   backup/   dumps, unless mds.backup says otherwise: they stay whatever happens to the rest
-//   restoring/, replaced-TIME/   what a restore makes, and what it has replaced
+//   making    exists while the directory is being created: the other files are not valid yet
+//   backup/   dumps, unless mds.backup is set; kept whatever happens to the rest
+//   restoring/, replaced-TIME/   the new and the old metadata of a restore
 //   meta/     LevelDB, see mds/FORMAT.md
 //   log       the command log, see mds/log/FORMAT.md
 #pragma once
@@ -25,39 +24,39 @@ inline constexpr int kDirectoryFormat = 1;
 
 class DataDirectory {
  public:
-  // Looks at `path` and locks it if it is there. Nothing is made yet. kBusy names the process that
-  // uses it; kVersion, kCorrupt; kInvalid where something else lies in it.
+  // Inspects `path` and locks it if it exists; creates nothing yet. Errors: kBusy (names the
+  // process that uses it), kVersion, kCorrupt, kInvalid (it contains unrelated files).
   static Result<DataDirectory> open(const std::string& path);
   DataDirectory(DataDirectory&& o) noexcept;
   DataDirectory& operator=(DataDirectory&&) = delete;
   ~DataDirectory();
 
-  // Of one that holds a cluster: whether the log and every file of the database are there, before
-  // anything opens them. True if the database's CURRENT was missing and could be written anew
-  // (common/kv/database_files.h); nothing else is changed. kNotFound, kCorrupt.
+  // Checks that the log and all database files of an existing cluster are present, before they are
+  // opened. True if CURRENT was missing and has been rewritten (common/kv/database_files.h);
+  // changes nothing else. Errors: kNotFound, kCorrupt.
   [[nodiscard]] Result<bool> completeFiles() const;
 
-  // It holds no cluster: prepare() and commit() make it one.
+  // True if it holds no cluster yet; prepare() and commit() create one.
   [[nodiscard]] bool fresh() const { return fresh_; }
   [[nodiscard]] const std::string& path() const { return path_; }
   [[nodiscard]] Uuid cluster() const { return cluster_; }
 
-  // A fresh one: makes and locks the directory, clears what an interrupted start left, picks the
-  // cluster's UUID.
+  // Requires: fresh(). Creates and locks the directory, clears the remains of an interrupted start,
+  // and picks the cluster's UUID.
   Result<void> prepare();
-  // ---- To replace the metadata, whatever is left of it (mds/server/restore.h) ----
-  // Locks the directory; makes it if it is missing. kBusy; kInvalid where something else lies in
-  // it; kWrongCluster if it belongs to another cluster.
+  // ---- Replacing the metadata, in any state (mds/server/restore.h) ----
+  // Locks the directory; creates it if it is missing. Errors: kBusy, kInvalid (it contains
+  // unrelated files), kWrongCluster.
   static Result<DataDirectory> openToRestore(const std::string& path, Uuid cluster);
-  // An empty directory within it, for `meta` and `log`.
+  // Creates an empty subdirectory for the new `meta` and `log`.
   Result<std::string> prepareRestore();
-  // Puts these in the place of what was there, durably. That is moved to a directory within this
-  // one, whose path is the value; empty if there was nothing.
+  // Durably installs the new `meta` and `log`. Moves the old ones to a subdirectory and returns its
+  // path; empty if there were none.
   Result<std::string> replaceMetadata(WallNs now);
 
-  // It is whole, durably.
+  // Durably marks the directory as complete.
   Result<void> commit();
-  // Takes back what prepare() did; everything in the directory goes.
+  // Undoes prepare() and clears the directory.
   void discard();
 
  private:

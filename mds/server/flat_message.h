@@ -17,11 +17,11 @@
 
 namespace cairn::mds {
 
-// Reads one segment. Stays where it is (readers point into it). Accessors throw kj::Exception on a
+// Reads one segment. Not movable, because readers point into it. Accessors throw kj::Exception on a
 // damaged message.
 class FlatReader {
  public:
-  // `bytes` stay valid while this lives, unless they are not aligned: then they are copied.
+  // `bytes` must outlive the reader, unless they are unaligned: then they are copied.
   explicit FlatReader(Bytes bytes)
       : segment_(aligned(bytes)),
         reader_(kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>>(&segment_, 1), limits()) {}
@@ -42,7 +42,7 @@ class FlatReader {
     std::memcpy(copy_.data(), bytes.data(), words * sizeof(capnp::word));
     return {reinterpret_cast<const capnp::word*>(copy_.data()), words};
   }
-  // Our own messages: no amplification to fear, and large ones to read.
+  // These are our own messages: they can be large, and amplification is no risk.
   static capnp::ReaderOptions limits() {
     capnp::ReaderOptions o;
     o.traversalLimitInWords = uint64_t{1} << 30;
@@ -57,7 +57,7 @@ class FlatReader {
 // A message that is being built and will be one segment.
 class FlatBuilder {
  public:
-  // `words`: an upper bound of what will be put in.
+  // `words`: an upper bound of the message size.
   explicit FlatBuilder(size_t words)
       : builder_(std::make_unique<capnp::MallocMessageBuilder>(
             static_cast<unsigned>(words), capnp::AllocationStrategy::FIXED_SIZE)) {}

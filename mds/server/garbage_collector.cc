@@ -97,7 +97,7 @@ Task<void> GarbageCollector::removeGroup(Group group, std::vector<uint64_t>& don
   if (!stopped_.isSet() && pg && !(*pg)->osds.empty()) {
     std::vector<ChunkId> chunks;
     for (const Garbage& g : group.chunks) chunks.push_back(g.chunk);
-    // Whoever failed is asked again in a later pass; the map or a log line of its own says why.
+    // A later pass retries a failure. The map or a separate log line gives the reason.
     if (co_await removeAt((*pg)->osds.front(), group.pool, group.pg, (*pg)->epoch,
                           std::move(chunks)))
       for (const Garbage& g : group.chunks) done.push_back(g.id);
@@ -129,7 +129,7 @@ RpcClient* GarbageCollector::client(OsdId id, const std::string& addr) {
   Link& link = links_[id];
   if (link.client && link.addr == addr) return link.client.get();
   if (link.client) {
-    // Calls that are under way on it still refer to it: it fails them and stays until the end.
+    // Calls in flight still refer to the old client. Fail them, and keep it until shutdown.
     link.client->disconnect();
     retired_.push_back(std::move(link.client));
   }

@@ -1,10 +1,10 @@
-// Gives deleted chunks' space back: takes them from the garbage queue, asks the primary of their
-// placement group to remove them, and records those that it has. A chunk whose group takes no
-// mutations waits in the queue; the others go on. One reactor thread.
+// Frees the space of deleted chunks: reads the garbage queue, asks each group's primary to remove
+// the chunks, and records the removals. Chunks of a group that accepts no mutations stay queued
+// without blocking the others. One reactor thread.
 //
-// Durable: a chunk leaves the queue only after the primary has answered that it is gone, which it
-// says once that is durable at every member in sync; the others learn of it when they join. remove
-// is idempotent, so repeating it after a crash is harmless.
+// Durability: a chunk leaves the queue only after the primary acknowledges its removal, which is
+// then durable on every in-sync member. Other members learn of it when they join. remove is
+// idempotent, so repeating it after a crash is harmless.
 #pragma once
 
 #include <map>
@@ -52,7 +52,7 @@ class GarbageCollector {
     std::unique_ptr<RpcClient> client;
   };
   std::map<OsdId, Link> links_;
-  std::vector<std::unique_ptr<RpcClient>> retired_;  // of addresses that OSDs have left
+  std::vector<std::unique_ptr<RpcClient>> retired_;  // for former OSD addresses
   Semaphore slots_;                                  // groups at work
   Event stopped_;
   uint64_t removed_ = 0;

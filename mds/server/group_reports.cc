@@ -7,10 +7,10 @@
 namespace cairn::mds {
 namespace {
 
-// For so long an accusation says something of who is cut off. Longer than it takes a primary to
-// find the next member missing too.
+// How long an accusation counts as evidence of a partition. Longer than a primary needs to notice
+// that the next member is missing too.
 constexpr Duration kMemory = 10s;
-// After a moment, a second heartbeat proves that its sender was alive after that moment.
+// The second heartbeat received after a moment proves that its sender was alive after it.
 constexpr uint64_t kProof = 2;
 
 bool contains(const std::vector<OsdId>& list, OsdId id) {
@@ -53,7 +53,7 @@ Task<Result<void>> GroupReports::report(OsdId reporter,
   co_return co_await propose(std::move(believed));
 }
 
-// Whether the group would have too few in sync by what is said of it, and had enough before.
+// True if the changes would take the group from at least minSize in sync to fewer.
 bool GroupReports::needsHearing(const GroupKey& key, const std::vector<Change>& changes) const {
   const PlacementGroup& group = **state_.map().group(key.first, key.second);
   const size_t minSize = state_.map().pool(key.first)->minSize;
@@ -83,8 +83,8 @@ bool GroupReports::allHeard(const Hearing& hearing) const {
   });
 }
 
-// Whether the primary says of all others that it does not reach them. Those in the map's lists are
-// up: who is called down leaves them.
+// True if the primary reports all other members as unreachable. All listed members are up, because
+// an OSD that is marked down leaves the lists.
 bool GroupReports::isCutOff(const PlacementGroup& group) const {
   const OsdId primary = group.osds.front();
   const TimePoint now = env_.reactor.now();

@@ -1,30 +1,28 @@
-// What primaries report of the members of their groups, on the way to a command (groupReport), and
-// the judgement of whom to believe. One reactor thread.
+// Turns primaries' reports about their members into groupReport commands, and decides whether the
+// reporter or the reported member is at fault. One reactor thread.
 //
-// Believing is safe in every case. A report counts only from the primary of the epoch that it names
-// and while the group has that epoch; each one that counts changes the epoch. So of two that
-// contradict each other the first wins and the other is void. A primary acknowledges what a member
-// lacks only after that member has left `osds`, so whoever stays in `osds` holds every acknowledged
-// write, whether the primary stays or is the one to leave. And the next primary serves only when
-// everybody has adopted the epoch that made it one (OsdMonitor::adopted). So the judgement is about
-// staying available, not about the data.
+// Accepting a report is always safe. It is valid only from the primary of the epoch that it names,
+// and only while the group has that epoch. Each valid report changes the epoch, so the first of two
+// conflicting reports wins. A primary acknowledges a write that a member lacks only after that
+// member has left `osds`. So the remaining members hold every acknowledged write, whether the
+// primary stays or leaves. The next primary serves only after all OSDs have adopted the epoch that
+// appointed it (OsdMonitor::adopted). The decision thus affects only availability, not the data.
 //
-// What has to be judged. Accusing costs nothing while enough members remain (Pool.minSize): who
-// was wronged joins again. But a primary that reaches none of the others, while they reach each
-// other and the MDS reaches all, would stop the group for as long as it is cut off. Then it is
-// better to take out the primary.
-//   - What is cut off looks, to the primary, like two machines that have died together. If these
-//     are dead indeed, the primary may be the only one left, and taking it out would be the
-//     disaster. So such a report waits for a *hearing*: until each accused, and the reporter too,
-//     has been heard by two heartbeats after the report, which proves that they live. Who is dead
-//     is called down instead, which changes the epoch and ends the hearing; a dying reporter takes
-//     nobody with it. Writes wait meanwhile, as they would have without the report.
-//   - All were heard: the reporter is taken out if it accuses, now or a few seconds ago, every
-//     other member that is up (in sync or joining), and these are two at least. With one other,
-//     each may be the one that is cut off: the primary stays, for it serves reads at least, and
-//     nothing has to move.
-// Nobody is taken out without whom the group could not be read (group_report.cc). Pools of two
-// copies have minSize 1: the primary's word counts.
+// A false accusation is harmless while Pool.minSize members remain: the accused OSD rejoins. But
+// suppose the primary reaches no other member, while they reach each other and the MDS reaches all.
+// The group would stop for the whole partition, so it is better to remove the primary.
+//   - The primary cannot tell a partition from two machines dying together. If they are dead, it
+//     may be the only member left and must not be removed. So such a report waits for a *hearing*:
+//     the reporter and each accused OSD must send two more heartbeats, which proves that they are
+//     alive. A dead OSD is marked down instead, which changes the epoch and ends the hearing; so a
+//     dying reporter removes no other member. Writes wait meanwhile, as they would without the
+//     report.
+//   - If all are alive, the reporter is removed if, in the last few seconds, it has accused every
+//     other member that is up (in sync or joining), and there are at least two of them. With only
+//     one other member, either may be cut off. The primary then stays, because it at least serves
+//     reads and nothing has to move.
+// A member is never removed if the group could not be read without it (group_report.cc). Pools of
+// two copies have minSize 1, so the primary's report is accepted.
 //
 // A hearing is kept in memory only: the primary repeats its report until the group's epoch changes.
 #pragma once
@@ -41,12 +39,12 @@ class GroupReports {
   // All outlive it.
   GroupReports(Env& env, StateMachine& state, Proposer& proposer, OsdMonitor& osds);
 
-  // What `reporter` says. When it completes, what could be decided is applied; the rest follows.
-  // What does not count (any more) is skipped. Fails only with the log.
+  // Handles a report. On completion, changes that need no hearing are applied; the rest follow
+  // later. Skips invalid or stale changes. Fails only if the log fails.
   Task<Result<void>> report(OsdId reporter, capnp::List<schema::GroupChange>::Reader changes);
   // Decides the hearings that are due.
   Task<void> decide();
-  // We were not running for so long: what was said before was said just now.
+  // The server was paused for `gap`; accusations do not age during that time.
   void forgive(Duration gap);
 
   [[nodiscard]] size_t hearings() const { return hearings_.size(); }
@@ -62,7 +60,7 @@ class GroupReports {
   struct Hearing {
     MapEpoch epoch;
     OsdId reporter;
-    std::map<OsdId, uint64_t> heardAt;  // the accused and the reporter: their beats at that time
+    std::map<OsdId, uint64_t> heardAt;  // heartbeat counts of accused and reporter then
   };
   [[nodiscard]] const PlacementGroup* current(const GroupKey& key, MapEpoch epoch) const;
   bool needsHearing(const GroupKey& key, const std::vector<Change>& changes) const;
@@ -76,7 +74,7 @@ class GroupReports {
   Proposer& proposer_;
   OsdMonitor& osds_;
   std::map<GroupKey, Hearing> hearings_;
-  std::map<std::pair<OsdId, OsdId>, TimePoint> accused_;  // by (reporter, member): when last
+  std::map<std::pair<OsdId, OsdId>, TimePoint> accused_;  // latest, by (reporter, member)
 };
 
 }  // namespace cairn::mds

@@ -9,7 +9,7 @@
 namespace cairn::mds {
 namespace {
 
-// Which of some chunks, ascending by id, something names.
+// Tracks which suspects, sorted by id, are referenced.
 class Named {
  public:
   explicit Named(const std::vector<Suspect>& suspects)
@@ -38,8 +38,8 @@ Error gone() {
 
 }  // namespace
 
-// Chunks move from a chunk map to the snapshots, from both to the queue and from there nowhere: so
-// in this order none slips by.
+// Chunks move only from chunk maps to snapshots, and from both to the queue. Scanning in that order
+// misses none.
 Task<Result<Leaked>> findLeaked(Reactor& reactor, StateMachine& state,
                                 std::vector<Suspect> suspects, const Caller& caller, size_t page) {
   auto settled = state.tiering().settledBelow();

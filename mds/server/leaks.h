@@ -1,7 +1,7 @@
-// Removes chunks that OSDs store and nothing names, when an administrator says which they seem to
-// be (`cairn fsck --repair`). Nobody is believed: what is removed was looked for here, in all chunk
-// maps and in the garbage queue, page by page beside everything else. Why a chunk that was not
-// found then is in none for ever: mds/ops/chunks_leaked.cc. One reactor thread.
+// Removes chunks that OSDs store but no record references. An administrator submits the suspects
+// (`cairn fsck --repair`). The server verifies them itself: it scans all chunk maps and the garbage
+// queue page by page while it keeps serving. mds/ops/chunks_leaked.cc explains why a chunk that the
+// scan misses stays unreferenced. One reactor thread.
 #pragma once
 
 #include <vector>
@@ -21,13 +21,12 @@ struct Suspect {
 
 struct Leaked {
   std::vector<Suspect> chunks;  // ascending
-  ChunkId below;                // ids were given out up to here when the look began
+  ChunkId below;                // bound of the ids allocated when the scan began
 };
 
-// Those of `suspects` that nothing names. What is not among them either: ids of the future, ids
-// that this metadata has never given out, and chunks of pools that do not exist. Between pages of
-// `page` records others have their turn. `state` and `caller` outlive it; kUnavailable when the
-// caller is gone.
+// Returns the `suspects` that no record references. Excludes future ids, ids that this metadata
+// never allocated, and chunks of pools that do not exist. Yields after every `page` records.
+// `state` and `caller` outlive it. Errors: kUnavailable if the caller is gone.
 Task<Result<Leaked>> findLeaked(Reactor& reactor, StateMachine& state,
                                 std::vector<Suspect> suspects, const Caller& caller,
                                 size_t page = 1024);
@@ -38,8 +37,8 @@ class Leaks {
   Leaks(Env& env, StateMachine& state, Proposer& proposer)
       : env_(env), state_(state), proposer_(proposer), turn_(env.reactor, 1) {}
 
-  // Puts those of `suspects` that nothing names into the garbage queue, durably when it completes,
-  // and gives their ids. One after another: none comes into the queue twice.
+  // Queues the unreferenced `suspects` as garbage and returns their ids. Durable when it completes.
+  // Calls are serialized, so no chunk is queued twice.
   Task<Result<std::vector<ChunkId>>> remove(std::vector<Suspect> suspects, const Caller& caller);
 
  private:

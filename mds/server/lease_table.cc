@@ -22,7 +22,7 @@ LeaseMode LeaseTable::held(SessionId session, InodeId ino) const {
 bool LeaseTable::othersHoldMore(InodeId ino, SessionId session, LeaseMode keep) const {
   auto it = byInode_.find(ino);
   if (it == byInode_.end()) return false;
-  // Who writes is alone, and two of those who read are enough: one of them is another.
+  // A writer is the only holder, and readers all have the same mode, so check one other holder.
   const Lease* lease = it->second;
   if (lease->session->id == session) lease = lease->next;
   return lease != nullptr && lease->mode > keep;
@@ -94,7 +94,7 @@ LeaseTable::GivenBack LeaseTable::giveBack(SessionId session, InodeId ino, uint6
       answered(*lease->session, ino);
       lease->keep = lease->mode;
     } else if (out.less) {
-      owed->second = now;  // the answer to the first of two recalls; the second has its own time
+      owed->second = now;  // the first of two recalls is answered; restart the timer
     }
   }
   if (!out.less) return out;
@@ -192,7 +192,7 @@ std::vector<InodeId> LeaseTable::inodes(const std::function<bool(InodeId)>& want
   return out;
 }
 
-// Its recall is unanswered no longer; the caller sets `keep`.
+// Marks the recall as answered; the caller sets `keep`.
 void LeaseTable::answered(Session& session, InodeId ino) {
   session.owed.erase(ino);
   if (session.owed.empty()) debtors_.erase(session.id);

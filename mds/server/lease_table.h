@@ -1,13 +1,13 @@
-// Who holds which lease (common/schema/LEASES.md), and which recalls are unanswered. A plain data
-// structure: it decides nothing and waits for nothing (leases.h does). Volatile: after a restart
-// sessions tell it again. One reactor thread.
+// Records lease holders (common/schema/LEASES.md) and unanswered recalls. A plain data structure;
+// leases.h makes the decisions and waits. Volatile: sessions reclaim their leases after a restart.
+// One reactor thread.
 //
-// Invariant: what one session holds for writing, no other session holds at all. Whoever grants
-// keeps it; asserted here.
+// Invariant: while a session holds a write lease, no other session holds any lease on that inode.
+// Callers of grant() must ensure this; the table asserts it.
 //
-// Costs: what is asked of one session and one inode is found in constant time, however many others
-// hold leases there; only recall() and holders() look at each of them. A lease takes 72 bytes, and
-// the first on an inode 40 more.
+// Costs: a query for one session and inode takes constant time, however many holders there are;
+// only recall() and holders() visit each holder. A lease takes 72 bytes, and the first on an inode
+// 40 more.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +30,7 @@ struct Recall {
   SessionId session;
   InodeId ino;
   uint64_t serial = 0;                // of the lease
-  LeaseMode keep = LeaseMode::kNone;  // what the holder may keep
+  LeaseMode keep = LeaseMode::kNone;  // the mode that the holder may keep
   auto operator<=>(const Recall&) const = default;
 };
 
@@ -47,37 +47,36 @@ class LeaseTable {
   [[nodiscard]] std::vector<SessionId> holders(InodeId ino) const;
   [[nodiscard]] size_t size() const { return size_; }
   [[nodiscard]] size_t heldBy(SessionId session) const;
-  // Inodes on which somebody holds a write lease.
+  // Inodes with a write lease.
   [[nodiscard]] const std::set<InodeId>& written() const { return written_; }
-  // All inodes with leases that `wanted` names, ascending.
+  // All leased inodes for which `wanted` is true, ascending.
   [[nodiscard]] std::vector<InodeId> inodes(const std::function<bool(InodeId)>& wanted) const;
 
-  // From now on the session holds this, neither more nor less. A recall that it has not answered
-  // was of the lease as it stood, and counts no longer.
+  // Sets the session's lease to exactly `mode`. Cancels an unanswered recall of the previous lease.
   void grant(SessionId session, InodeId ino, LeaseMode mode, uint64_t serial);
   // Called by each grant of a write lease. May be empty.
   std::function<void(InodeId)> onWriter;
 
-  // Notes that every session but this one is to keep no more than `keep`, and gives those whom to
-  // tell: who has been told already is not among them.
+  // Records that all sessions but `except` must downgrade to `keep`. Returns the recalls to send,
+  // without those already sent.
   std::vector<Recall> recall(InodeId ino, SessionId except, LeaseMode keep, TimePoint now);
 
   struct GivenBack {
     bool less = false;                    // the session holds less than before
-    std::optional<TimePoint> recalledAt;  // it answered the recall of that time, in full
+    std::optional<TimePoint> recalledAt;  // send time of the recall, if fully answered
   };
-  // The session keeps at most `keep` (kNone or kRead). Without effect if it holds nothing, or was
-  // granted the lease again under a serial that it had not seen.
+  // Downgrades the lease to at most `keep` (kNone or kRead). No effect if the session holds none,
+  // or if the lease was granted again under a serial that the session had not seen.
   GivenBack giveBack(SessionId session, InodeId ino, uint64_t serial, LeaseMode keep,
                      TimePoint now);
-  // The session says again that it holds the lease, or less, from now on under this serial. A
-  // recall stays unanswered. Whether it holds less than before.
+  // Renews a reclaimed lease under `serial`, downgraded to `atMost`. A recall stays unanswered.
+  // True if the lease was downgraded.
   bool renew(SessionId session, InodeId ino, LeaseMode atMost, uint64_t serial, TimePoint now);
-  // Takes what the session holds under an older serial; the inodes.
+  // Drops the session's leases with an older serial and returns their inodes.
   std::vector<InodeId> dropOlder(SessionId session, uint64_t serial);
-  // The session is gone; what it held.
+  // Drops all leases of an ended session and returns their inodes.
   std::vector<InodeId> dropSession(SessionId session);
-  // The inode is gone; whether anybody held it.
+  // Drops all leases on a deleted inode. True if there were any.
   bool dropInode(InodeId ino);
 
   // The unanswered recalls of a session, by inode.
@@ -88,15 +87,15 @@ class LeaseTable {
     TimePoint since;
   };
   [[nodiscard]] std::vector<Debtor> debtors() const;
-  // Those with one on this inode, and when it was sent.
+  // Sessions with an unanswered recall on this inode, and when it was sent.
   [[nodiscard]] std::vector<Debtor> debtors(InodeId ino) const;
-  // We were not running for so long: nobody could answer.
+  // The server was paused for `gap`; recalls do not age during that time.
   void forgive(Duration gap);
 
  private:
   struct Session;
-  // One session's lease on one inode; a node of `Session::leases`, so it stays where it is. All of
-  // an inode are chained.
+  // One session's lease on one inode. It is a node of `Session::leases`, so its address is stable.
+  // The leases of an inode form a linked list.
   struct Lease {
     Session* session = nullptr;
     uint64_t serial = 0;

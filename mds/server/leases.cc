@@ -19,7 +19,7 @@ schema::Lease wireMode(LeaseMode mode) {
   return schema::Lease::NONE;
 }
 
-// What others may keep while a session holds `mode`.
+// The mode that other sessions may keep while one holds `mode`.
 LeaseMode besides(LeaseMode mode) {
   return mode == LeaseMode::kWrite ? LeaseMode::kNone : LeaseMode::kRead;
 }
@@ -118,7 +118,7 @@ Leases::Freeze::~Freeze() {
   for (Wait* wait : leases_.toMove_) wait->wake();
 }
 
-// Asks for the write leases that are covered, and says on which inodes there were some.
+// Recalls the covered write leases and returns their inodes.
 std::vector<InodeId> Leases::Freeze::recall() {
   std::vector<InodeId> covered;
   std::ranges::copy_if(leases_.table_.written(), std::back_inserter(covered), covers_);
@@ -189,8 +189,8 @@ void Leases::recallAll(const std::function<bool(InodeId)>& wanted) {
     push(table_.recall(ino, {}, LeaseMode::kNone, reactor_.now()));
 }
 
-// Those whom nobody's lease on this inode keeps waiting any longer: a return of one of many holders
-// wakes nobody.
+// Wakes the claims that no lease on this inode blocks any more. A return by one of many holders
+// wakes no claim.
 void Leases::wake(InodeId ino) {
   look();
   claims_.forEachAdmitted(ino, [this, ino](Claims::Entry& e) {
@@ -210,13 +210,13 @@ void Leases::push(const std::vector<Recall>& recalls) {
 
 LeaseMode Leases::Grants::grant(InodeId ino, LeaseMode wanted, const Claim* claim) {
   Leases& l = leases_;
-  // While a session has not said what it holds, nobody knows what would be in its way.
+  // Conflicts are unknown until all sessions have reclaimed.
   if (!l.sessions_.takesLeases(session_) || l.sessions_.unreclaimed() != 0) return LeaseMode::kNone;
-  // Which snapshots there are is asked every time.
+  // Clients never cache the list of snapshots.
   if (viewOf(ino) == kListView) return LeaseMode::kNone;
   if (wanted == LeaseMode::kWrite && l.closedFor(ino)) wanted = LeaseMode::kRead;
   const LeaseMode holds = l.table_.held(session_, ino);
-  // What a freeze has asked for is not given again by the way, which would undo the recall.
+  // Do not piggyback a write lease during a freeze: the new grant would cancel the recall.
   if (!l.freezes_.empty() && holds == LeaseMode::kWrite && claim == nullptr)
     return LeaseMode::kNone;
   LeaseMode mode = std::max(holds, wanted);
@@ -248,7 +248,7 @@ bool Leases::Grants::directory(InodeId dir) {
   return grant(dir, LeaseMode::kRead, nullptr) != LeaseMode::kNone;
 }
 
-// ---- What sessions say ----
+// ---- Returns and reclaims ----
 
 void Leases::giveBack(SessionId session, schema::LeaseReturn::Reader back, TimePoint now) {
   const InodeId ino{back.getIno()};
@@ -269,8 +269,8 @@ uint64_t Leases::reclaim(SessionId session, schema::Reclaim::Reader reclaim, uin
     const InodeId ino{id};
     if (!ino) return;
     if (table_.held(session, ino) != LeaseMode::kNone) {
-      // It may have given something back over a connection that broke. It never has more than we
-      // know of.
+      // A return may have been lost with a broken connection, so the client may hold less than we
+      // recorded. It never holds more.
       if (table_.renew(session, ino, mode, serial, reactor_.now())) wake(ino);
       return;
     }

@@ -1,18 +1,17 @@
-// The server's side of leases (common/schema/LEASES.md): claims, which wait until nobody holds a
-// lease that they exclude; grants; recalls and their answers. One reactor thread.
+// The server's side of leases (common/schema/LEASES.md): grants, recalls and returns, and claims,
+// which wait until all conflicting leases are returned. One reactor thread.
 //
-// Why nothing waits in a circle. A request waits, in this order, for
-//   1. names (NameLocks), never for another once it has claimed anything;
-//   2. its claim, one, of all its inodes at once: entered in all of their queues in one step, it
-//      waits only for claims that were entered before it, so claims never wait for each other in a
-//      circle, whatever inodes they share;
-//   3. the returns of those who hold leases on these inodes. A client gives a lease back when what
-//      runs under it has ended, and that needs OSDs and the requests of a holder (commitWrite and
-//      the like, leaseReturn, reclaim, keepalive), all of which wait here for nobody. A client that
-//      does not answer is ended, see overdue();
-//   4. what only the log can hold up: RemovalGate, the command itself.
-// And a connection always has room for a holder's requests (Caller::kMaxWaits), and is not kept
-// from being replaced by requests that wait (Caller::leave).
+// Why there is no deadlock. A request waits, in this order, for
+//   1. names (NameLocks). It locks no further name once it has a claim.
+//   2. its single claim. The claim enters the queues of all its inodes in one step and waits only
+//      for earlier claims, so claims cannot form a cycle, whatever inodes they share.
+//   3. the return of leases on these inodes. A client returns a lease once its operations under
+//      that lease have ended. They need only OSDs and a holder's requests (commitWrite and the
+//      like, leaseReturn, reclaim, keepalive), which never wait for another client. A client that
+//      does not answer is expired, see overdue().
+//   4. RemovalGate and the command itself, which wait only for the log.
+// Also, a connection always has room for a holder's requests (Caller::kMaxWaits), and waiting
+// requests do not keep a new connection from replacing it (Caller::leave).
 #pragma once
 
 #include <array>
@@ -36,41 +35,40 @@ namespace cairn::mds {
 
 class Leases {
  public:
-  // Sends a recall if the session is connected. Never called where a claim is released: so a recall
-  // goes out behind the reply that granted the lease. All outlive it.
+  // Push sends a recall if the session is connected. Releasing a claim never calls it directly, so
+  // a recall always follows the reply that granted the lease. `env` and `sessions` outlive this.
   using Push = std::function<void(const Recall&)>;
   Leases(Env& env, const Sessions& sessions, Push push);
 
-  // Sessions of before the start may hold anything until they reclaim. `serial`: larger than any
-  // that an earlier run has used.
+  // Sessions from before the start may hold any lease until they reclaim. `serial` must exceed all
+  // serials of earlier runs.
   void start(TimePoint now, uint64_t serial);
 
   // ---- claims ----
 
-  // What a request is about to do to some inodes. From its construction nobody else is granted a
-  // lease on them; once ready() nobody else holds a lease that excludes it. Lives until the reply
-  // is built and its grants are made.
+  // A request's intent to change or acquire some inodes. From its construction, no other session is
+  // granted a lease on them; once ready(), none holds a conflicting lease. Lives until the reply is
+  // built and its grants are made.
   class Claim {
    public:
     static constexpr size_t kMaxInodes = 4;
-    // Zeros and repetitions among the inodes are left out.
+    // Ignores zero and duplicate inodes.
     Claim(Leases& leases, Caller& caller, SessionId session, ClaimKind kind,
           std::initializer_list<InodeId> inodes);
     ~Claim();
     Claim(const Claim&) = delete;
     Claim& operator=(const Claim&) = delete;
 
-    // Recalls what is in the way; whether nothing is.
+    // Recalls conflicting leases. True if nothing blocks the claim.
     [[nodiscard]] bool ready();
-    // Waits until ready(): at once if nothing is in the way. kUnavailable, kBusyTryLater: see
-    // Caller.
+    // Waits until ready(). Errors: kUnavailable, kBusyTryLater (see Caller).
     Task<Result<void>> wait();
-    // Whether a grant of what was acquired takes nothing from anybody.
+    // True if the acquired lease can be granted without a conflict.
     [[nodiscard]] bool acquired(InodeId ino) const;
 
    private:
     friend class Leases;
-    // It waits for the end of a Freeze.
+    // True if the claim must wait for the end of a Freeze.
     [[nodiscard]] bool frozen() const {
       return kind_ == ClaimKind::kAcquireWrite && leases_.closedFor(entries_[0].ino);
     }
@@ -86,10 +84,10 @@ class Leases {
     Wait wait_;
   };
 
-  // For a moment at which the MDS knows all that was written, in the files that `covers` names:
-  // first what clients have buffered is written back, while they go on; then they stop writing
-  // until this dies. It waits for the returns of leases only, and no claim waits for it but those
-  // that acquire for writing.
+  // Establishes a moment at which the MDS knows all writes to the files that `covers` selects.
+  // First clients write back their buffered data while they keep running; then they stop writing
+  // until the Freeze is destroyed. It waits only for lease returns, and blocks only claims that
+  // acquire a write lease.
   class Freeze {
    public:
     using Covers = std::function<bool(InodeId)>;
@@ -98,12 +96,12 @@ class Leases {
     Freeze(const Freeze&) = delete;
     Freeze& operator=(const Freeze&) = delete;
 
-    // Asks for all write leases once: what was written before is known here when it completes.
+    // Recalls the write leases once. When it completes, all earlier writes are committed.
     Task<Result<void>> flush();
-    // From now on none is granted, nothing moves between directories, and what is held is
-    // asked for. False: a session still holds one after `patience`.
+    // Blocks new write leases and moves between directories, and recalls the write leases. False if
+    // a session still holds one after `patience`.
     Task<Result<bool>> close(Duration patience);
-    // Until `done`, which is looked at whenever a lease comes back, and at every look().
+    // Waits for `done`, which is checked at every lease return and every look().
     Task<Result<bool>> until(std::function<bool()> done, Duration patience);
 
    private:
@@ -115,9 +113,9 @@ class Leases {
     Wait wait_;
     bool closed_ = false;
   };
-  // What moves to another directory may come into what a freeze covers, or leave it: it waits until
-  // none is closed. From then on it is under way, and a freeze waits for it, while the result
-  // lives. Nothing but the log may be waited for meanwhile.
+  // A move between directories can take an inode into or out of a freeze, so move() waits until no
+  // freeze is closed. Freezes then wait for the move while the returned Moving lives. Its owner may
+  // wait only for the log meanwhile.
   class Moving {
    public:
     Moving() = default;
@@ -135,17 +133,17 @@ class Leases {
     Leases* leases_ = nullptr;
   };
   Task<Result<Moving>> move(Caller& caller);
-  // To be called now and then: freezes look at the time, and at what else they wait for.
+  // Call periodically, so that freezes recheck their deadlines and conditions.
   void look() {
     for (Freeze* freeze : freezes_) freeze->wait_.wake();
   }
-  // Asks for all leases on inodes that `wanted` names. Waits for nothing.
+  // Recalls all leases on inodes for which `wanted` is true. Does not wait.
   void recallAll(const std::function<bool(InodeId)>& wanted);
 
-  // Whether the attributes known here may be behind those of another session that writes the file.
+  // True if another session may be writing the file, so that our attributes may be stale.
   [[nodiscard]] bool behind(SessionId session, const Inode& inode) const;
-  // Whether nobody is writing the file, and who did last vouches that nothing lies behind its end:
-  // what is there would come to be seen.
+  // True if no session is writing the file, and its last writer assumes a clean tail. Extending the
+  // file would then expose any data past its end.
   [[nodiscard]] bool sealed(const Inode& file) const {
     return !behind({}, file) && !file.tailUnclean && sessions_.alive(file.writer);
   }
@@ -158,22 +156,22 @@ class Leases {
   // Gives Attr.watched. May be empty.
   std::function<bool(const Inode&)> watched;
 
-  // `told` is called whenever a session is granted a write lease, by whatever request.
+  // `told` is called whenever any request grants a write lease.
   void onWriter(std::function<void(InodeId)> told) { table_.onWriter = std::move(told); }
 
-  // What one reply grants. Made and used where the reply is built, without waiting in between: a
-  // recall that follows is sent behind it.
+  // The leases that one reply grants. Create and use it while building the reply, without
+  // suspending, so that any later recall is sent after the reply.
   class Grants {
    public:
     Grants(Leases& leases, SessionId session) : leases_(leases), session_(session) {}
-    // The inode's attributes as this session is to see them, and a lease by the way: `wanted` if
-    // nobody is in the way, otherwise less. What the session holds stays. With `claim`, a ready one
-    // of this session that acquires: at least what it acquired.
+    // Writes the inode's attributes for this session and piggybacks a lease: `wanted`, or a weaker
+    // mode if that conflicts. Never downgrades the session's lease. `claim` must be a ready,
+    // acquiring claim of this session; then at least the acquired mode is granted.
     void attr(const Inode& inode, schema::Attr::Builder attr, LeaseMode wanted = LeaseMode::kRead,
               const Claim* claim = nullptr);
     // Whether the session now has a read lease on the directory.
     bool directory(InodeId dir);
-    // Of what was granted; 0: nothing was.
+    // The serial of the granted leases; 0: none was granted.
     [[nodiscard]] uint64_t serial() const { return serial_; }
 
    private:
@@ -183,26 +181,26 @@ class Leases {
     uint64_t serial_ = 0;
   };
 
-  // ---- what sessions say, and what becomes of them ----
+  // ---- returns, reclaims and the end of sessions ----
 
   void giveBack(SessionId session, schema::LeaseReturn::Reader back, TimePoint now);
-  // A part of a reclaim. The first of a connection (`serial` 0) gives the serial for the rest.
-  // What is no longer free is recalled at once (no client that keeps the contract lists such).
+  // Handles one part of a reclaim. The first part on a connection (`serial` 0) returns the serial
+  // for the rest. A conflicting lease is recalled at once; a correct client lists none.
   uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial);
-  // The last part was taken, and the session counts as reclaimed: what it did not list is given
-  // back. The recalls that it has not answered, to be sent again behind the answer.
+  // Completes a reclaim and drops the leases that the session did not list. Returns its unanswered
+  // recalls, to be resent after the reply.
   std::vector<Recall> reclaimed(SessionId session, uint64_t serial);
   // The session was ended.
   void drop(SessionId session);
   // The inode is gone.
   void dropInode(InodeId ino);
 
-  // Sessions to be expired: they owe an answer that somebody waits for, to a recall or of what they
-  // hold since before the restart, and were not heard for `silence`, or owe it for `patience`. Of
-  // that only counts what is after `ableSince`: before, they may have had nowhere to write to.
+  // Sessions to expire. They owe an answer to a recall, or a reclaim that a request waits for, and
+  // have been silent for `silence` or have owed it for `patience`. `patience` counts only from
+  // `ableSince`: before that, they may have been unable to write back.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence, Duration patience,
                                                TimePoint ableSince) const;
-  // We were not running for so long.
+  // The server was paused for `gap`; that time does not count towards timeouts.
   void forgive(Duration gap);
 
   [[nodiscard]] const LeaseTable& table() const { return table_; }
@@ -210,8 +208,8 @@ class Leases {
   // From a recall to its answer.
   [[nodiscard]] const LatencyHistogram& answers() const { return answers_; }
 
-  // Beyond so many a session gets only those that it asks for: bounds what one client can make us
-  // remember by looking around.
+  // Above this, a session gets only explicitly requested leases. Bounds the memory that one client
+  // can use by browsing the namespace.
   static constexpr size_t kMaxLeasesPerSession = 500'000;
 
  private:

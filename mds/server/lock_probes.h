@@ -1,12 +1,12 @@
-// Asks sessions whether what they hold on an inode still stands, before anybody is refused for it
-// (common/schema/LOCKS.md): a close may have been heard by the kernel and not yet by us. One
-// reactor thread.
+// Before a lock request is refused, asks the conflicting sessions whether they still hold their
+// locks (common/schema/LOCKS.md): their kernel may have seen a close that has not reached the MDS.
+// One reactor thread.
 //
-// Of a session and an inode one probe is under way at a time, whatever the number of requests that
-// need one. The answer to a probe serves those that came before it was sent; the others need the
-// next one, which is sent as soon as this one is answered.
+// At most one probe per session and inode is in flight, however many requests need one. Its reply
+// serves the requests that arrived before it was sent. Later requests need the next probe, which is
+// sent as soon as that reply arrives.
 //
-// A session that does not answer in time is not waited for until it does.
+// If a session does not reply in time, requests stop waiting for it until it replies.
 #pragma once
 
 #include <functional>
@@ -33,9 +33,9 @@ class LockProbes {
   using Push = std::function<void(const LockProbe&)>;
   LockProbes(Reactor& reactor, Push push) : reactor_(reactor), push_(std::move(push)) {}
 
-  // The probe that is to be awaited: one that is sent after this call.
+  // Returns the probe to wait for, which is sent no earlier than this call.
   LockProbe ask(SessionId session, InodeId ino);
-  // It was answered, will not be in time, or the session is gone.
+  // True if the probe was answered or timed out, or the session is gone.
   [[nodiscard]] bool settled(const LockProbe& probe) const;
   // Woken whenever some probe may have been settled.
   class Waiter {
@@ -52,17 +52,17 @@ class LockProbes {
     std::list<Wait*>::iterator at_;
   };
 
-  // All who wait look again.
+  // Wakes all waiters.
   void wake();
   void answered(const LockProbe& probe);
-  // Over a new connection: what was not answered is sent again.
+  // Resends unanswered probes over a new connection.
   void resend(SessionId session);
   void drop(SessionId session);
   // Whether an answer of the session is waited for.
   [[nodiscard]] bool awaits(SessionId session) const;
-  // Those sent before this are not waited for any longer, but for sessions that end now.
+  // Stops waiting for probes sent before `sentBefore`, except those to the `ending` sessions.
   void giveUp(TimePoint sentBefore, const std::vector<SessionId>& ending);
-  // We were not running for so long.
+  // The server was paused for `gap`; probes do not age during that time.
   void forgive(Duration gap);
 
  private:

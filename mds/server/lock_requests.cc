@@ -60,7 +60,7 @@ Task<Result<OutMessage>> Server::lockTest(schema::MdsRequest::Reader request, Rp
     reply.setType(static_cast<schema::LockType>(held.piece.type));
     reply.setStart(held.piece.start);
     reply.setEnd(held.piece.end);
-    // A process id means something on its own machine.
+    // A process id is meaningful only on its own machine.
     if (held.owner.session == lock.owner.session) reply.setPid(held.piece.pid);
   }
   co_return out;
@@ -68,7 +68,7 @@ Task<Result<OutMessage>> Server::lockTest(schema::MdsRequest::Reader request, Rp
 
 Result<void> Server::reclaimLocks(Connection& connection, SessionId session,
                                   schema::Reclaim::Reader reclaim) {
-  // Grants to those who waited may go beyond the limit.
+  // Grants to waiters can take a session above the limit.
   if (connection.locks.size() + reclaim.getLocks().size() > 2 * LockTable::kMaxPerSession)
     return fail(Errc::kInvalid, "a session has fewer locks");
   for (auto lock : reclaim.getLocks()) connection.locks.push_back(read(lock, session));

@@ -25,9 +25,9 @@ bool LockTable::blocked(const File& file, const FileLock& lock) const {
   return forEachInTheWay(file, lock, [](auto&, auto&) { return true; });
 }
 
-// Whoever waits, waits for everybody who is in its way: a path of waits from one of those back to
-// the owner would never end. Owners with several threads may wait for several things at once; such
-// a path is taken for a deadlock although another thread could break it, as Linux does.
+// A waiter waits for all conflicting holders, so a chain of waits from one of them back to the
+// owner is a deadlock. An owner with several threads may have several waits. As in Linux, such a
+// cycle counts as a deadlock even though another thread could break it.
 bool LockTable::wouldDeadlock(const File& file, const FileLock& lock) const {
   if (lock.owner.space != LockSpace::kRange) return false;
   std::set<LockOwner> seen;
@@ -50,7 +50,7 @@ bool LockTable::wouldDeadlock(const File& file, const FileLock& lock) const {
 
 bool LockTable::tooMany(const File& file, const FileLock& lock) const {
   if (lock.piece.type == LockType::kNone) {
-    // Only cutting a piece in two makes more of them.
+    // An unlock adds a piece only if it splits one.
     auto own = file.held.find(lock.owner);
     if (own == file.held.end()) return false;
     const LockPiece& p = lock.piece;
@@ -184,7 +184,7 @@ void LockTable::wake(const Key& key) {
   auto it = files_.find(key);
   if (it == files_.end()) return;
   File& file = it->second;
-  // A grant may take away something from what its owner had, too.
+  // A grant can also downgrade its owner's locks and unblock other waiters, so repeat.
   for (bool lessened = true; lessened;) {
     lessened = false;
     for (auto next = file.waits.begin(); next != file.waits.end();) {
@@ -237,7 +237,7 @@ void LockTable::dropInode(InodeId ino) {
   for (LockSpace space : {LockSpace::kFlock, LockSpace::kRange}) {
     const Key key{ino, space};
     auto it = files_.find(key);
-    // Every round grants something, until nobody waits and nothing is held.
+    // Each round grants some waits, until no waiter and no lock is left.
     while (it != files_.end()) {
       File& file = it->second;
       std::set<SessionId> sessions;

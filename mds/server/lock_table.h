@@ -1,12 +1,12 @@
-// Who holds which file lock, and who waits for one (common/schema/LOCKS.md). A plain data
-// structure: it decides who gets what, as Linux does on one machine, and waits for nothing itself
-// (locks.h does). Volatile: after a restart sessions tell it again. One reactor thread.
+// Records the holders of file locks and their waiters (common/schema/LOCKS.md). A plain data
+// structure: it grants locks as Linux does on one machine, and never waits itself (locks.h does).
+// Volatile: sessions reclaim their locks after a restart. One reactor thread.
 //
-// Invariant: no two owners hold locks on a byte, in one space, of which one is for writing.
+// Invariant: if an owner has a write lock on a byte, no other owner locks it in the same space.
 //
-// Costs: one owner's pieces are found in logarithmic time; a lock is compared with every other
-// owner that holds something in that space of the inode, but for a read lock where nobody writes.
-// What becomes of a session or an inode costs what it held.
+// Costs: one owner's pieces are found in logarithmic time. A request is compared with every other
+// owner in that space of the inode, unless it is for reading and there is no write lock. Dropping a
+// session or an inode takes time proportional to its locks.
 #pragma once
 
 #include <list>
@@ -29,7 +29,7 @@ struct LockOwner {
   auto operator<=>(const LockOwner&) const = default;
 };
 
-// A lock that is held or asked for; kNone: what is to be unlocked.
+// A held or requested lock. Type kNone requests an unlock.
 struct FileLock {
   InodeId ino;
   LockOwner owner;
@@ -51,38 +51,38 @@ class LockTable {
   LockTable(const LockTable&) = delete;
   LockTable& operator=(const LockTable&) = delete;
 
-  // Locks or unlocks. With `wait`, a number that is no other wait's of the session, what cannot be
-  // had now is waited for: kWaiting. kTooMany: a limit; nothing was changed, but an flock of the
-  // other type is gone.
+  // Locks or unlocks. With `wait`, an id unique among the session's waits, a conflicting request is
+  // queued: kWaiting. kTooMany: a limit is reached and nothing changed, except that the owner's
+  // flock of the other type is released.
   LockOutcome set(const FileLock& lock, std::optional<uint64_t> wait, TimePoint now = {});
-  // What is in the way, at the lowest offset.
+  // The conflicting lock with the lowest offset.
   [[nodiscard]] std::optional<FileLock> test(const FileLock& lock) const;
-  // The sessions that hold what is in the way, each once.
+  // The sessions that hold conflicting locks.
   [[nodiscard]] std::set<SessionId> inTheWay(const FileLock& lock) const;
-  // Whether it was waiting.
+  // True if the wait existed.
   bool cancel(SessionId session, uint64_t wait);
   [[nodiscard]] bool waits(SessionId session, uint64_t wait) const;
 
-  // The session holds this and waits for nothing, whatever was known. False if some of it is not
-  // free; that is left out.
+  // Replaces all locks of the session and cancels its waits. Skips conflicting locks, and returns
+  // false if there were any.
   bool replace(SessionId session, const std::vector<FileLock>& locks);
   void dropSession(SessionId session) { replace(session, {}); }
-  // The inode is gone. Those that wait for locks on it are granted them.
+  // Drops the locks of a deleted inode. All its waiters get their grants.
   void dropInode(InodeId ino);
 
-  // What was granted to those who waited, since the last call, in order.
+  // The grants to waiters since the last call, in order.
   std::vector<LockGrant> takeGrants() { return std::exchange(grants_, {}); }
   // Of the last change.
   [[nodiscard]] uint64_t serial() const { return serial_; }
 
-  // Who holds what others wait for on the inode, and since when the first of them waits.
+  // A holder that blocks waiters on the inode, and when the first of them started waiting.
   struct Blocker {
     SessionId session;
     uint32_t pid = 0;
     TimePoint since;
   };
   [[nodiscard]] std::vector<Blocker> blockers(InodeId ino) const;
-  // Whether another session waits for what this one holds.
+  // True if another session waits for a lock that this one holds.
   [[nodiscard]] bool blocksOthers(SessionId session) const;
   [[nodiscard]] bool anyOn(InodeId ino) const;
   [[nodiscard]] size_t size() const { return size_; }  // pieces
@@ -115,18 +115,17 @@ class LockTable {
 
   [[nodiscard]] static Key keyOf(const FileLock& l) { return {l.ino, l.owner.space}; }
   [[nodiscard]] const File* find(const Key& key) const;
-  // Calls `f(owner, piece)` for what is in the way of the lock, until it returns true; whether it
-  // did.
+  // Calls `f(owner, piece)` for each conflicting piece until it returns true. True if it did.
   template <class F>
   bool forEachInTheWay(const File& file, const FileLock& lock, F f) const;
   [[nodiscard]] bool blocked(const File& file, const FileLock& lock) const;
   [[nodiscard]] bool wouldDeadlock(const File& file, const FileLock& lock) const;
   [[nodiscard]] bool tooMany(const File& file, const FileLock& lock) const;
-  // Whether it took anything away.
+  // True if it released or downgraded any range.
   bool apply(File& file, const FileLock& lock);
   void enqueue(File& file, const Wait& wait);
   void dequeue(File& file, Waits::iterator wait);
-  // Grants what nothing is in the way of any more.
+  // Grants the waits that have no conflict left.
   void wake(const Key& key);
   void tidy(const Key& key);
   void tidy(SessionId session);

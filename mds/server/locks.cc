@@ -38,7 +38,7 @@ Task<Result<Locks::Done>> Locks::set(Caller& caller, const Asking& asking,
   Done done;
   done.outcome = table_.set(lock, wait, reactor_.now());
   if (done.outcome == LockOutcome::kConflict) {
-    pushGrants();  // an flock is lost before it is had anew, or not
+    pushGrants();  // converting an flock releases it first, even if the conversion fails
     CO_TRY(co_await askHolders(caller, asking));
     if (asking.abandoned) co_return refused();
     done.outcome = table_.set(lock, wait, reactor_.now());
@@ -60,9 +60,9 @@ void Locks::abandon(const FileLock& lock) {
   probes_.wake();
 }
 
-// Not before kDeadlock: an owner whose files are closed waits for nothing, so it is in no circle.
-// One round is enough: who gets in the way meanwhile does so while the request is under way, and
-// its owner is alive then (abandon()).
+// kDeadlock needs no probe: an owner whose files are closed has no waits, so it is in no cycle. One
+// round is enough: any new conflicting lock is granted while this request is pending, and its owner
+// is alive at that time (abandon()).
 Task<Result<void>> Locks::askHolders(Caller& caller, const Asking& asking) {
   const FileLock& lock = asking.lock;
   std::vector<LockProbe> probes;
@@ -78,7 +78,7 @@ Task<Result<void>> Locks::askHolders(Caller& caller, const Asking& asking) {
     CO_TRY(caller.mayWait());
     co_await wait;
   }
-  // It may have reclaimed over another connection meanwhile, or have ended.
+  // The session may have reclaimed over another connection meanwhile, or have ended.
   if (caller.gone()) co_return fail(Errc::kUnavailable, "the connection is gone");
   if (!sessions_.alive(lock.owner.session)) co_return fail(Errc::kSessionExpired);
   co_return Result<void>{};

@@ -1,10 +1,11 @@
 // The server's side of file locks (common/schema/LOCKS.md): requests against the lock table, grants
-// to those who wait, the grace after a restart, and who has to be expired. One reactor thread.
+// to waiters, the grace period after a restart, and the choice of sessions to expire. One reactor
+// thread.
 //
-// A lock that is not to be had is not waited for here: the client is told that it waits, and gets a
-// push. What a request does wait for is that sessions of before the restart have reclaimed, and,
-// before it is refused, that those for whose locks that is say whether they still stand. Both are
-// over soon (overdue()); its caller may leave earlier.
+// A request does not block on a conflicting lock: the reply says that it is queued, and the grant
+// is pushed later. A request waits only for reclaims after a restart and, before it is refused, for
+// probes of the conflicting sessions. Both waits are short (overdue()), and end early if the caller
+// leaves.
 #pragma once
 
 #include <functional>
@@ -23,9 +24,9 @@ namespace cairn::mds {
 
 class Locks {
  public:
-  // Tells the session, if it is connected. What is pushed to others may go out before the answer
-  // to the request that caused it; what is pushed to a waiter goes out behind the answer that said
-  // that it waits. All outlive it.
+  // Push sends a grant if the session is connected. A grant to another session may precede the
+  // reply to the request that caused it. A waiter always gets its "waiting" reply before the grant.
+  // `reactor` and `sessions` outlive this.
   using Push = std::function<void(const LockGrant&)>;
   Locks(Reactor& reactor, const Sessions& sessions, Push push, LockProbes::Push probe)
       : reactor_(reactor),
@@ -33,7 +34,7 @@ class Locks {
         push_(std::move(push)),
         probes_(reactor, std::move(probe)) {}
 
-  // Sessions of before the start may hold anything until they reclaim.
+  // Sessions from before the start may hold any lock until they reclaim.
   void start(TimePoint now) { started_ = now; }
 
   struct Done {
@@ -43,28 +44,29 @@ class Locks {
   // kUnavailable, kBusyTryLater: see Caller. kInvalid: the session has not reclaimed, or waits
   // under that number already.
   Task<Result<Done>> set(Caller& caller, FileLock lock, std::optional<uint64_t> wait);
-  // The owner is gone: what it asked for on this inode and is under way is refused, whatever it
-  // waits for, or it would be had by nobody in front of those who come next.
+  // Refuses the pending requests of a departed owner on this inode, whatever they wait for.
+  // Otherwise a lock without a live owner could block later requests.
   void abandon(const FileLock& lock);
   Task<Result<std::optional<FileLock>>> test(Caller& caller, FileLock lock);
   void cancel(SessionId session, uint64_t wait) { table_.cancel(session, wait); }
-  // Every close on that inode that was over when the probe was sent has been told to us.
+  // Handles a probe reply: the session has reported every close on the inode that finished before
+  // the probe was sent.
   void probed(const LockProbe& probe) { probes_.answered(probe); }
 
-  // The session holds this and nothing else, and waits for nothing. False if it claims what others
-  // hold, which no client does that keeps the contract.
+  // Replaces all locks of the session and cancels its waits. False if it claims a lock that another
+  // session holds, which a correct client never does.
   bool reclaimed(SessionId session, const std::vector<FileLock>& locks);
-  // Behind the answer to its reclaim.
+  // Call after the reply to the session's reclaim.
   void resendProbes(SessionId session) { probes_.resend(session); }
   // The session was ended; it is fenced, if it was expired.
   void drop(SessionId session);
   void dropInode(InodeId ino);
 
-  // Sessions to be expired: they were not heard for `silence`, and others wait for their locks,
-  // were just refused for them, or wait for their reclaim or their answer to a probe. Probes of
-  // others are not waited for longer than that either.
+  // Sessions to expire: silent for `silence` while other sessions wait for their locks, their
+  // reclaim or their probe reply, or were just refused because of their locks. Probes to all other
+  // sessions time out after `silence` too.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence);
-  // We were not running for so long.
+  // The server was paused for `gap`; that time does not count towards timeouts.
   void forgive(Duration gap) {
     started_ += gap;
     probes_.forgive(gap);
@@ -84,10 +86,10 @@ class Locks {
   };
   Task<Result<Done>> set(Caller& caller, const Asking& asking, std::optional<uint64_t> wait);
   [[nodiscard]] Done refused() const;
-  // Waits until every other session has said what it holds, or the request is abandoned.
+  // Waits until every other session has reclaimed, or the request is abandoned.
   Task<Result<void>> settled(Caller& caller, const Asking& asking);
   void wakeUnsettled();
-  // Waits until all who hold what is in the way have been asked whether it stands, or the same.
+  // Waits until the probes of all conflicting holders are settled, or the request is abandoned.
   Task<Result<void>> askHolders(Caller& caller, const Asking& asking);
   void pushGrants();
 
@@ -98,7 +100,7 @@ class Locks {
   LockProbes probes_;
   std::list<Unsettled> unsettled_;
   std::list<Asking> asking_;
-  std::set<SessionId> refusedFor_;  // since overdue() was asked last
+  std::set<SessionId> refusedFor_;  // since the last overdue()
   TimePoint started_;
 };
 

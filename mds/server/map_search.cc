@@ -13,7 +13,7 @@ Task<Result<OsdId>> MapSearch::idFor(OsdId known, Uuid store) {
   }
   for (const auto& [id, osd] : newest().osds)
     if (osd.uuid == store) co_return id;
-  // The first heartbeat of all: no later one may come to end the search.
+  // If no map is missing, finish here: there may never be a heartbeat to end the search.
   if (missing().empty()) CO_TRY(co_await finish());
   co_return fail(Errc::kUnavailable, "the metadata was restored, and waits for the maps of " +
                                          std::to_string(missing().size()) + " other OSDs");
@@ -29,10 +29,10 @@ Task<Result<void>> MapSearch::heartbeat(schema::Heartbeat::Reader beat,
       newest_ = std::move(held);
   }
   if (beat.hasHeld() || beat.getHeldEpoch() == 0) told_.insert(id);
-  // The lists here are old: the OSD is to act on none of them, and to keep the map that it has.
+  // Our lists are stale, so the OSD gets no lease and keeps its own map.
   reply.setEpoch(beat.getMapEpoch());
   reply.setLeaseMs(0);
-  // One that keeps none is asked as well: having answered, it counts as started.
+  // Also ask an OSD that has no map: it counts as started once it has answered.
   if (beat.hasHeld()) asked_.insert(id);
   reply.setWantHeld(!asked_.contains(id));
   if (missing().empty()) CO_TRY(co_await finish());

@@ -1,16 +1,15 @@
-// After metadata was restored, its lists of the OSDs in sync in each group are old: an OSD
-// that has left a group since could become its primary and serve old data. The newest lists are on
-// the OSDs, each of which keeps the newest cluster map that it has acted on. This asks them all,
-// and takes over the newest. One reactor thread.
+// Restored metadata has stale in-sync lists: an OSD that has left a group since could become its
+// primary and serve old data. Each OSD stores the newest cluster map that it has acted on. The
+// search asks all OSDs for their maps and adopts the newest. One reactor thread.
 //
-// While the search lasts (StateMachine::mapLost()):
+// During the search (StateMachine::mapLost()):
 //   - no OSD holds a lease, so nothing is read or written, and requests wait;
-//   - registrations and heartbeats of OSDs change nothing; an OSD keeps the id that it has.
-// It ends when every OSD that the newest map known so far calls up has told its own, except those
-// that an administrator has put out. Why the others need not be waited for: an OSD that a map calls
-// down has held no lease since, and acted on no newer one.
+//   - registrations and heartbeats of OSDs change nothing; each OSD keeps its id.
+// The search ends when every OSD that is up in the newest map so far has sent its map, except those
+// that an administrator has put out. An OSD that is down in that map need not answer: it has held
+// no lease since, and so has acted on no newer map.
 //
-// An OSD of an older release keeps no map. It counts as heard.
+// An OSD of an older release stores no map. It counts as having answered.
 #pragma once
 
 #include <optional>
@@ -30,14 +29,14 @@ class MapSearch {
       : env_(env), state_(state), proposer_(proposer) {}
 
   [[nodiscard]] bool lasts() const { return state_.mapLost(); }
-  // What an OSD that registers is answered: `known` is the id that it has said hello with, if any.
-  // kUnavailable: it is new, and has to ask again later.
+  // The id for an OSD that registers. `known` is the id in its hello, if any. Errors: kUnavailable
+  // if the OSD is new; it must retry later.
   Task<Result<OsdId>> idFor(OsdId known, Uuid store);
   // Fills the answer. When it completes, the search may be over.
   Task<Result<void>> heartbeat(schema::Heartbeat::Reader beat, schema::MapReply::Builder reply);
-  // Goes on without it. Until the next start of this server.
+  // Stops waiting for this OSD, until the next start of this server.
   void skip(OsdId id) { told_.insert(id); }
-  // Whose maps are waited for.
+  // The OSDs whose maps are still missing.
   [[nodiscard]] std::set<OsdId> missing() const;
   // For `cairn status`.
   [[nodiscard]] std::string problem() const;
@@ -50,7 +49,7 @@ class MapSearch {
   StateMachine& state_;
   Proposer& proposer_;
   std::set<OsdId> heard_, told_;
-  std::set<OsdId> asked_;  // and have answered, in this run of theirs
+  std::set<OsdId> asked_;  // OSDs that have answered since their own start
   std::optional<ClusterMap> newest_;
   bool finishing_ = false;
 };

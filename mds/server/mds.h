@@ -1,5 +1,5 @@
-// One metadata server, whole: its database, its log and its service. cairn-mds runs one for a
-// process; the simulator runs one on a node.
+// A complete metadata server: database, log and service. cairn-mds runs one per process; the
+// simulator runs one on a node.
 //
 //   auto mds = co_await Mds::start(env, options);   // recovered, and served
 //   ...
@@ -22,8 +22,8 @@ namespace cairn::mds {
 
 struct MdsOptions {
   std::string directory;  // holds `meta/` (LevelDB) and the file `log`
-  Uuid cluster;           // whose directory it is
-  bool create = false;    // make what is missing
+  Uuid cluster;           // owner of the directory
+  bool create = false;    // create missing files
   uint64_t logBytes = 256 * kMiB;
   uint64_t cacheBytes = 256 * kMiB;
   Endpoint listen;
@@ -32,7 +32,7 @@ struct MdsOptions {
   ServerOptions server;  // `cluster`, `directory`, `advertise` and `onFatal` are set here
   // Where others reach us, given the port; empty: at the host of `listen`.
   std::function<Result<Endpoint>(uint16_t port)> addr;
-  // When a new database and log are whole, before anybody is answered. May be empty.
+  // Called once a new database and log are complete, before the first reply. May be empty.
   std::function<Result<void>()> onMade;
 };
 
@@ -45,7 +45,7 @@ class Mds {
   Mds(const Mds&) = delete;
   Mds& operator=(const Mds&) = delete;
 
-  // Refuses what comes, ends what runs, closes log and database. Once.
+  // Refuses new requests, ends running ones, and closes the log and the database. Call it once.
   Task<void> stop();
 
   // Set when nothing can be changed any more (log or database failed): see failure().

@@ -1,4 +1,4 @@
-// Changes: from a request to a command in the log, and back to an answer.
+// Mutations: from a request to a command in the log, and back to a reply.
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -25,7 +25,7 @@ struct Names {
     std::string_view name;
   };
   std::optional<Name> victim;
-  std::optional<Name> moved;  // rename: what gets another name
+  std::optional<Name> moved;  // rename: the source
   std::optional<Name> exchanged;
 };
 
@@ -107,8 +107,8 @@ Changed changedBy(Mutation::Reader m) {
   }
 }
 
-// What only the holder of a write lease may send. It waits for nobody: a holder that is recalled
-// has to finish.
+// True for mutations that need a write lease. They never wait for another client, because a holder
+// must be able to finish them after a recall.
 bool isHolders(Mutation::Reader m) {
   switch (m.which()) {
     case Mutation::SETATTR:
@@ -123,7 +123,7 @@ bool isHolders(Mutation::Reader m) {
   }
 }
 
-// Changes that no session makes; a session that such a request names plays no part.
+// Mutations that belong to no session. A session in the request is ignored.
 bool isOutsideSessions(Mutation::Which which) {
   return which == Mutation::SESSION_OPEN || which == Mutation::OSD_REGISTER ||
          which == Mutation::POOL_CREATE || which == Mutation::OSD_SET ||
@@ -132,7 +132,7 @@ bool isOutsideSessions(Mutation::Which which) {
          which == Mutation::SNAPSHOT_REMOVE || which == Mutation::SNAPSHOT_SCHEDULE;
 }
 
-// What the map takes in a message, about. It travels whole, so it has to fit one.
+// Limit on the map's estimated message size. The whole map must fit in one message.
 constexpr size_t kMaxMapBytes = 768u << 10;
 
 size_t mapBytes(const ClusterMap& map) {
@@ -201,8 +201,8 @@ bool isInSnapshotList(Mutation::Reader m) {
          viewOf(InodeId{m.getRemove().getParent()}) == kListView;
 }
 
-// Snapshots never change, and their directory's name is taken everywhere. Decided here and not in
-// the state machine, whose log may be of a program that knew neither.
+// Snapshots are read-only, and `.snap` is reserved in every directory. The state machine cannot
+// check this, because it may replay the log of a program that had neither rule.
 Result<void> checkNotInView(Mutation::Reader m) {
   const Changed changed = changedBy(m);
   const InodeId made{m.isMake() ? m.getMake().getParent() : 0};
@@ -246,7 +246,7 @@ Result<void> Server::checkPlaced(Mutation::Reader m) {
   return fail(Errc::kUnavailable, whyNotPlaced(state_.map(), state_.map().pool(inode->pool)));
 }
 
-// The store of an OSD that was removed would be taken for a new one, and keeps its old id.
+// Refuses a removed OSD. Its store would be registered as new, but still has its old id.
 Result<void> Server::checkNotRemoved(OsdId osd) const {
   if (!osd || state_.map().osd(osd) != nullptr) return {};
   return fail(Errc::kWrongCluster,
@@ -268,8 +268,8 @@ Result<void> Server::checkAddressFree(schema::OsdRegister::Reader r) const {
   return {};
 }
 
-// While the newest map is searched for, what OSDs say changes nothing, and an administrator can say
-// which of them not to wait for.
+// Handles mutations during a map search. Those from OSDs change nothing. An administrator can put
+// an OSD out to stop waiting for it.
 Task<Result<OutMessage>> Server::searched(Mutation::Reader m, RpcPeer& peer) {
   OutMessage out;
   if (m.isOsdRegister()) {
@@ -305,7 +305,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     co_return fail(Errc::kBusyTryLater, "there are too many clients: end some");
   const SessionId session{isOutsideSessions(m.which()) ? 0 : request.getSession()};
   const bool takesLeases = sessions_.takesLeases(session);
-  // One that was done before is not done again: it changes nothing, and needs no lease any more.
+  // A retry of an applied mutation changes nothing, so it needs no lease.
   const bool repeated = request.getOnlyIfDone() ||
                         (request.getSeq() != 0 && state_.remembers(session, request.getSeq()));
   if (!repeated) CO_TRY(space_.admits(m));
@@ -320,7 +320,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     CO_TRY(lock);
     locks.push_back(std::move(*lock));
   }
-  // No such name: the state machine says so, or gives the answer of the first time.
+  // If the name is missing, the state machine reports that, or returns the stored reply of a retry.
   auto inodeOf = [this](const std::optional<Names::Name>& name) {
     if (!name) return InodeId{};
     auto found = state_.lookup(name->parent, name->name);
@@ -329,7 +329,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   const InodeId victim = inodeOf(names.victim);
   const Changed changed = changedBy(m);
   MaybeClaim claim;
-  // (Sessions without leases need none to be a holder; what they do is a change like others.)
+  // Sessions without leases may send a holder's mutations, which then need a claim like any other.
   if (!repeated && (changed.directory || changed.inode) && !(takesLeases && isHolders(m))) {
     const InodeId second = names.exchanged ? inodeOf(names.exchanged) : victim;
     claim.emplace(leases_, callerOf(peer), session, ClaimKind::kChange,
@@ -344,7 +344,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     CO_TRY(moves);
     moving = std::move(*moves);
   }
-  // Nothing but the log is waited for from here on.
+  // From here on, wait only for the log.
   RemovalGate::Guard removal;
   std::vector<SessionId> openBy;
   if (victim) {
@@ -413,7 +413,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   co_return answer;
 }
 
-// An OSD speaks for itself: as the one that the connection registered or greeted as.
+// The reporter is the OSD that registered or said hello on this connection.
 Task<Result<OutMessage>> Server::groupReport(Mutation::Reader m, RpcPeer& peer) {
   const OsdId reporter = peerAt_.at(&peer)->osd;
   if (!reporter) co_return fail(Errc::kPermission, "only registered OSDs report of groups");
@@ -421,19 +421,19 @@ Task<Result<OutMessage>> Server::groupReport(Mutation::Reader m, RpcPeer& peer) 
   co_return answerOf({});
 }
 
-// kLeaseLost: the change is a write lease's holder's, and the session is none.
+// Errors: kLeaseLost if the mutation needs a write lease that the session does not hold.
 Result<void> Server::checkWriteLease(schema::MdsRequest::Reader request, bool repeated) {
   auto m = request.getMutate();
   if (repeated || !isHolders(m)) return {};
   const InodeId ino = changedBy(m).inode;
   if (leases_.held(SessionId{request.getSession()}, ino) == LeaseMode::kWrite) return {};
-  if (!state_.inode(ino)) return {};  // the state machine says what is wrong
+  if (!state_.inode(ino)) return {};  // the state machine reports the error
   return fail(Errc::kLeaseLost,
               "inode " + std::to_string(ino.value) + " is not leased to this session for writing");
 }
 
-// The answer of the state machine was made when the change was applied, perhaps long ago. What it
-// says of an inode is made true of now, and what this session is granted goes along.
+// The state machine built the reply when it applied the mutation, perhaps long ago. This refreshes
+// the inode's attributes in it and adds the session's grants.
 Result<OutMessage> Server::answerWithLeases(const std::string& reply, SessionId session,
                                             bool repeated, LeaseMode wanted) {
   OutMessage out = answerOf(reply);
@@ -441,7 +441,7 @@ Result<OutMessage> Server::answerWithLeases(const std::string& reply, SessionId 
   if (!body.isEntry() && !body.isAttr()) return out;
   auto attr = body.isEntry() ? body.getEntry().getAttr() : body.getAttr();
   auto inode = state_.inode(InodeId{attr.getIno()});
-  if (!inode) return out;  // removed since: as it was, and no lease
+  if (!inode) return out;  // removed since: old attributes, no lease
   Leases::Grants grants(leases_, session);
   if (body.isEntry() && repeated)
     TRY(queries_.writeEntry(body.initEntry(), *inode, grants, wanted));

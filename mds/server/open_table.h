@@ -1,5 +1,5 @@
-// Which session has which inode open. Volatile: after a restart sessions tell it again (reclaim).
-// One reactor thread.
+// Records which session has which inode open. Volatile: sessions reclaim their open files after a
+// restart. One reactor thread.
 #pragma once
 
 #include <cstddef>

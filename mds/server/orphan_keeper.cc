@@ -7,7 +7,7 @@ namespace {
 
 constexpr size_t kBatch = 256;
 constexpr uint32_t kChunksAtOnce = 1024;  // of one purge command
-// Between looks: many removals are dealt with together.
+// Delay between passes, so that one pass handles many removals.
 constexpr Duration kPause = 50ms;
 
 }  // namespace
@@ -51,7 +51,7 @@ Task<void> OrphanKeeper::pass() {
       }
       if ((held == 0 || orphan.condemned) && !co_await purge(orphan.ino)) co_return;
     }
-    // Held orphans are looked at without waiting for anything: let others run.
+    // A batch of held orphans never suspends, so let other work run.
     if (co_await stopped_.waitFor(1ms)) break;
   }
 }
@@ -62,7 +62,7 @@ Task<Result<void>> OrphanKeeper::release(InodeId ino, SessionId session) {
   r.setIno(ino.value);
   r.setSession(session.value);
   auto done = co_await proposer_.propose(std::move(draft));
-  // The state machine may say that there was nothing to release; only the log's end matters.
+  // Ignore "nothing to release" from the state machine; fail only if the log has stopped.
   if (!done && (done.error().code == Errc::kCanceled || done.error().retryable()))
     co_return fail(done.error());
   co_return Result<void>{};

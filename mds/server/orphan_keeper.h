@@ -1,9 +1,8 @@
-// Finishes what removals leave behind: orphans. Tells the state machine of holders that hold an
-// orphan no longer, and purges in steps: those that nobody holds, and of the others what
-// truncations left. One reactor thread.
+// Cleans up orphans. Releases stale holders in the state machine, and purges in steps: orphans
+// without holders entirely, and the condemned chunks of the others. One reactor thread.
 //
-// It compares the orphans of the state machine with the open table rather than following single
-// releases: whatever was missed or lost in a crash is found by the next look.
+// It compares the state machine's orphans with the open table instead of tracking single releases,
+// so the next pass finds any release that was missed or lost in a crash.
 #pragma once
 
 #include "common/base/env.h"

@@ -21,12 +21,12 @@ void OsdMonitor::start() {
   heard_.clear();
   for (const auto& [id, osd] : state_.map().osds) {
     Heard& heard = heardOf(osd);
-    if (!osd.up) heard.actsOn.reset();  // it was silent for its lease when it was called down
+    if (!osd.up) heard.actsOn.reset();  // its lease had expired when it was marked down
   }
   writableSince_ = env_.reactor.now();
 }
 
-// One that nobody told of here may act on any map.
+// An OSD that this process has not heard from may act on any map.
 OsdMonitor::Heard& OsdMonitor::heardOf(const OsdEntry& osd) {
   auto [it, isNew] = heard_.try_emplace(osd.id);
   if (isNew) {
@@ -43,7 +43,7 @@ void OsdMonitor::registered(OsdId id) {
   Heard& heard = it->second;
   heard.last = heard.downSince = env_.reactor.now();
   if (!isNew && heard.incarnation == osd.incarnation) return;
-  // Another run: the one before it has ended, or this one could not have opened the store.
+  // A new incarnation. The previous one has ended, or this one could not have opened the store.
   heard.incarnation = osd.incarnation;
   heard.actsOn.reset();
   heard.told = false;
@@ -76,7 +76,7 @@ void OsdMonitor::note(Heard& heard, schema::Heartbeat::Reader beat) {
   auto recovery = beat.getRecovery();
   heard.chunksLeft = recovery.getChunksLeft();
   heard.bytesLeft = recovery.getBytesLeft();
-  // The first one says what was done before we could measure.
+  // The first heartbeat is only a baseline for the rate.
   if (heard.told && recovery.getBytesDone() > heard.bytesDone)
     recovered_.add(heard.last, recovery.getBytesDone() - heard.bytesDone);
   heard.bytesDone = recovery.getBytesDone();
@@ -93,7 +93,7 @@ void OsdMonitor::note(Heard& heard, schema::Heartbeat::Reader beat) {
 
 Task<Result<void>> OsdMonitor::heartbeat(schema::Heartbeat::Reader beat) {
   const OsdId id{beat.getOsd()};
-  // The map may change while something is waited for: everything is looked at again.
+  // The map may change during a wait, so recheck everything afterwards.
   bool waited = false;
   while (true) {
     const OsdEntry* osd = state_.map().osd(id);
@@ -108,8 +108,8 @@ Task<Result<void>> OsdMonitor::heartbeat(schema::Heartbeat::Reader beat) {
       continue;
     }
     if (osd->up) {
-      // What it told of it holds for certain; a lease for an older map it may hold, unless it has
-      // none at all: then it gets its first with this answer.
+      // The OSD certainly has the epoch that it reported, but may hold a lease on a map older than
+      // ours. If it has no lease, this reply gives it the first, on the current map.
       heard.actsOn =
           heard.actsOn ? std::max(*heard.actsOn, MapEpoch{beat.getMapEpoch()}) : state_.map().epoch;
       co_return Result<void>{};
@@ -167,8 +167,8 @@ Task<void> OsdMonitor::check() {
   if (!writable()) writableSince_ = env_.reactor.now();
 }
 
-// Down for too long. That is said of the OSD, not of what it held: where nobody else could have
-// that, it stays its own (mds/ops/groups.h).
+// OSDs that have been down for too long. Their data is not given up: an OSD keeps the groups whose
+// data no other OSD can have (mds/ops/groups.h).
 std::vector<OsdId> OsdMonitor::lost() const {
   std::vector<OsdId> ids;
   if (options_.outAfter == Duration::zero()) return ids;
@@ -177,10 +177,10 @@ std::vector<OsdId> OsdMonitor::lost() const {
   return ids;
 }
 
-// Many that are down at once are cut off or without power, not broken: with all of them out, the
-// first to return would get everything and fill up. So nobody is put out while more than a quarter
-// of the OSDs are down, and more than two, for small clusters are to heal by themselves. Those that
-// were put out count as well, or the rest would follow bit by bit.
+// Many OSDs down at once suggest a network or power failure. If all were put out, the first to
+// return would get all data and fill up. So no OSD is put out while more than a quarter are down.
+// Up to two are always allowed, so that small clusters heal themselves. OSDs already put out
+// automatically count too, or the rest would follow a few at a time.
 std::string OsdMonitor::whyNotOut() const {
   constexpr size_t kAlways = 2;
   size_t all = 0, down = 0;
@@ -307,7 +307,7 @@ Result<std::set<OsdMonitor::GroupKey>> OsdMonitor::damaged() const {
     const Heard& heard = it->second;
     out.insert(heard.damaged.begin(), heard.damaged.end());
     if (heard.scrub.unrepairable == 0 || !heard.damaged.empty()) continue;
-    // An OSD of the first release says how many chunks, not where: any group that it leads.
+    // An OSD of the first release reports only a count, so suspect every group that it leads.
     for (const auto& [poolId, pool] : map.pools)
       for (uint32_t i = 0; i < pool.pgs.size(); ++i)
         if (!pool.pgs[i].osds.empty() && pool.pgs[i].osds.front() == id)

@@ -27,7 +27,7 @@ Result<void> Proposer::onCommitted(LogIndex first, std::span<const Bytes> comman
     auto applied = state_.apply(first, readers);
     TRY(applied);
     for (size_t i = 0; i < readers.size(); ++i) {
-      // A clock that was set back must not order what comes before what was.
+      // Command times must not go backwards, even if the clock is set back.
       lastTimeNs_ = std::max(lastTimeNs_, readers[i].getTimeNs());
       observer_(readers[i], (*applied)[i]);
       if (auto it = waiting_.find(readers[i].getRandom()); it != waiting_.end())
@@ -60,7 +60,7 @@ Task<Result<std::string>> Proposer::propose(Draft draft) {
   waiting_.erase(random);
   if (!index) {
     const Errc code = index.error().code;
-    // These leave the log as it was; after anything else only recovery knows what is in it.
+    // These errors leave the log intact. After any other, only recovery can tell its contents.
     const bool harmless = code == Errc::kTooBig || code == Errc::kCanceled ||
                           code == Errc::kNotLeader || code == Errc::kUnavailable ||
                           code == Errc::kTimeout;

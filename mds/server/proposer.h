@@ -1,9 +1,8 @@
-// The way of a change: command -> log -> state machine -> answer. Stamps commands with the leader's
-// time and random number, and gives each answer to whoever proposed the command. One reactor
-// thread.
+// The path of a change: command -> log -> state machine -> reply. Stamps commands with the leader's
+// time and a random number, and returns each reply to the command's proposer. One reactor thread.
 //
-// A command is known by its random number while it is under way: indices are only known after it
-// was committed, and a follower's commands are answered elsewhere.
+// A command in flight is identified by its random number: its index is known only after the commit,
+// and a follower's commands are answered elsewhere.
 #pragma once
 
 #include <functional>
@@ -46,12 +45,11 @@ class Proposer {
   // For CommandLog: applies the commands.
   Result<void> onCommitted(LogIndex first, std::span<const Bytes> commands);
 
-  // The state machine's answer to the command: its serialized MdsReply (see Applied), or its Error.
-  // Durable when it completes. An error that is not the state machine's stopped the log; onFatal
-  // was told.
+  // Returns the state machine's serialized MdsReply (see Applied), or its Error. Durable when it
+  // completes. If an error has stopped the log, onFatal has been called.
   Task<Result<std::string>> propose(Draft draft);
 
-  // Told once when the log or the database has failed: nothing can be changed any more.
+  // Called once when the log or the database has failed: no further change is possible.
   std::function<void(const Error&)> onFatal;
 
   [[nodiscard]] uint64_t proposed() const { return proposed_; }

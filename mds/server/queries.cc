@@ -32,7 +32,7 @@ OutMessage dataReply(std::string_view bytes) {
   return out;
 }
 
-// What one entry takes in a reply, about.
+// Approximate size of one entry in a reply.
 size_t entryBytes(const Dentry& entry, bool plus) {
   constexpr size_t kEntry = 48, kAttr = 152;
   return kEntry + roundUp(entry.name.size(), 8) + (plus ? kAttr : 0);
@@ -169,7 +169,7 @@ Result<OutMessage> Queries::chunkList(schema::ChunkListPlace::Reader after) {
         file = std::move(*found);
         sealed = leases_.sealed(file);
       }
-      // Behind a frozen chunk comes its spare, which may be about to be filled.
+      // A frozen chunk is followed by its spare, which may be about to be filled.
       const bool spare =
           i != 0 && (*chunks)[i - 1].ino == ino && (*chunks)[i - 1].chunk.index == chunk.index;
       if (sealed && !spare && !file.condemns(chunk.index, chunk.id)) {
@@ -191,8 +191,8 @@ Result<OutMessage> Queries::chunkList(schema::ChunkListPlace::Reader after) {
     }
     return out;
   }
-  // What only snapshots hold comes between the chunk maps and the garbage, as chunks of files that
-  // are written no more; `position` is of the garbage, and 0 until that begins.
+  // Chunks that only snapshots hold are listed between the chunk maps and the garbage, as chunks of
+  // read-only files. `position` refers to the garbage queue and is 0 until that part begins.
   if (after.getPosition() == 0) {
     auto kept = state_.keptChunks(InodeId{after.getIno()}, after.getIndex(), kChunksListed);
     TRY(kept);
@@ -251,7 +251,7 @@ Result<Inode> Queries::resolve(std::string_view path) {
     path.remove_prefix(std::min(path.find_first_not_of('/'), path.size()));
     const auto name = path.substr(0, path.find('/'));
     path.remove_prefix(name.size());
-    // A trailing slash asks for a directory, like a component behind it.
+    // A trailing slash requires a directory, as a further component does.
     if (!name.empty() || whole.ends_with('/')) {
       if (!inode->isDirectory())
         return fail(Errc::kNotDirectory, whole + ": a part of it is not a directory");

@@ -1,6 +1,6 @@
-// Answers from the state machine as it is now: lookup, getattr, readdir, readlink, extended
-// attributes, chunks, resolve, with the leases that go along. One reactor thread; nothing here
-// waits: what has to be waited for first (Leases::behind) is the caller's.
+// Builds replies, with their leases, from the current state: lookup, getattr, readdir, readlink,
+// extended attributes, chunks, resolve. One reactor thread. Nothing here waits; the caller must
+// first wait for other writers (Leases::behind).
 #pragma once
 
 #include "mds/server/leases.h"
@@ -13,8 +13,8 @@ class Queries {
   Queries(StateMachine& state, const Leases& leases) : state_(state), leases_(leases) {}
 
   using Grants = Leases::Grants;
-  // `found`: what state.lookup() said. kNotFound becomes the answer `none` for sessions that take
-  // leases: with one on the directory they know that the name is not there.
+  // `found` is the result of state.lookup(). For sessions that take leases, kNotFound becomes the
+  // reply `none`, which they can cache under a lease on the directory.
   Result<OutMessage> lookup(InodeId parent, const Result<Inode>& found, bool leases,
                             Grants& grants);
   OutMessage attr(const Inode& inode, Grants& grants);
@@ -29,10 +29,10 @@ class Queries {
   Result<OutMessage> chunkList(schema::ChunkListPlace::Reader after);
   // kNotDirectory where the path goes through something else, symbolic links included.
   Result<Inode> resolve(std::string_view path);
-  // The attributes and the first chunks: what open() and a lease answer.
+  // The reply to an open or lease request: the attributes and the first chunks.
   Result<OutMessage> entry(const Inode& inode, Grants& grants, LeaseMode wanted = LeaseMode::kRead,
                            const Leases::Claim* claim = nullptr);
-  // The same into a reply that is there.
+  // The same, written into an existing reply.
   Result<void> writeEntry(schema::Entry::Builder entry, const Inode& inode, Grants& grants,
                           LeaseMode wanted, const Leases::Claim* claim = nullptr);
 

@@ -11,7 +11,7 @@ Task<Server::Answer> Server::reach(schema::Reach::Reader sender) {
   CO_TRY(to);
   RpcClient::Options options;
   options.to = *to;
-  // Without a number: with one it would take the place of the connection that removes chunks.
+  // Use peer id 0. With an id, this would supersede the garbage collector's connection.
   options.self = {schema::Hello::Role::MDS, state_.map().cluster, 0};
   options.connectTimeout = kPatience;
   RpcClient client(env_, std::move(options));

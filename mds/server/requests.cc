@@ -1,4 +1,4 @@
-// Requests that are no changes: dispatch, sessions and their open files, map, status.
+// Requests other than mutations: dispatch, sessions and their open files, map, status.
 #include <algorithm>
 
 #include "common/cluster/capacity.h"
@@ -23,7 +23,7 @@ OutMessage none() {
   return out;
 }
 
-// An answer with what it grants: nothing is waited for between here and the connection.
+// Adds the serial of the grants to a reply. Nothing may suspend between this and sending it.
 Result<OutMessage> sealed(Result<OutMessage> answer, const Leases::Grants& grants) {
   if (answer && grants.serial() != 0)
     answer->body<schema::MdsReply>().setLeaseSerial(grants.serial());
@@ -144,7 +144,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
 
 // ---- queries ----
 
-// Waits until no other session writes the file: until what is known of it here is true.
+// Waits until no other session writes the file, so that our attributes are current.
 Task<Result<void>> Server::settle(SessionId session, InodeId ino, RpcPeer& peer,
                                   MaybeClaim& claim) {
   claim.emplace(leases_, callerOf(peer), session, ClaimKind::kAcquireRead,
@@ -161,7 +161,7 @@ Task<Result<OutMessage>> Server::lookup(MdsRequest::Reader request, RpcPeer& pee
   auto found = state_.lookup(parent, name);
   while (found && leases_.behind(session, *found)) {
     CO_TRY(co_await settle(session, found->ino, peer, claim));
-    found = state_.lookup(parent, name);  // another one, perhaps
+    found = state_.lookup(parent, name);  // may be a different inode
   }
   Leases::Grants grants(leases_, session);
   auto out = queries_.lookup(parent, found, sessions_.takesLeases(session), grants);
@@ -227,7 +227,7 @@ Task<Result<OutMessage>> Server::open(MdsRequest::Reader request, RpcPeer& peer)
   }
   if (!sessions_.alive(session)) co_return fail(Errc::kSessionExpired);
   CO_TRY(inode);
-  // An unlinked inode lives for those that had it open, and for nobody else.
+  // Only sessions that already hold an unlinked inode may open it.
   if (inode->nlink == 0 && sessions_.surelyNotHolding(session, ino)) co_return fail(Errc::kStale);
   CO_TRY(sessions_.mayOpen(session, ino));
   sessions_.noteOpen(session, ino);
@@ -305,7 +305,7 @@ Result<OutMessage> Server::reclaim(SessionId session, schema::Reclaim::Reader re
   return out;
 }
 
-// Runs from the loop: behind the answer to the reclaim.
+// Runs from the event loop, so it follows the reply to the reclaim.
 Task<void> Server::resend(SessionId session, std::vector<Recall> recalls) {
   for (const Recall& recall : recalls) pushRecall(recall);
   locks_.resendProbes(session);
@@ -350,7 +350,7 @@ Result<OutMessage> Server::statfs() {
   reply.setBytesTotal(space.bytesTotal);
   reply.setBytesFree(space.bytesFree);
   reply.setInodes(state_.counts().inodes);
-  // Inodes are not preallocated: what bounds them is space, at a block each.
+  // Inodes are not preallocated. Free space limits them, at one block each.
   reply.setInodesFree(space.bytesFree / kBlockSize);
   return out;
 }
@@ -380,7 +380,7 @@ Task<Result<OutMessage>> Server::heartbeat(schema::Heartbeat::Reader beat) {
   co_return out;
 }
 
-// What mounts have cached is newer than this metadata: all of them begin anew.
+// The mounts' caches are newer than this metadata, so all sessions are expired.
 Task<Result<void>> Server::beginSearch() {
   env_.log.error("this metadata is an old copy: OSDs have served newer metadata since");
   Draft draft;
@@ -408,7 +408,7 @@ Task<Result<OutMessage>> Server::dump(schema::DumpPart::Reader part) {
   co_return out;
 }
 
-// Requests of clients: heartbeats and questions like this one say nothing about the load.
+// Counts client requests only. Heartbeats and status queries do not indicate load.
 Activity Server::activity() const {
   Activity a = Activity::mine(env_.reactor.now());
   for (const auto& [name, op] : metrics_) {
@@ -480,7 +480,7 @@ Result<OutMessage> Server::status() {
     ++i;
   }
   auto sessions = state_.sessions();
-  // The answer is one message: of very many clients the last are left out.
+  // The reply must fit one message, so a very long client list is truncated.
   size_t clientBytes = 0, shown = 0;
   while (shown < sessions.size() && clientBytes < kMaxClientsBytes) {
     const SessionInfo& s = sessions[shown++];

@@ -1,5 +1,4 @@
-// Puts the metadata of a dump into a data directory. Nothing serves meanwhile, and nothing that was
-// there is removed.
+// Restores a dump into a data directory. No server runs meanwhile, and no existing data is deleted.
 #pragma once
 
 #include <string>

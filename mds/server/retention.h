@@ -15,7 +15,7 @@ namespace cairn::mds {
 using Retention = std::vector<std::pair<uint32_t, char>>;  // how many, of which unit
 
 Result<Retention> parseRetention(std::string_view text);
-// Those of `all`, in order of their times, that are to be removed.
+// Returns the snapshots to remove. `all` is in time order.
 std::vector<Snapshot> notKept(const Retention& retention, std::vector<Snapshot> all);
 
 }  // namespace cairn::mds

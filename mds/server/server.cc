@@ -11,8 +11,8 @@
 namespace cairn::mds {
 namespace {
 
-// The inode that a session has open because of a change: a file that was made and opened, or what
-// was removed and is kept. Of entries only those of files that were opened have chunks.
+// The inode that a mutation left open for its session: a file created and opened, or an inode
+// removed and kept. An entry has chunks only if its file was opened.
 InodeId openedBy(const Applied& answer) {
   if (answer.code != Errc::kOk || answer.reply.empty()) return {};
   FlatReader reader({reinterpret_cast<const uint8_t*>(answer.reply.data()), answer.reply.size()});
@@ -22,7 +22,7 @@ InodeId openedBy(const Applied& answer) {
   return InodeId{reply.getEntry().getAttr().getIno()};
 }
 
-// A dump leaves more free than what the metadata itself needs to go on.
+// A dump must leave more free space than the metadata itself needs.
 BackupOptions backupOptions(const ServerOptions& options) {
   BackupOptions o = options.backup;
   o.reserve = 2 * options.reserve;
@@ -104,8 +104,8 @@ Task<Result<void>> Server::start(CommandLog& log) {
   CO_TRY(state_.answers([this](SessionId session, uint64_t seq, const Applied& answer) {
     if (const InodeId ino = openedBy(answer)) sessions_.noteMade(session, seq, ino);
   }));
-  // No run grants as many as nanoseconds pass, so time makes them grow from run to run. Where the
-  // clock was set back, sessions say with their reclaim what they have seen.
+  // A run grants less than one lease per nanosecond, so serials based on the clock grow from run to
+  // run. If the clock was set back, reclaims report the serials that sessions have seen.
   leases_.start(now, static_cast<uint64_t>(std::max<WallNs>(env_.reactor.wallNow(), 1)));
   locks_.start(now);
   osds_.start();
@@ -175,7 +175,7 @@ void Server::onDisconnected(RpcPeer& peer) {
   peerAt_.erase(at);
 }
 
-// Nothing is pushed to the session of this connection over it any more.
+// Stops sending the session's pushes over this connection.
 void Server::forgetSession(RpcPeer& peer) {
   auto newest = peerOf_.find(peerAt_.at(&peer)->session);
   if (newest != peerOf_.end() && newest->second == &peer) peerOf_.erase(newest);
@@ -186,7 +186,7 @@ Task<Result<OutMessage>> Server::handle(const InMessage& request, RpcPeer& peer)
   OpTimer timer(metricsOf(body), env_.reactor.clock());
   auto answer = co_await dispatch(body, peer);
   timer.done(answer);
-  // Data that the receiver asks for now must not be what a fenced session still writes.
+  // The receiver's next data requests must not see late writes of a fenced session.
   if (const MapEpoch fence = state_.fenceEpoch(); answer && fence != MapEpoch{})
     answer->header().getBody().getAs<schema::MdsReply>().setBarrier(fence.value);
   co_return answer;
@@ -212,7 +212,7 @@ OpMetrics& Server::metricsOf(schema::MdsRequest::Reader request) {
 
 // Called for every command, in the order of the log.
 void Server::applied(schema::Command::Reader command, const Applied& result) {
-  if (!serving_) return;  // what is replayed is taken from the state afterwards
+  if (!serving_) return;  // start() reads the replayed state afterwards
   auto mutation = command.getMutation();
   using Kind = schema::Mutation::Which;
   switch (mutation.which()) {
@@ -234,7 +234,7 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
       forgetIfGone(InodeId{mutation.getPurge().getIno()});
       break;
     case Kind::MAKE:
-      // Known as open before anything later in the log can remove it.
+      // Record the open before a later command can remove the file.
       if (mutation.getMake().getOpen() && result.code == Errc::kOk) {
         FlatReader reply(
             {reinterpret_cast<const uint8_t*>(result.reply.data()), result.reply.size()});
@@ -255,7 +255,7 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
       break;
     case Kind::MAP_FOUND:
       osds_.start();
-      before_ = MapEpoch(UINT64_MAX);  // that is mended, also for OSDs that come later
+      before_ = MapEpoch(UINT64_MAX);  // OSDs that appear later start no new search
       break;
     case Kind::SESSION_OPEN:
       if (result.code == Errc::kOk) {
@@ -273,7 +273,7 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
       leases_.drop(session);
       locks_.drop(session);
       orphans_.kick();
-      // One that closes itself waits for the answer on its connection.
+      // A session that closes itself still needs its connection for the reply.
       if (mutation.getSessionEnd().getExpired())
         for (auto& connection : peers_)
           if (connection.session == session) connection.peer->disconnect();
@@ -303,7 +303,7 @@ void Server::afterGroup() {
   }
 }
 
-// Who was silent for too long: OSDs and sessions.
+// Periodically times out silent OSDs and sessions.
 Task<void> Server::tick() {
   const Duration interval =
       std::clamp<Duration>(std::min(options_.osdLease, options_.sessionTimeout) / 15, 20ms, 1s);
@@ -311,8 +311,8 @@ Task<void> Server::tick() {
   while (!co_await stopped_.waitFor(interval)) {
     const TimePoint now = env_.reactor.now();
     if (now - last > 2 * interval) {
-      // This process was stopped or starved. What was sent to us meanwhile may still be in the
-      // sockets. One interval counts: who is always late finds out in the end, too.
+      // This process was stopped or starved, and messages may still be queued in the sockets. One
+      // interval still counts, so that a server that is always late detects failures eventually.
       const Duration gap = now - last - interval;
       osds_.forgive(gap, now);
       sessions_.forgive(gap, now);
@@ -320,7 +320,7 @@ Task<void> Server::tick() {
       locks_.forgive(gap);
       reports_.forgive(gap);
     }
-    // Judged at one moment, before anything is waited for.
+    // Decide at one moment, before any suspension.
     const auto expired = toExpire();
     leases_.look();
     if (!search_.lasts()) {
@@ -332,14 +332,14 @@ Task<void> Server::tick() {
       env_.log.warning("session expired", {{"session", id.value}});
       if (!co_await endSession(id, true)) break;  // the log is closed
     }
-    last = env_.reactor.now();  // what the commands took was no pause
+    last = env_.reactor.now();  // time spent on commands is not a pause
   }
 }
 
-// Refuses those that were silent for too long, for much less when others wait for them, and those
-// that are heard but give nothing back: none of them is to be heard while the log is waited for.
-// Gives those whose clients trust no lease any more. With a session its leases go, and others
-// change what it has cached.
+// Refuses sessions that were silent for too long (much sooner if others wait for them), and live
+// sessions that do not answer recalls. Refusal keeps them from renewing while the log commits their
+// end. Returns only those whose clients have stopped trusting their leases, because ending a
+// session lets others change the data that it has cached.
 std::vector<SessionId> Server::toExpire() {
   const TimePoint now = env_.reactor.now();
   const Duration silence = options_.clientLease + options_.clientLease / 4;

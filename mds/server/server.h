@@ -1,9 +1,9 @@
-// The metadata server around the state machine: takes requests, turns changes into commands,
-// answers queries, keeps what lives only in memory (open files, heartbeats), and runs the work in
-// the background. See README.md for its concepts. One reactor thread.
+// The server around the state machine: takes requests, turns changes into commands, answers
+// queries, keeps volatile state (open files, heartbeats), and runs background work. See README.md
+// for its concepts. One reactor thread.
 //
-// Durable: a change is, when it is answered. Exactly once: a numbered change of a session is done
-// once, however often it is sent (state machine). Reads see every change that was answered before.
+// A change is durable when it is acknowledged. The state machine applies a session's numbered
+// change exactly once, however often it is sent. Reads see every change acknowledged before them.
 #pragma once
 
 #include <functional>
@@ -51,7 +51,7 @@ struct ServerOptions {
   Duration clientLease = 5s;
   Duration osdOutAfter = 10min;
   Duration sessionTimeout = 60s;
-  Duration recallTimeout = 60s;  // a session that is heard, but gives back nothing, is refused
+  Duration recallTimeout = 60s;  // limit for a live session to answer a recall
   Duration gcInterval = 1s;
   std::string directory;          // of the metadata; empty: its space is not watched
   uint64_t reserve = 128 * kMiB;  // with less free there, nothing new is made
@@ -61,7 +61,7 @@ struct ServerOptions {
   std::string host;               // this machine's name
   uint32_t pid = 0;
   AuditOptions audit;
-  // Told once when nothing can be changed any more (log or database failed): the daemon must end.
+  // Called once when the log or the database has failed: the daemon must exit.
   std::function<void(const Error&)> onFatal;
 };
 
@@ -69,7 +69,7 @@ class Server final : public RpcHandler {
  public:
   // `env` and `state` outlive it.
   Server(Env& env, StateMachine& state, ServerOptions options);
-  ~Server() override;  // close() was called, or start() never
+  ~Server() override;  // requires close() if start() was called
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
@@ -77,9 +77,9 @@ class Server final : public RpcHandler {
   Result<void> onCommitted(LogIndex first, std::span<const Bytes> commands) {
     return proposer_.onCommitted(first, commands);
   }
-  // After the log was replayed: makes a new cluster if the database is empty, takes the sessions
-  // that were there, and starts the background work. `log` outlives close(). kWrongCluster: the
-  // database is another cluster's.
+  // Call after the log is replayed. Creates a cluster if the database is empty, loads the existing
+  // sessions, and starts the background work. `log` outlives close(). Errors: kWrongCluster if the
+  // database belongs to another cluster.
   Task<Result<void>> start(CommandLog& log);
   // Ends a dump that is being made: it may take minutes, and requests wait for it.
   void endDump() { backups_.stop(); }
@@ -106,8 +106,8 @@ class Server final : public RpcHandler {
     SessionId session;
     OsdId osd;  // of an OSD, once it has one
     Caller caller;
-    uint64_t reclaimSerial = 0;   // while the session reclaims: of what it listed so far
-    std::vector<FileLock> locks;  // and the locks among it
+    uint64_t reclaimSerial = 0;   // serial of the reclaim in progress
+    std::vector<FileLock> locks;  // locks that it has listed so far
   };
   using Answer = Result<OutMessage>;
   Task<Answer> dispatch(schema::MdsRequest::Reader request, RpcPeer& peer);
@@ -131,8 +131,8 @@ class Server final : public RpcHandler {
   Task<Answer> accessed(schema::MdsRequest::Reader request);
   void pushAccessed(SessionId session, const std::vector<InodeId>& inodes);
   void addTimes(Answer& answer, InodeId ino);
-  // requests.cc: queries, with the state as it is once nobody's writes are behind it. `claim` holds
-  // what was waited for until the answer is built.
+  // requests.cc: queries, which first wait for other sessions' pending writes. `claim` is held
+  // until the reply is built.
   using MaybeClaim = std::optional<Leases::Claim>;
   Task<Answer> lookup(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> queryInode(schema::MdsRequest::Reader request, InodeId ino, RpcPeer& peer);
@@ -152,7 +152,8 @@ class Server final : public RpcHandler {
   // snapshots.cc
   Task<Answer> snapshotCreate(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> changeSnapshots(schema::MdsRequest::Reader request, RpcPeer& peer);
-  // `request`: the change that it is, if a client or an administrator asks for it.
+  // A snapshot to take. takeSnapshot() also gets the `request` if a client or administrator sent
+  // one.
   struct Wanted {
     InodeId dir;
     std::string name;  // empty: the time
@@ -221,15 +222,14 @@ class Server final : public RpcHandler {
   Backups backups_;
   MapSearch search_;
   std::unique_ptr<Auditor> auditor_;
-  // The newest epoch before this start. An OSD that is met for the first time since then and has
-  // acted on a newer map has served newer metadata, of which this is an old copy.
+  // The newest epoch before this start. If an OSD's first heartbeat shows a newer map, the OSD has
+  // served newer metadata, and ours is an old copy.
   MapEpoch before_;
   std::set<OsdId> met_;
   CommandLog* log_ = nullptr;
   std::unique_ptr<Checkpointer> checkpointer_;
   std::unique_ptr<TierService> tiering_;
-  // In the order in which they came, so that what goes to all goes in the same order in every
-  // simulated run.
+  // In order of arrival, so that broadcasts have the same order in every simulated run.
   std::list<Connection> peers_;
   std::unordered_map<RpcPeer*, std::list<Connection>::iterator> peerAt_;
   std::unordered_map<SessionId, RpcPeer*> peerOf_;            // the newest of each session

@@ -1,13 +1,13 @@
-// The live sessions and what is known of them only in memory: when they were last heard, which
-// inodes they have open, whether they have told us since we started. One reactor thread.
+// Volatile state of the live sessions: when each was last heard, which inodes it has open, and
+// whether it has reclaimed since this server started. One reactor thread.
 //
-// After a restart nobody's open files and leases are known. Until a session has reclaimed its own,
-// it counts as a holder of every inode: removing a file that it may have open keeps the inode as an
-// orphan, and once the session has reclaimed (or is ended) what it does not hold is released. What
-// a lease of others excludes waits (leases.h).
+// After a restart no open files or leases are known. Until a session has reclaimed, it counts as a
+// holder of every inode, so a removed file stays as an orphan. Once the session has reclaimed or
+// ended, the orphans that it does not hold are released. Requests that could conflict with its
+// leases wait (leases.h).
 //
-// What it cannot reclaim is a file that it made and opened without having heard the answer: it will
-// ask for that again. So it counts as a holder of those until it says that it has heard.
+// A session cannot reclaim a file that it created and opened without receiving the reply; it will
+// retry that request. So it counts as the file's holder until it acknowledges the reply.
 #pragma once
 
 #include <map>
@@ -47,7 +47,7 @@ class Sessions {
 
   // The session was heard. kSessionExpired if there is none, or if it is refused.
   Result<void> touch(SessionId id, TimePoint now);
-  // What a session that is alive has said of its mount.
+  // Stores the activity that a live session reports.
   void noteActivity(SessionId id, Activity activity);
   [[nodiscard]] bool alive(SessionId id) const { return sessions_.contains(id); }
   [[nodiscard]] const State* find(SessionId id) const;
@@ -62,49 +62,49 @@ class Sessions {
     const State* s = find(id);
     return s != nullptr && s->snapshots;
   }
-  // The session is to be ended: its requests are refused from now on. So `heard` stays, and with it
-  // the time until which its client may trust its leases.
+  // Refuses all further requests of a session that is about to be ended. This freezes `heard`, and
+  // thus the time until which its client may trust its leases.
   void refuse(SessionId id);
-  // Those that are refused and were not heard for longer than this.
+  // Refused sessions that have been silent for more than `longerThan`.
   [[nodiscard]] std::vector<SessionId> refused(TimePoint now, Duration longerThan) const;
-  // Those not heard for the timeout.
+  // Sessions that have been silent for the session timeout.
   [[nodiscard]] std::vector<SessionId> expired(TimePoint now) const {
     return silent(now, timeout_);
   }
-  // Those not heard for longer than this.
+  // Sessions that have been silent for more than `longerThan`.
   [[nodiscard]] std::vector<SessionId> silent(TimePoint now, Duration longerThan) const;
-  // We were not running for so long, until `now`: nobody could be heard, but since.
+  // The server was paused for `gap`, ending at `now`. That time does not count as silence.
   void forgive(Duration gap, TimePoint now);
 
-  // What the session has open, or a part of it. With `last` it has said everything.
+  // Records some of the session's open inodes. `last` completes the reclaim.
   void reclaim(SessionId id, const std::vector<InodeId>& inodes, bool leases, bool last);
-  // After a restart: the session made and opened the inode with its change `seq`, whose answer it
-  // may not have heard.
+  // After a restart: the session's mutation `seq` created and opened the inode, but the reply may
+  // not have arrived.
   void noteMade(SessionId id, uint64_t seq, InodeId ino) { made_[{id, seq}] = ino; }
-  // It has heard the answers to its changes numbered [from, to). True if that may free something.
+  // The session acknowledges the replies to mutations [from, to). True if that may free an orphan.
   bool heardAnswers(SessionId id, uint64_t from, uint64_t to);
-  // kTooManyFiles when the session has too many files open, and not this one.
+  // Errors: kTooManyFiles if the session is at its limit and does not have this inode open already.
   [[nodiscard]] Result<void> mayOpen(SessionId id, InodeId ino) const;
   void noteOpen(SessionId id, InodeId ino);
   void release(SessionId id, InodeId ino) { opens_.remove(id, ino); }
-  // Everyone who has the inode open or may have.
+  // All sessions that have, or may have, the inode open.
   [[nodiscard]] std::vector<SessionId> mayHold(InodeId ino) const;
   // Whether the session certainly does not hold the inode (any more).
   [[nodiscard]] bool surelyNotHolding(SessionId id, InodeId ino) const;
 
   [[nodiscard]] size_t size() const { return sessions_.size(); }
-  // Sessions of before the restart that have not said what they hold.
+  // Sessions from before the restart that have not reclaimed yet.
   [[nodiscard]] size_t unreclaimed() const { return unreclaimed_.size(); }
   [[nodiscard]] bool isUnreclaimed(SessionId id) const { return unreclaimed_.contains(id); }
   [[nodiscard]] const std::set<SessionId>& unreclaimedSessions() const { return unreclaimed_; }
-  // Whether there are some besides this one.
+  // True if any other session has not reclaimed yet.
   [[nodiscard]] bool awaitsOthers(SessionId id) const {
     return unreclaimed_.size() > (unreclaimed_.contains(id) ? 1 : 0);
   }
   [[nodiscard]] const OpenTable& opens() const { return opens_; }
 
   static constexpr size_t kMaxSessions = 65536;
-  // So many can be reclaimed with one message.
+  // This many fit in one reclaim message.
   static constexpr size_t kMaxOpensPerSession = 100'000;
 
  private:

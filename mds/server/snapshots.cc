@@ -1,4 +1,4 @@
-// Snapshots: the moment at which one is taken, the list of them, and the end of removed ones.
+// Taking, listing and purging snapshots.
 #include <algorithm>
 #include <ctime>
 
@@ -15,13 +15,14 @@
 namespace cairn::mds {
 namespace {
 
-// For so long at most writers are held up.
+// The longest time for which writers are blocked.
 constexpr Duration kWritersWait = 5s;
 constexpr uint32_t kVersionsAtOnce = 1024;
-// A listing counts the work that removed snapshots have left up to here: other requests wait.
+// A listing counts at most this many versions of removed snapshots, because it blocks other
+// requests.
 constexpr uint64_t kVersionsCounted = 100'000;
 
-// What Samba and Windows take for a previous version, in UTC.
+// The name that Samba and Windows recognize as a previous version, in UTC.
 std::string nameAt(WallNs ns) {
   const time_t seconds = ns / 1'000'000'000;
   std::tm tm{};
@@ -31,7 +32,7 @@ std::string nameAt(WallNs ns) {
   return text;
 }
 
-// The command counts as this change of its session, so that it is done once.
+// Gives the command the request's session and sequence number, so that it is applied only once.
 void numberLike(schema::MdsRequest::Reader request, schema::Command::Builder command) {
   command.setSession(request.getSession());
   command.setSeq(request.getSeq());
@@ -79,10 +80,10 @@ Result<InodeId> Server::checkSnapshot(const Wanted& wanted, bool repeated) {
   return source->ino;
 }
 
-// Everything that was written before the request came is in the snapshot: clients have written it
-// back and given up their write leases, and an expired one is fenced at every OSD, before the
-// command is ordered. If write B began after write A had completed and B is in it, so is A.
-// Returns the number of the snapshot.
+// The snapshot contains every write made before the request arrived. Before the command is ordered,
+// clients have written back and returned their write leases, and expired clients are fenced at
+// every OSD. If write B began after write A completed and B is in the snapshot, so is A. Returns
+// the snapshot's number.
 Task<Result<uint64_t>> Server::takeSnapshot(Wanted wanted, Caller& caller,
                                             schema::MdsRequest::Reader request) {
   const InodeId dir = wanted.dir;
@@ -208,7 +209,7 @@ Result<OutMessage> Server::snapshotChunks(schema::SnapshotPlace::Reader after) {
   auto reply = out.body<schema::MdsReply>().initChunkList();
   reply.initNext().setPosition(position.value);
   reply.setEnd(!position);
-  // One command can have given it more than a page.
+  // One command can have added more than a page of chunks to the snapshot.
   auto list = reply.initChunks(static_cast<uint32_t>(chunks->size()));
   for (uint32_t i = 0; i < list.size(); ++i) {
     list[i].setIndex((*chunks)[i].index);
@@ -272,7 +273,7 @@ Result<std::string> Server::pathOf(InodeId dir) {
   return path.empty() ? "/" : path;
 }
 
-// Clients from before there were snapshots would write into the chunks that these hold.
+// A client without snapshot support would overwrite frozen chunks.
 Result<void> Server::checkMayWrite(SessionId session, InodeId ino) {
   if (viewOf(ino) != 0) return fail(Errc::kReadOnly, "a snapshot is never changed");
   if (sessions_.replacesFrozen(session)) return {};
@@ -300,8 +301,8 @@ Result<OutMessage> Server::schedules() {
   return out;
 }
 
-// After an update from before files knew their directories. Until it is done, snapshots of any
-// directory count for those that do not: right, and only dearer.
+// Records the parents of files created by older releases. Until that is done, every snapshot counts
+// as seeing those files, which is correct but costs more.
 Task<void> Server::fillParents() {
   constexpr uint32_t kEntriesAtOnce = 1024;
   uint64_t dir = 0, cookie = 0;
@@ -322,8 +323,8 @@ Task<void> Server::fillParents() {
   }
 }
 
-// Snapshots are due when a multiple of their interval has passed since the last, in UTC: hourly
-// ones at the full hour. After an outage one is taken.
+// A snapshot is due at each multiple of its interval, in UTC: hourly ones on the hour. After an
+// outage only one is taken.
 Task<void> Server::keepSchedules() {
   constexpr Duration kLook = 1s, kAfterFailure = 1min;
   while (!co_await stopped_.waitFor(kLook)) {
@@ -344,7 +345,8 @@ Task<void> Server::keepSchedules() {
   }
 }
 
-// Takes one, and removes those that are kept no longer. A schedule goes with its directory.
+// Takes a snapshot and removes those past their retention. Deletes the schedule if its directory is
+// gone.
 Task<Result<void>> Server::keepSchedule(InodeId dir, Schedule schedule) {
   auto there = state_.inode(dir);
   if ((!there && there.error().code == Errc::kStale) || (there && there->nlink == 0)) {
@@ -369,7 +371,7 @@ Task<Result<void>> Server::keepSchedule(InodeId dir, Schedule schedule) {
   co_return Result<void>{};
 }
 
-// Oldest first: what a newer one sees too goes no further than to that.
+// Oldest first, so that a version is not passed on to a snapshot that is about to be purged too.
 Task<void> Server::purgeSnapshots() {
   while (!stopped_.isSet()) {
     co_await snapshotRemoved_.wait();

@@ -1,5 +1,5 @@
-// Keeps room on the metadata's own file system: below a reserve nothing new is made, so that what
-// frees space (removals, and the database's own compactions) still finds some. One reactor thread.
+// Keeps a reserve on the metadata's own file system. Below it nothing new is created, so that
+// removals and database compactions still have the room that they need. One reactor thread.
 #pragma once
 
 #include <string>
@@ -20,7 +20,7 @@ class SpaceWatch {
   SpaceWatch(Env& env, std::string directory, uint64_t reserve)
       : env_(env), directory_(std::move(directory)), reserve_(reserve) {}
 
-  // Looks how much is free now.
+  // Measures the free space.
   Task<void> look();
   // kNoSpace: the change would add to the metadata, and there is no room.
   [[nodiscard]] Result<void> admits(schema::Mutation::Reader change) const;

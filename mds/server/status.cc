@@ -13,7 +13,7 @@ std::string osdName(OsdId id) {
   return "osd." + std::to_string(id.value);
 }
 
-// Whether a group can do nothing before an OSD of its lists that is down is back.
+// True if the group is blocked until this listed OSD, which is down, returns.
 bool waitsFor(const ClusterMap& map, const Pool& pool, const PlacementGroup& pg, OsdId id) {
   auto in = [id](const auto& list) { return std::ranges::find(list, id) != list.end(); };
   if (in(pg.osds)) return true;
@@ -34,7 +34,7 @@ OsdId successorOf(const ClusterMap& map, const OsdEntry& osd) {
   return last;
 }
 
-// Of an OSD that is down: what becomes of what it held. One that rests is running.
+// Describes the consequences for the data of an OSD that is down. A resting OSD is still running.
 std::string whatFollows(const ClusterMap& map, OsdId id, const OsdEntry& osd, bool rests) {
   const OsdId successor = successorOf(map, osd);
   const std::string wayOut =
@@ -73,7 +73,8 @@ std::string needsMore(const ClusterMap& map, const Pool& pool) {
          std::to_string(usableDomains(map, pool)) + ": start more cairn-osd";
 }
 
-// Which of a pool's groups lack something; empty if none does. That data moves is no problem.
+// Describes the pool's degraded and unavailable groups; empty if none. Rebalancing is not a
+// problem.
 std::string judgePool(const ClusterMap& map, const Pool& pool, const PgCounts& n) {
   std::string text;
   auto say = [&](uint32_t groups, const char* what) {
@@ -144,7 +145,7 @@ Health judge(const ClusterMap& map, const std::function<Duration(OsdId)>& downFo
     if (why.empty()) why = judgePool(map, pool, n);
     if (!why.empty()) out.problems.push_back(why);
   }
-  // One that is out and that nothing waits for is no part of the cluster's health.
+  // An OSD that is out does not affect the health, unless a group waits for it.
   const bool anyDown = std::any_of(map.osds.begin(), map.osds.end(), [](const auto& o) {
     return !o.second.up && (o.second.in || o.second.autoOut);
   });
@@ -182,7 +183,7 @@ std::map<PoolId, uint64_t> poolBytes(const ClusterMap& map,
                                      const std::map<PoolId, uint64_t>& chunks) {
   uint64_t used = 0, shares = 0;
   for (const auto& [id, osd] : map.osds) used += osd.bytesUsed;
-  // Of a code, all shards of a chunk together are its width over what is needed.
+  // With an erasure code, a chunk takes width() / needed() times its size.
   auto share = [&](const Pool& pool) {
     constexpr uint64_t kParts = 720720;  // every number of data shards divides it
     auto it = chunks.find(pool.id);

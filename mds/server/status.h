@@ -1,4 +1,4 @@
-// What `cairn status` and statfs(2) say. Pure functions of what they are given; any thread.
+// Computes the output of `cairn status` and statfs(2). Pure functions; any thread.
 #pragma once
 
 #include <functional>
@@ -13,7 +13,7 @@ namespace cairn::mds {
 
 struct Health {
   std::string text;                   // ok | degraded | unavailable
-  std::vector<std::string> problems;  // a sentence each: the thing, the reason, the way out
+  std::vector<std::string> problems;  // one sentence each: problem, cause, remedy
 };
 
 // `downFor`: how long an OSD has been down.
@@ -24,8 +24,8 @@ Health judge(const ClusterMap& map, const std::function<Duration(OsdId)>& downFo
 std::vector<std::string> judgeDisks(const ClusterMap& map, const std::map<OsdId, DiskDamage>& disks,
                                     WallNs now);
 
-// Bytes of each pool. The OSDs count for themselves, not for pools: what they have used is shared
-// out by the pools' chunks.
+// Estimated bytes per pool. OSDs report only their total use, which is divided among the pools by
+// chunk count.
 std::map<PoolId, uint64_t> poolBytes(const ClusterMap& map,
                                      const std::map<PoolId, uint64_t>& chunks);
 

@@ -31,7 +31,7 @@ std::map<OsdId, UnfitOsds::Unfit> UnfitOsds::since(TimePoint then) const {
   return out;
 }
 
-// Those that rest already may be in the lists still.
+// Resting OSDs may still be in the member lists.
 bool UnfitOsds::canDoWithout(const ClusterMap& map, OsdId id,
                              const std::vector<OsdId>& resting) const {
   auto away = [&](OsdId osd) {

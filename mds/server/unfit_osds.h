@@ -1,12 +1,12 @@
-// OSDs that say themselves that their disk is not fit to serve, and which of them may rest: as many
-// as leave each of their groups enough to take writes. One that may not goes on: slow is better
-// than nothing.
+// Tracks OSDs that report their disk as unfit, and decides which may rest. An OSD may rest if each
+// of its groups keeps enough members to accept writes. Otherwise it keeps serving, because slow
+// service is better than none.
 //
-// An OSD that is to rest gets no lease. It says that it holds none any more, and is called down
-// then (OsdMonitor::resigned); its heartbeats go on, and the first one that is answered with a
-// lease brings it back: because its disk has proved itself, or because it is needed.
+// An OSD that is to rest gets no lease. Once it reports that it holds none, it is marked down
+// (OsdMonitor::resigned). It keeps sending heartbeats, and returns with the first reply that grants
+// a lease: when its disk is fit again, or when it is needed.
 //
-// In memory only: heartbeats say it again. One reactor thread.
+// In memory only, because heartbeats repeat the reports. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -25,9 +25,9 @@ class UnfitOsds {
   struct Unfit {
     std::string why;
     bool rests = false;
-    TimePoint last;  // when it said so
-    // For which map, and beside whom that rests, `rests` was found out: it takes a walk through all
-    // groups, and heartbeats come all the time.
+    TimePoint last;  // latest report
+    // The map and the other resting OSDs for which `rests` was computed. Cached because that scans
+    // all groups, and heartbeats are frequent.
     MapEpoch epoch;
     std::vector<OsdId> beside;
   };
@@ -35,10 +35,10 @@ class UnfitOsds {
   using GroupsOf = std::function<std::vector<std::pair<PoolId, PgIndex>>(OsdId)>;
   explicit UnfitOsds(GroupsOf groupsOf) : groupsOf_(std::move(groupsOf)) {}
 
-  // What an OSD of the map says of its disk; `why` empty: it is fit. True: it is to rest.
+  // Records the disk report of an OSD in the map; empty `why`: fit. True if the OSD is to rest.
   bool heard(const ClusterMap& map, OsdId id, std::string why, TimePoint now);
 
-  // Those that have said so since then. One that died says nothing any more.
+  // OSDs that have reported an unfit disk since `then`. Dead OSDs stop reporting and drop out.
   [[nodiscard]] std::map<OsdId, Unfit> since(TimePoint then) const;
 
  private:

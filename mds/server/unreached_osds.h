@@ -1,6 +1,6 @@
-// OSDs that clients cannot reach although the cluster map says that they are up: a firewall, or a
-// name that one machine does not know. Keepalives say it again and again; in memory only. One
-// reactor thread.
+// OSDs that are up in the cluster map but that clients cannot reach, for example because of a
+// firewall or a name that one machine cannot resolve. In memory only, because keepalives repeat the
+// reports. One reactor thread.
 #pragma once
 
 #include <map>
@@ -15,11 +15,11 @@ namespace cairn::mds {
 
 class UnreachedOsds {
  public:
-  // What a keepalive of the session says.
+  // Records the report in a session's keepalive.
   void heard(SessionId session, capnp::List<schema::UnreachedOsd>::Reader osds);
   // The session is over.
   void forget(SessionId session) { bySession_.erase(session); }
-  // A sentence for each OSD that is up and that somebody does not reach.
+  // A sentence for each OSD that is up and that some client cannot reach.
   [[nodiscard]] std::vector<std::string> problems(const ClusterMap& map,
                                                   const std::vector<SessionInfo>& sessions) const;
 

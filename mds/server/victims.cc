@@ -18,7 +18,7 @@ Task<Result<NameLocks::Guard>> NameLocks::lock(std::string key, Caller& caller) 
   auto [it, free] = held_.try_emplace(key);
   if (!free) {
     CO_TRY(caller.mayWait());
-    // References into an unordered_map stay; the entry lives while anyone holds or waits.
+    // References into an unordered_map are stable; the entry lives while it has a holder or waiter.
     std::deque<Waiter*>& waiters = it->second;
     Waiter self{{reactor_, caller}};
     waiters.push_back(&self);

@@ -1,13 +1,12 @@
-// Keeps what a removal was told about its victim true until it is applied. One reactor thread.
+// Keeps a removal's victim and its holders stable until the command is applied. One reactor thread.
 //
-// A remove or rename carries the sessions that have its victim open, as known when it is proposed;
-// it is applied a little later. Two things must not change in between: which inode the name stands
-// for (NameLocks: commands that bind or unbind one name go one after the other), and who may hold
-// that inode (RemovalGate: opening it waits). Names and inodes that nobody removes wait for
-// nothing.
+// A remove or rename lists the sessions that have its victim open when it is proposed, and is
+// applied a little later. Two things must not change in between: the inode that the name refers to
+// (NameLocks serializes commands that bind or unbind one name), and the sessions that may hold it
+// (RemovalGate blocks opens). Names and inodes that are not being removed cause no waiting.
 //
-// Names are held while others give back leases, so waiting for one ends with its caller. Inside the
-// gate nothing is waited for but the log: it is passed soon.
+// Name locks are held while other clients return leases, so a wait for one ends if its caller
+// leaves. A removal inside the gate waits only for the log, so waits at the gate are short.
 #pragma once
 
 #include <deque>
@@ -50,8 +49,8 @@ class NameLocks {
     std::string key_;
   };
 
-  // Names in a row, in order of arrival. Whoever locks two does so in the order of their keys.
-  // kUnavailable, kBusyTryLater: see Caller.
+  // Locks are granted in order of arrival. Take two locks in the order of their keys. Errors:
+  // kUnavailable, kBusyTryLater (see Caller).
   static std::string key(InodeId parent, std::string_view name);
   Task<Result<Guard>> lock(std::string key, Caller& caller);
   [[nodiscard]] size_t held() const { return held_.size(); }
@@ -63,14 +62,14 @@ class NameLocks {
   };
   void release(const std::string& key);
   Reactor& reactor_;
-  std::unordered_map<std::string, std::deque<Waiter*>> held_;  // with who waits
+  std::unordered_map<std::string, std::deque<Waiter*>> held_;  // with the waiters
 };
 
 class RemovalGate {
  public:
   explicit RemovalGate(Reactor& reactor) : done_(reactor) {}
 
-  // While it lives, the inode is not opened.
+  // Blocks opens of the inode while it lives.
   class Guard {
    public:
     Guard() = default;

@@ -1,4 +1,4 @@
-// Clients cache Attr.watched under their leases. When files become watched, those leases go.
+// Clients cache Attr.watched under their leases, so these are recalled when files become watched.
 #include "mds/audit/trail.h"
 #include "mds/server/server.h"
 
