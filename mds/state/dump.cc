@@ -15,10 +15,10 @@ namespace cairn::mds {
 namespace {
 
 constexpr uint8_t kDumpVersion = 1;
-// Before and behind all keys of the database, which begin with letters.
+// These sort before and after all database keys, which begin with letters.
 constexpr std::string_view kFirstKey = "\x01", kLastKey = "\xff";
 
-// A checksum of everything: that no block is missing, or of another dump.
+// A checksum over all records. Detects missing blocks and blocks from another dump.
 class Sum {
  public:
   void add(std::string_view key, std::string_view value) {
@@ -39,7 +39,7 @@ Error noDump(const std::string& path, const std::string& why) {
   return Error(Errc::kCorrupt, path + ": " + why + "; use another dump");
 }
 
-// What cannot be read, the first of it by name.
+// Counts read errors and keeps the message of the first.
 class Damage {
  public:
   void add(const Error& error) {
@@ -105,7 +105,7 @@ Result<DumpInfo> readInfo(KvIterator& records, const std::string& path) {
   return info;
 }
 
-// Of a file that has an end, whether it has everything before it.
+// Verifies all records against the checksum in the trailer.
 Result<void> checkWhole(KvIterator& records, const std::string& path) {
   Sum sum;
   std::string last;
@@ -120,8 +120,8 @@ Result<void> checkWhole(KvIterator& records, const std::string& path) {
   return {};
 }
 
-// As many files as an MDS can make, with room to spare. Numbers stay small for long, because old
-// programs know 32 bits of them.
+// A generous bound on the files created in that time. Capped to keep inode numbers small, because
+// old programs handle only 32 bits.
 uint64_t inodesSince(WallNs then, WallNs now) {
   constexpr uint64_t kASecond = 10'000, kMost = 1u << 26;
   const auto seconds = static_cast<uint64_t>(std::max<WallNs>(now - then, 0) / 1'000'000'000);

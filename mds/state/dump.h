@@ -1,5 +1,5 @@
-// A dump: all records of the MDS database at one moment, as one file that says itself whether it is
-// whole. The format is in mds/FORMAT.md. Any thread; calls block.
+// A dump: all records of the MDS database at one moment, in one self-checking file. The format is
+// in mds/FORMAT.md. Any thread; calls block.
 #pragma once
 
 #include <atomic>
@@ -24,9 +24,9 @@ struct DumpLimits {
   uint64_t bytes = UINT64_MAX;              // a larger file gives kNoSpace
 };
 
-// Writes what `records` shows to `path`, and decodes each record on the way. Errors: kCorrupt names
-// the damage, and how many records or blocks are damaged; those of the limits and of the file
-// system. After an error there is no new file.
+// Writes `records` to `path`, decoding each one. Errors: kCorrupt (names the damage and the number
+// of damaged records or blocks), those of the limits and of the file system. An error leaves no new
+// file.
 Result<DumpInfo> writeDump(leveldb::Env& files, const std::string& path, KvIterator& records,
                            WallNs now, DumpLimits limits);
 
@@ -36,9 +36,9 @@ Result<DumpInfo> readDumpInfo(leveldb::Env& files, const std::string& path);
 // Writes all records of the dump into the empty database `into`, durably. Everything in it is
 // compared with its checksums first.
 //
-// The copy is older than what OSDs and mounts hold. So sessions and their answers are left out:
-// mounts open new ones, and cache nothing from before. Numbers of inodes that may have been given
-// out since then, until `now`, are not used again.
+// The dump is older than the state of OSDs and mounts. So sessions and their replies are omitted:
+// mounts open new sessions with empty caches. Inode numbers that may have been allocated between
+// the dump and `now` are skipped.
 Result<DumpInfo> readDump(leveldb::Env& files, const std::string& path, Kv& into, WallNs now);
 
 }  // namespace cairn::mds

@@ -142,7 +142,7 @@ std::string schedule(InodeId dir) {
 std::string snapshot(uint64_t number) {
   return Key(kVersion).sub('s').u64(number).take();
 }
-// Names end with a zero byte, so that no name's versions are among those of another.
+// A zero byte ends the name, so that the versions of two names never interleave.
 std::string versions(std::string_view key) {
   const char kind = key[0];
   Key out(kVersion);

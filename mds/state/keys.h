@@ -1,5 +1,5 @@
 // Keys of the MDS database (mds/FORMAT.md): one letter, then big-endian integers, then a name, so
-// that LevelDB's byte order is the order of the things. Pure functions.
+// that LevelDB's byte order is the logical order. Pure functions.
 #pragma once
 
 #include <cstdint>
@@ -50,8 +50,8 @@ std::string mapPool(PoolId id);
 std::string mapGroup(PoolId pool, PgIndex pg);
 std::string mapGroups(PoolId pool);  // prefix
 
-// Snapshots and old versions of records. Those of one record are under the prefix that its own key
-// gives, by the last snapshot that sees them.
+// Snapshots and old versions of records. The versions of a record share a prefix derived from its
+// key, and sort by the last snapshot that sees them.
 std::string snapshotHeader();
 std::string parentsFilled();
 std::string snapshot(uint64_t number);
@@ -70,7 +70,7 @@ uint64_t lastOf(std::string_view version);
 uint64_t be64(std::string_view key, size_t offset);
 uint32_t be32(std::string_view key, size_t offset);
 
-// For people: the letter and the rest in hexadecimal.
+// Readable form: the letter, then the rest in hexadecimal.
 std::string text(std::string_view key);
 
 }  // namespace keys

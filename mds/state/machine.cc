@@ -15,10 +15,10 @@ namespace {
 constexpr size_t kScratchWords = 4096;  // 32 KiB: an answer of 1,024 chunks
 // Answers a session may leave unacknowledged: bounds the memory and the space of one client.
 constexpr size_t kMaxRemembered = 65536;
-// Ranges of answered numbers above the first that is not: every stored answer repeats them.
+// Most acknowledged ranges above ackedBelow. Limited because every stored reply repeats them.
 constexpr size_t kMaxAnswered = 1024;
 
-// Whether the session and number of a command make it one that is done only once.
+// True if the command has a session and a sequence number, and so runs exactly once.
 bool isProtected(schema::Command::Reader c) {
   return c.getSession() != 0 && c.getSeq() != 0;
 }
@@ -30,7 +30,7 @@ Applied failureOf(Error error) {
   return a;
 }
 
-// The database's, or of what is stored in it: nothing that a command may cause by itself.
+// Failures of the database or its contents. A command cannot cause these by itself.
 bool isStorageFailure(Errc code) {
   return code == Errc::kIo || code == Errc::kCorrupt || code == Errc::kVersion;
 }
@@ -48,7 +48,7 @@ bool Inode::isSymlink() const {
 }
 
 bool Inode::condemns(uint32_t index, ChunkId id) const {
-  // Both fields ascend: the last step that reaches the index covers all before it.
+  // Both fields ascend, so the last step with from <= index includes all earlier steps.
   for (auto step = condemned.rbegin(); step != condemned.rend(); ++step)
     if (step->from <= index) return id.value < step->below;
   return false;
@@ -165,7 +165,7 @@ Result<std::vector<Applied>> Machine::apply(LogIndex first,
   return out;
 }
 
-// Exactly once: a number of a session that was answered is answered the same again.
+// Exactly once: a repeated sequence number of a session gets the stored reply.
 Result<Applied> Machine::applyOne(schema::Command::Reader command) {
   if (!isProtected(command)) {
     const SessionId id(command.getSession());
@@ -193,19 +193,18 @@ Result<Applied> Machine::applyOne(schema::Command::Reader command) {
 
   auto done = execute(command);
   TRY(done);
-  // An answer that asks for another try is not the last word. And the command may have ended its
-  // own session.
+  // Store no reply for a retryable error, or if the command ended its own session.
   if (Error(done->code).retryable() || !state_.sessions.contains(id)) return done;
-  // The newest reply carries what the session has acknowledged, and is not part of it: so this
-  // needs no record of its own.
+  // The newest reply also stores the session's acknowledgements. It is not acknowledged itself, so
+  // they need no separate record.
   acknowledge(id, session, command);
   session.remembered.insert(seq);
   state_.txn.put(keys::reply(id, seq), encodeReply({session.ackedBelow, session.answered, *done}));
   return done;
 }
 
-// Forgets the answers that the session says it has. What it says of the command itself and of later
-// ones is not believed.
+// Deletes the replies that the session acknowledges. Ignores acknowledgements of this command and
+// later ones.
 void Machine::acknowledge(SessionId id, Session& session, schema::Command::Reader command) {
   const uint64_t seq = command.getSeq();
   session.ackedBelow = std::max(session.ackedBelow, std::min(command.getAckedBelow(), seq));
@@ -216,7 +215,7 @@ void Machine::acknowledge(SessionId id, Session& session, schema::Command::Reade
       if (fits && range.getTo() <= seq) session.answered.add(range.getFrom(), range.getTo());
     }
   } catch (const kj::Exception&) {
-    // The list leads nowhere: it says nothing.
+    // Ignore a malformed list.
   }
   session.ackedBelow = session.answered.endOf(session.ackedBelow);
   session.answered.remove(0, session.ackedBelow);
@@ -244,8 +243,8 @@ Result<Applied> Machine::execute(schema::Command::Reader command) {
     done = ops::dispatch(ctx);
     if (done) done = ctx.preserveInodes();
   } catch (const kj::Exception& e) {
-    // The pointers of the message lead nowhere. Who wrote it to the log had to check; every member
-    // of the group sees the same bytes and says the same.
+    // The message has invalid pointers, which its proposer should have caught. Every member of the
+    // group sees the same bytes and returns the same error.
     done = fail(Errc::kBadMessage, "malformed command");
   }
   if (state_.txn.failure()) return fail(*state_.txn.failure());

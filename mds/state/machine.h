@@ -1,4 +1,4 @@
-// The StateMachine on a Kv: one transaction a group, one context a command (mds/ops/context.h).
+// The StateMachine on a Kv: one transaction per group, one context per command (mds/ops/context.h).
 // Private to mds/state.
 #pragma once
 
@@ -74,7 +74,7 @@ class Machine final : public StateMachine {
   std::unique_ptr<Kv> kv_;
   State state_;
   kj::Array<capnp::word> scratch_;  // zero between commands
-  // No garbage lies below: spares garbage() the walk over what LevelDB has deleted already.
+  // The queue is empty below this position, so garbage() can skip LevelDB's tombstones.
   uint64_t garbageFrom_ = 1;
   std::optional<Error> broken_;  // why apply() may not go on
 };

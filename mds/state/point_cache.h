@@ -1,6 +1,6 @@
-// The most recently used inodes and dentries, as stored: what the database's own cache gives for
-// 7 us a get, for a tenth of that. Exact, because all writes of the database pass through its owner
-// (Txn), who updates it when a batch is written. One thread.
+// An LRU cache of encoded inodes and dentries. A hit takes a tenth of the 7 us that the database's
+// own cache needs. It is never stale: all writes pass through its owner (Txn), which updates it
+// when a batch is written. One thread.
 #pragma once
 
 #include <list>
@@ -40,7 +40,7 @@ class PointCache {
   };
   using Entries = std::list<Entry>;
 
-  // Strings, list node and hash node, about.
+  // Approximate size of the strings, the list node and the hash node.
   static size_t cost(const std::string& key, const std::string& value) {
     return key.size() + value.size() + 160;
   }

@@ -1,4 +1,4 @@
-// What the state machine answers without changing anything.
+// The read-only queries of the state machine.
 #include <algorithm>
 
 #include "mds/state/keys.h"
@@ -63,8 +63,8 @@ Result<std::vector<Dentry>> Machine::readdir(InodeId ino, uint64_t cookie, size_
   TRY(state_.txn.scan(prefix, keys::dentriesFrom(ino, from),
                       [&](std::string_view key, std::string_view value) {
                         uint64_t at = keys::be64(key, 9);
-                        // Names that share a cookie go out together: a reader who continues behind
-                        // the cookie of the last one must have seen them all.
+                        // Return names that share a cookie together, because the reader resumes
+                        // after that cookie.
                         if (out.size() >= limit && out.back().cookie != at) return false;
                         auto entry = decodeDentry(key, value);
                         if (!entry) {
@@ -155,7 +155,8 @@ Result<std::vector<FileChunk>> Machine::fileChunks(InodeId ino, uint32_t index, 
   return out;
 }
 
-// All versions of one place are listed together: when a snapshot goes, they move among themselves.
+// All versions of one (inode, index) are listed together, because a purge can move them within that
+// key range.
 Result<std::vector<FileChunk>> Machine::keptChunks(InodeId ino, uint32_t index, size_t limit) {
   std::vector<FileChunk> out;
   if (limit == 0) return out;

@@ -13,10 +13,10 @@ constexpr uint8_t kEmptiedGroup = 2;  // of a placement group
 constexpr uint8_t kWithSince = 2;     // of a dentry or xattr that was written after a snapshot
 constexpr uint8_t kWithSpare = 2;     // of a chunk
 constexpr uint8_t kMovedChunk = 3;
-// Of an answer that also says what was answered above ackedBelow.
+// Version of a reply that also has the acknowledged ranges above ackedBelow.
 constexpr uint8_t kReplyWithAnswered = 2;
-// Of the whole database, in the counters record. A reader refuses incompat bits it does not know
-// and ignores compat bits.
+// Version of the whole database, in the counters record. A reader refuses unknown incompat bits and
+// ignores unknown compat bits.
 constexpr uint8_t kFormatVersion = 4, kOldFormat = 3;
 enum Incompat : uint64_t {
   // The map's fence and the writers of inodes: a program that does not know them would let expired
@@ -25,7 +25,7 @@ enum Incompat : uint64_t {
   // Snapshots, and files that know their directory.
   kVersions = 4,
   kKnownIncompat = 5,
-  // Only with kOldFormat: some of it is of today's format already (StateMachine::upgrade).
+  // Only with kOldFormat: some records are already converted (StateMachine::upgrade).
   kUpgrading = 2,
 };
 
@@ -41,7 +41,7 @@ enum InodeFlag : uint64_t {
   kHasWriter = 8,
   kLinkable = 16,
   kHasSince = 32,
-  kHasParent = 64,  // of what is no directory
+  kHasParent = 64,  // of a non-directory
   kSparse = 512,
   kHasBlocks = 1024,
   kView = 2048,
@@ -515,7 +515,7 @@ Result<PoolRecord> decodePool(std::string_view key, std::string_view value) {
 
 std::string encodeGroup(const PlacementGroup& g) {
   Encoder out;
-  // Programs that do not know of groups that began anew must not take them for others.
+  // An emptied group has its own version, so that older programs do not treat it as a normal one.
   out.u8(g.emptied ? kEmptiedGroup : kRecordVersion).varint(g.epoch.value);
   for (const auto* list : {&g.osds, &g.joining, &g.complete}) {
     out.varint(list->size());

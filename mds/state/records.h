@@ -13,14 +13,14 @@
 
 namespace cairn::mds {
 
-// The one record of counters: what is written with every group of commands.
+// The counters record, written with every group of commands.
 struct Counters {
   LogIndex applied;
   uint64_t nextInode = 2;  // 1 is the root
   uint64_t nextChunk = 1, nextSession = 1, nextGarbage = 1;
   uint32_t nextOsd = 1, nextPool = 1;
   Counts counts;
-  // Whether a chunk was ever given out. Until then the groups may be placed anew.
+  // True once a chunk has been allocated. Until then, groups may be placed from scratch.
   bool stored = false;
   bool old = false;  // the database has format 3 (StateMachine::upgrade)
   bool operator==(const Counters&) const = default;
@@ -47,15 +47,15 @@ struct ChunkRecord {
   [[nodiscard]] ChunkId birth() const { return first ? first : id; }
 };
 
-// A remembered answer. The highest ackedBelow of a session's replies is the session's own, and so
-// is all that they say was answered above it.
+// A stored reply. A session's ackedBelow is the highest of its replies, and its acknowledged ranges
+// above that are the union of theirs.
 struct ReplyRecord {
   uint64_t ackedBelow = 0;
   IntervalSet answered;
   Applied applied;
 };
 
-// What refers to a pool.
+// References to a pool.
 struct PoolUse {
   uint64_t chunks = 0;   // in chunk maps
   uint64_t inodes = 0;   // whose new chunks, or new files, go there
@@ -87,7 +87,7 @@ std::string encodeXattr(std::string_view value, uint64_t since);
 std::string encodeSnapshot(const Snapshot& snapshot);
 std::string encodeSchedule(const Schedule& schedule);
 std::string encodeSnapshotHeader(uint64_t last);
-std::string encodeMark();  // what it says is that it is there
+std::string encodeMark();  // a marker without content
 // Keys of versions that one command has written.
 std::string encodeKept(const std::vector<std::string>& versions);
 std::string encodeOrphan(const std::vector<SessionId>& holders);
@@ -97,7 +97,7 @@ std::string encodeCounters(const Counters& counters);
 std::string encodePoolUse(const PoolUse& use);
 std::string encodeMapHeader(const MapHeader& header);
 std::string encodeFence(const FenceRecord& fence);
-std::string encodePause();  // says only that it is there: rebalancing is paused, or the map is lost
+std::string encodePause();  // a marker: rebalancing is paused, or the map is lost
 std::string encodeForeign(uint64_t end);
 std::string encodeAway(const std::vector<OsdId>& away);
 std::string encodeTargets(const Members& targets);

@@ -25,7 +25,7 @@ Result<void> State::load() {
   auto stored = txn.get(keys::counters());
   TRY(stored);
   if (!*stored) {
-    // A database of something else, or one that lost its first record, is not taken for a new one.
+    // Do not mistake an unrelated database, or one that lost its counters, for a new one.
     bool empty = true;
     TRY(txn.scan("", "", [&](std::string_view, std::string_view) { return empty = false; }));
     if (!empty)
@@ -190,7 +190,7 @@ Result<void> State::loadMap() {
       });
 }
 
-// Format 3 does not say where groups belong. So that is where they lie, or are about to.
+// Format 3 stores no targets, so derive them from each group's current and joining members.
 void State::placeOld() {
   for (const auto& [id, pool] : cluster.map.pools) {
     Members held;

@@ -1,6 +1,6 @@
-// What the operations work on: the records behind a transaction, and the parts that live in memory
-// beside them (counters, sessions, cluster map), loaded when the database is opened. One thread;
-// owned by the state machine.
+// The state that operations work on: the records, accessed through a transaction, and the in-memory
+// parts (counters, sessions, cluster map), loaded when the database is opened. One thread; owned by
+// the state machine.
 #pragma once
 
 #include <functional>
@@ -19,9 +19,9 @@ namespace cairn::mds {
 
 struct Session {
   SessionInfo info;
-  uint64_t ackedBelow = 1;        // every sequence number below was answered for good
-  IntervalSet answered;           // and these above it
-  std::set<uint64_t> remembered;  // those with a stored answer: none of the above
+  uint64_t ackedBelow = 1;        // all lower sequence numbers are acknowledged
+  IntervalSet answered;           // acknowledged numbers above it
+  std::set<uint64_t> remembered;  // unacknowledged numbers with a stored reply
 };
 
 struct ClusterState {
@@ -30,15 +30,13 @@ struct ClusterState {
   MapEpoch fenceEpoch;          // in which map.fence changed last
   // The map came with an old copy of the metadata: OSDs hold newer ones (mds/server/map_search.h).
   bool mapLost = false;
-  // Where the groups of each pool belong (mds/cluster/targets.h), whether they have a list yet or
-  // not.
+  // The targets of each pool's groups (mds/cluster/targets.h), even of groups without a list yet.
   std::map<PoolId, Members> targets;
-  // Of groups: who left `osds`, and has on its disk still what it held (mds/ops/groups.h). No empty
-  // lists.
+  // Per group, the OSDs that left `osds` but keep their data (mds/ops/groups.h). No empty lists.
   std::map<std::pair<PoolId, PgIndex>, std::vector<OsdId>> away;
 };
 
-// All that are not purged yet.
+// All snapshots that are not purged yet.
 struct Snapshots {
   uint64_t last = 0;  // number of the last that was taken
   std::map<uint64_t, Snapshot> all;
@@ -54,7 +52,7 @@ struct Snapshots {
     byHome.erase({all.at(number).home(), number});
     all.erase(number);
   }
-  // Whether some of the directory, or of single files in it, are shown.
+  // True if the directory, or a single file in it, has a snapshot that is not removed.
   [[nodiscard]] bool shownOf(InodeId dir) const;
   // The newest below `below`, of all or of one source; 0: none.
   [[nodiscard]] uint64_t newest(uint64_t below = UINT64_MAX) const;
@@ -75,8 +73,7 @@ struct State {
   std::map<SessionId, Session> sessions;
   ClusterState cluster;
   std::map<PoolId, PoolUse> poolUse;
-  // In memory too, because the leader asks for them all the time and LevelDB is slow to walk over
-  // what was deleted.
+  // Also kept in memory, because the leader lists them often and LevelDB scans tombstones slowly.
   std::map<InodeId, std::vector<SessionId>> orphans;
   std::set<InodeId> condemned;  // those among them that have condemned chunks
   AuditTrail trail{*this};
@@ -86,7 +83,7 @@ struct State {
 
   [[nodiscard]] bool bootstrapped() const { return static_cast<bool>(cluster.map.cluster); }
 
-  // Fills what lives in memory from the database.
+  // Loads the in-memory parts from the database.
   Result<void> load();
 
   // Single records; nullopt: not there.
@@ -95,14 +92,14 @@ struct State {
   Result<std::optional<ChunkRecord>> chunk(InodeId ino, uint32_t index);
   Result<std::optional<XattrRecord>> xattr(InodeId ino, std::string_view name);
   Result<std::optional<ChunkRecord>> garbage(uint64_t position);
-  // Entries of all directories behind this one, each with its directory. At most `limit`, but names
-  // that share a cookie come together.
+  // The entries of all directories after position (dir, cookie), each with its directory. At most
+  // `limit`, but names that share a cookie come together.
   Result<std::vector<std::pair<InodeId, Dentry>>> dentriesBehind(InodeId dir, uint64_t cookie,
                                                                  size_t limit);
   // Chunk records of `ino` with an index in [from, to), at most `limit`, condemned ones included.
   Result<std::vector<Chunk>> chunkRecords(InodeId ino, uint32_t from, uint32_t to, size_t limit);
-  // Ids of chunks that this metadata has never given out, below the next one: others may have, of
-  // which this is an older copy (mds/ops/started.cc).
+  // Chunk ids below the next id that this metadata never allocated. If it is an old copy, newer
+  // metadata may have allocated them (mds/ops/started.cc).
   Result<IntervalSet> foreignChunks();
   Result<std::vector<std::string>> xattrNames(InodeId ino, size_t limit);
 
@@ -132,20 +129,20 @@ struct State {
   void setParentsFilled();
   void setCluster(ClusterState next);
 
-  // ---- versions.cc: what snapshots see ----
-  // Of one record, by its key: what snapshot `number` may see of it, if the record says that it was
-  // there before. nullopt: nothing.
+  // ---- versions.cc: records as seen by snapshots ----
+  // The candidate version of a record for snapshot `number`; nullopt: none. The caller must check
+  // that the record predates the snapshot.
   Result<std::optional<std::string>> recordAt(std::string_view key, uint64_t number);
   Result<std::optional<Inode>> inodeAt(InodeId ino, uint64_t number);
   Result<std::optional<DentryRecord>> dentryAt(InodeId dir, std::string_view name, uint64_t number);
-  // Those of a directory behind `cookie`, at most `limit` but for names that share a cookie.
+  // The entries after `cookie`. At most `limit`, but names that share a cookie come together.
   Result<std::vector<Dentry>> dentriesAt(InodeId dir, uint64_t number, uint64_t cookie,
                                          size_t limit);
   Result<std::vector<std::string>> xattrNamesAt(InodeId ino, uint64_t number);
   Result<std::vector<Chunk>> chunksAt(InodeId ino, uint64_t number, uint32_t from, uint32_t to);
   // The newest snapshot that sees the inode, as it is stored now, or its contents; 0: none.
   Result<uint64_t> newestOf(InodeId ino);
-  // The newest one older than `number` that sees what this one sees of the inode's contents.
+  // The newest snapshot older than `number` that sees the same contents of the inode.
   Result<uint64_t> newestBefore(InodeId ino, uint64_t number);
 
  private:

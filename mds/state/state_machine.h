@@ -4,20 +4,18 @@
 // thread; apply() and queries never wait.
 //
 // Invariants (checked by StateMachine::verify and by the model tests)
-//   - nlink of a file = number of dentries that name it; of a directory = 2 + subdirectories. size
-//   of a directory = its entries.
-//   - Every inode but the root is named by at least one dentry or listed as an orphan; every dentry
-//   names an inode.
+//   - A file's nlink is the number of its dentries. A directory's nlink is 2 + subdirectories, and
+//     its size is the number of its entries.
+//   - Every inode but the root has a dentry or is an orphan. Every dentry refers to an inode.
 //   - Every chunk id is in at most one of: an inode's chunk map, the chunks kept by snapshots, the
-//   garbage queue. It comes into a chunk map when it is given out, goes on only in this order, or
-//   into the queue because the leader found it in none (mds/ops/chunks_leaked.cc). None is ever
-//   given out again. The target of a move between pools is lent before all that (mds/tiering).
-//   - applied() grows by one for each command, in the same atomic batch as the command's effects;
-//   replaying an index at or below it
-//     changes nothing.
+//     garbage queue. It starts in a chunk map and moves only in this order. It also enters the
+//     queue if the leader finds it in none (mds/ops/chunks_leaked.cc). No id is reused. The target
+//     of a move between pools is lent before it enters any of these (mds/tiering).
+//   - applied() grows by one for each command, in the same atomic batch as the command's effects.
+//     Replaying an index at or below it changes nothing.
 //   - A (session, seq) is executed at most once while the session does not acknowledge it.
-//   - The map's fence covers every session that expired, and no live one; fenceEpoch() is the epoch
-//   that it last changed in.
+//   - The map's fence covers every expired session and no live one. fenceEpoch() is the epoch of
+//     its last change.
 #pragma once
 
 #include <functional>
@@ -41,8 +39,8 @@ namespace cairn::mds {
 
 class AuditTrail;
 
-// Chunks of a file that a large truncation left behind, to be freed in steps: those at or after
-// index `from` whose id is below `below` (ids grow, so that what was allocated since is spared).
+// Chunks that a large truncation left to be freed in steps: those at or after index `from` whose id
+// is below `below`. Ids grow, so chunks allocated later are not affected.
 struct Condemned {
   uint32_t from = 0;
   uint64_t below = 0;
@@ -56,13 +54,13 @@ struct Inode {
   int64_t atimeNs = 0, mtimeNs = 0, ctimeNs = 0, btimeNs = 0;
   PoolId pool;
   uint32_t chunkCount = 0;  // records in the chunk map, condemned ones included
-  // Regular files: the chunk of the end, or those behind it, may hold bytes that are not zero.
+  // Regular files: there may be nonzero bytes past the end, in its chunk or in later ones.
   bool tailUnclean = false;
-  // Regular files: the only session that may have stored data behind the end without saying so: it
-  // did, or found the tail clean, or cleaned it. 0: none since the file was made, or from before
-  // this was recorded.
+  // Regular files: the only session that may have uncommitted data past the end. It wrote there,
+  // found the tail clean, or cleaned it. 0: none since the file was created, or the record predates
+  // this field.
   SessionId writer;
-  // The directory that names it. Of what is no directory only where it is known, with one name.
+  // The parent directory. For a non-directory, set only if it has one name and the parent is known.
   InodeId parent;
   uint64_t changeVersion = 0, dataVersion = 0;
   std::string target;  // symlinks
@@ -76,18 +74,18 @@ struct Inode {
   std::optional<uint64_t> blocks;
   bool view = false;  // directories: they have the attribute kViewMark
 
-  // Whether a chunk of this file is only waiting to be freed: nobody is shown it.
+  // True if the chunk only waits to be freed. Queries hide such chunks.
   [[nodiscard]] bool condemns(uint32_t index, ChunkId id) const;
   [[nodiscard]] bool isDirectory() const;
   [[nodiscard]] bool isRegular() const;
   [[nodiscard]] bool isSymlink() const;
-  // Whether this session has to zero what lies behind the end (Attr.tailUnclean) before it makes
-  // the file longer: it may hold what an expired writer stored there and never committed. Exact
-  // about files without chunks: an OSD holds none that the chunk map does not name.
+  // True if this session must zero the tail (Attr.tailUnclean) before it extends the file: an
+  // expired writer may have left uncommitted data there. A file without chunks has no such data,
+  // because OSDs hold only chunks that are in the chunk map.
   [[nodiscard]] bool tailUncleanFor(SessionId session) const {
     return tailUnclean || (writer != session && chunkCount != 0);
   }
-  // What its chunks would take without holes, in blocks of 4 KiB.
+  // The size of its chunks without holes, in blocks of 4 KiB.
   [[nodiscard]] uint64_t denseBlocks() const;
   void write(schema::Attr::Builder attr) const;
 };
@@ -103,8 +101,8 @@ struct Chunk {
   uint32_t index = 0;
   ChunkId id;
   PoolId pool;
-  // Data was stored in it, so the OSDs have it: if none does, it is lost. Chunks are made ahead of
-  // the writer, and one that is not marked may never have come to be there.
+  // The chunk holds data, so it is lost if no OSD has it. Chunks are allocated ahead of the writer,
+  // so an unmarked one may never have reached an OSD.
   bool written = false;
   bool frozen = false;  // a snapshot holds it
   ChunkId spare = {};   // will take its place (mds/ops/commit_write.cc)
@@ -150,7 +148,7 @@ struct Snapshot {
   }
 };
 
-// Snapshots of one directory that are taken by themselves.
+// Automatic snapshots of one directory.
 struct Schedule {
   uint32_t everySec = 0;
   std::string keep;
@@ -164,17 +162,16 @@ struct SessionInfo {
   uint32_t pid = 0;
 };
 
-// An inode with work left to do: unlinked, or (nlink > 0, no holders) truncated by more chunks than
-// one command frees. Either way `purge` does it: all once nobody holds it, and what truncations
-// left at any time.
+// An inode with work left for `purge`: unlinked, or (nlink > 0, no holders) truncated by more
+// chunks than one command frees. An unlinked inode is purged once it has no holders; condemned
+// chunks are purged at any time.
 struct Orphan {
   InodeId ino;
   std::vector<SessionId> holders;  // empty: purge it
   bool condemned = false;          // truncations left chunks: purge those
 };
 
-// What apply() says of one command: an error, or the serialized MdsReply (one flat Cap'n Proto
-// segment).
+// The result of one command: an error, or the serialized MdsReply (one flat Cap'n Proto segment).
 struct Applied {
   Errc code = Errc::kOk;
   std::string detail;
@@ -206,21 +203,21 @@ class StateMachine {
   static Result<std::unique_ptr<StateMachine>> open(std::unique_ptr<Kv> kv,
                                                     StateOptions options = {});
 
-  // Makes a database of the format before this one one of today's; nothing to do otherwise. To be
-  // called when the log has nothing left for it: until then apply() refuses, for what the log holds
-  // would not come to what it came to for the program that wrote it. Durable when it returns; if it
-  // is interrupted, the next call goes on. True: there was something to do.
+  // Converts format 3 to 4; returns false if no conversion is needed. Call only after the whole log
+  // is applied. apply() refuses commands until the conversion, because replaying them could give
+  // other results than in the program that logged them. Durable when it returns; after an
+  // interruption, the next call resumes.
   virtual Result<bool> upgrade() = 0;
 
   [[nodiscard]] virtual LogIndex applied() const = 0;
-  // Applies commands `first`, `first`+1, … as one atomic batch, in order, each seeing the effects
-  // of those before it. Commands at or below applied() are skipped (their Applied is empty). An
-  // error here is the database's (kIo, kCorrupt) or a gap in the log (kCorrupt): the daemon stops,
-  // and every later call fails. What it did is not durable before sync(): the log replays it.
+  // Applies commands `first`, `first`+1, … in order as one atomic batch; each sees the effects of
+  // the earlier ones. Skips commands at or below applied() (their Applied is empty). An error means
+  // a database failure (kIo, kCorrupt) or a gap in the log (kCorrupt): the daemon stops, and every
+  // later call fails. The effects are not durable before sync(); after a crash the log replays
+  // them.
   virtual Result<std::vector<Applied>> apply(LogIndex first,
                                              std::span<const schema::Command::Reader> commands) = 0;
-  // What was applied is durable in the database when it completes; the log up to applied() (as of
-  // the call) may be trimmed.
+  // Makes all applied commands durable. The log may then be trimmed up to applied() as of the call.
   virtual Task<Result<void>> sync() = 0;
 
   // Queries, of the state after the last apply(). An inode that is gone is kStale; an absent name
@@ -240,29 +237,29 @@ class StateMachine {
   // In order of their numbers; removed ones that are not purged yet included.
   [[nodiscard]] virtual std::vector<Snapshot> snapshots() const = 0;
   [[nodiscard]] virtual const std::map<InodeId, Schedule>& schedules() const = 0;
-  // Whether files from before that was recorded have learned their directories, too.
+  // True once the files that predate Inode::parent have had it filled in.
   [[nodiscard]] virtual bool parentsFilled() const = 0;
-  // Chunks that would be freed if the snapshot was removed, by the commands that gave them to it:
-  // those behind `after`, which becomes the last that was looked at. It ends when there are none.
+  // Chunks that removing the snapshot would free, paged by the command that added them. Lists the
+  // commands after `after`, and sets it to the last one examined, or to zero if none is left.
   virtual Result<std::vector<Chunk>> onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) = 0;
   // How many versions of records the snapshot keeps. Stops counting when it reaches `limit`.
   virtual Result<uint64_t> versionsKept(uint64_t number, uint64_t limit) = 0;
-  // Those that are shown and hold the inode.
+  // The snapshots that hold the inode and are not removed.
   virtual Result<std::vector<Snapshot>> snapshotsOf(InodeId ino) = 0;
-  // Whether the inode is `dir` or lies below it. Also true where that is not known: of files with
-  // several names, or from before parents of files were recorded.
+  // True if the inode is `dir` or lies below it. Also true if its parent is unknown: the file has
+  // several names, or predates Inode::parent.
   virtual Result<bool> maybeBelow(InodeId ino, InodeId dir) = 0;
   // Whether a snapshot holds data of the file, so that only mounts that replace frozen chunks may
   // write it.
   virtual Result<bool> holdsFrozen(InodeId file) = 0;
-  // Whether that mutation was done and its answer is kept: applied again, it gives that answer.
+  // True if the mutation was applied and its reply is stored, so that a retry gets that reply.
   [[nodiscard]] virtual bool remembers(SessionId session, uint64_t seq) const = 0;
-  // All answers that are kept.
+  // Visits all stored replies.
   using VisitAnswer = std::function<void(SessionId session, uint64_t seq, const Applied& answer)>;
   virtual Result<void> answers(const VisitAnswer& visit) = 0;
   [[nodiscard]] virtual const ClusterMap& map() const = 0;
-  // Groups of which an OSD has a part, had one and may have it again, or is to have one: whatever
-  // becomes of it concerns these only. Walks through all groups. Constant within an epoch.
+  // The groups that the OSD is in, may return to, or is a target of. A change of its state affects
+  // only these. Scans all groups. Constant within an epoch.
   [[nodiscard]] virtual std::vector<std::pair<PoolId, PgIndex>> groupsOf(OsdId osd) const = 0;
   // The epoch of the map that fenced a session last; 0 before the first. OSDs with an older map may
   // still serve that session (MdsReply.barrier).
@@ -280,10 +277,10 @@ class StateMachine {
   // Walks everything and names each broken invariant; for tests.
   virtual std::vector<std::string> verify() = 0;
 
-  // For fsck. Of all files, by (inode, index), those behind this place, with their spares (so that
-  // there may be more than `limit`); hidden chunks of orphans and condemned files, too.
+  // For fsck. The chunks of all files after position (inode, index), in that order. Includes
+  // spares, which can exceed `limit`, and the hidden chunks of orphans and condemned files.
   virtual Result<std::vector<FileChunk>> fileChunks(InodeId ino, uint32_t index, size_t limit) = 0;
-  // The same of the chunks that only snapshots hold.
+  // The same for the chunks that only snapshots hold.
   virtual Result<std::vector<FileChunk>> keptChunks(InodeId ino, uint32_t index, size_t limit) = 0;
   // All chunk ids that were given out are below it.
   [[nodiscard]] virtual ChunkId nextChunk() const = 0;
@@ -291,7 +288,7 @@ class StateMachine {
   [[nodiscard]] virtual bool mapLost() const = 0;
   // All records as they are now; later changes do not show. For any one thread (mds/state/dump.h).
   virtual std::unique_ptr<KvIterator> records() = 0;
-  // Below that, ids that this metadata has never given out: chunks with them belong to newer
+  // Ids below nextChunk() that this metadata never allocated. Chunks with such ids belong to newer
   // metadata, of which this is an older copy (mds/ops/started.cc).
   virtual Result<IntervalSet> foreignChunks() = 0;
 };

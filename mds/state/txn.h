@@ -31,13 +31,13 @@ class Txn {
   using Visit = std::function<bool(std::string_view key, std::string_view value)>;
   Result<void> scan(std::string_view prefix, std::string_view from, const Visit& visit);
 
-  // What was put or deleted since mark() is forgotten by rollback().
+  // rollback() undoes all puts and deletes since mark().
   void mark() { undo_.clear(); }
   void rollback();
   // Writes the batch. After a failure the transaction is unusable.
   Result<void> commit();
 
-  // The first failure of the database, if there was one: no answer that came after it counts.
+  // The first database failure, if any. All results after it are invalid.
   [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
 
  private:

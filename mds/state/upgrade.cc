@@ -1,7 +1,7 @@
-// From format 3 to 4: chunk records say whether data was stored, and each pool where its groups
-// belong (State::placeOld). There can be more chunks than a batch holds, and a record does not show
-// of which format it is. So each batch says up to which key it is done, and that the database is
-// between the two: neither program takes it for one of its own then.
+// Converts format 3 to 4: chunk records gain the `written` flag, and pools gain targets
+// (State::placeOld). The chunks may not fit one batch, and a record does not show its format. So
+// each batch stores the last converted key and marks the database as partly converted, which keeps
+// both old and new programs from using it as it is.
 #include "mds/state/keys.h"
 #include "mds/state/machine.h"
 

@@ -55,7 +55,7 @@ class Verifier {
       say(decoded.error().text());
   }
 
-  // Inodes sort behind chunks and dentries, so counts of what belongs to them are gathered first.
+  // Inodes sort after chunks and dentries, so their counts are collected first.
   void record(std::string_view key, std::string_view value) {
     switch (key.empty() ? '\0' : key[0]) {
       case keys::kInode:
@@ -142,7 +142,7 @@ class Verifier {
         if (key.starts_with(std::string{keys::kMap, 't'}))
           with(decodeTargets(key, value),
                [&](auto& targets) { targets_[PoolId(keys::be32(key, 2))] = std::move(targets); });
-        break;  // checkMap() compares what it gave
+        break;  // checkMap() checks the decoded values
       default:
         say("unknown record " + keys::text(key));
     }
@@ -292,7 +292,7 @@ class Verifier {
     if (state_.bootstrapped() && !inodes_.contains(kRootInode)) say("there is no root directory");
   }
 
-  // Names and parents agree (checkInodes), so what is left to refute is a ring beside the tree.
+  // Names and parents agree (checkInodes), so only a cycle detached from the root remains possible.
   void checkTree() {
     std::unordered_set<InodeId> connected{kRootInode};
     std::vector<InodeId> path;

@@ -1,4 +1,4 @@
-// What snapshots see of the records: versions.h says how.
+// Reads records as a snapshot sees them; versions.h has the rules.
 #include <algorithm>
 #include <tuple>
 
@@ -8,7 +8,7 @@
 namespace cairn::mds {
 namespace {
 
-// Directories above an inode that are looked at: beyond, it counts as seen by every snapshot.
+// Most ancestors to examine. A deeper inode counts as seen by every snapshot.
 constexpr int kMaxParents = 1000;
 // Records of one kind that a listing looks at together.
 constexpr size_t kListedAtOnce = 1024;
@@ -68,8 +68,8 @@ Result<std::optional<DentryRecord>> State::dentryAt(InodeId dir, std::string_vie
   return std::optional(*entry);
 }
 
-// Live entries and versions are two lists in the same order, of which one page each is looked at
-// together, up to where both are known.
+// Merges two lists with the same order, live entries and versions. Each round reads a page of both
+// and uses the range that both pages cover.
 Result<std::vector<Dentry>> State::dentriesAt(InodeId dir, uint64_t number, uint64_t cookie,
                                               size_t limit) {
   std::vector<Dentry> out;
@@ -178,8 +178,8 @@ Result<std::vector<Chunk>> State::chunksAt(InodeId ino, uint64_t number, uint32_
   return out;
 }
 
-// The newest snapshot below `below` that had seen an inode when a record of it said so. If it is
-// purged, the newest version that is left tells.
+// The newest snapshot below `below` that has seen the inode, given the `seen` of its record. If
+// that snapshot is purged, the newest remaining version gives the answer.
 Result<uint64_t> State::seenBefore(InodeId ino, uint64_t seen, uint64_t below) {
   if (seen == 0 || (seen < below && snapshots.all.contains(seen))) return seen;
   uint64_t newest = 0;
@@ -194,8 +194,8 @@ Result<uint64_t> State::seenBefore(InodeId ino, uint64_t seen, uint64_t below) {
 
 Result<uint64_t> State::newestOf(InodeId ino) {
   if (snapshots.all.empty()) return 0;
-  // An inode is seen by those that see its directory and are newer than its record: going up, what
-  // an inode finds above itself counts if it is newer than every record on the way.
+  // A snapshot sees an inode if it sees the inode's directory and is newer than the inode's record.
+  // So an ancestor's snapshot counts if it is newer than every record on the path up to it.
   uint64_t newest = 0, since = 0;
   for (int steps = 0; steps < kMaxParents; ++steps) {
     auto found = inode(ino);

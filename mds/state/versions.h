@@ -1,16 +1,15 @@
-// Snapshots as a change of names: how inodes of a snapshot are numbered, for queries to show them
-// like others. The upper 16 bits of such a number say the view, the others are the live inode's.
-// Pure functions.
+// Inode numbers within snapshots, which let queries treat these inodes like live ones. The upper 16
+// bits select the view; the rest is the live inode's number. Pure functions.
 //
-// What a snapshot sees. Snapshots are numbered in the order in which they were taken, in the whole
-// filesystem. Live records stay as they are; the first change of one after a snapshot that sees it
-// writes the old one as a version, under the number of the newest snapshot that does
-// (OpContext::snapshotOf). So snapshot s sees of a record the first version with a number of at
-// least s, or the live record, and nothing if that was written when s was there already (`since`).
+// Visibility of records. Snapshots are numbered in creation order across the whole filesystem.
+// Taking one changes no live record. The first change of a record that a snapshot sees saves the
+// old record as a version, under the number of the newest such snapshot (OpContext::snapshotOf). So
+// snapshot s sees the first version numbered s or higher, or else the live record. If that was
+// written after s was taken (`since`), the record does not exist in s.
 //
-// Which snapshots see an inode follows from where it lies: those of it and of the directories above
-// it (State::newestOf). Once its record has been written after a snapshot, it remembers the newest
-// one that had seen it (`seen`), wherever it goes from there.
+// An inode is seen by its own snapshots and by those of the directories above it (State::newestOf).
+// When its record is written after a snapshot, it stores the newest snapshot that has seen it
+// (`seen`), which stays valid wherever the inode moves.
 #pragma once
 
 #include "common/base/ids.h"
@@ -18,7 +17,7 @@
 namespace cairn::mds {
 
 inline constexpr uint32_t kViewShift = 48;
-// Views from 1 are snapshots; this one are the directories `.snap`, one in each directory.
+// Snapshots use views from 1. This view holds the `.snap` directory of every directory.
 inline constexpr uint32_t kListView = 0x7fff;
 inline constexpr const char* kSnapshotsName = ".snap";
 

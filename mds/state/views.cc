@@ -1,6 +1,6 @@
-// Snapshots as directories: DIR/.snap lists those that show DIR, and DIR/.snap/NAME is DIR as it
-// was, or holds the single files of DIR that have a snapshot NAME. Clients see inodes like others,
-// whose numbers say the view (versions.h).
+// Snapshots as directories. DIR/.snap lists the snapshots that contain DIR. DIR/.snap/NAME is DIR
+// as it was, or holds the single files of DIR that have a snapshot NAME. Clients see ordinary
+// inodes, whose numbers encode the view (versions.h).
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -119,7 +119,7 @@ Result<Inode> Machine::viewedLookup(InodeId parent, std::string_view name) {
   }
   const InodeId dir = liveOf(parent);
   if (viewOf(parent) == kListView) {
-    // Of equal names the one of the nearest directory above.
+    // Among snapshots with the same name, that of the nearest ancestor wins.
     const Snapshot* best = nullptr;
     for (const auto& [number, snapshot] : state_.snapshots.all) {
       if (snapshot.removed || snapshot.name != name) continue;
@@ -251,7 +251,7 @@ Result<std::vector<Snapshot>> Machine::snapshotsOf(InodeId ino) {
     auto then = state_.inodeAt(live, number);
     TRY(then);
     if (!*then || (*then)->nlink == 0) continue;
-    // What is no directory may not know where it lay.
+    // A non-directory may have no recorded parent.
     auto shown = (*then)->isDirectory() ? shows(snapshot, live)
                  : (*then)->parent      ? shows(snapshot, (*then)->parent)
                                         : Result<bool>(true);
