@@ -65,7 +65,9 @@ with Cluster("disk_damage", osds=2, replicas=2, osd_size="512MiB") as c:
     say(f"  osd rm: {out.strip()}")
     check(code == 1 and "last good copy" in out and "--lose-data" in out, "the other copy is not thrown away")
     c.up()
-    eventually(lambda: c.status()["scrub"]["unrepairable"] == 0, "the OSD that is back mends it", 15)
+    # "unrepairable" falls as soon as osd.2 leads the group, which can be a second before the repair.
+    eventually(lambda: c.status()["scrub"]["errors_repaired"] == 1, "the OSD that is back mends it", 15)
+    eventually(lambda: c.status()["scrub"]["unrepairable"] == 0, "the block is not counted as lost", 15)
     with open(path, "rb") as f:
         check(f.read() == data, "the file is whole")
     check(bad_blocks(1) == 1 and bad_blocks(2) == 0, "the damage is counted, for the disk that had it")
