@@ -2,9 +2,11 @@
 """Runs the same work on one or more mounted directories in turn and prints each figure, and its ratio to the first directory's.
 
 usage: test/bench/mounts.py [NAME=]DIR [[NAME=]DIR ...] [--mib N] [--files N] [--rounds N] [--only GROUP,...] [--json FILE]
+                            [--cairn PROGRAM]
 
 Groups: seq rand small tree. Machines drift: every round runs all directories one after the other, the median of the rounds is shown, and
 only the ratios mean anything. Root is needed to drop the page cache before the cold phases. Needs fio.
+The clock of a change stops when it is durable: after syncfs(2), and on a Cairn mount after `cairn sync`.
 """
 import argparse
 import json
@@ -13,10 +15,17 @@ import shutil
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 GROUPS = ("seq", "rand", "small", "tree")
+
+
+def sync(root):
+    subprocess.run(["sync", "-f", root], check=True)
+    if subprocess.check_output(["findmnt", "-no", "FSTYPE", "--target", root], text=True).split()[-1] == "fuse.cairn":
+        subprocess.run([OPTIONS.cairn, "sync", root], check=True)
 
 
 def drop_caches():
@@ -74,23 +83,39 @@ def small_files(root, _mib, files):
         start = time.monotonic()
         with ThreadPoolExecutor(8) as pool:
             list(pool.map(action, paths, chunksize=16))
+        if not cold:
+            sync(root)
         yield f"4 KiB files: {name}", files / (time.monotonic() - start), "files/s"
+    for name, action in (("mkdir", os.mkdir), ("rename", lambda path: os.rename(path, path + "-new"))):
+        start = time.monotonic()
+        for i in range(files // 2):
+            action(f"{root}/small/d{i}")
+        sync(root)
+        yield f"{name}, one thread", files // 2 / (time.monotonic() - start), "1/s"
+    shutil.rmtree(f"{root}/small")
 
 
 def tree(root, _mib, _files):
-    def timed(command):
+    def timed(command, changes=False):
         start = time.monotonic()
         subprocess.run(command, shell=True, check=True, stdout=subprocess.DEVNULL)
-        return 1 / (time.monotonic() - start)
+        if changes:
+            sync(root)
+        return time.monotonic() - start
 
-    yield "cp -a /usr/include", timed(f"cp -a /usr/include {root}/tree && sync -f {root}"), "1/s"
+    yield "cp -a /usr/include", timed(f"cp -a /usr/include {root}/tree", True), "s"
     drop_caches()
-    yield "tar, cold", timed(f"tar cf - -C {root}/tree . | cat"), "1/s"
-    yield "rsync, nothing changed", timed(f"rsync -a --delete /usr/include/ {root}/tree/"), "1/s"
-    yield "rm -rf", timed(f"rm -rf {root}/tree"), "1/s"
+    yield "tar, cold", timed(f"tar cf - -C {root}/tree . | cat"), "s"
+    yield "rsync, nothing changed", timed(f"rsync -a --delete /usr/include/ {root}/tree/"), "s"
+    yield "ls -lR, warm", timed(f"ls -lR {root}/tree"), "s"
+    with tempfile.TemporaryDirectory() as repository:
+        git = f"git --git-dir={repository} --work-tree={root}/tree"
+        timed(f"{git} init -q && {git} add -A && {git} status")
+        yield "git status, warm", timed(f"{git} status"), "s"
+    yield "rm -rf", timed(f"rm -rf {root}/tree", True), "s"
 
 
-def main():
+def parse():
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("directories", nargs="+", metavar="[NAME=]DIR")
     p.add_argument("--mib", type=int, default=1024)
@@ -98,10 +123,15 @@ def main():
     p.add_argument("--rounds", type=int, default=1)
     p.add_argument("--only", default=",".join(GROUPS))
     p.add_argument("--json")
+    p.add_argument("--cairn", default=os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../build/tools/cairn"))
     a = p.parse_args()
-    wanted = a.only.split(",")
-    if set(wanted) - set(GROUPS):
+    if set(a.only.split(",")) - set(GROUPS):
         p.error(f"--only takes {','.join(GROUPS)}")
+    return a
+
+
+def main(a):
+    wanted = a.only.split(",")
     places = {}
     for text in a.directories:
         name, _, directory = text.rpartition("=")
@@ -123,7 +153,7 @@ def main():
     print(f"{'':30}" + "".join(f"{name[-22:]:>24}" for name in places))
     for figure, values in figures.items():
         medians = {name: statistics.median(v) for name, v in values.items()}
-        row = "".join(f"{m:>14.1f}" + (f" ({m / medians[first]:5.2f} x)" if name != first else " " * 10) for name, m in medians.items())
+        row = "".join(f"{m:>14.{2 if m < 100 else 0}f}" + (f" ({m / medians[first]:5.2f} x)" if name != first else " " * 10) for name, m in medians.items())
         print(f"{figure:30}{row}  {units[figure]}")
     if a.json:
         with open(a.json, "w", encoding="utf-8") as f:
@@ -131,4 +161,5 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    OPTIONS = parse()
+    main(OPTIONS)
