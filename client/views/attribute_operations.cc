@@ -97,14 +97,15 @@ Task<Result<void>> MountedViews::setxattr(InodeId ino, std::string name, std::st
     co_return set;
   }
   if (!value.empty()) co_return co_await makeView(ino, std::move(value), caller);
-  if (!viewAt(ino)) co_return fail(Errc::kInvalid, "it is no view");
+  if (!viewAt(ino)) co_return fail(Errc::kInvalid, "the directory is not a view");
   co_return co_await removeView(ino, caller);
 }
 
 Task<Result<void>> MountedViews::removexattr(InodeId ino, std::string name, Caller caller) {
   if (isDerived(ino)) co_return co_await setDerivedAttribute(ino, std::move(name), std::nullopt);
   if (name == kViewMark && viewAt(ino))
-    co_return fail(Errc::kPermission, "a view goes with its directory: cairn view rm");
+    co_return fail(Errc::kPermission,
+                   "a view can only be removed with its directory: use cairn view rm");
   co_return co_await onStored<void>(
       ino, [&](InodeId i) { return below_->removexattr(i, name, caller); });
 }

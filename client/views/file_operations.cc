@@ -238,7 +238,9 @@ Task<void> MountedViews::release(std::shared_ptr<Handle> h) {
 // A lock belongs to an inode, so it would exclude nothing after the next commit.
 Task<Result<void>> MountedViews::lock(std::shared_ptr<Handle> h, LockRequest what,
                                       std::shared_ptr<LockWait> wait) {
-  if (shown(h)) co_return fail(Errc::kNoLocks, "lock an ordinary file beside this one");
+  if (shown(h))
+    co_return fail(Errc::kNoLocks,
+                   "this file of a view cannot be locked: lock an ordinary file instead");
   co_return co_await below_->lock(std::move(h), what, std::move(wait));
 }
 

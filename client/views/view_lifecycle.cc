@@ -132,7 +132,7 @@ Task<Result<void>> MountedViews::makeView(InodeId directory, std::string kind, C
   CO_TRY(attr);
   if (!S_ISDIR(attr->mode)) co_return fail(Errc::kNotDirectory);
   if (directory == kRootInode) co_return fail(Errc::kInvalid, "the root cannot be a view");
-  if (attr->view) co_return fail(Errc::kExists, "it is a view already");
+  if (attr->view) co_return fail(Errc::kExists, "the directory is a view already");
   auto names = co_await namesIn(*below_, directory);
   CO_TRY(names);
   if (!names->empty()) co_return fail(Errc::kNotEmpty);
@@ -142,7 +142,8 @@ Task<Result<void>> MountedViews::makeView(InodeId directory, std::string kind, C
   CO_TRY(co_await noted(below_->getattr(directory)));
   if (const ViewPtr view = viewAt(directory)) co_return co_await view->engine->created();
   CO_TRY(co_await removeView(directory, caller));
-  co_return fail(Errc::kNotSupported, "the metadata server knows no views: update it first");
+  co_return fail(Errc::kNotSupported,
+                 "the metadata server does not support views: update it first");
 }
 
 // The directory gets its name last, so no mount can use it as an ordinary directory.

@@ -84,7 +84,7 @@ DIALOGUE = [
 
 def redis_clients(cluster, path, files):
     wrong = subprocess.run(gateway_command(cluster, "/"), capture_output=True, text=True, check=False)
-    check(wrong.returncode == 1 and "no key-value view" in wrong.stderr, wrong.stderr)
+    check(wrong.returncode == 1 and "not a key-value view" in wrong.stderr, wrong.stderr)
     save(f"{files}/from-file", b"f")
     with redis_gateway(cluster, path) as (daemon, port, token), socket.create_connection(("127.0.0.1", port)) as peer:
         dialogue = [("PING", "-NOAUTH"), ("AUTH wrong", "-WRONGPASS"), ("SET s 1", "-NOAUTH"), ("MULTI", "-NOAUTH"),

@@ -159,7 +159,8 @@ class LinesDraft final : public Draft {
       if (!old && old.error().code == Errc::kNotFound) co_return {};
       CO_TRY(old);
       if (!mayAccess(caller_, *old, parent, W_OK))
-        co_return fail(Errc::kAccess, change.label + "the mode of " + change.name + " forbids it");
+        co_return fail(Errc::kAccess,
+                       change.label + "the mode of " + change.name + " does not allow the change");
       auto taken =
           co_await kv::Store::assign(metadataOf(collection_.fs, old->ino), change.metadata);
       if (taken || taken.error().code != Errc::kStale || old->ino == replaced) co_return taken;

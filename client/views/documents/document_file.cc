@@ -91,7 +91,7 @@ Task<Result<std::optional<Content>>> readNamed(Filesystem& fs, InodeId directory
     auto attr = co_await fs.lookup(directory, name);
     if (!attr && attr.error().code == Errc::kNotFound) co_return std::nullopt;
     CO_TRY(attr);
-    if (!S_ISREG(attr->mode)) co_return fail(Errc::kInvalid, name + " is no regular file");
+    if (!S_ISREG(attr->mode)) co_return fail(Errc::kInvalid, name + " is not a regular file");
     auto content = co_await readFile(fs, attr->ino, caller);
     if (content) co_return std::move(*content);
     if (content.error().code != Errc::kStale || attr->ino == std::exchange(replaced, attr->ino))

@@ -43,7 +43,7 @@ Result<Settings> parseSettings(Json::Value root) {
       if (!v.is(Json::Type::kBoolean)) return wrong("must be true or false");
       settings.strict = v.isTrue();
     } else {
-      return wrong("is no setting: use index, key, strict or ttl");
+      return wrong("is not a setting: use index, key, strict or ttl");
     }
   }
   return settings;

@@ -190,7 +190,7 @@ class SchemaCompiler {
     expect(!all.empty(), v.key(), "must name a type");
     for (const std::string& name : all)
       expect(name == "integer" || std::ranges::count(kTypeNames, name) != 0, name,
-             "is no type: use null, boolean, integer, number, string, array or object");
+             "is not a type: use null, boolean, integer, number, string, array or object");
     return all;
   }
 
@@ -202,7 +202,7 @@ class SchemaCompiler {
     options.set_max_mem(512 << 10);
     auto compiled = std::make_unique<RE2>(inRe2Syntax(source), options);
     expect(compiled->ok(), source,
-           "is no pattern of RE2, which has no look-around and no back-references: " +
+           "is not a pattern of RE2, which has no look-around and no back-references: " +
                compiled->error());
     return compiled;
   }

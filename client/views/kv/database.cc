@@ -62,7 +62,7 @@ Task<Result<std::shared_ptr<Database>>> Database::open(Env& env, Filesystem& fs,
   CO_TRY(kind);
   if (*kind != kKeyValueKind)
     co_return fail(Errc::kInvalid,
-                   path + ": it is no key-value view; make one with: cairn view create kv DIR");
+                   path + ": not a key-value view; make one with: cairn view create kv DIR");
   auto state = co_await stateDirectory(fs, *directory);
   CO_TRY(state);
   co_return std::make_shared<Database>(env, fs, *state, ownerOf(*directory));

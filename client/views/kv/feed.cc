@@ -35,7 +35,7 @@ class FeedReader final : public ReadOnlyItem {
     // A reader keeps its offsets across a cut. tail(1) sees the smaller size and begins at 0 again.
     if (!start_ || offset == 0) start_ = head->start;
     uint64_t at = *start_ + offset;
-    if (at < head->start) co_return fail(Errc::kStale, "these lines have left the feed");
+    if (at < head->start) co_return fail(Errc::kStale, "these lines are no longer in the feed");
     std::string text;
     while (at < head->end && text.size() < length) {
       auto lines = co_await t.scan({prefix_}, orderedKey(prefix_, at + 1), kLinesPerScan);

@@ -12,7 +12,7 @@ Result<KeyPath> KeyPath::parse(std::string_view path) {
       if (name.starts_with('.') || !argument.empty()) return fail(Errc::kNotFound);
       if (name.size() > kMaxNameBytes) return fail(Errc::kNameTooLong);
       parsed.key = keyOf(name);
-      if (!parsed.key) return fail(Errc::kInvalid, "the name has a needless escape");
+      if (!parsed.key) return fail(Errc::kInvalid, "the name has an unnecessary escape sequence");
     } else if (argument.empty()) {
       break;
     } else if (name == ".ttl") {

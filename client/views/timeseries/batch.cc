@@ -45,7 +45,7 @@ Result<void> makeSeriesName(std::string_view metric, std::vector<Label>& labels,
   for (size_t i = 0; i < labels.size(); ++i) {
     if (labels[i].name.empty()) return fail(Errc::kInvalid, "a label has no name");
     if (i != 0 && labels[i].name == labels[i - 1].name)
-      return fail(Errc::kInvalid, "label " + std::string(labels[i].name) + " is there twice");
+      return fail(Errc::kInvalid, "label " + std::string(labels[i].name) + " occurs twice");
     if (!isText(labels[i].name) || !isText(labels[i].value))
       return fail(Errc::kInvalid, "a label is not UTF-8: convert the input with iconv(1)");
     out.append(labels[i].name).push_back('\0');

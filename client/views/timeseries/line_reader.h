@@ -65,7 +65,7 @@ class LineReader {
       else if (take('\\'))
         out.push_back('\\');
       else
-        return fail(Errc::kInvalid, "in quotes, \\ stands before n, \" or \\ only");
+        return fail(Errc::kInvalid, "in quotes, \\ must be followed by n, \" or \\");
     }
   }
 

@@ -59,7 +59,7 @@ Task<Result<void>> OwnFiles::reloadSettings() {
     // The reason quotes the file.
     const std::string reason =
         isPublic ? parsed.error().message
-                 : "the file is wrong (details are given if all users may read it)";
+                 : "the file is invalid (details are shown only if all users may read it)";
     co_await report(Refusals::one(kSettingsName, reason + "; the former settings stay in force"));
   }
   text_ = std::move(*text);

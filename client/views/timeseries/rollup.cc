@@ -35,7 +35,7 @@ Task<Result<void>> readRollups(RunReader& run, SeriesId series, Rollups& to) {
     CO_TRY(co_await run.read(Column{series} * Rollup::kFigures + figure, points));
     if (figure == 0) to.resize(first + points.size());
     if (first + points.size() != to.size())
-      co_return fail(Errc::kCorrupt, "the figures of a roll-up differ in number");
+      co_return fail(Errc::kCorrupt, "the columns of a roll-up have different lengths");
     for (size_t i = 0; i < points.size(); ++i) {
       to[first + i].timeMs = points[i].timeMs;
       to[first + i].figures[figure] = points[i].value;

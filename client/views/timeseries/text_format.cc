@@ -38,7 +38,8 @@ Result<void> readLabels(LineReader& in, std::string& metric, std::vector<OwnLabe
       auto value = in.text();
       TRY(value);
       if (name == "__name__")
-        return fail(Errc::kInvalid, "the metric is named before the braces, not by __name__");
+        return fail(Errc::kInvalid,
+                    "write the metric name before the braces, not as the label __name__");
       labels.push_back({std::move(name), std::move(*value)});
     } else if (inQuotes && metric.empty()) {
       metric = std::move(name);
@@ -112,7 +113,7 @@ Result<void> parseLine(std::string_view line, int64_t nowMs, Batch& to) {
   in.skipBlanks();
   if (in.take('{')) TRY(readLabels(in, metric, own));
   if (metric.empty())
-    return fail(Errc::kInvalid, "a line begins with the name of a metric, not with " +
+    return fail(Errc::kInvalid, "a line must begin with the name of a metric, not with " +
                                     excerpt(line.substr(0, line.find_first_of(" \t"))));
   in.skipBlanks();
   const std::string_view word = in.word();
@@ -128,7 +129,7 @@ Result<void> parseLine(std::string_view line, int64_t nowMs, Batch& to) {
     in.skipBlanks();
   }
   if (!in.atEnd() && in.rest().front() != '#')
-    return fail(Errc::kInvalid, "text is behind the time: " + excerpt(in.rest()));
+    return fail(Errc::kInvalid, "unexpected text after the time: " + excerpt(in.rest()));
   std::vector<Label> labels;
   labels.reserve(own.size());
   for (const OwnLabel& l : own) labels.push_back({l.name, l.value});

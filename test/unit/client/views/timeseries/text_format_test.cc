@@ -82,7 +82,7 @@ TEST_CASE("text: comments and blank lines add nothing") {
 }
 
 TEST_CASE("text: what is wrong is named") {
-  CHECK(says(bad("1cpu 3"), "begins with the name of a metric"));
+  CHECK(says(bad("1cpu 3"), "begin with the name of a metric"));
   CHECK(says(bad("cpu"), "has no value"));
   CHECK(says(bad("cpu{a=\"b\"}"), "has no value"));
   CHECK(says(bad("cpu{a=b} 1"), "not in quotes"));
@@ -94,7 +94,7 @@ TEST_CASE("text: what is wrong is named") {
   CHECK(says(bad("cpu 1 1766318400"), "milliseconds, not seconds"));
   CHECK(says(bad("cpu 1 1766318400.5"), "number of milliseconds"));
   CHECK(says(bad("cpu 1 1766318400000000"), "after 2286"));
-  CHECK(says(bad("cpu 1 1766318400000 x"), "behind the time"));
+  CHECK(says(bad("cpu 1 1766318400000 x"), "text after the time"));
   CHECK(says(bad(std::string_view("c\0p\0u\0", 6)), "UTF-16"));
   CHECK(says(bad("cpu{a=\"" + std::string(kMaxLineBytes, 'x') + "\"} 1"), "more than 65536"));
   CHECK(says(bad("cpu{a=\"" + std::string(3000, 'x') + "\"} 1"), "more than 2048"));
