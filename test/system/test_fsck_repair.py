@@ -144,8 +144,8 @@ with Cluster("fsck_repair", osds=3, replicas=2) as c:
     check(code == 1 and outcomes(found) == [("damaged", ruined_id, False)], f"only what is lost is left: {found}")
     told = subprocess.run([CAIRN, "fsck", "--repair", "--data", c.data], text=True, capture_output=True, timeout=240, check=False)
     say("  " + told.stdout.strip().replace("\n", "\n  "))
-    check(told.returncode == 1 and re.search(r"^damaged: /copied/ruined: .*bytes 20480 to 24575.*\n  not mended: ", told.stdout, re.M)
-          and "1 findings, 1 not mended" in told.stdout, told.stdout)
+    check(told.returncode == 1 and re.search(r"^damaged: /copied/ruined: .*bytes 20480 to 24575.*\n  not repaired: ", told.stdout, re.M)
+          and "1 findings, 1 not repaired" in told.stdout, told.stdout)
     for load in loads:
         load.end()
 

@@ -47,7 +47,7 @@ def why_served(cluster):
     code, out = ask("why", os.path.join(cluster.mount, "none"))
     check(code == 1 and "no such name" in out, f"a name that is not there: {out}")
     code, out = ask("why", "/proc/self/status")
-    check(code == 1 and "does not lie on" in out, f"not on a mount: {out}")
+    check(code == 1 and "is not on a mounted" in out, f"not on a mount: {out}")
 
 
 def why_too_few(cluster):
@@ -59,11 +59,11 @@ def why_too_few(cluster):
     eventually(cluster.whole, "all groups have their copies", 60)
     cluster.kill("osd2")
     with subprocess.Popen([sys.executable, "-c", WRITER, path]) as writer:
-        code, out = eventually(lambda: (lambda r: r if r[0] == 1 and "down since" in r[1] else None)(ask("why", path)),
+        code, out = eventually(lambda: (lambda r: r if r[0] == 1 and "down for" in r[1] else None)(ask("why", path)),
                                "the cluster notices, and why says so", 30)
         say(f"  why: {out.strip()}")
         check(re.search(r"^placement group \d+\.\d+ of pool default waits: ", out), out)
-        check(re.search(r"osd\.2 is down since \d+ s", out) and "there is 1, on osd.1" in out, out)
+        check(re.search(r"osd\.2 is down for \d+ s", out) and "there is 1, on osd.1" in out, out)
         told = json.loads(ask("why", "--json", path)[1])
         check(told["waits"] and "osd.2" in told["groups"][0]["waits_on"], f"as JSON: {told}")
         check(writer.poll() is None, "the write waits")
@@ -72,7 +72,7 @@ def why_too_few(cluster):
         code, out = eventually(lambda: (lambda r: r if "osd.1 is down" in r[1] else None)(ask("why", path)),
                                "the cluster notices", 30)
         say(f"  why: {out.strip()}")
-        check(code == 1 and "no other that is up has all that was written" in out, out)
+        check(code == 1 and "no running OSD has an up-to-date copy" in out, out)
         cluster.up()
         check(writer.wait(timeout=60) == 0, "the write is done")
     eventually(lambda: ask("why", path)[0] == 0, "nothing is waited on", 60)
@@ -107,7 +107,7 @@ def why_others(cluster):
             out = eventually(lambda: told("file lock"), "the lock is waited for")
             say(f"  why: {out.strip()}")
             check(re.search(rf"^waits: the mount {second} on \S+ \(pid {pid}\) has a file lock on it, of process {holder.pid} there, "
-                            r"that others wait for since \d+ s$", out, re.M), out)
+                            r"that others have been waiting on for \d+ s$", out, re.M), out)
             holder.communicate()
             check(waiter.stdout.readline() == "locked\n", "it is had then")
             waiter.communicate()
@@ -117,7 +117,7 @@ def why_others(cluster):
     os.kill(pid, signal.SIGSTOP)
     try:
         with subprocess.Popen(["cat", path], stdout=subprocess.DEVNULL) as reader:
-            out = eventually(lambda: told("let others have it"), "the lease is waited for")
+            out = eventually(lambda: told("return its lease"), "the lease is waited for")
             say(f"  why: {out.strip()}")
             check(re.search(rf"^waits: the mount {second} on \S+ \(pid {pid}\) was asked \d+ s ago ", out, re.M), out)
             check(reader.wait(timeout=60) == 0, "it is read when that mount has been expired")
@@ -283,7 +283,7 @@ def fsck_lost(cluster):
     eventually(cluster.whole, "all groups have their copies", 60)
     code, out = ask("fsck", "--repair", "--data", cluster.data)
     say("  " + out.strip().replace("\n", "\n  "))
-    check(code == 1 and out.count("\n  not mended: no OSD") == 3, out)
+    check(code == 1 and out.count("\n  not repaired: no in-sync OSD") == 3, out)
     code, found = fsck(cluster)
     check(code == 1 and sorted((f["trouble"], f["chunk"], f["path"]) for f in found["findings"]) ==
           sorted(("lost", i, f"/later/{n}") for n, i in enumerate(ids)), f"{ids} are lost: {json.dumps(found, indent=1)}")

@@ -61,7 +61,8 @@ Task<Result<void>> showAuditStatus(MdsConnection& mds, bool json) {
             << (oldest.empty() ? "" : ", since " + oldest) << "\n";
   std::cout << "space      " << formatBytes(bytes) << " of " << formatBytes(s.getSpaceBytes())
             << "; when full, "
-            << (s.getRefusesWhenFull() ? "changes are refused" : "the oldest records go") << "\n";
+            << (s.getRefusesWhenFull() ? "changes are refused" : "the oldest records are deleted")
+            << "\n";
   std::cout << "kept for   " << formatDuration(std::chrono::seconds(s.getKeepSec())) << "\n";
   if (seal) std::cout << "seal       " << seal->name() << "\n";
   if (!forward.empty())
@@ -139,7 +140,9 @@ void addAuditCommand(CLI::App& app, int& exitCode) {
 
   auto* c = add("search", "Show records, the newest first", [a] { return searchAudit(*a, false); });
   addAuditConditions(*c, *a);
-  c->add_option("-n,--limit", a->limit, "At most so many records")->check(positive)->type_name("N");
+  c->add_option("-n,--limit", a->limit, "Maximum number of records")
+      ->check(positive)
+      ->type_name("N");
   c->add_flag("--json", a->json, "Print one JSON object a line");
 
   c = add("export", "Print records as JSON lines (Elastic Common Schema), the oldest first",

@@ -32,7 +32,7 @@ Result<int64_t> auditTimeUs(const std::string& flag, const std::string& text) {
   }
   return fail(Errc::kInvalid,
               flag + ": '" + text +
-                  "' is no time; write an age like 30min or 2d, or UTC like 2026-01-31T12:00");
+                  "' is not a time; write an age like 30min or 2d, or UTC like 2026-01-31T12:00");
 }
 
 Result<uint32_t> auditUid(const std::string& user) {
@@ -69,7 +69,7 @@ Result<audit::Query> auditQueryOf(AuditArguments& a) {
   audit::Query query{.host = a.host, .ops = a.ops, .ino = a.inode};
   for (const std::string& op : a.ops)
     if (op.contains(' ') || (!op.contains('-') && !kAuditOps.contains(" " + op + " ")))
-      return fail(Errc::kInvalid, "--op: there is no operation '" + op + "'; there are" +
+      return fail(Errc::kInvalid, "--op: there is no operation '" + op + "'; the operations are" +
                                       std::string(kAuditOps) + "and those in cairn-audit(7)");
   if (!a.path.empty()) query.path = auditPattern(a.path, a.target);
   auto uid = a.user.empty() ? query.uid : auditUid(a.user);

@@ -29,9 +29,9 @@ class AuditCheck {
       const std::string_view rest =
           std::from_chars(name.data(), name.data() + name.size(), number).ptr;
       if (number == 0 || !rest.starts_with(':') || rest.size() != 1 + 2 * sizeof(audit::Digest))
-        return fail(
-            Errc::kInvalid,
-            "--seal: '" + name + "' is no seal; give NUMBER:HASH as cairn audit verify prints it");
+        return fail(Errc::kInvalid,
+                    "--seal: '" + name +
+                        "' is not a seal; give NUMBER:HASH as cairn audit verify prints it");
       verifier_.expect("you", number, name);
       oldestTyped_ = std::min(oldestTyped_, number);
     }

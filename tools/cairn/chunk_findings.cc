@@ -47,8 +47,8 @@ std::string difference(const Pool& pool, const PlacementGroup& pg, const std::se
   if (pool.erasureCoded() &&
       (have.size() > pool.ecParity || have.size() + lack.size() < pool.width()))
     return {};
-  return "stored by " + osdList(have) + ", and missing on " + osdList(lack) + ", in sync like " +
-         (have.size() == 1 ? "it" : "them");
+  return "stored by " + osdList(have) + ", and missing on " + osdList(lack) +
+         ", although in sync with " + (have.size() == 1 ? "it" : "them");
 }
 
 // Every in-sync member holds every acknowledged write. Zeroing keeps the chunk, even if empty.
@@ -125,7 +125,7 @@ std::vector<Finding> judgeChunk(const ClusterMap& map, const std::set<OsdId>& as
   if (pool == nullptr || pool->pgs.empty()) {
     add(Trouble::kWrongGroup, {},
         "pool " + std::to_string(poolId.value) + " does not exist; stored by " +
-            (stored.empty() ? "nobody" : osdList(holders(stored))));
+            (stored.empty() ? "no OSD" : osdList(holders(stored))));
     return out;
   }
   const PgIndex pgIndex = pool->pgOf(chunk);
@@ -140,24 +140,24 @@ std::vector<Finding> judgeChunk(const ClusterMap& map, const std::set<OsdId>& as
     if (isMembers(pg, s) && !contains(members, s.osd)) members.push_back(s.osd);
   if (known == nullptr && !members.empty())
     add(Trouble::kLeaked, pgIndex,
-        "stored by " + osdList(members) + ", and no file, deleted or not, names it");
+        "stored by " + osdList(members) + ", but no file, deleted or not, refers to it");
   if (known != nullptr && isLost(pg, asked, *known, stored))
     add(Trouble::kLost, pgIndex,
-        pg.osds.empty() ? "data was stored in it, and was given up for lost with its group"
-                        : "data was stored in it, and " + osdList(pg.osds) +
-                              (pg.osds.size() == 1 ? ", which is" : ", who are") + " in sync, " +
-                              (pg.osds.size() == 1 ? "has" : "have") + " nothing of it");
+        pg.osds.empty() ? "the chunk held data, but its placement group was declared lost"
+                        : "the chunk held data, but " + osdList(pg.osds) +
+                              (pg.osds.size() == 1 ? ", which is" : ", which are") + " in sync, " +
+                              (pg.osds.size() == 1 ? "has" : "have") + " no part of it");
   if (known != nullptr && isTooLong(*pool, pg, *known, stored))
     add(Trouble::kLength, pgIndex,
         "the file ends after " + std::to_string(known->blocks) +
-            " blocks of it, and data is stored behind them");
+            " blocks of the chunk, but data is stored beyond them");
   if (known != nullptr)
     if (auto text = difference(*pool, pg, asked, stored); !text.empty())
       add(Trouble::kDiffers, pgIndex, std::move(text));
   if (auto ids = strays(map, *pool, pg, stored); !ids.empty())
     add(Trouble::kStray, pgIndex,
         "stored by " + osdList(ids) + (members.empty() ? " alone" : "") +
-            ", no member of its group");
+            ", outside its placement group");
   return out;
 }
 

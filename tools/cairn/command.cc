@@ -100,8 +100,8 @@ int runInWorld(const std::function<Task<Result<void>>(Env&, UringReactor&)>& bod
   UringDisk disk(**reactor);
   auto kv = makeLevelKvFactory();
   Env env{**reactor, random, network, disk, *kv, buffers, log, metrics, &keys};
-  Result<void> result =
-      fail(Errc::kBadMessage, "the server's answer cannot be read: is it of the same release?");
+  Result<void> result = fail(
+      Errc::kBadMessage, "the server's answer cannot be read; check that it runs the same release");
   try {
     result = (*reactor)->run(body(env, **reactor));
   } catch (const kj::Exception&) {  // `result` already holds the error
@@ -173,8 +173,8 @@ Result<MountedPath> mountedPath(const std::string& path) {
       best = std::move(m);
   }
   if (!best.isCairn())
-    return fail(Errc::kInvalid, path + " does not lie on a mounted Cairn filesystem (it is on " +
-                                    best.directory + ")");
+    return fail(Errc::kInvalid,
+                path + " is not on a mounted Cairn filesystem (it is on " + best.directory + ")");
   auto servers = parseEndpoints(best.source);
   TRY(servers);
   return MountedPath{best.directory, InodeId(st.st_ino), S_ISDIR(st.st_mode), std::move(*servers)};

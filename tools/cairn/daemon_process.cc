@@ -106,7 +106,7 @@ Result<void> DaemonProcess::start(const std::vector<std::string>& argv, int time
   if (pidFd < 0) return fail(errnoError(errno, pidFile_));
   if (::flock(pidFd, LOCK_EX | LOCK_NB) != 0) {
     ::close(pidFd);
-    return fail(Errc::kBusy, name_ + " runs already");
+    return fail(Errc::kBusy, name_ + " is already running");
   }
   int log = ::open(logFile_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
   if (log < 0) {

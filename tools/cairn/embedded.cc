@@ -118,7 +118,7 @@ Result<void> Embedded::checkMetadata() const {
   const std::string mds = path("mds"), stored = storedCluster();
   if (!stored.empty() && !cluster.empty() && stored != cluster)
     return fail(Errc::kWrongCluster, mds + ": holds the metadata of cluster " + stored + ", but " +
-                                         path("embedded.json") + " is of cluster " + cluster +
+                                         path("embedded.json") + " belongs to cluster " + cluster +
                                          "; put the right directory back");
   std::error_code ec;
   for (const char* name : {"version", "cluster", "meta", "log"})

@@ -192,7 +192,7 @@ Task<Result<std::vector<Finding>>> askDamaged(OsdCalls& calls, const ClusterMap&
           f.text += (f.text.empty() ? "bytes " : ", ") + std::to_string(from) + " to " +
                     std::to_string(from + r.getLength() - 1);
         }
-        f.text += " are lost: nothing good of them was left at the last scrub";
+        f.text += " are lost: the last scrub found no valid copy of them";
         findings.push_back(std::move(f));
       }
     }
@@ -306,20 +306,21 @@ void printText(const KnownChunks& known, const Checked& c, const Paths& paths) {
               << f.chunk.value << ", group " << f.pool.value << "." << f.pg.value << "): " << f.text
               << "\n";
     if (!c.repairs.empty())
-      std::cout << (c.repairs[i].done ? "  mended: " : "  not mended: ") << c.repairs[i].text
+      std::cout << (c.repairs[i].done ? "  repaired: " : "  not repaired: ") << c.repairs[i].text
                 << "\n";
   }
-  if (c.more) std::cout << "and more: only the first " << SecondLook::kMost << " are named\n";
+  if (c.more)
+    std::cout << "there are more findings: only the first " << SecondLook::kMost << " are listed\n";
   std::cout << known.chunks.size() - known.garbage << " chunks of files and " << known.garbage
             << " deleted ones, " << c.stored << " stored by " << c.looked.size() << " OSDs: "
             << (c.findings.empty() ? "clean" : std::to_string(c.findings.size()) + " findings")
-            << (c.repairs.empty() ? "" : ", " + std::to_string(c.left()) + " not mended") << "\n";
+            << (c.repairs.empty() ? "" : ", " + std::to_string(c.left()) + " not repaired") << "\n";
   if (c.foreign != 0)
     std::cout << c.foreign
-              << " chunks were stored after the copy of the metadata that is in use was made: they "
-                 "are kept, and belong to no file\n";
+              << " chunks are newer than the copy of the metadata in use: they are kept, and "
+                 "belong to no file\n";
   for (OsdId id : c.away)
-    std::cout << "osd." << id.value << " is down: what it stores was not looked at\n";
+    std::cout << "osd." << id.value << " is down: its chunks were not checked\n";
 }
 
 void printAsJson(const KnownChunks& known, const Checked& c, const Paths& paths) {
@@ -404,7 +405,7 @@ void addFsckCommand(CLI::App& app, int& exitCode) {
   auto* c = app.add_subcommand("fsck",
                                "Compare the chunks that files have with those that the OSDs store");
   addTargetOptions(*c, o->target);
-  c->add_flag("--repair", o->repair, "Mend what can be mended, and name the rest");
+  c->add_flag("--repair", o->repair, "Repair the findings where possible, and list the rest");
   c->add_flag("--json", o->json, "Print JSON");
   c->callback([o, &exitCode] {
     auto servers = o->target.endpoints();

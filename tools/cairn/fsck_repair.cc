@@ -18,21 +18,23 @@ constexpr Duration kLookEvery = 1s;
 Repair untouched(Trouble trouble) {
   switch (trouble) {
     case Trouble::kLength:
-      return {false, "the file has another length now: look again"};
+      return {false, "the length of the file has changed: run cairn fsck again"};
     case Trouble::kLost:
-      return {false, "no OSD that is in sync has it: write the file anew, or delete it"};
+      return {false, "no in-sync OSD has the chunk: write the file again, or delete it"};
     case Trouble::kWrongGroup:
-      return {false, "nothing says what it is; what reads the files does not find it there"};
+      return {false, "the origin of this copy is unknown; clients do not read it from that group"};
     case Trouble::kDamaged:
-      return {false, "nothing good is left of it: write the bytes anew, or delete the file"};
+      return {false, "no valid copy is left: write the bytes again, or delete the file"};
     case Trouble::kUnclear:
-      return {false, "nobody could say whether anything is wrong: look again"};
+      return {false, "the finding could not be confirmed: run cairn fsck again"};
     case Trouble::kStray:
-      return {false, "its storage daemon has not removed it yet: look again later"};
+      return {false, "the OSD has not removed the copy yet: run cairn fsck again later"};
     case Trouble::kDiffers:
-      return {false, "no scrub of its group has made them equal: look again"};
+      return {false, "no scrub of the group has made the copies equal yet: run cairn fsck again"};
     case Trouble::kLeaked:
-      return {false, "the metadata server does not find that it is leaked: look again"};
+      return {
+          false,
+          "the metadata server does not confirm that the chunk is leaked: run cairn fsck again"};
   }
   return {};
 }
@@ -58,7 +60,7 @@ Task<Result<void>> removeLeaked(MdsConnection& connection, const std::vector<Fin
   for (uint64_t id : reply->body<schema::MdsReply>().getLeaked()) removed.emplace(id);
   for (size_t i = 0; i < findings.size(); ++i)
     if (findings[i].trouble == Trouble::kLeaked && removed.contains(findings[i].chunk))
-      repairs[i] = {true, "the metadata server removes it"};
+      repairs[i] = {true, "the metadata server removes the chunk"};
   co_return Result<void>{};
 }
 
@@ -78,7 +80,7 @@ Task<Result<void>> doubtTails(MdsConnection& connection, const std::vector<Findi
     });
     if (!reply && reply.error().code == Errc::kStale) continue;
     CO_TRY(reply);
-    repairs[i] = {true, "whoever makes the file longer zeroes it first"};
+    repairs[i] = {true, "the extra data will be zeroed before the file grows"};
   }
   co_return Result<void>{};
 }
@@ -106,10 +108,11 @@ Task<Result<void>> startScrubs(OsdCalls& calls, const ClusterMap& map,
     if (scrubWouldMend(map, findings[i], primary)) {
       scrubs[i] = primary;
     } else {
-      repairs[i].text = name + " leads the group and lacks it: nothing says who is right";
+      repairs[i].text =
+          name + " is the primary and lacks the chunk: it is unknown which OSD is right";
       refused[primary] = name +
-                         " leads the group, and in its scrub would take from others what it "
-                         "lacks in another group";
+                         " is the primary and lacks a chunk in another group: its scrub would "
+                         "delete that chunk from the other OSDs";
     }
   }
   std::set<OsdId> asked;
@@ -154,7 +157,7 @@ Task<Result<void>> awaitThem(Env& env, MdsConnection& connection, OsdCalls& call
         still.push_back(i);
       else
         repairs[i] = {true, findings[i].trouble == Trouble::kStray
-                                ? "its storage daemon has removed it"
+                                ? "the OSD has removed the copy"
                                 : "the members of its group are equal"};
     }
     if (still.size() != waiting.size()) better = env.reactor.now();

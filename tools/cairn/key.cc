@@ -10,7 +10,7 @@ namespace cairn::tools {
 void addKeyCommand(CLI::App& app, int& exitCode) {
   auto* key = app.add_subcommand("key", "The secret key that the machines of a cluster share");
   key->require_subcommand(1);
-  auto* make = key->add_subcommand("new", "Make one; see cairn-mds(8) for where it goes");
+  auto* make = key->add_subcommand("new", "Create a key; see cairn-mds(8) for where it goes");
   auto file = std::make_shared<std::string>();
   make->add_option("FILE", *file, "Where to write it; it must not exist")->required();
   make->callback([file, &exitCode] {

@@ -129,8 +129,8 @@ void addDump(CLI::App& mds, int& exitCode) {
     std::string path;
   };
   auto o = std::make_shared<Options>();
-  auto* c = mds.add_subcommand("dump", "Write all metadata to a file, and verify it on the way");
-  c->add_option("FILE", o->path, "The file; one that is there is replaced")->required();
+  auto* c = mds.add_subcommand("dump", "Write all metadata to a file, and verify it while writing");
+  c->add_option("FILE", o->path, "Output file; an existing file is replaced")->required();
   addTargetOptions(*c, o->target);
   c->callback([o, &exitCode] {
     auto servers = o->target.endpoints();
@@ -146,9 +146,9 @@ void addDump(CLI::App& mds, int& exitCode) {
 
 void addRestore(CLI::App& mds, int& exitCode) {
   auto o = std::make_shared<RestoreOptions>();
-  auto* c = mds.add_subcommand(
-      "restore", "Put the metadata of a dump in the place of a stopped metadata server's");
-  c->add_option("FILE", o->dump, "A dump, of `cairn mds dump` or made by the server itself")
+  auto* c = mds.add_subcommand("restore",
+                               "Replace the metadata of a stopped metadata server with a dump");
+  c->add_option("FILE", o->dump, "A dump made by `cairn mds dump` or by the server itself")
       ->required();
   auto* data = c->add_option("--data", o->data,
                              "Embedded cluster on this machine (default: ~/.local/share/cairn)")

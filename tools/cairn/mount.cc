@@ -188,7 +188,7 @@ Result<void> remount(const std::string& directory, unsigned long flags) {
   switch (const int err = errno; err) {
     case EBUSY:
       return fail(Errc::kBusy, directory + ": files are open for writing; close them (fuser -vm " +
-                                   directory + " shows by whom), then remount it");
+                                   directory + " lists the processes), then remount it");
     case EINVAL:
       return fail(Errc::kInvalid, directory + ": nothing is mounted here that could be remounted");
     case EPERM:

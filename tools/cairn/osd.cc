@@ -63,8 +63,8 @@ int setIn(const OsdOptions& o, bool in) {
                " is in: its share of the data moves to it; watch with: cairn status "
                "--watch"
          : osdName(o.id) +
-               " is out: what it holds moves to others, and it serves until then; "
-               "watch with: cairn status --watch");
+               " is out: its data moves to other OSDs, and it serves until the move is done; watch "
+               "with: cairn status --watch");
 }
 
 // A weight of 1 corresponds to an OSD of 1 TiB.
@@ -95,7 +95,7 @@ int reweight(const OsdOptions& o) {
         set.setSetWeight(true);
         set.setWeight(*weight);
       },
-      osdName(o.id) + (*weight == 0 ? " weighs what its size says" : " weighs " + o.weight) +
+      osdName(o.id) + (*weight == 0 ? " is weighted by its size" : " has weight " + o.weight) +
           "; data moves accordingly");
 }
 
@@ -190,8 +190,8 @@ int removeOsd(const OsdOptions& o) {
       osdName(o.id) + " is removed" +
           (number ? "; its directory " + embedded->path("osd" + std::to_string(*number)) +
                         " can be deleted"
-                  : "; its store can be deleted, and cannot come back") +
-          (o.loseData ? "; files that have lost data with it are named by: cairn fsck" : ""));
+                  : "; its store cannot rejoin the cluster and can be deleted") +
+          (o.loseData ? "; list the files that lost data with: cairn fsck" : ""));
   if (code != 0 || !number) return code;
   std::erase_if(embedded->osds, [&](const auto& d) { return d.number == *number; });
   auto saved = embedded->save();
@@ -200,7 +200,8 @@ int removeOsd(const OsdOptions& o) {
 }
 
 void addRebalanceCommand(CLI::App& osd, int& exitCode) {
-  auto* rebalance = osd.add_subcommand("rebalance", "Hold data back from moving, or let it move");
+  auto* rebalance =
+      osd.add_subcommand("rebalance", "Pause or resume the movement of data between OSDs");
   rebalance->require_subcommand(1);
   auto command = [&](const char* name, const char* help, bool pause, const char* done) {
     auto* c = rebalance->add_subcommand(name, help);
@@ -211,11 +212,12 @@ void addRebalanceCommand(CLI::App& osd, int& exitCode) {
           *target, [pause](schema::Mutation::Builder m) { m.setRebalancePause(pause); }, done);
     });
   };
-  command("pause", "Only what is missing is made anew, until resume", true,
-          "rebalancing is paused: only copies and shards that are missing are made; go on with: "
-          "cairn osd rebalance resume");
-  command("resume", "Data moves to where it belongs", false,
-          "data moves to where it belongs; watch with: cairn status --watch");
+  command("pause", "Stop moving data until resume; missing copies and shards are still rebuilt",
+          true,
+          "rebalancing is paused: only missing copies and shards are rebuilt; continue with: cairn "
+          "osd rebalance resume");
+  command("resume", "Resume moving data to its assigned OSDs", false,
+          "rebalancing is resumed; watch with: cairn status --watch");
 }
 
 }  // namespace
@@ -225,22 +227,23 @@ void addOsdAdminCommands(CLI::App& osd, int& exitCode) {
     auto* c = osd.add_subcommand(name, help);
     auto o = std::make_shared<OsdOptions>();
     addTargetOptions(*c, o->target);
-    c->add_option("ID", o->id, "Its number, from `cairn osd ls`")->required();
+    c->add_option("ID", o->id, "Number of the OSD, from `cairn osd ls`")->required();
     return std::pair(c, o);
   };
-  auto [out, outOptions] = command("out", "Move what it holds to others; it serves until then");
+  auto [out, outOptions] =
+      command("out", "Move an OSD's data to other OSDs; it serves until the move is done");
   out->callback([o = outOptions, &exitCode] { exitCode = setIn(*o, false); });
-  auto [in, inOptions] = command("in", "Give it its share of the data (again)");
+  auto [in, inOptions] = command("in", "Give an OSD its share of the data (again)");
   in->callback([o = inOptions, &exitCode] { exitCode = setIn(*o, true); });
-  auto [rm, rmOptions] = command("rm", "Forget one that is down and holds nothing that is needed");
-  rm->add_flag("--force", rmOptions->force,
-               "Even if groups that are down list it, where the others have all of the data");
+  auto [rm, rmOptions] = command("rm", "Remove an OSD that is down and holds no needed data");
   rm->add_flag(
-      "--lose-data", rmOptions->loseData,
-      "Even if data is lost with it that nobody else has: files that had some there give errors, "
-      "and `cairn fsck` names them");
+      "--force", rmOptions->force,
+      "Even if groups that are down list the OSD, provided that other OSDs have all the data");
+  rm->add_flag("--lose-data", rmOptions->loseData,
+               "Even if the OSD has data that no other OSD has: the affected files return errors, "
+               "and `cairn fsck` lists them");
   rm->callback([o = rmOptions, &exitCode] { exitCode = removeOsd(*o); });
-  auto [weigh, weighOptions] = command("reweight", "Set its share of the data");
+  auto [weigh, weighOptions] = command("reweight", "Set an OSD's share of the data");
   weigh->add_option("WEIGHT", weighOptions->weight, "1 for 1 TiB, or auto: by its size")
       ->required();
   weigh->callback([o = weighOptions, &exitCode] { exitCode = reweight(*o); });
@@ -256,7 +259,7 @@ void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
   auto* set = pool.add_subcommand("set", "Change a pool in use; data moves accordingly");
   auto s = std::make_shared<Options>();
   addTargetOptions(*set, s->target);
-  set->add_option("NAME", s->name, "Its name")->required();
+  set->add_option("NAME", s->name, "Name of the pool")->required();
   set->add_option("SETTING", s->settings, "replicas=N, min-size=N (or auto), class=ssd|hdd|any")
       ->required()
       ->check([](const std::string& text) -> std::string {
@@ -300,7 +303,7 @@ void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
   auto* rm = pool.add_subcommand("rm", "Remove a pool that no file and no directory uses");
   auto r = std::make_shared<Options>();
   addTargetOptions(*rm, r->target);
-  rm->add_option("NAME", r->name, "Its name")->required();
+  rm->add_option("NAME", r->name, "Name of the pool")->required();
   rm->callback([r, &exitCode] {
     exitCode = changeCluster(
         r->target, [&](schema::Mutation::Builder m) { m.setPoolRemove(r->name); },

@@ -137,7 +137,7 @@ Result<MountEntry> enterMount(const std::string& path) {
     putInFront(names, link);
     if (link.starts_with('/')) at = "/";
   }
-  return fail(Errc::kInvalid, path + " does not lie on a mounted Cairn filesystem");
+  return fail(Errc::kInvalid, path + " is not on a mounted Cairn filesystem");
 }
 
 Task<Result<Walked>> walk(MdsConnection& connection, MountEntry entry) {
@@ -152,7 +152,7 @@ Task<Result<Walked>> walk(MdsConnection& connection, MountEntry entry) {
     if (name == ".." && at.ino.value == kRoot)
       co_return Walked{{}, joined(parentOf(entry.point), names)};
     if (!S_ISDIR(at.mode))
-      co_return fail(Errc::kNotDirectory, name + ": what is above it is not a directory");
+      co_return fail(Errc::kNotDirectory, name + ": its parent is not a directory");
     Result<WalkedFile> next = at;
     if (names.empty() && name != "..") {
       next = co_await findName(connection, at.ino, name);

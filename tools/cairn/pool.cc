@@ -161,7 +161,7 @@ Task<Result<void>> layoutSet(Env& env, MountedPath at, std::string path, std::st
   co_await connection.close();
   CO_TRY(reply);
   std::cout << "new files under " << shownName(path) << " use pool " << pool
-            << "; those that are there stay where they are\n";
+            << "; existing files stay where they are\n";
   co_return Result<void>{};
 }
 
@@ -346,28 +346,27 @@ void addPoolCommand(CLI::App& app, int& exitCode) {
   auto* create = pool->add_subcommand("create", "Make a pool");
   auto o = std::make_shared<PoolOptions>();
   addTargetOptions(*create, o->target);
-  create->add_option("NAME", o->name, "Its name")->required();
+  create->add_option("NAME", o->name, "Name of the pool")->required();
   auto* replicas =
       create->add_option("--replicas", o->replicas, "Copies of every chunk (default: 3)")
           ->check(CLI::Range(1, 7))
           ->type_name("N");
-  auto* code =
-      create
-          ->add_option("--ec", o->ec,
-                       "Instead of copies an erasure code: K data shards, from 2 to 16, and M "
-                       "parity shards, from 1 to 4; any M of them may be lost")
-          ->excludes(replicas)
-          ->type_name("K+M");
+  auto* code = create
+                   ->add_option("--ec", o->ec,
+                                "Use an erasure code instead of copies: K data shards, from 2 to "
+                                "16, and M parity shards, from 1 to 4; any M of them may be lost")
+                   ->excludes(replicas)
+                   ->type_name("K+M");
   create
       ->add_option("--stripe-unit", o->stripeUnit,
-                   "Of an erasure code: bytes that lie together on one shard, a power of two from "
-                   "4 KiB to 1 MiB (default: 64 KiB)")
+                   "For an erasure code: consecutive bytes on one shard, a power of two from 4 KiB "
+                   "to 1 MiB (default: 64 KiB)")
       ->needs(code)
       ->type_name("SIZE");
   create
       ->add_option("--min-size", o->minSize,
-                   "With fewer copies or shards in sync writes wait (default: half of "
-                   "the copies, rounded up; K+1 shards, or K if M is 1)")
+                   "Writes wait while fewer copies or shards than this are in sync (default: half "
+                   "of the copies, rounded up; K+1 shards, or K if M is 1)")
       ->check(CLI::Range(1, 20))
       ->type_name("N");
   create->add_option("--class", o->deviceClass, "Devices to use: ssd, hdd or any (default: any)")
@@ -406,7 +405,7 @@ void addLayoutCommand(CLI::App& app, int& exitCode) {
   };
   auto* layout = app.add_subcommand("layout", "Which pool new files use");
   layout->require_subcommand(1);
-  auto* get = layout->add_subcommand("get", "Show it");
+  auto* get = layout->add_subcommand("get", "Show the pool of a file or directory");
   auto g = std::make_shared<Options>();
   addTargetOptions(*get, g->target);
   get->add_option("PATH", g->path, "File or directory on a mount")->required();
@@ -416,7 +415,7 @@ void addLayoutCommand(CLI::App& app, int& exitCode) {
       return layoutGet(env, at, g->path, g->json);
     });
   });
-  auto* set = layout->add_subcommand("set", "Set it for the files made in a directory from now on");
+  auto* set = layout->add_subcommand("set", "Set the pool for new files in a directory");
   auto s = std::make_shared<Options>();
   addTargetOptions(*set, s->target);
   set->add_option("DIR", s->path, "Directory on a mount")->required();

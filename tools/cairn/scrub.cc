@@ -75,13 +75,13 @@ Result<void> showScrub(const ClusterView& v, bool asJson) {
 
 void addScrubCommand(CLI::App& app, int& exitCode) {
   auto options = std::make_shared<ScrubOptions>();
-  CLI::App* scrub =
-      app.add_subcommand("scrub", "Verify everything that is stored, and mend what can be mended");
+  CLI::App* scrub = app.add_subcommand(
+      "scrub", "Verify everything that is stored, and repair damage where possible");
   scrub->require_subcommand(1);
   CLI::App* start = scrub->add_subcommand(
-      "start", "Let all OSDs read and compare every copy of every block, beside their work");
+      "start", "Let all OSDs read and compare every copy of every block, in the background");
   addTargetOptions(*start, options->target);
-  start->add_flag("--light", options->light, "only compare which chunks and versions there are");
+  start->add_flag("--light", options->light, "Compare only the lists of chunks and their versions");
   start->callback([options, &exitCode] {
     auto servers = options->target.endpoints();
     if (!servers) {
@@ -93,9 +93,10 @@ void addScrubCommand(CLI::App& app, int& exitCode) {
         [&](Env& env, UringReactor&) { return startScrub(env, *servers, !options->light); },
         options->target.keyFile());
   });
-  CLI::App* status = scrub->add_subcommand("status", "Show how far it is and what it has found");
+  CLI::App* status =
+      scrub->add_subcommand("status", "Show the progress and the findings of the scrub");
   addTargetOptions(*status, options->target);
-  status->add_flag("--json", options->json, "for programs");
+  status->add_flag("--json", options->json, "Print JSON");
   status->callback([options, &exitCode] {
     exitCode = withClusterView(options->target,
                                [&](const ClusterView& v) { return showScrub(v, options->json); });

@@ -30,7 +30,7 @@ Task<Result<void>> SecondLook::lookOnce(bool last) {
   auto isUnclear = [&](Finding finding, const std::string& why) {
     if (last) {
       finding.trouble = Trouble::kUnclear;
-      finding.text += "; whether that is so still could not be found out: " + why;
+      finding.text += "; this could not be confirmed: " + why;
     }
     (last ? standing_ : unclear).push_back(std::move(finding));
   };

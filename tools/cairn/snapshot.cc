@@ -41,7 +41,7 @@ std::string nameText(capnp::Data::Reader data) {
 // A server of a release without snapshots rejects the request as unknown.
 Error explained(Error error) {
   if (error.code == Errc::kNotSupported)
-    error.message = "the metadata server is older than snapshots: update cairn-mds";
+    error.message = "the metadata server does not support snapshots: update cairn-mds";
   return error;
 }
 
@@ -90,7 +90,7 @@ Task<Result<void>> createSnapshot(Env&, MdsConnection& mds, const SnapshotOption
         s.setName(list[i].getName());
       }));
       co_return fail(Errc::kNotSupported,
-                     "the metadata server is older than snapshots of files: update cairn-mds");
+                     "the metadata server does not support snapshots of files: update cairn-mds");
     }
     const std::string made = pathIn(o.dir, ".snap/" + nameText(list[i].getName()));
     std::cout << shownName(pathIn(made, o.file)) << "\n";
@@ -242,7 +242,7 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
   }
   if (rows.size() > 1) printTable(rows);
   if (removed != 0)
-    std::cout << removed << " removed " << (removed == 1 ? "one is" : "ones are")
+    std::cout << removed << " removed " << (removed == 1 ? "snapshot is" : "snapshots are")
               << " still being freed: " << (moreLeft ? "at least " : "") << left
               << " records are left\n";
   co_return Result<void>{};
@@ -252,7 +252,7 @@ Task<Result<void>> setSchedule(Env&, MdsConnection& mds, const SnapshotOptions& 
   if (o.missing) co_return fail(*o.missing);
   if (!o.file.empty())
     co_return fail(Errc::kNotDirectory,
-                   o.path + " is no directory; schedule snapshots of " + o.dir);
+                   o.path + " is not a directory; schedule snapshots of " + o.dir);
   auto reply = co_await mds.ask([&](schema::MdsRequest::Builder b) {
     auto s = b.initMutate().initSnapshotSchedule();
     s.setDir(dir.value);
@@ -372,7 +372,7 @@ void addScheduleCommands(CLI::App& snapshot, int& exitCode) {
   schedule->add_option("--every", o->every, "How often: 15m, 1h, 1d")->type_name("TIME");
   schedule
       ->add_option("--keep", o->keep,
-                   "What stays: one for each of so many hours, days, weeks (default: 24h7d4w)")
+                   "How many hourly, daily and weekly snapshots to keep (default: 24h7d4w)")
       ->type_name("KEEP");
   auto* ls = schedule->add_subcommand("ls", "List all schedules");
   auto l = std::make_shared<SnapshotOptions>();
@@ -390,9 +390,8 @@ void addScheduleCommands(CLI::App& snapshot, int& exitCode) {
       exitCode = runSetSchedule(*o);
       return;
     }
-    printError(
-        Error(Errc::kInvalid,
-              "say of which directory and how often: cairn snapshot schedule DIR --every 1h"));
+    printError(Error(Errc::kInvalid,
+                     "give a directory and an interval: cairn snapshot schedule DIR --every 1h"));
     exitCode = 2;
   });
 }
@@ -400,7 +399,8 @@ void addScheduleCommands(CLI::App& snapshot, int& exitCode) {
 }  // namespace
 
 void addSnapshotCommand(CLI::App& app, int& exitCode) {
-  auto* snapshot = app.add_subcommand("snapshot", "Directories as they were; see also DIR/.snap");
+  auto* snapshot =
+      app.add_subcommand("snapshot", "Snapshots of directories and files; see also DIR/.snap");
   snapshot->require_subcommand(1);
   auto add = [&](const char* name, const char* help, SnapshotAction action) {
     auto o = std::make_shared<SnapshotOptions>();
@@ -410,21 +410,23 @@ void addSnapshotCommand(CLI::App& app, int& exitCode) {
     return std::pair(c, o);
   };
   {
-    auto [c, o] = add("create", "Keep a directory and all below it, or one file, as it is now",
-                      createSnapshot);
+    auto [c, o] =
+        add("create", "Take a snapshot of a directory tree or of one file", createSnapshot);
     c->add_option("DIR", o->path, "Directory or file on a mount")->required();
-    c->add_option("NAME", o->names, "Its name (default: the time, as @GMT-2026.12.21-22.46.01)")
+    c->add_option("NAME", o->names,
+                  "Name of the snapshot (default: the time, as @GMT-2026.12.21-22.46.01)")
         ->expected(0, 1);
   }
   {
     auto [c, o] = add("ls", "List the snapshots of a directory, or all", listSnapshots);
     c->add_option("DIR", o->path, "Directory or file on a mount");
     c->add_flag("--json", o->json, "Print JSON");
-    c->add_flag("--size", o->size, "And how much space the removal of each alone would give back");
+    c->add_flag("--size", o->size,
+                "Also show how much space removing only that snapshot would free");
   }
   {
     auto [c, o] =
-        add("rm", "Remove snapshots; their space comes back in the background", removeSnapshots);
+        add("rm", "Remove snapshots; their space is freed in the background", removeSnapshots);
     c->add_option("DIR", o->path, "Directory or file on a mount")->required();
     c->add_option("NAME", o->names, "Names of its snapshots")->required();
   }

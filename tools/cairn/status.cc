@@ -112,9 +112,9 @@ Result<void> showStatus(const ClusterView& v) {
     std::cout << "recovery " << r.chunksLeft << " chunks (" << formatBytes(r.bytesLeft)
               << ") left, at " << formatBytes(r.bytesPerSec) << "/s\n";
   if (const std::string mixed = mixedReleases(v); !mixed.empty())
-    std::cout << "releases " << mixed << " run together: restart what is older\n";
+    std::cout << "releases " << mixed << " run together: restart the older daemons and mounts\n";
   if (v.map.rebalancePaused)
-    std::cout << "moves    paused; go on with: cairn osd rebalance resume\n";
+    std::cout << "moves    paused; continue with: cairn osd rebalance resume\n";
   std::cout << "\n";
   std::vector<std::vector<std::string>> mds = {{"MDS", "ADDRESS", "ROLE", "VERSION"}};
   for (const auto& m : v.mds)
@@ -240,7 +240,7 @@ std::shared_ptr<ShowOptions> addShowOptions(CLI::App& c) {
 }  // namespace
 
 void addStatusCommand(CLI::App& app, int& exitCode) {
-  auto* c = app.add_subcommand("status", "Health in one look");
+  auto* c = app.add_subcommand("status", "Show the health of the cluster");
   auto o = addShowOptions(*c);
   auto* watch = c->add_flag("--watch", o->watch, "Show it again every second, until interrupted");
   c->add_flag("--check", o->check,

@@ -24,8 +24,8 @@ Result<void> syncMount(const std::string& directory) {
   if (err == ENOTTY)
     return fail(Errc::kNotSupported,
                 directory +
-                    " is served by an older release, which cannot be told to sync: "
-                    "mount it again, or use fsync(2) on its files");
+                    " is served by an older release, which does not support cairn sync: mount it "
+                    "again, or use fsync(2) on its files");
   return fail(errnoError(err, directory + ": not everything that was written is durable"));
 }
 
@@ -69,7 +69,8 @@ int syncMounts(const std::string& path) {
 
 void addSyncCommand(CLI::App& app, int& exitCode) {
   auto path = std::make_shared<std::string>();
-  auto* sync = app.add_subcommand("sync", "Make durable what mounts on this machine have buffered");
+  auto* sync =
+      app.add_subcommand("sync", "Make the buffered writes of this machine's mounts durable");
   sync->add_option("MOUNT", *path,
                    "A mount, or any file on it (default: all mounts of Cairn on this machine)");
   sync->callback([path, &exitCode] { exitCode = syncMounts(*path); });

@@ -94,9 +94,9 @@ Task<Result<void>> recall(Link& link, const Request& request) {
 template <bool kPaused>
 Task<Result<void>> setPaused(Link& link, const Request&) {
   CO_TRY(co_await link.ask([](auto request) { request.setPause(kPaused); }));
-  std::cout << (kPaused                      ? "tiering is paused; go on with: cairn tier resume\n"
-                : link.map().rebalancePaused ? "tiering goes on as soon as rebalancing does\n"
-                                             : "tiering goes on\n");
+  std::cout << (kPaused ? "tiering is paused; continue with: cairn tier resume\n"
+                : link.map().rebalancePaused ? "tiering continues as soon as rebalancing does\n"
+                                             : "tiering continues\n");
   co_return Result<void>{};
 }
 
@@ -159,16 +159,19 @@ CLI::Option* addStageOption(CLI::App& command, Request& request, const std::stri
 }
 
 void addRuleOptions(CLI::App& set, Request& r) {
-  addStageOption(set, r, "One for each stage, the fastest first")->required();
-  set.add_option("--high", r.high, "Above this fill a pool gives files away early (default: 80)")
+  addStageOption(set, r, "Give once for each stage, the fastest first")->required();
+  set.add_option("--high", r.high,
+                 "Files move out early when a pool is fuller than this percentage (default: 80)")
       ->check(CLI::Range(1u, tiering::kFullPercent))
       ->type_name("PERCENT");
-  set.add_option("--low", r.low, "It gives them away down to this fill (default: 7/8 of --high)")
+  set.add_option(
+         "--low", r.low,
+         "Files move out until the pool is down to this percentage (default: 7/8 of --high)")
       ->check(CLI::Range(1u, tiering::kFullPercent))
       ->type_name("PERCENT");
   set.add_flag("--overflow", r.overflow, "While a pool is full, new data goes to the next stage");
   set.add_option("--heat-reads", r.heatReads,
-                 "A file that is read in so many of 64 periods moves up (default: 3; 0: never)")
+                 "A file moves up if it is read in this many of 64 periods (default: 3; 0: never)")
       ->check(CLI::Range(0u, tiering::kHeatPeriods))
       ->type_name("N");
   set.add_option("--heat-period", r.heatPeriod, "Length of these periods (default: 10min)")
@@ -201,7 +204,8 @@ Result<tiering::Rule> ruleOf(const ClusterMap& map, const Request& request) {
 }
 
 void addCommand(CLI::App& app, int& exitCode) {
-  auto* tier = app.add_subcommand("tier", "Move files between pools by age, room and heat");
+  auto* tier =
+      app.add_subcommand("tier", "Move files between pools by age, free space and read frequency");
   tier->require_subcommand(1);
   auto r = std::make_shared<Request>();
   const auto add = [&](const char* name, const char* help, Action action) {
@@ -215,11 +219,11 @@ void addCommand(CLI::App& app, int& exitCode) {
   addRuleOptions(*set, *r);
   auto* ls = add("ls", "List all rules and pins", list);
   auto* rm = add("rm", "Remove the rule and the pin of a path", removeRule);
-  auto* show = add("status", "Show what is due, what has moved and what is in the way", status);
+  auto* show = add("status", "Show due moves, finished moves and problems", status);
   auto* now = add("run", "Move the files that are due now, and wait for it", run);
   auto* dir = now->add_option("DIR", r->path, "Only below this directory on a mount");
-  now->add_flag("--dry-run", r->dryRun, "Only say what would move, and why");
-  now->add_option("--at", r->at, "Judge ages at this time, which a dry run has printed")
+  now->add_flag("--dry-run", r->dryRun, "Only show which files would move, and why");
+  now->add_option("--at", r->at, "Compute ages at this time, as printed by a dry run")
       ->type_name("TIME");
   addStageOption(*now, *r, "Use these stages for DIR, without storing them")->needs(dir);
   add("pause", "Stop all moves of cairn-tierd", setPaused<true>);
@@ -231,7 +235,8 @@ void addCommand(CLI::App& app, int& exitCode) {
   for (auto* command : {rm, keep, back, free})
     command->add_option("PATH", r->path, "File or directory on a mount")->required();
   for (auto* command : {keep, back}) {
-    command->add_option("--for", r->lasts, "How long it stays there")->type_name("TIME");
+    command->add_option("--for", r->lasts, "How long the files stay in that pool")
+        ->type_name("TIME");
     command->add_flag("--no-wait", r->noWait, "Leave the move to cairn-tierd");
   }
   for (auto* command : {ls, show, now}) command->add_flag("--json", r->json, "Print JSON");

@@ -121,7 +121,7 @@ void printSummary(const Summary& s, schema::TierReply::State::Reader state,
                   const tiering::Room& room) {
   if (state.getPaused())
     std::cout << (room.map().rebalancePaused ? "paused together with rebalancing\n"
-                                             : "paused; go on with: cairn tier resume\n");
+                                             : "paused; continue with: cairn tier resume\n");
   std::cout << "rules: " << s.rules << ", pins: " << s.pins << ", hot files: " << s.hot << "\n";
   for (auto d : state.getDaemons()) {
     std::cout << "cairn-tierd on " << d.getHost().cStr() << " (process " << d.getPid() << ")";
@@ -140,7 +140,8 @@ void printSummary(const Summary& s, schema::TierReply::State::Reader state,
   if (rows.size() > 1) printTable(rows);
   if (s.linked != 0)
     std::cout << s.linked << " files stay because they have hard links elsewhere\n";
-  if (s.lostCopies != 0) std::cout << s.lostCopies << " copies were dropped for writers\n";
+  if (s.lostCopies != 0)
+    std::cout << s.lostCopies << " copies were discarded because of concurrent writes\n";
   for (const std::string& problem : s.problems) std::cout << "problem: " << problem << "\n";
 }
 

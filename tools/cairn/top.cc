@@ -168,12 +168,12 @@ void addTopCommand(CLI::App& app, int& exitCode) {
   auto o = std::make_shared<TopOptions>();
   addTargetOptions(*c, o->target);
   c->add_flag("--json", o->json, "Print JSON");
-  c->add_option("--interval", o->interval, "Seconds between two looks (default: 2)")
+  c->add_option("--interval", o->interval, "Seconds between updates (default: 2)")
       ->check(CLI::Range(1, 3600))
       ->type_name("SEC");
   c->add_option("--count", o->count,
-                "Show it so many times (default: until interrupted, or once where standard output "
-                "is no terminal)")
+                "Number of updates (default: until interrupted, or once where standard output is "
+                "not a terminal)")
       ->check(CLI::Range(1, 1'000'000))
       ->type_name("N");
   c->callback([o, &exitCode] { exitCode = top(*o); });

@@ -121,7 +121,7 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
     if (o.osds != 0 && o.osds < e.osds.size())
       return fail(Errc::kInvalid, directory + ": this cluster has " +
                                       std::to_string(e.osds.size()) +
-                                      " OSDs; --osds can add to them, not take away");
+                                      " OSDs; --osds can add OSDs but not remove them");
     for (size_t i = 0; i < e.osds.size() && !o.classes.empty(); ++i)
       if (e.osds[i].deviceClass != classAt(o.classes, i))
         return fail(Errc::kInvalid, directory + ": osd" + std::to_string(e.osds[i].number) +
@@ -130,16 +130,16 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
   } else {
     std::error_code ec;
     if (std::filesystem::exists(directory, ec) && !std::filesystem::is_empty(directory, ec))
-      return fail(
-          Errc::kExists,
-          directory +
-              ": not empty and no cluster of ours; choose an empty or new directory with --data");
+      return fail(Errc::kExists, directory +
+                                     ": not empty and not an embedded cluster; choose an empty or "
+                                     "new directory with --data");
     unsigned osds = o.osds;
     if (osds == 0) osds = o.classes.size() > 1 ? static_cast<unsigned>(o.classes.size()) : 3;
     e.replicas = o.replicas == 0 ? std::min(3u, osds) : o.replicas;
     if (e.replicas > osds)
       return fail(Errc::kInvalid, "--replicas " + std::to_string(e.replicas) +
-                                      " needs as many OSDs, and --osds is " + std::to_string(osds));
+                                      " needs at least as many OSDs, and --osds is " +
+                                      std::to_string(osds));
     auto port = freePort();
     TRY(port);
     e.mdsPort = *port;
@@ -360,9 +360,10 @@ Result<void> addRunning(Embedded& e, unsigned count, const Words& classes) {
     const std::string name = "osd" + std::to_string(added.number);
     const bool existed = ::access(e.path(name).c_str(), F_OK) == 0;
     if (existed)
-      return fail(Errc::kExists, e.path(name) +
-                                     ": is left from an OSD that was removed; delete or move it, "
-                                     "then run this again");
+      return fail(
+          Errc::kExists,
+          e.path(name) +
+              ": left over from an OSD that was removed; delete or move it, then run this again");
     TRY(e.save());
     if (auto started = startOsd(e, added); !started) {
       std::error_code ec;
@@ -523,9 +524,9 @@ void addUpCommand(CLI::App& app, int& exitCode) {
   c->add_option("--mount", o->mount,
                 "Where to mount it (default: where it was mounted before, or not at all)")
       ->type_name("DIR");
-  c->add_option(
-       "--osds", o->osds,
-       "Object storage daemons of a new cluster (default: 3); more than there are adds some")
+  c->add_option("--osds", o->osds,
+                "Object storage daemons of a new cluster (default: 3); a higher number adds OSDs "
+                "to an existing cluster")
       ->check(CLI::Range(1, 9999))
       ->type_name("N");
   c->add_option("--replicas", o->replicas,
@@ -545,7 +546,7 @@ void addUpCommand(CLI::App& app, int& exitCode) {
       ->check(CLI::IsMember({"ssd", "hdd"}))
       ->type_name("CLASS[,CLASS...]");
   c->add_flag("--secure", o->secure,
-              "Give a key to a cluster of an older release, which is down; new ones have one");
+              "Add a key to a stopped cluster of an older release; new clusters always have one");
   c->callback([o, &exitCode] { exitCode = reported(up(*o)); });
 }
 
@@ -556,7 +557,7 @@ void addOsdAddCommand(CLI::App& osd, int& exitCode) {
   };
   auto o = std::make_shared<Options>();
   auto* c = osd.add_subcommand(
-      "add", "Add one to an embedded cluster; elsewhere, start cairn-osd on the new machine");
+      "add", "Add an OSD to an embedded cluster; elsewhere, start cairn-osd on the new machine");
   c->add_option("--data", o->data,
                 "Where its daemons keep everything (default: ~/.local/share/cairn)")
       ->type_name("DIR");

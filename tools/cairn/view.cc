@@ -89,7 +89,7 @@ Result<void> remove(const ViewOptions& o) {
   struct stat st{};
   if (::stat(dir.c_str(), &st) != 0) return fail(errnoError(errno, dir));
   if (!isView(dir))
-    return fail(Errc::kInvalid, dir + ": it is no view; `cairn view ls` lists them");
+    return fail(Errc::kInvalid, dir + ": not a view; `cairn view ls` lists the views");
   if (o.deleteData) TRY(deleteData(dir));
   if (::rmdir(dir.c_str()) == 0) return {};
   const int err = errno;
@@ -230,12 +230,13 @@ void addViewCommand(CLI::App& app, int& exitCode) {
 
   auto* ls = view->add_subcommand("ls", "List the views of a cluster, by their path in it");
   addTargetOptions(*ls, o->target);
-  ls->add_flag("--json", o->json, "For programs");
+  ls->add_flag("--json", o->json, "Print JSON");
   ls->callback([o, &exitCode] { exitCode = list(*o); });
 
   auto* rm = view->add_subcommand("rm", "Remove a view with its directory");
-  rm->add_option("DIR", o->directory, "On a mount")->required();
-  rm->add_flag("--delete", o->deleteData, "Also if it holds data, which is lost");
+  rm->add_option("DIR", o->directory, "Directory of the view, on a mount")->required();
+  rm->add_flag("--delete", o->deleteData,
+               "Remove the view even if it holds data; the data is lost");
   rm->callback([o, &exitCode] { exitCode = report(remove(*o)); });
 }
 

@@ -59,7 +59,7 @@ Result<uint64_t> parseSize(const std::string& text) {
   auto bytes = parseBytes(shortUnit ? text + "iB" : text);
   if (!bytes) return fail(Errc::kInvalid, text + ": " + bytes.error().message);
   if (*bytes == 0 || *bytes % kSizeUnit != 0)
-    return fail(Errc::kInvalid, text + ": the size of a volume is a multiple of 4 KiB");
+    return fail(Errc::kInvalid, text + ": the size of a volume must be a multiple of 4 KiB");
   return *bytes;
 }
 
@@ -96,7 +96,7 @@ Task<Result<Found>> find(Filesystem& fs, const std::string& name) {
     co_return fail(directory.error());
   }
   co_return fail(Errc::kNotFound,
-                 name + ": there is no such volume; cairn volume ls shows those there are");
+                 name + ": there is no such volume; cairn volume ls lists the volumes");
 }
 
 Task<Result<void>> setPool(Session s, InodeId ino, const std::string& pool) {
@@ -178,7 +178,7 @@ Task<Result<void>> resize(Session s, const VolumeCommand& o) {
   if (alone) co_await s.fs.release(alone);
   CO_TRY(done);
   std::cout << "volume " << o.name << " has " << formatBytes(*size)
-            << (alone ? "" : "; clients see it when they connect anew") << "\n";
+            << (alone ? "" : "; clients see the new size when they reconnect") << "\n";
   co_return Result<void>{};
 }
 
@@ -286,15 +286,16 @@ void addVolumeCommand(CLI::App& app, int& exitCode) {
     c->add_option("SIZE", o->size, "Like 20GiB")->required();
     return o;
   };
-  auto create = sized("create", "Make one; it takes space as it is written to", volume::create);
+  auto create =
+      sized("create", "Create a volume; it takes space as it is written to", volume::create);
   v->get_subcommand("create")
-      ->add_option("--pool", create->pool, "Where its data lies (default: as other new files)")
+      ->add_option("--pool", create->pool, "Pool for its data (default: as other new files)")
       ->type_name("NAME");
-  auto ls = volume::addCommand(*v, exitCode, "ls", "Show them, and where they are attached",
+  auto ls = volume::addCommand(*v, exitCode, "ls", "List the volumes, and where they are attached",
                                volume::list);
   v->get_subcommand("ls")->add_flag("--json", ls->json, "Print JSON");
   sized("resize", "Change the size; a volume that is attached can only grow", volume::resize);
-  auto rm = volume::addCommand(*v, exitCode, "rm", "Remove one with its data", volume::remove);
+  auto rm = volume::addCommand(*v, exitCode, "rm", "Remove a volume with its data", volume::remove);
   v->get_subcommand("rm")->add_option("NAME", rm->name, "The volume")->required();
   volume::addExportCommands(*v, exitCode);
 }

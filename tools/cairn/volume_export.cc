@@ -68,11 +68,11 @@ Result<OnMount> onMount(const std::string& path) {
     if (std::string(full).starts_with(m.directory == "/" ? "/" : m.directory + "/") &&
         m.directory.size() >= best.directory.size())
       best = std::move(m);
-  if (!best.isCairn())
-    return fail(Errc::kInvalid, path + " does not lie on a mounted Cairn filesystem");
+  if (!best.isCairn()) return fail(Errc::kInvalid, path + " is not on a mounted Cairn filesystem");
   std::string file = std::string(full).substr(best.directory == "/" ? 0 : best.directory.size());
   if (best.root != "/") file = best.root + file;
-  if (file.empty()) return fail(Errc::kIsDirectory, path + ": a directory is no disk");
+  if (file.empty())
+    return fail(Errc::kIsDirectory, path + ": a directory cannot be exported; name a file");
   return OnMount{file, best.source};
 }
 
@@ -199,10 +199,10 @@ Result<void> exportIt(const ExportCommand& o) {
   const bool running = e->process().running().has_value();
   const bool otherwise = !o.socket.empty() || !o.listen.empty() || o.readOnly || o.shared;
   if (running && otherwise)
-    return fail(Errc::kBusy, e->name +
-                                 ": exported already; to do it otherwise, first run: cairn "
-                                 "volume unexport " +
-                                 o.what);
+    return fail(Errc::kBusy,
+                e->name +
+                    ": exported already; to change the options, first run: cairn volume unexport " +
+                    o.what);
   if (!running) {
     // A killed export restarts with its previous settings.
     const bool known = ::access(e->config().c_str(), F_OK) == 0;
@@ -277,20 +277,21 @@ Result<void> stopExports(const Embedded& cluster) {
 void addExportCommands(CLI::App& volume, int& exitCode) {
   auto e = std::make_shared<ExportCommand>();
   auto* c = volume.add_subcommand(
-      "export", "Serve one on this machine; prints its NBD URI, and how clients attach it");
+      "export", "Serve a volume on this machine; prints its NBD URI, and how clients attach it");
   addTargetOptions(*c, e->target);
   c->add_option("NAME", e->what, "The volume, or the path of any other file")->required();
   auto* socket =
       c->add_option("--socket", e->socket, "Unix socket for its clients")->type_name("PATH");
   c->add_option("--listen", e->listen,
-                "Port for them instead, 127.0.0.1:PORT: every user of this machine gets in")
+                "Listen on 127.0.0.1:PORT instead; every user of this machine can connect")
       ->type_name("ADDR")
       ->excludes(socket);
-  c->add_flag("--read-only", e->readOnly, "Clients cannot change it");
-  c->add_flag("--shared", e->shared, "Other machines may have it too, for a live migration");
+  c->add_flag("--read-only", e->readOnly, "Clients cannot change the volume");
+  c->add_flag("--shared", e->shared,
+              "Other machines may attach the volume too, for a live migration");
   c->callback([e, &exitCode] { exitCode = told(exportIt(*e)); });
   auto u = std::make_shared<ExportCommand>();
-  auto* d = volume.add_subcommand("unexport", "End what export began");
+  auto* d = volume.add_subcommand("unexport", "Stop serving a volume that was exported");
   addTargetOptions(*d, u->target);
   d->add_option("NAME", u->what, "The volume, or the path of any other file")->required();
   d->callback([u, &exitCode] { exitCode = told(unexportIt(*u)); });

@@ -68,7 +68,7 @@ bool isUp(const ClusterMap& map, OsdId id) {
 std::string downText(const ClusterView& view, OsdId id) {
   auto it = view.downMs.find(id);
   return osdText(id) + " is down" +
-         (it == view.downMs.end() ? "" : " since " + std::to_string(it->second / 1000) + " s");
+         (it == view.downMs.end() ? "" : " for " + std::to_string(it->second / 1000) + " s");
 }
 
 std::string allDown(const ClusterView& view) {
@@ -93,13 +93,12 @@ std::string mapSays(const ClusterView& view, const Pool& pool, const PlacementGr
   for (OsdId id : pg.osds)
     if (!isUp(view.map, id)) down.push_back(downText(view, id));
   const std::string nobodyElse = pool.erasureCoded()
-                                     ? ", and too few others that are up have their shards of all "
-                                       "that was written; start "
-                                     : ", and no other that is up has all that was written; start ";
+                                     ? ", and too few running OSDs have up-to-date shards; start "
+                                     : ", and no running OSD has an up-to-date copy; start ";
   if (down.size() == pg.osds.size())
     return inWords(down) + nobodyElse + (down.size() == 1 ? "it" : "them") + " again";
   if (!down.empty())
-    return inWords(down) + " and is being taken out of the group; others serve it then";
+    return inWords(down) + " and is being taken out of the group; other OSDs then serve the group";
   const size_t inSync = pg.inSync();
   if (inSync >= pool.minSize) return {};
   const std::string away = allDown(view);
@@ -107,8 +106,10 @@ std::string mapSays(const ClusterView& view, const Pool& pool, const PlacementGr
   return (readable ? "writes need " + partsText(pool, pool.minSize)
                    : "reads need " + partsText(pool, pool.needed())) +
          " in sync, and there " + (inSync == 1 ? "is " : "are ") + std::to_string(inSync) +
-         ", on " + inWords(pg.osds) + (readable ? "" : "; nothing goes on") +
-         (pg.joining.empty() || !readable ? "" : "; " + inWords(pg.joining) + " being made equal") +
+         ", on " + inWords(pg.osds) + (readable ? "" : "; all operations wait") +
+         (pg.joining.empty() || !readable
+              ? ""
+              : "; " + inWords(pg.joining) + " being brought up to date") +
          (away.empty() ? "" : "; " + away);
 }
 
@@ -133,7 +134,7 @@ Task<Result<void>> tryPrimary(OsdCalls& osds, const ClusterView& view, const Nee
 // over after the copies were lost cannot tell which writes were acknowledged.
 Task<void> askForReads(OsdCalls& osds, const ClusterView& view, NeededGroup& g) {
   const auto served = co_await tryPrimary(osds, view, g);
-  g.waits += served ? "; reads go on" : "; reads wait too";
+  g.waits += served ? "; reads continue" : "; reads wait too";
 }
 
 Task<void> askPrimary(OsdCalls& osds, const ClusterView& view, NeededGroup& g) {
@@ -152,13 +153,13 @@ Task<void> askPrimary(OsdCalls& osds, const ClusterView& view, NeededGroup& g) {
   }
   std::vector<std::string> silent;
   for (auto m : awaited->body<schema::OsdReply>().getAwaited())
-    silent.push_back(osdText(OsdId(m.getOsd())) + ", silent since " +
+    silent.push_back(osdText(OsdId(m.getOsd())) + ", silent for " +
                      std::to_string(m.getForMs() / 1000) + " s,");
   if (reply.error().code != Errc::kTimeout)
     g.waits = "its primary " + osdText(primary) + " does not serve it: " + reply.error().text() +
               (silent.empty() ? "" : "; it waits for " + inWords(silent) + " to answer");
   else
-    g.waits = "its primary " + osdText(primary) + " is at a change of chunk " +
+    g.waits = "its primary " + osdText(primary) + " is working on a change of chunk " +
               std::to_string(g.chunk.value) + " that " +
               (silent.empty() ? "is not done" : inWords(silent) + " has not confirmed");
 }
@@ -180,10 +181,11 @@ std::string textOf(const Blocker& b) {
   const std::string mount =
       "the mount " + printable(b.mount) + " on " + b.host + " (pid " + std::to_string(b.pid) + ")";
   const std::string since = std::to_string(b.forMs / 1000) + " s";
-  if (!b.lock) return mount + " was asked " + since + " ago to let others have it, and has not yet";
+  if (!b.lock)
+    return mount + " was asked " + since + " ago to return its lease, and has not done so yet";
   return mount + " has a file lock on it" +
          (b.process == 0 ? "" : ", of process " + std::to_string(b.process) + " there,") +
-         " that others wait for since " + since;
+         " that others have been waiting on for " + since;
 }
 
 // One chunk for each group that holds some of the file. Without chunks: every group of its pool,
@@ -259,7 +261,7 @@ void printServed(const ClusterMap& map, const std::vector<NeededGroup>& groups) 
             << " served by " << inWords(primaries) << "; "
             << partsText(*map.pool(groups.front().pool), fewest)
             << (all.size() == 1 ? "" : " or more");
-  if (joining > 0) std::cout << ", " << joining << " being made equal";
+  if (joining > 0) std::cout << ", " << joining << " being brought up to date";
   std::cout << "\n";
 }
 
