@@ -88,7 +88,7 @@ def gateway(cluster, there):
     settings = {"mds": cluster.status()["mds"][0]["addr"], "listen": "127.0.0.1:0", "metrics_listen": "", "views": "ts=/metrics/ts",
                 "token": token_file}
     command = [os.path.join(BUILD, "tools/gateway/cairn-gateway")] + [w for k, v in settings.items() for w in ("--set", f"gateway.{k}={v}")]
-    refused(" ".join([*command, "--set gateway.views=ts=/metrics"]), "no time series view")
+    refused(" ".join([*command, "--set gateway.views=ts=/metrics"]), "not a time series view")
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as daemon:
         try:
             url = "http://" + daemon.stdout.readline().split()[1] + "/ts"

@@ -276,7 +276,7 @@ HttpServer::HttpServer(const Env& env, Endpoint at, Hooks hooks)
       tasks_(env.reactor) {}
 
 HttpServer::~HttpServer() {
-  CAIRN_ASSERT(tasks_.size() == 0, "a server is closed before it dies");
+  CAIRN_ASSERT(tasks_.size() == 0, "a server must be closed before it is destroyed");
 }
 
 Result<void> HttpServer::start() {

@@ -9,7 +9,7 @@ Task<Result<void>> RedisViews::open(std::string paths) {
     const std::string path = paths.substr(at, paths.find(',', at) - at);
     if (!path.starts_with('/'))
       co_return fail(Errc::kInvalid, "gateway.redis_views: '" + path +
-                                         "' is no path from the root of the filesystem");
+                                         "' is not a path from the root of the filesystem");
     auto database = co_await Database::open(env_, fs_, path);
     CO_TRY(database);
     views_.push_back({path, std::move(*database)});

@@ -35,7 +35,7 @@ Result<Matcher> readMatcher(protozero::pbf_reader message) {
     }
   }
   if (type < Matcher::kEqual || type > Matcher::kMatchesNot)
-    return fail(Errc::kInvalid, "a matcher is of no known type");
+    return fail(Errc::kInvalid, "a matcher has an unknown type");
   return Matcher::make(static_cast<Matcher::Type>(type), std::move(name), std::move(value));
 }
 
@@ -106,7 +106,7 @@ Result<std::vector<ReadQuery>> readReadRequest(std::string_view body) {
       queries.push_back(std::move(*query));
     }
   } catch (const protozero::exception&) {
-    return fail(Errc::kInvalid, "the body is no ReadRequest of Prometheus");
+    return fail(Errc::kInvalid, "the body is not a Prometheus ReadRequest");
   }
   return queries;
 }

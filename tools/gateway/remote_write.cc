@@ -67,7 +67,7 @@ Result<SeriesName> decodeKey(std::string_view key) {
         labels.push_back(label);
       else if (!std::exchange(metric, label.value).empty())
         return fail(Errc::kInvalid,
-                    std::string(metric.substr(0, kShownBytes)) + ": label __name__ is there twice");
+                    std::string(metric.substr(0, kShownBytes)) + ": label __name__ occurs twice");
     }
   } catch (const protozero::exception&) {
     return fail(Errc::kInvalid, "a label is not a protobuf message");
@@ -141,7 +141,7 @@ Result<Refusals> readWriteRequest(std::string_view body, Batch& to) {
         request.skip();  // metadata
     }
   } catch (const protozero::exception&) {
-    return fail(Errc::kInvalid, "the body is no WriteRequest of remote write 1.0");
+    return fail(Errc::kInvalid, "the body is not a WriteRequest of remote write 1.0");
   }
   to = Batch(std::move(message), std::move(reader.samples), decodeKey);
   return std::move(reader.refusals);

@@ -50,7 +50,7 @@ Task<Result<std::unique_ptr<Database>>> openDatabase(Env& env, client::Filesyste
   if (!client::views::isTimeSeriesKind(*mark))
     co_return fail(
         Errc::kInvalid,
-        path + ": it is no time series view; make one with: cairn view create timeseries DIR");
+        path + ": not a time series view; make one with: cairn view create timeseries DIR");
   auto state = co_await client::views::stateDirectory(fs, *directory);
   CO_TRY(state);
   co_return std::make_unique<Database>(env, fs, directory->ino, *state,
@@ -95,10 +95,11 @@ Result<std::map<std::string, std::string>> parseViews(const std::string& text) {
                                           }) &&
                       one.size() > equal + 1 && one[equal + 1] == '/';
     if (!good)
-      return fail(Errc::kInvalid, "gateway.views: '" + one +
-                                      "' is not NAME=/PATH, where the view lies in the filesystem");
+      return fail(Errc::kInvalid,
+                  "gateway.views: '" + one +
+                      "' is not NAME=/PATH, where PATH is the view's path in the filesystem");
     if (!views.emplace(name, one.substr(equal + 1)).second)
-      return fail(Errc::kInvalid, "gateway.views: the name " + name + " is there twice");
+      return fail(Errc::kInvalid, "gateway.views: the name " + name + " occurs twice");
     at = end + 1;
   }
   return views;
@@ -171,13 +172,13 @@ Task<HttpAnswer> Service::answer(HttpHead head, std::string body) {
   path.remove_prefix(end);
   if (view == views_.end() || (path != kWrite && path != kRead && path != kText))
     co_return says(404,
-                   "there are /NAME/api/v1/write, /NAME/api/v1/read and /NAME/input.prom for "
-                   "each NAME in gateway.views");
-  if (head.method != "POST") co_return says(405, "send it with POST");
+                   "unknown path; the paths are /NAME/api/v1/write, /NAME/api/v1/read and "
+                   "/NAME/input.prom for each NAME in gateway.views");
+  if (head.method != "POST") co_return says(405, "send the request with POST");
   if (const auto encoding = head.field("content-encoding");
       !encoding.empty() && encoding != (path == kText ? "identity" : "snappy"))
     co_return says(415, path == kText ? "send the text uncompressed"
-                                      : "the body is a protobuf message in a Snappy block");
+                                      : "the body must be a protobuf message in a Snappy block");
   auto database = co_await databaseOf(view->second);
   if (!database) co_return says(503, database.error().text());
   Result<HttpAnswer> done;

@@ -58,8 +58,8 @@ Result<std::string> loadToken(const std::string& path) {
   while (!token.empty() && (token.back() == '\n' || token.back() == '\r')) token.pop_back();
   if (token.size() < kMinTokenBytes || token.size() == kMaxTokenBytes)
     return fail(Errc::kInvalid, path +
-                                    ": a token has from 16 to 1023 bytes; remove the file, and "
-                                    "the next start makes a new one");
+                                    ": a token must have from 16 to 1023 bytes; remove the file, "
+                                    "and the next start makes a new one");
   return token;
 }
 
