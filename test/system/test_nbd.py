@@ -115,7 +115,7 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     os.kill(first, signal.SIGCONT)
     eventually(lambda: not alive(first), "the first ends by itself")
     with open(f"{c.data}/log/nbd-vm1.log", encoding="utf-8") as log:
-        check("has had it since" in log.read(), "it says why")
+        check("has attached the volume since" in log.read(), "it says why")
     client.close()
     export("vm1")
     check(client.read(0, 5) == b"there", "who asks for it goes on with what is there")

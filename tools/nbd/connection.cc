@@ -100,7 +100,7 @@ Task<void> Connection::run() {
       reader_ = std::move(*reader);
       auto ended = co_await transmit();
       if (!ended && ended.error().code == Errc::kBadMessage)
-        env_.log.warning("a client was cut off", {{"reason", ended.error().message}});
+        env_.log.warning("a client was disconnected", {{"reason", ended.error().message}});
       co_await scope_.join();
       co_await volume_.closeReader(std::exchange(reader_, nullptr));
     }
@@ -133,7 +133,8 @@ Task<Result<void>> Connection::transmit() {
     std::array<uint8_t, kRequestBytes> raw;
     CO_TRY(co_await in_.fill(raw));
     Reader in(raw);
-    if (in.take<uint32_t>() != kRequestMagic) co_return fail(Errc::kBadMessage, "not a request");
+    if (in.take<uint32_t>() != kRequestMagic)
+      co_return fail(Errc::kBadMessage, "the request has a wrong magic number");
     Request r;
     r.flags = in.take<uint16_t>();
     r.command = static_cast<Command>(in.take<uint16_t>());
@@ -243,7 +244,7 @@ Task<Result<void>> Connection::perform(Request& r, Reply& reply) {
     case Command::kWriteZeroes:
       if (r.length == 0) co_return Result<void>{};
       if ((r.flags & kFastZero) != 0 && (r.flags & kNoHole) != 0)
-        co_return fail(Errc::kNotSupported, "zeros that keep their space are not fast");
+        co_return fail(Errc::kNotSupported, "fast zeroing is not supported together with NO_HOLE");
       co_return co_await volume_.zero(r.offset, r.length, (r.flags & kNoHole) != 0);
     case Command::kBlockStatus: {
       if (!allocation_) co_return fail(Errc::kInvalid, "no metadata context was agreed on");

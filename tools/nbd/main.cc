@@ -35,7 +35,7 @@ Result<VolumeOptions> volumeOptions(const Config& config) {
   o.shared = config.boolean("nbd.shared");
   o.machine = machineId(config);
   if (o.machine.contains(' '))
-    return fail(Errc::kInvalid, "nbd.machine = " + o.machine + ": an id has no blanks");
+    return fail(Errc::kInvalid, "nbd.machine = " + o.machine + ": the id must not contain spaces");
   return o;
 }
 
@@ -80,8 +80,9 @@ int main(int argc, char** argv) {
   spec.settings = nbdSettings();
   bool takeOver = false;
   spec.addOptions = [&takeOver](CLI::App& app) {
-    app.add_flag("--take-over", takeOver,
-                 "Go on with what another machine has written since this one had the volume");
+    app.add_flag(
+        "--take-over", takeOver,
+        "Attach the volume even if another machine has written to it since this one had it");
   };
   return runDaemon(argc, argv, spec,
                    [&takeOver](Daemon& daemon) { return nbd::serve(daemon, takeOver); });

@@ -83,9 +83,11 @@ Task<Result<void>> Volume::claim() {
   const std::string& me = options_.machine;
   if (last && last->substr(0, last->find(' ')) == me) co_return Result<void>{};
   if (last && !options_.takeOver)
-    co_return fail(Errc::kStale, options_.file + ": host " + last->substr(last->find(' ') + 1) +
-                                     " has had it since; a guest of this host must not go on with "
-                                     "it. To start anew with what is there: cairn volume export");
+    co_return fail(
+        Errc::kStale,
+        options_.file + ": host " + last->substr(last->find(' ') + 1) +
+            " has attached the volume since this host did; a guest on this host must not resume "
+            "with it. To start again with the current data: cairn volume export");
   co_return co_await fs_->setxattr(ino_, kAttachedBy, me + " " + options_.host, 0, false);
 }
 
@@ -132,7 +134,7 @@ Task<Result<std::vector<Buffer>>> Volume::read(std::shared_ptr<client::Handle> r
   CO_TRY(parts);
   uint64_t got = 0;
   for (const Buffer& part : *parts) got += part.size();
-  if (got != length) co_return fail(Errc::kIo, "the file has become shorter under the export");
+  if (got != length) co_return fail(Errc::kIo, "the file was truncated while it was exported");
   co_return parts;
 }
 
