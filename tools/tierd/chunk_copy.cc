@@ -37,10 +37,11 @@ Task<Result<uint64_t>> ChunkCopy::measure() {
     });
     CO_TRY(reply);
     const auto extents = reply->body<schema::OsdReply>().getExtents();
-    if (extents.getEnd() <= at) co_return fail(Errc::kBadMessage, "extents that lead nowhere");
+    if (extents.getEnd() <= at)
+      co_return fail(Errc::kBadMessage, "the OSD's list of extents does not advance");
     for (auto range : extents.getData()) {
       const uint64_t end = roundUp(uint64_t{range.getOffset()} + range.getLength(), kBlockSize);
-      if (end > kChunkSize) co_return fail(Errc::kBadMessage, "an extent beyond its chunk");
+      if (end > kChunkSize) co_return fail(Errc::kBadMessage, "an extent ends beyond its chunk");
       stored_.add(range.getOffset(), end);
       end_ = std::max(end_, static_cast<uint32_t>(end));
       bytes += range.getLength();

@@ -73,7 +73,7 @@ Task<Result<InMessage>> Link::ask(Fill fill) {
     fill(request.initTier().initAs<schema::TierRequest>());
   });
   if (!reply && reply.error().code == Errc::kNotSupported)
-    reply.error().message = "the metadata server is older than tiering: update cairn-mds";
+    reply.error().message = "the metadata server does not support tiering: update cairn-mds";
   co_return reply;
 }
 

@@ -40,7 +40,8 @@ int main(int argc, char** argv) {
   using namespace cairn;
   DaemonSpec spec;
   spec.program = "cairn-tierd";
-  spec.description = "Moves the files of a Cairn cluster between pools, by age, room and heat.";
+  spec.description =
+      "Moves the files of a Cairn cluster between pools, by age, free space and read frequency.";
   spec.section = "tierd";
   spec.settings = tierdSettings();
   return runDaemon(argc, argv, spec, tiering::serve);

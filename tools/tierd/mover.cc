@@ -120,7 +120,7 @@ Task<Result<void>> Mover::moveBatch(Batch& batch) {
 Task<Result<void>> Mover::copyAndSwitch(Batch& batch, schema::TierReply::Move::Reader begun) {
   const FileInfo file = FileInfo::read(begun.getFile());
   if (usedSincePlan(batch.move, file))
-    co_return fail(Errc::kInterrupted, "it was used or changed since it was found due");
+    co_return fail(Errc::kInterrupted, "it was used or changed after it was selected to move");
   std::vector<ChunkCopy> copies;
   for (auto copy : begun.getCopies()) copies.emplace_back(link_, copy, file.size);
   auto copied = co_await reserve(batch, copies);

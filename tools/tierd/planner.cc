@@ -82,7 +82,7 @@ void Planner::admit(Move move) {
     why = fullPoolText(*room_.map().pool(move.to.pool));
   if (why.empty() && optional && !room_.fits(move, move.lowPercent))
     why = "pool " + room_.map().pool(move.to.pool)->name +
-          " has reached its low mark: files that belong into it stay where they are";
+          " has reached its low mark: files that belong in it stay where they are";
   if (!why.empty()) {
     plan_.problems.insert(std::move(why));
     ++plan_.waiting;

@@ -35,7 +35,8 @@ Result<void> setStageField(NamedStage& out, std::string_view key, std::string_vi
     TRY(age);
     out.stage.after = *age;
   } else if (key == "by") {
-    if (value != "atime" && value != "mtime") return fail(Errc::kInvalid, "by= is atime or mtime");
+    if (value != "atime" && value != "mtime")
+      return fail(Errc::kInvalid, "by= must be atime or mtime");
     out.stage.byMtime = value == "mtime";
   } else if (key == "larger") {
     auto bytes = parseBytes(value);
@@ -43,7 +44,7 @@ Result<void> setStageField(NamedStage& out, std::string_view key, std::string_vi
     out.stage.largerBytes = *bytes;
   } else {
     return fail(Errc::kInvalid,
-                "'" + std::string(key) + "' is none of pool=, after=, by=, larger=");
+                "'" + std::string(key) + "' is not one of pool=, after=, by=, larger=");
   }
   return {};
 }
@@ -61,9 +62,9 @@ Result<Duration> parseAge(std::string_view text) {
     if (unit.name == name && ms >= 0 && ms <= static_cast<double>(kLongestAge / 1ms))
       return std::llround(ms) * Duration(1ms);
   }
-  return fail(Errc::kInvalid, "'" + std::string(text) +
-                                  "' is no time up to 100y; write a number with s, min, h, d, w "
-                                  "or y, like 30d");
+  return fail(Errc::kInvalid,
+              "'" + std::string(text) +
+                  "' is not a time up to 100y; write a number with s, min, h, d, w or y, like 30d");
 }
 
 Result<NamedStage> parseStage(std::string_view text) {
@@ -92,7 +93,7 @@ Result<WallNs> parseUtc(const std::string& text) {
     for (WallNs unit = 100'000'000; *++rest >= '0' && *rest <= '9'; unit /= 10)
       fraction += (*rest - '0') * unit;
   if (rest == nullptr || std::string_view(rest) != "Z" || tm.tm_year < 70 || tm.tm_year > 300)
-    return fail(Errc::kInvalid, "'" + text + "' is no time; write it like 2026-01-31T23:59:59Z");
+    return fail(Errc::kInvalid, "'" + text + "' is not a time; write it like 2026-01-31T23:59:59Z");
   return ::timegm(&tm) * 1'000'000'000 + fraction;
 }
 

@@ -42,7 +42,8 @@ Service::Service(Env& env, Event& stop, Options options)
               .wanted = [this] { return keepsMoving(); },
               .done = [this](const Move& move, const auto& outcome) { moved(move, outcome); }}),
       reported_(env.reactor),
-      lostCopies_(env.metrics.counter("tier_lost_copies", "Copies that a writer made useless.")) {}
+      lostCopies_(env.metrics.counter(
+          "tier_lost_copies", "Copies that were discarded because of concurrent writes.")) {}
 
 Task<void> Service::run() {
   TaskScope scope(env_.reactor);
@@ -68,7 +69,7 @@ Task<void> Service::report() {
     });
     health_ = reply ? Result<void>() : fail(reply.error());
     if (!reply && !warned && !stop_.isSet())
-      env_.log.warning("nothing moves", {{"reason", reply.error().text()}});
+      env_.log.warning("no files can be moved", {{"reason", reply.error().text()}});
     warned = !reply;
     const Room room(link_.map());
     crowded_ = std::ranges::any_of(policies_, [&](auto& p) { return room.crowded(p.policy.rule); });
@@ -242,7 +243,7 @@ void Service::moved(const Move& move, const Result<void>& outcome) {
   }
   setback.problem = general ? error.message : move.file.path + ": " + error.text();
   if (plan_.problems.size() < kProblemsReported && plan_.problems.insert(setback.problem).second)
-    env_.log.warning("a file stays", {{"path", move.file.path}, {"reason", error.text()}});
+    env_.log.warning("a file was not moved", {{"path", move.file.path}, {"reason", error.text()}});
 }
 
 }  // namespace cairn::tiering
