@@ -11,8 +11,6 @@ constexpr uint64_t kFlushBytes = 32 * kMiB;
 // With this many bytes in flight, further data is sent only in large messages, which cost the OSDs
 // less.
 constexpr uint64_t kBusyBytes = 8 * kMiB;
-// The time within which a waiting process is assumed to consume its reply.
-constexpr Duration kTakenUp = 1s;
 
 // An OSD need not store zeros that are written into a hole.
 bool holdsData(const Buffer& part) {
@@ -25,6 +23,7 @@ File::File(Core& core, InodeId ino)
       ino_(ino),
       chunks_(core.env.reactor, core.mds, ino),
       dirty_(core.env.buffers, core.budget),
+      kernel_(core, ino),
       gate_(core.env.reactor),
       mixing_(core.env.reactor),
       onDisk_(core.env.reactor),
@@ -34,8 +33,7 @@ File::File(Core& core, InodeId ino)
       appending_(core.env.reactor),
       dropping_(core.env.reactor),
       owning_(core.env.reactor),
-      flushed_(core.env.reactor),
-      admitted_(core.env.reactor) {}
+      flushed_(core.env.reactor) {}
 
 // ---- Cached state ----
 
@@ -43,18 +41,6 @@ void File::foreignChange() {
   core_.cache.drop(ino_);
   chunks_.forget();
   pagesUntrue();
-}
-
-void File::pagesUntrue() {
-  // Drop pages only if necessary. The pending reply is the first with the new attributes, and an
-  // invalidation would make the kernel ignore it (see edge.h).
-  if (shown_ == 0) return;
-  if (opens == 0) {
-    stale_ = true;
-    return;
-  }
-  shown_ = 0;
-  core_.onForeignChange(ino_);
 }
 
 void File::learn(const ServerAttr& a) {
@@ -69,7 +55,7 @@ void File::learn(const ServerAttr& a) {
     else
       chunks_.forget();  // chunks may have been made without a change of data
   }
-  if (size() > before) ++foreignGrowth_;
+  if (size() > before) kernel_.grewUnseen();
 }
 
 void File::learn(const ServerAttr& a, Asked asked) {
@@ -103,33 +89,6 @@ bool File::currentUnder(LeaseMode mode) const {
 LeaseTable::Use File::tryEnter(LeaseMode mode, Urgency urgency) {
   if (core_.leases.since(ino_) != learnedUnder_) return {};
   return core_.leases.tryUse(ino_, mode, urgency);
-}
-
-std::vector<Filesystem::PageWait> File::pageWaits() const {
-  std::vector<Filesystem::PageWait> out;
-  for (const PageRequest* r : pageRequests_)
-    if (r->inTheWay()) out.push_back(r->pages());
-  return out;
-}
-
-bool File::writeWaits() const {
-  return std::ranges::any_of(pageRequests_, [](const auto* r) { return r->isWaitingWrite(); });
-}
-
-Task<void> File::writesAdmitted() {
-  while (writeWaits() && !core_.stop.isSet()) co_await admitted_.wait();
-}
-
-void File::pageWaitBegan(bool ofWrite) {
-  if (core_.onPageWait) core_.onPageWait(ino_);
-  if (ofWrite) attrsUntrue();
-}
-
-void File::attrsUntrue() {
-  // If the kernel caches no attributes, avoid the cost of an invalidation (see keepsAttrs).
-  if (!attrsKept_) return;
-  attrsKept_ = false;
-  if (core_.onWriteWait) core_.onWriteWait(ino_);
 }
 
 Task<Result<LeaseTable::Use>> File::enter(LeaseMode mode, Urgency urgency, PageRequest* request) {
@@ -350,44 +309,13 @@ Task<void> File::writeBack() {
 Task<void> File::readyToMap() {
   auto lock = co_await dropping_.lock();
   if (readyToMap_) co_return;
-  if (!currentUnder(LeaseMode::kWrite)) co_await core_.dropPages(*this);
+  if (!currentUnder(LeaseMode::kWrite)) co_await core_.dropPages(ino_);
   readyToMap_ = mapped();
 }
 
 Task<Result<void>> File::holdToMap() {
   CO_TRY(co_await enter(LeaseMode::kWrite));
   co_return Result<void>{};
-}
-
-void File::losePages() {
-  if (mapped()) ++losses_;
-}
-
-bool File::keepsAttrs() {
-  if (writeWaits()) return false;
-  const TimePoint now = core_.env.reactor.now();
-  if (const uint64_t since = core_.leases.since(ino_); since != answeredUnder_) {
-    answeredUnder_ = since;
-    answeredAt_ = now;
-  }
-  if (now - answeredAt_ < kTakenUp) return false;
-  attrsKept_ = true;
-  return true;
-}
-
-uint64_t File::forgetPages() {
-  shown_ = 0;
-  attrsKept_ = false;
-  return losses_;
-}
-
-// The drop skips the pages of lapsed writes. They stay until the write ends, and mappings can store
-// into them until then.
-void File::pagesDropped(uint64_t losses) {
-  if (std::ranges::any_of(pageRequests_,
-                          [](const auto* r) { return r->pages().write && r->lapsed(); }))
-    return;
-  lossesDropped_ = std::max(lossesDropped_, losses);
 }
 
 void File::loseUnflushed() {
@@ -400,7 +328,7 @@ void File::loseUnflushed() {
   // Other clients may overwrite the data that was stored but not committed.
   core_.cache.drop(ino_);
   // The pages of an open file are dropped in any case, see LeaseTable::sessionLost().
-  if (opens == 0) stale_ = true;
+  if (opens == 0) kernel_.dropAtOpen();
   errors_.record(Error(Errc::kIo, "the session expired: unflushed data is lost"));
   flushed_.fire();
 }

@@ -27,7 +27,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <list>
 #include <memory>
 #include <span>
 #include <utility>
@@ -38,6 +37,7 @@
 #include "client/core/error_seq.h"
 #include "client/core/filesystem.h"
 #include "client/core/inode_state.h"
+#include "client/core/kernel_state.h"
 #include "client/core/lease_table.h"
 #include "client/core/read_pattern.h"
 #include "common/base/interval_set.h"
@@ -60,13 +60,10 @@ struct Core {
   BlockCache& cache;
   DirtyBudget& budget;
   TaskScope& scope;
+  KernelFiles& kernel;                           // for its hooks
   std::function<void(File&)> onPending;          // the file has changes to flush or commit
-  std::function<void(InodeId)> onForeignChange;  // another client changed its data
-  std::function<void(InodeId)> onPageWait;       // see Filesystem
-  std::function<void(InodeId)> onWriteWait;
-  std::function<void(InodeId, Filesystem::PageWait)> onLateWrite;
-  std::function<void(PoolId)> onScarceRoom;    // flush the data buffered for this pool
-  std::function<Task<void>(File&)> dropPages;  // from the kernel's cache
+  std::function<void(PoolId)> onScarceRoom;      // flush the data buffered for this pool
+  std::function<Task<void>(InodeId)> dropPages;  // from the kernel's cache
   // Grows before and after each change of names or attributes by this client whose reply does not
   // list the affected inodes.
   uint64_t nameChanges = 0;
@@ -186,30 +183,7 @@ class File : public std::enable_shared_from_this<File> {
   Task<void> writeBack();
   // The session has expired: drops uncommitted changes and records an error for the handles.
   void loseUnflushed();
-  // The write lease is lost, and with it all stores into mapped pages that were not written back.
-  void losePages();
-  // Call forgetPages() before asking the kernel to drop the file's pages. Pass its result to
-  // pagesDropped() when the kernel has dropped them.
-  uint64_t forgetPages();
-  void pagesDropped(uint64_t losses);
-  // keepsAttrs(): whether the kernel may cache the attributes of this open file.
-  // told(): whether the kernel may have attributes or pages of it cached.
-  //
-  // A process consumes a reply some time after it is sent. If an invalidation comes in between, the
-  // kernel ignores the reply and uses the old size. So caching is allowed only from 1 s (kTakenUp)
-  // after the first reply under the current lease; until then a recall has nothing to invalidate.
-  // On a file that other clients write, each of their changes restarts this delay.
-  bool keepsAttrs();
-  [[nodiscard]] bool told() const { return shown_ != 0 || attrsKept_; }
-  void attrsKept() { attrsKept_ = true; }
-  // See Filesystem::SizeDoubt. If the file was never writable here, no write can race with a reply.
-  // A closed file still counts: a write may have been running when the request was sent.
-  [[nodiscard]] Filesystem::SizeDoubt sizeDoubt() const {
-    return {writable && sizeRaised_ != foreignGrowth_ ? foreignGrowth_ : 0, size()};
-  }
-  void sizeRaised(const Filesystem::SizeDoubt& doubt) { sizeRaised_ = doubt.growth; }
-  // An upper bound on this file's bytes in the page cache.
-  [[nodiscard]] uint64_t shownBytes() const { return std::min(shown_, size()); }
+  KernelState& kernel() { return kernel_; }
   [[nodiscard]] bool mapped() const { return mappable != 0; }
   // Waits for the write lease, under which mappable pages are filled.
   Task<Result<void>> holdToMap();
@@ -217,13 +191,6 @@ class File : public std::enable_shared_from_this<File> {
   // pages were filled under the write lease.
   Task<void> readyToMap();
   void noneMaps() { readyToMap_ = false; }
-  [[nodiscard]] std::vector<Filesystem::PageWait> pageWaits() const;
-  // See Filesystem.
-  [[nodiscard]] bool writeWaits() const;
-  Task<void> writesAdmitted();
-  // Whether an open must drop the kernel's pages, because another client changed the data while the
-  // file was closed here. Clears the flag.
-  bool takeStale() { return std::exchange(stale_, false); }
   // Call at the end of the mount. Afterwards the file does not need the core.
   void abandon() { dirty_.drop(); }
 
@@ -234,10 +201,8 @@ class File : public std::enable_shared_from_this<File> {
   // Maintained by FileTable. `opens`: handles plus opens in progress. `mappable`: those of them
   // that allow writable mappings. `handles`: handles given out.
   uint32_t opens = 0, mappable = 0, handles = 0;
-  bool writable = false;  // an open for writing was requested since this object was created
 
  private:
-  class PageRequest;
   // Begins an operation under a lease, and requests the lease if necessary. `request` describes the
   // pages that the kernel keeps locked until the operation ends.
   Task<Result<LeaseTable::Use>> enter(LeaseMode mode, Urgency urgency = Urgency::kCanWait,
@@ -251,14 +216,10 @@ class File : public std::enable_shared_from_this<File> {
   [[nodiscard]] ChunkIo::Recalled recalled() const {
     return [this] { return core_.leases.givingUp(ino_); };
   }
-  void pageWaitBegan(bool ofWrite);
-  // The kernel's cached attributes are stale.
-  void attrsUntrue();
   // Marks [from, to) of the file as changed on the OSDs.
   void changedOnDisk(uint64_t from, uint64_t to);
   void foreignChange();
-  // The kernel's cached pages are stale.
-  void pagesUntrue();
+  void pagesUntrue() { kernel_.pagesUntrue(opens != 0); }
   void notePending();
 
   // file.cc: flushing and committing
@@ -337,6 +298,7 @@ class File : public std::enable_shared_from_this<File> {
   ChunkMap chunks_;
   DirtyMap dirty_;
   ErrorSeq errors_;
+  KernelState kernel_;
   std::vector<Caller> writers_;  // that no commit has named yet
   RangeLock gate_;
   // Locks block ranges, so that no read sees part of a write within a block. A write holds it
@@ -358,20 +320,9 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t incapableUnder_ = 0;  // LeaseTable::since() when security.capability was dropped
   bool wasPending_ = false;
   bool settling_ = false;
-  std::list<PageRequest*> pageRequests_;
-  Pulse admitted_;  // a page request has stopped waiting
   bool readyToMap_ = false;
-  uint64_t losses_ = 0,
-           lossesDropped_ = 0;  // see losePages(); the losses whose pages have been dropped
-  uint64_t shown_ = 0;          // bytes that were read or written since pages were forgotten
-  bool stale_ = false;          // the kernel's pages are stale
-  bool holes_ = false;          // has holes or space past the end; the MDS may not know
+  bool holes_ = false;  // has holes or space past the end; the MDS may not know
   bool counting_ = false;
-  bool attrsKept_ = true;       // the kernel may have attributes cached
-  uint64_t answeredUnder_ = 0;  // LeaseTable::since() of the latest answer with attributes
-  TimePoint answeredAt_{};      // time of the first such reply under that lease
-  uint64_t foreignGrowth_ = 0;  // counts replies with a size above the known one
-  uint64_t sizeRaised_ = 0;     // the foreignGrowth_ that the kernel's size is known to cover
 };
 
 }  // namespace cairn::client

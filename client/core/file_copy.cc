@@ -98,7 +98,7 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
   auto use = co_await enter(LeaseMode::kWrite);
   CO_TRY(use);
   const SessionId session = core_.io.session();
-  shown_ += length;
+  kernel_.show(length);
   // Exclusive, because a chunk may be replaced and must have no writes in progress.
   auto gate = co_await gate_.lock(0, 1, true);
   CO_TRY(handle.usable());

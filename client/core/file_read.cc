@@ -10,9 +10,9 @@ namespace cairn::client {
 
 Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, uint32_t length,
                                              Reading how) {
-  Filesystem::PageWait pages;
+  KernelFiles::PageWait pages;
   if (how.intoPages) pages = {roundDown(offset, kBlockSize), roundUp(offset + length, kBlockSize)};
-  PageRequest request(*this, pages);
+  PageRequest request(kernel_, pages);
   while (true) {
     // The file may be opened for mapping while this read waits.
     const bool mayBeChanged = how.intoPages && mapped();
@@ -21,7 +21,7 @@ Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, ui
     CO_TRY(use);
     if (how.intoPages && mapped() && !mayBeChanged) continue;
     CO_TRY(handle.usable());
-    shown_ += length;
+    kernel_.show(length);
     request.beginAnew();
     auto parts = co_await readHeld(handle, offset, length, core_.io.session());
     if (!parts && leaseWent(parts.error())) continue;

@@ -274,7 +274,7 @@ Task<Result<void>> File::countHeld() {
   CO_TRY(attr);
   state_.learnOwn(*attr);
   holes_ = false;
-  attrsUntrue();
+  kernel_.attrsUntrue();
   co_return Result<void>{};
 }
 
@@ -286,7 +286,7 @@ Task<Result<uint64_t>> File::seek(uint64_t offset, int whence) {
     co_return fail(Errc::kInvalid, "seek is for data and holes");
   const bool data = whence == SEEK_DATA;
   // The kernel does not write back dirty mapped pages before an lseek request.
-  if (mapped()) co_await core_.dropPages(*this);
+  if (mapped()) co_await core_.dropPages(ino_);
   while (true) {
     auto use = co_await enter(LeaseMode::kRead);
     CO_TRY(use);

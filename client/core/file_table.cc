@@ -106,7 +106,7 @@ void FileTable::evict() {
 void FileTable::opening(const std::shared_ptr<File>& file, int flags) {
   ++file->opens;
   if (mappable(flags)) ++file->mappable;
-  if ((flags & O_ACCMODE) != O_RDONLY) file->writable = true;
+  if (writable(flags)) file->kernel().openedToWrite();
   if (auto it = closedAt_.find(file->ino()); it != closedAt_.end()) {
     closed_.erase(it->second);
     closedAt_.erase(it);
@@ -139,7 +139,7 @@ Task<Result<Filesystem::Opened>> FileTable::open(InodeId ino, int flags, bool cl
   Filesystem::Opened opened = handOut(file, flags);
   opened.handle->opener = caller;
   opened.dataUnchanged = *known;
-  if (file->takeStale()) opened.dataUnchanged = false;
+  if (file->kernel().takeStale()) opened.dataUnchanged = false;
   if ((flags & O_TRUNC) != 0) {  // an empty file too: its times change
     AttrChange change;
     change.size = 0;
@@ -251,7 +251,7 @@ std::vector<InodeId> FileTable::openInodes() const {
 uint64_t FileTable::shownBytes() const {
   uint64_t all = 0;
   for (const auto& [ino, file] : files_)
-    if (file->opens != 0) all += file->shownBytes();
+    if (file->opens != 0) all += file->kernel().shownBytes(file->size());
   return all;
 }
 
@@ -340,7 +340,7 @@ void FileTable::doubtData() {
 void FileTable::sessionLost(const std::vector<InodeId>& written) {
   for (auto& [ino, file] : pending_) file->loseUnflushed();
   for (InodeId ino : written)
-    if (auto file = find(ino)) file->losePages();
+    if (auto file = find(ino); file && file->mapped()) file->kernel().losePages();
 }
 
 Task<Result<void>> FileTable::flushAll() {

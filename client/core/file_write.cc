@@ -29,13 +29,13 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   const int flags = how.fromMapping ? 0 : how.flags.value_or(handle.flags);
   const bool append = (flags & O_APPEND) != 0, through = goesThrough(flags);
   Urgency urgency = Urgency::kCanWait;
-  Filesystem::PageWait pages;
+  KernelFiles::PageWait pages;
   if (how.fromMapping || how.intoPages) {
     urgency = how.fromMapping ? Urgency::kFromMapping : Urgency::kLocksPages;
     pages = {roundDown(offset, kBlockSize), roundUp(offset + data.size(), kBlockSize), true};
   }
-  PageRequest request(*this, pages);
-  const uint64_t lossesBefore = losses_;
+  PageRequest request(kernel_, pages);
+  const uint64_t lossesBefore = kernel_.losses();
   // Wait for memory before entering the lease; a flush of any file frees some. After the leases
   // have lapsed, dirty mapped pages are admitted without waiting; no more of them can follow.
   if (!through)
@@ -52,7 +52,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   if (!how.fromMapping && holds()) CO_TRY(co_await sync(false));
   CO_TRY(co_await uncount(accepted));
   // Write-back of a mapping adds no page: its page was cached before, and may be being dropped.
-  if (!how.fromMapping) shown_ += data.size();
+  if (!how.fromMapping) kernel_.show(data.size());
   // Two appends must not both start at the same end.
   AsyncMutex::Guard appending;
   if (append) appending = co_await appending_.lock();
@@ -85,7 +85,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   if (how.intoPages && offset != asked) {
     // O_APPEND was set by fcntl(2), and the kernel cached the bytes at its stale end of file.
     request.misplaced();
-    ++foreignGrowth_;
+    kernel_.grewUnseen();
   }
   // A chunk that was moved lies in another pool than new ones.
   const PoolId target = chunks_.poolAt(static_cast<uint32_t>(offset / kChunkSize), pool());
@@ -129,7 +129,7 @@ void File::changedThrough(const Result<void>& outcome, uint64_t end) {
 // Rejects mapped pages that were dirtied under a lost write lease: other clients may have changed
 // the file since.
 Result<void> File::checkMapping(uint64_t lossesBefore) {
-  if (losses_ == lossesBefore && losses_ == lossesDropped_) return {};
+  if (!kernel_.mayBeLost(lossesBefore)) return {};
   errors_.record(Error(Errc::kIo, "the session expired: what mappings have changed is lost"));
   return fail(Errc::kIo, "the session expired under a mapping");
 }

@@ -90,6 +90,8 @@ class LockWait {
 // they complete.
 class Handle;
 
+class KernelCache;
+
 // What setattr changes; unset fields stay.
 struct AttrChange {
   std::optional<uint32_t> mode, uid, gid;
@@ -308,80 +310,12 @@ class Filesystem {
   // the handle are unlocked by release().
   virtual Task<void> unlockRanges(std::shared_ptr<Handle> h, uint64_t owner) = 0;
 
-  // ---- The kernel's caches, kept exact by the FUSE edge ----
-
-  // Returns whether the kernel references the inode. If this hook is set, a referenced inode that
-  // this client unlinks stays usable until forgotten() is called. A process may be inside a removed
-  // directory, or wait at a FIFO. (Regular files live while they are open.)
-  std::function<bool(InodeId)> hasInode;
-  // The kernel has dropped its last reference to the inode.
-  virtual void forgotten(InodeId ino) = 0;
-
-  // A reply about an inode stays valid while the inode is under a lease and its stamp is unchanged;
-  // see stillTrue().
-  struct Stamp {
-    uint64_t lease = 0;  // 0: none
-    uint64_t names = 0;
-    bool operator==(const Stamp&) const = default;
-  };
-  [[nodiscard]] virtual Stamp stamp(InodeId ino) const = 0;
-  [[nodiscard]] bool stillTrue(InodeId ino, const Stamp& then) const {
-    return then.lease != 0 && then == stamp(ino);
-  }
-  // How long the kernel may cache the attributes just returned, unless onForget() is called first.
-  // Zero: not at all. Call it right before replying, with no wait in between.
-  virtual Duration mayCache(InodeId ino) = 0;
-  // The same for a name of `ino` (0: of any inode), unless onForget() of `dir` has completed
-  // before.
-  virtual Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) { return {}; }
-  // kUntold: the file is open, but since its pages were dropped there was no read, no write and no
-  // cacheable reply. Only drops still in progress must be waited for.
-  enum class Cached : uint8_t { kAttributes, kPages, kUntold };
-  // Invalidates the kernel's cache of the inode: the attributes when called and, with kPages, the
-  // pages by completion. Dirty mapped pages are written back (fromMapping) before it completes. It
-  // must not wait for requests that wait for a lease. May be empty. Called on the reactor's thread.
-  std::function<Task<void>(InodeId, Cached)> onForget;
-  // The kernel cuts reads at its cached size and ignores sizes in replies while it writes, so it
-  // may miss another client's appends. If `growth != 0`, push `size` to it before replying with
-  // attributes.
-  struct SizeDoubt {
-    uint64_t growth = 0;  // 0: the kernel's size is not in doubt
-    uint64_t size = 0;
-  };
-  [[nodiscard]] virtual SizeDoubt sizeDoubt(InodeId ino) const = 0;
-  // The kernel's size has been raised to at least `doubt.size`.
-  virtual void sizeRaised(InodeId ino, SizeDoubt doubt) = 0;
-  // A kernel read or write that keeps pages locked and waits for a lease. Includes requests that
-  // will have to wait because their lease has lapsed.
-  struct PageWait {
-    uint64_t from = 0, to = 0;
-    bool write = false;
-  };
-  [[nodiscard]] virtual std::vector<PageWait> pageWaits(InodeId ino) const = 0;
-  // Called for each new PageWait, on the reactor's thread; it must not wait. May be empty.
-  std::function<void(InodeId)> onPageWait;
-  // The data of a waiting write is already in the page cache, but must stay invisible until
-  // writesAdmitted() completes. So replies with attributes wait for that, and onWriteWait
-  // invalidates the cached attributes. The hook may be empty, runs on the reactor's thread and must
-  // not wait.
-  virtual Task<void> writesAdmitted(InodeId ino) = 0;
-  [[nodiscard]] virtual bool writeWaits(InodeId ino) const = 0;
-  std::function<void(InodeId)> onWriteWait;
-  // Called before the reply to a write that had to wait for its lease. Its pages may have been
-  // dropped meanwhile and refilled with old data. The hook must drop them again, and replies with
-  // attributes wait for that. May be empty; on the reactor's thread; it must not wait.
-  std::function<void(InodeId, PageWait)> onLateWrite;
-  // Completes when release() has been called for every close of the file that returned before this
-  // call. The kernel may send a release after close(2) has returned. The hook waits for nothing
-  // that could wait for a file lock. May be empty. Called on the reactor's thread.
-  std::function<Task<void>(InodeId)> onHearCloses;
-  // The file's cached pages are stale; replies with its attributes wait until they are dropped.
-  // Called on the reactor's thread while a request for the inode is served, or when written data is
-  // lost. It must not wait. May be empty.
-  std::function<void(InodeId)> onDataChanged;
   // The session has expired, and its leases and file locks with it. Others may have them. May be
   // empty. Called on the reactor's thread, before a new session is opened; it must not wait.
   std::function<void()> onSessionLost;
+
+  // Only for the FUSE edge and for layers in front of this filesystem: see kernel_cache.h.
+  virtual KernelCache& kernelCache() = 0;
 };
 
 }  // namespace cairn::client

@@ -68,7 +68,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
       leases_(env_, stop_, scope_,
               LeaseTable::Hooks{
                   .writeBack = [this](InodeId ino) { return files_.writeBack(ino); },
-                  .forget = [this](InodeId ino) { return forget(ino); },
+                  .forget = [this](InodeId ino) { return kernel_.forget(ino); },
                   .mapped = [this](InodeId ino) { return files_.mapped(ino); },
                   .send = [this](std::vector<LeaseReturn> l) { return sendReturns(std::move(l)); },
                   .keep = [this](InodeId ino) { return files_.keepsLease(ino); },
@@ -80,6 +80,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
       io_(env, options_, maps_, links_, stop_),
       cache_(env.reactor, options_.cacheBytes),
       budget_(env.reactor, options_.writeBufferBytes),
+      kernel_(core_, files_),
       core_{.env = env_,
             .options = options_,
             .stop = stop_,
@@ -89,25 +90,10 @@ Mount::Mount(Env& env, Options options, MountInfo info)
             .cache = cache_,
             .budget = budget_,
             .scope = scope_,
+            .kernel = kernel_.files(),
             .onPending = {},
-            .onForeignChange =
-                [this](InodeId ino) {
-                  if (onDataChanged) onDataChanged(ino);
-                },
-            .onPageWait =
-                [this](InodeId ino) {
-                  if (onPageWait) onPageWait(ino);
-                },
-            .onWriteWait =
-                [this](InodeId ino) {
-                  if (onWriteWait) onWriteWait(ino);
-                },
-            .onLateWrite =
-                [this](InodeId ino, PageWait pages) {
-                  if (onLateWrite) onLateWrite(ino, pages);
-                },
             .onScarceRoom = {},
-            .dropPages = [this](File& file) { return forget(file.ino()); }},
+            .dropPages = [this](InodeId ino) { return kernel_.forget(ino); }},
       files_(core_),
       locks_(env_, mds_, stop_),
       access_(env_, stop_, scope_, mds_, options_.access,
@@ -196,7 +182,7 @@ Task<void> Mount::answerRecall(InodeId ino, uint64_t serial, bool toRead) {
 }
 
 Task<void> Mount::closesHeard(InodeId ino) {
-  if (onHearCloses) co_await onHearCloses(ino);
+  if (core_.kernel.onHearCloses) co_await core_.kernel.onHearCloses(ino);
   co_await locks_.closesTold(ino);
 }
 
@@ -222,17 +208,6 @@ Task<void> Mount::sendReturns(std::vector<LeaseReturn> leases) {
   (void)co_await mds_.returnLeases(std::move(leases));  // fails if the session and leases end
 }
 
-Task<void> Mount::forget(InodeId ino) {
-  if (!onForget) co_return;
-  auto file = files_.find(ino);
-  // The pages of a closed file are validated at its next open.
-  const bool open = file && file->opens != 0;
-  const Cached of = !open ? Cached::kAttributes : file->told() ? Cached::kPages : Cached::kUntold;
-  const uint64_t losses = open ? file->forgetPages() : 0;
-  co_await onForget(ino, of);
-  if (open) file->pagesDropped(losses);
-}
-
 // After our leases lapse, the MDS holds other clients back for a quarter of the lease period.
 // Returns true if the kernel may need longer to drop its pages. They are then dropped early, and
 // those cached again are dropped at the lapse.
@@ -245,32 +220,7 @@ bool Mount::muchToForget() const {
 void Mount::leasesLapsed() {
   env_.log.info("the MDS is not heard: what the kernel has of open files is dropped");
   budget_.wake();
-  for (InodeId ino : files_.openInodes()) scope_.spawn(forget(ino));
-}
-
-Duration Mount::mayCache(InodeId ino) {
-  if (auto file = files_.find(ino)) {
-    if (file->opens != 0 && !file->keepsAttrs()) return {};
-    file->attrsKept();
-  }
-  return leases_.handOut(ino);
-}
-
-Duration Mount::mayCacheName(InodeId dir, const std::string& name, InodeId ino) {
-  // In a sticky directory the kernel needs the file's true owner, which only a lookup brings.
-  const ServerAttr* attr = mds_.names().attr(dir);
-  if (attr == nullptr || (attr->mode & S_ISVTX) != 0) return {};
-  const InodeId named = mds_.names().name(dir, name).value_or(InodeId{});
-  return named && (!ino || named == ino) ? leases_.handOut(dir) : Duration{};
-}
-
-Filesystem::SizeDoubt Mount::sizeDoubt(InodeId ino) const {
-  auto file = files_.find(ino);
-  return file ? file->sizeDoubt() : SizeDoubt{};
-}
-
-void Mount::sizeRaised(InodeId ino, SizeDoubt doubt) {
-  if (auto file = files_.find(ino)) file->sizeRaised(doubt);
+  for (InodeId ino : files_.openInodes()) scope_.spawn(kernel_.forget(ino));
 }
 
 Task<void> Mount::abandon() {

@@ -5,6 +5,7 @@
 #include "client/core/access_times.h"
 #include "client/core/file_locks.h"
 #include "client/core/file_table.h"
+#include "client/core/mount_kernel.h"
 #include "client/core/op_gate.h"
 
 namespace cairn::client {
@@ -18,15 +19,7 @@ class Mount final : public Filesystem {
   Task<Result<void>> start();
   Task<Result<void>> unmount() override;
   Task<void> abandon() override;
-  Stamp stamp(InodeId ino) const override { return {leases_.stamp(ino), core_.nameChanges}; }
-  Duration mayCache(InodeId ino) override;
-  Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) override;
-  SizeDoubt sizeDoubt(InodeId ino) const override;
-  void sizeRaised(InodeId ino, SizeDoubt doubt) override;
-  std::vector<PageWait> pageWaits(InodeId ino) const override;
-  Task<void> writesAdmitted(InodeId ino) override;
-  bool writeWaits(InodeId ino) const override;
-  void forgotten(InodeId ino) override { files_.forgotten(ino); }
+  KernelCache& kernelCache() override { return kernel_; }
   void recordAccesses(AccessPolicy policy) override { access_.follow(policy); }
 
   Task<Result<Attr>> lookup(InodeId parent, std::string name) override;
@@ -109,7 +102,6 @@ class Mount final : public Filesystem {
   Task<void> closesHeard(InodeId ino);
   Task<void> answerProbe(InodeId ino, uint64_t serial);
   Task<void> sendReturns(std::vector<LeaseReturn> leases);
-  Task<void> forget(InodeId ino);
   [[nodiscard]] bool muchToForget() const;
   void leasesLapsed();
   Task<Result<Opened>> createNew(MakeRequest what, int flags);
@@ -128,6 +120,7 @@ class Mount final : public Filesystem {
   ChunkIo io_;
   BlockCache cache_;
   DirtyBudget budget_;
+  MountKernel kernel_;
   Core core_;
   FileTable files_;
   FileLocks locks_;

@@ -110,20 +110,6 @@ Task<Result<std::vector<Buffer>>> Mount::read(std::shared_ptr<Handle> h, uint64_
   co_return parts;
 }
 
-std::vector<Filesystem::PageWait> Mount::pageWaits(InodeId ino) const {
-  auto file = files_.find(ino);
-  return file ? file->pageWaits() : std::vector<PageWait>{};
-}
-
-bool Mount::writeWaits(InodeId ino) const {
-  auto file = files_.find(ino);
-  return file && file->writeWaits();
-}
-
-Task<void> Mount::writesAdmitted(InodeId ino) {
-  if (auto file = files_.find(ino)) co_await file->writesAdmitted();
-}
-
 Task<Result<void>> Mount::write(std::shared_ptr<Handle> h, uint64_t offset, Buffer data,
                                 Writing how) {
   OpGate::Pass pass(gate_);
@@ -181,7 +167,7 @@ Task<Result<void>> Mount::sync() {
   // Dropping pages writes back what mappings have changed.
   std::vector<Task<void>> dropping;
   for (InodeId ino : files_.openInodes())
-    if (files_.mapped(ino)) dropping.push_back(forget(ino));
+    if (files_.mapped(ino)) dropping.push_back(kernel_.forget(ino));
   co_await whenAll(env_.reactor, std::move(dropping));
   auto flushed = co_await files_.flushAll();
   if (flushed && stop_.isSet()) co_return fail(Errc::kCanceled, "the mount has ended");

@@ -99,7 +99,7 @@ Task<Result<void>> Mount::dropName(Task<Result<InodeId>> change) {
   CO_TRY(kept);
   if (!*kept) co_return Result<void>{};
   files_.keep(*kept);
-  if (!hasInode || !hasInode(*kept)) files_.forgotten(*kept);
+  if (!kernel_.hasInode || !kernel_.hasInode(*kept)) files_.forgotten(*kept);
   co_return Result<void>{};
 }
 
@@ -204,14 +204,14 @@ Task<Result<void>> Mount::unlink(InodeId parent, std::string name, Caller caller
   auto only = sessionOf(lock);
   CO_TRY(only);
   co_return co_await dropName(
-      mds_.remove(parent, std::move(name), false, !!hasInode, std::move(caller), *only));
+      mds_.remove(parent, std::move(name), false, !!kernel_.hasInode, std::move(caller), *only));
 }
 
 Task<Result<void>> Mount::rmdir(InodeId parent, std::string name, Caller caller) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   co_return co_await dropName(
-      mds_.remove(parent, std::move(name), true, !!hasInode, std::move(caller)));
+      mds_.remove(parent, std::move(name), true, !!kernel_.hasInode, std::move(caller)));
 }
 
 // "Write, close, rename" must leave the old file or the whole new one, also after a crash or a late
@@ -239,7 +239,7 @@ Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newPa
   CO_TRY(only);
   if (!options_.closeWaits) CO_TRY(co_await storeReplacement(parent, name, newParent, newName));
   co_return co_await dropName(mds_.rename(parent, std::move(name), newParent, std::move(newName),
-                                          flags, !!hasInode, std::move(caller), *only));
+                                          flags, !!kernel_.hasInode, std::move(caller), *only));
 }
 
 Task<Result<DirPage>> Mount::readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
@@ -267,7 +267,7 @@ Task<Result<std::string>> Mount::getxattr(InodeId ino, std::string name) {
   CO_TRY(pass.admitted());
   // The kernel caches an ACL, or its absence, until the inode is invalidated.
   if (auto file = files_.find(ino); file && name.starts_with("system.posix_acl_"))
-    file->attrsKept();
+    file->kernel().attrsKept();
   if (hasNoXattrs(ino)) co_return fail(Errc::kNoAttribute);
   co_return co_await mds_.getxattr(ino, std::move(name));
 }

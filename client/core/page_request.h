@@ -5,19 +5,19 @@
 // write's pages are dropped when it ends.
 //
 // A write's data is in the local page cache from the start. It must stay invisible while the write
-// waits for its lease, because another mount may still serve the old data (File::writesAdmitted).
-// The pages may also be dropped during the wait and refilled with old data. So the pages of a write
-// that had to wait are dropped when it ends.
+// waits for its lease, because another mount may still serve the old data (see
+// KernelFiles::writesAdmitted). The pages may also be dropped during the wait and refilled with old
+// data. So the pages of a write that had to wait are dropped when it ends.
 #pragma once
 
 #include "client/core/file.h"
 
 namespace cairn::client {
 
-class File::PageRequest {
+class PageRequest {
  public:
   // Does nothing if the range is empty.
-  PageRequest(File& file, Filesystem::PageWait pages)
+  PageRequest(KernelState& file, KernelFiles::PageWait pages)
       : file_(file), pages_(pages), lapses_(file.core_.leases.lapses()) {
     if (any()) at_ = file.pageRequests_.insert(file.pageRequests_.end(), this);
   }
@@ -27,14 +27,14 @@ class File::PageRequest {
     Core& core = file_.core_;
     if (!pages_.write || core.stop.isSet()) return;
     if (lapsed())
-      core.scope.spawn(core.dropPages(file_));
-    else if ((waited_ || misplaced_) && core.onLateWrite)
-      core.onLateWrite(file_.ino_, pages_);
+      core.scope.spawn(core.dropPages(file_.ino_));
+    else if ((waited_ || misplaced_) && core.kernel.onLateWrite)
+      core.kernel.onLateWrite(file_.ino_, pages_);
   }
   PageRequest(const PageRequest&) = delete;
   PageRequest& operator=(const PageRequest&) = delete;
 
-  [[nodiscard]] const Filesystem::PageWait& pages() const { return pages_; }
+  [[nodiscard]] const KernelFiles::PageWait& pages() const { return pages_; }
   [[nodiscard]] bool inTheWay() const { return waits_ || lapsed(); }
   [[nodiscard]] bool isWaitingWrite() const { return waits_ && pages_.write; }
   // Whether the leases have lapsed since the start or the last beginAnew().
@@ -67,8 +67,8 @@ class File::PageRequest {
  private:
   [[nodiscard]] bool any() const { return pages_.from != pages_.to; }
 
-  File& file_;
-  const Filesystem::PageWait pages_;
+  KernelState& file_;
+  const KernelFiles::PageWait pages_;
   uint64_t lapses_;  // LeaseTable::lapses() when it began
   bool waits_ = false, waited_ = false, misplaced_ = false;
   std::list<PageRequest*>::iterator at_;

@@ -28,7 +28,7 @@ Task<Result<void>> seekTo(FuseEdge& edge, OpenDir& dir, uint64_t offset, bool pl
   dir.page = std::move(*page);
   dir.stamps.clear();
   if (plus)
-    for (const DirEntry& d : dir.page.entries) dir.stamps.push_back(edge.fs.stamp(d.ino));
+    for (const DirEntry& d : dir.page.entries) dir.stamps.push_back(edge.cache.stamp(d.ino));
   dir.position = 0;
   dir.plus = plus;
   dir.loaded = true;
@@ -49,7 +49,7 @@ size_t addEntry(FuseEdge& edge, fuse_req_t r, char* to, size_t room, const OpenD
     return fuse_add_direntry(r, to, room, d.name.c_str(), &st, static_cast<off_t>(d.cookie));
   }
   fuse_entry_param e{};
-  if (d.attr && edge.fs.stillTrue(d.ino, dir.stamps[dir.position]) && d.name != "." &&
+  if (d.attr && edge.cache.stillTrue(d.ino, dir.stamps[dir.position]) && d.name != "." &&
       d.name != "..") {
     e = edge.entryOf(r, dir.ino, d.name, *d.attr);
   } else {

@@ -170,30 +170,32 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f)
     : env(e),
       reactor(r),
       fs(f),
+      cache(f.kernelCache()),
+      files_(cache.files()),
       underWay_(r, kMaxBackground),
       gone_(r),
       scope_(r),
       drops_(
-          r, scope_, [this](InodeId ino) { return fs.pageWaits(ino); },
+          r, scope_, [this](InodeId ino) { return files_.pageWaits(ino); },
           [this](InodeId ino, std::shared_ptr<PageDrops::Walk> walk) {
             return dropPages(ino, std::move(walk));
           }),
       names_(r, scope_, gone_) {
   fs.describeCaller = [this](Caller said) { return processes.describe(std::move(said)); };
-  fs.hasInode = [this](InodeId ino) { return known_.contains(ino); };
-  fs.onForget = [this](InodeId ino, Filesystem::Cached what) { return forget(ino, what); };
-  fs.onDataChanged = [this](InodeId ino) {
+  cache.hasInode = [this](InodeId ino) { return known_.contains(ino); };
+  cache.onForget = [this](InodeId ino, KernelCache::Cached what) { return forget(ino, what); };
+  files_.onDataChanged = [this](InodeId ino) {
     (void)forgetAttr(ino);  // it is open: the kernel has it
     startDrop(ino);
   };
-  fs.onPageWait = [this](InodeId) { drops_.pageWait(); };
-  fs.onWriteWait = [this](InodeId ino) { (void)forgetAttr(ino); };  // the kernel has it open
-  fs.onLateWrite = [this](InodeId ino, Filesystem::PageWait pages) {
+  files_.onPageWait = [this](InodeId) { drops_.pageWait(); };
+  files_.onWriteWait = [this](InodeId ino) { (void)forgetAttr(ino); };  // the kernel has it open
+  files_.onLateWrite = [this](InodeId ino, KernelFiles::PageWait pages) {
     if (!mounted_) return;
     (void)forgetAttr(ino);
     scope_.spawn(drops_.drop(ino, {pages.from, pages.to}));
   };
-  fs.onHearCloses = [this](InodeId ino) {
+  files_.onHearCloses = [this](InodeId ino) {
     auto heard = std::make_shared<Event>(reactor);
     if (mounted_)
       scope_.spawn(hearCloses(ino, heard));
@@ -204,14 +206,14 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f)
 }
 
 FuseEdge::~FuseEdge() {
-  fs.hasInode = {};
   fs.describeCaller = {};
-  fs.onForget = {};
-  fs.onDataChanged = {};
-  fs.onPageWait = {};
-  fs.onWriteWait = {};
-  fs.onLateWrite = {};
-  fs.onHearCloses = {};
+  cache.hasInode = {};
+  cache.onForget = {};
+  files_.onDataChanged = {};
+  files_.onPageWait = {};
+  files_.onWriteWait = {};
+  files_.onLateWrite = {};
+  files_.onHearCloses = {};
   if (ready_ >= 0) ::close(ready_);
   if (quit_ >= 0) ::close(quit_);
   if (session_ == nullptr) return;
@@ -450,7 +452,7 @@ double seconds(Duration d) {
 }  // namespace
 
 double FuseEdge::attrTimeout(InodeId ino) {
-  return dropping(ino) ? 0 : seconds(fs.mayCache(ino));
+  return dropping(ino) ? 0 : seconds(cache.mayCache(ino));
 }
 
 fuse_entry_param FuseEdge::entryOf(const Attr& attr) {
@@ -465,14 +467,14 @@ fuse_entry_param FuseEdge::entryOf(const Attr& attr) {
 fuse_entry_param FuseEdge::entryOf(fuse_req_t request, InodeId dir, const std::string& name,
                                    const Attr& attr) {
   fuse_entry_param e = entryOf(attr);
-  if (fs.mayCacheName(dir, name, attr.ino) >= KernelNames::kTimeout)
+  if (cache.mayCacheName(dir, name, attr.ino) >= KernelNames::kTimeout)
     e.entry_timeout = seconds(names_.give(dir, threadOf(request).pid));
   return e;
 }
 
 Task<void> FuseEdge::nameMoves(InodeId from, InodeId to, std::string newName) {
   if (from == to) co_return;
-  if (fs.mayCacheName(to, newName, {}) >= KernelNames::kTimeout)
+  if (cache.mayCacheName(to, newName, {}) >= KernelNames::kTimeout)
     names_.moved(from, to);
   else
     co_await names_.runOut(from);
@@ -484,11 +486,11 @@ Task<Result<Attr>> FuseEdge::settledAttr(InodeId ino, bool toRead) {
     if (!attr) co_return attr;
     if (dropping(ino)) {
       co_await dropped(ino);
-    } else if (fs.writeWaits(ino)) {
-      co_await fs.writesAdmitted(ino);
-    } else if (const auto doubt = fs.sizeDoubt(ino); doubt.growth != 0 && doubt.size != 0) {
+    } else if (files_.writeWaits(ino)) {
+      co_await files_.writesAdmitted(ino);
+    } else if (const auto doubt = files_.sizeDoubt(ino); doubt.growth != 0 && doubt.size != 0) {
       co_await raiseSize(ino, doubt.size);
-      fs.sizeRaised(ino, doubt);
+      files_.sizeRaised(ino, doubt);
     } else {
       co_return attr;
     }
@@ -526,7 +528,7 @@ void FuseEdge::entriesForgotten(uint64_t ino, uint64_t count) {
     return;
   }
   known_.erase(it);
-  fs.forgotten(InodeId(ino));
+  cache.forgotten(InodeId(ino));
 }
 
 void FuseEdge::doubtAllAttrs() {
@@ -570,12 +572,12 @@ Task<void> FuseEdge::dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> wal
   });
 }
 
-Task<void> FuseEdge::forget(InodeId ino, Filesystem::Cached what) {
+Task<void> FuseEdge::forget(InodeId ino, KernelCache::Cached what) {
   // An invalidation makes the kernel ignore replies that are not yet consumed (edge.h).
-  if (what == Filesystem::Cached::kUntold && !dropping(ino)) co_return;
+  if (what == KernelCache::Cached::kUntold && !dropping(ino)) co_return;
   co_await names_.runOut(ino);
   co_await attrForgotten(ino);
-  const bool pages = what == Filesystem::Cached::kPages || what == Filesystem::Cached::kUntold;
+  const bool pages = what == KernelCache::Cached::kPages || what == KernelCache::Cached::kUntold;
   if (pages && mounted_) co_await drops_.drop(ino);
 }
 

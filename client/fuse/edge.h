@@ -7,7 +7,7 @@
 // replies.
 //
 // The kernel's caches are exact. Replies under a lease carry a cache timeout, and a recall
-// invalidates them:
+// invalidates them through the hooks of client/core/kernel_cache.h:
 //   - Attributes are invalidated without locks. The kernel serves cached pages only under valid
 //     attributes, so this also prevents stale reads. For that, a reply with attributes must wait
 //     for page drops in progress, and for writes that are in the page cache but still lack their
@@ -26,7 +26,7 @@
 // inode was invalidated after the request was sent. So the edge does not repeat a recall's
 // invalidation, and an open waits until stale pages are dropped. The same happens to a reply that
 // is already written, until the requesting process runs. So a recall skips the invalidation of an
-// open file of which the kernel caches nothing (File::keepsAttrs).
+// open file of which the kernel caches nothing (KernelState::keepsAttrs).
 //
 // The kernel also ignores the size if the reply arrives during a write(2) to the inode, or was
 // requested before such a write ended. While this mount writes, it could then not read another
@@ -51,6 +51,7 @@
 #include <vector>
 
 #include "client/core/filesystem.h"
+#include "client/core/kernel_cache.h"
 #include "client/fuse/callers.h"
 #include "client/fuse/failed_writes.h"
 #include "client/fuse/kernel_names.h"
@@ -85,10 +86,10 @@ inline std::shared_ptr<Handle> handleOf(const fuse_file_info* info) {
 struct OpenDir {
   InodeId ino;
   DirPage page;
-  std::vector<Filesystem::Stamp> stamps;  // of the entries of `page`, with attributes
-  size_t position = 0;                    // next entry of `page` to give
-  uint64_t lastCookie = 0;                // the offset at which the kernel continues
-  bool plus = false;                      // `page` was fetched with attributes
+  std::vector<KernelCache::Stamp> stamps;  // of the entries of `page`, with attributes
+  size_t position = 0;                     // next entry of `page` to give
+  uint64_t lastCookie = 0;                 // the offset at which the kernel continues
+  bool plus = false;                       // `page` was fetched with attributes
   bool loaded = false;
   bool quiet = false;  // O_NOATIME
 };
@@ -120,6 +121,7 @@ class FuseEdge {
   Env& env;
   UringReactor& reactor;
   Filesystem& fs;
+  KernelCache& cache;
   Processes processes;
 
   // threadOf(): the caller's ids from the kernel. callerOf(): the same, completed from proc(5).
@@ -204,7 +206,7 @@ class FuseEdge {
   Task<void> answered(fuse_req_t request, uint64_t unique, OpMetrics& metrics,
                       Task<Result<void>> task);
   Task<void> answered(uint64_t unique, OpMetrics& metrics, Task<Result<void>> task);
-  Task<void> forget(InodeId ino, Filesystem::Cached what);
+  Task<void> forget(InodeId ino, KernelCache::Cached what);
   // On completion, the kernel's cached size is at least `size`.
   Task<void> raiseSize(InodeId ino, uint64_t size);
   // False: the kernel does not have the inode.
@@ -219,6 +221,7 @@ class FuseEdge {
   Task<void> dismissCallers();
   Task<void> dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> walk);
 
+  KernelFiles& files_;
   fuse_session* session_ = nullptr;
   int ready_ = -1;  // an epoll instance: /dev/fuse has a request, or quit_
   int quit_ = -1;   // an eventfd

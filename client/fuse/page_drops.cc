@@ -11,7 +11,7 @@ constexpr Duration kGather = 1ms;
 // Longer than a walk takes unless it is stuck.
 constexpr Duration kWritePatience = 20ms;
 
-bool inTheWay(const std::vector<Filesystem::PageWait>& waits, const PageDrops::Walk& walk) {
+bool inTheWay(const std::vector<KernelFiles::PageWait>& waits, const PageDrops::Walk& walk) {
   return std::ranges::any_of(waits, [&](const auto& wait) {
     return std::ranges::any_of(walk.spans, [&](const PageDrops::Span& span) {
       return wait.from < span.to && span.from < wait.to;
@@ -38,7 +38,7 @@ Task<void> PageDrops::dropAround(InodeId ino, Span span) {
       walk->superseded = true;
       walk = start(ino, span, waits_(ino));
       withWrites += kGather;
-    } else if (std::ranges::any_of(waits, &Filesystem::PageWait::write)) {
+    } else if (std::ranges::any_of(waits, &KernelFiles::PageWait::write)) {
       if (withWrites > kWritePatience) break;
       co_await changed_.event().waitFor(kGather);
       withWrites += kGather;
@@ -51,9 +51,9 @@ Task<void> PageDrops::dropAround(InodeId ino, Span span) {
 
 // Starts a walk that skips the pages locked by `waits`.
 std::shared_ptr<PageDrops::Walk> PageDrops::start(InodeId ino, Span span,
-                                                  std::vector<Filesystem::PageWait> waits) {
+                                                  std::vector<KernelFiles::PageWait> waits) {
   auto walk = std::make_shared<Walk>();
-  std::ranges::sort(waits, {}, &Filesystem::PageWait::from);
+  std::ranges::sort(waits, {}, &KernelFiles::PageWait::from);
   uint64_t at = span.from;
   for (const auto& wait : waits) {
     if (at < std::min(wait.from, span.to))

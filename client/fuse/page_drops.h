@@ -17,7 +17,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "client/core/filesystem.h"
+#include "client/core/kernel_cache.h"
 #include "common/reactor/pulse.h"
 
 namespace cairn::client {
@@ -32,7 +32,7 @@ class PageDrops {
     std::atomic<bool> superseded = false;  // the walk may skip its remaining spans
     bool ended = false;
   };
-  using Waits = std::function<std::vector<Filesystem::PageWait>(InodeId)>;
+  using Waits = std::function<std::vector<KernelFiles::PageWait>(InodeId)>;
   // Completes when the kernel has dropped the pages of all spans, or the walk is superseded.
   using Drop = std::function<Task<void>(InodeId, std::shared_ptr<Walk>)>;
   PageDrops(Reactor& reactor, TaskScope& scope, Waits waits, Drop drop)
@@ -54,7 +54,7 @@ class PageDrops {
 
  private:
   Task<void> dropAround(InodeId ino, Span span);
-  std::shared_ptr<Walk> start(InodeId ino, Span span, std::vector<Filesystem::PageWait> waits);
+  std::shared_ptr<Walk> start(InodeId ino, Span span, std::vector<KernelFiles::PageWait> waits);
   Task<void> run(InodeId ino, std::shared_ptr<Walk> walk);
   void begin(InodeId ino) { ++underWay_[ino]; }
   void end(InodeId ino);

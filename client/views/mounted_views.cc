@@ -19,10 +19,6 @@ namespace {
 
 constexpr uint8_t kDirectoryType = S_IFDIR >> 12, kFileType = S_IFREG >> 12;
 
-Task<void> nothing() {
-  co_return;
-}
-
 // As the MDS does it: 0 is the start, 1 is ".", 2 is "..".
 uint64_t cookieOf(std::string_view name) {
   const uint64_t cookie = XXH3_64bits(name.data(), name.size()) >> 1;
@@ -32,28 +28,16 @@ uint64_t cookieOf(std::string_view name) {
 }  // namespace
 
 MountedViews::MountedViews(Env& env, std::unique_ptr<Filesystem> below)
-    : env_(env), below_(std::move(below)), closing_(env.reactor) {
-  below_->onForget = [this](InodeId ino, Cached what) { return forget(ino, what); };
-  below_->onPageWait = [this](InodeId ino) {
-    if (onPageWait) onPageWait(ino);
-  };
-  below_->onWriteWait = [this](InodeId ino) {
-    if (onWriteWait) onWriteWait(ino);
-  };
-  below_->onLateWrite = [this](InodeId ino, PageWait pages) {
-    if (onLateWrite) onLateWrite(ino, pages);
-  };
-  below_->onHearCloses = [this](InodeId ino) {
-    return onHearCloses ? onHearCloses(ino) : nothing();
-  };
+    : env_(env),
+      below_(std::move(below)),
+      cacheBelow_(below_->kernelCache()),
+      closing_(env.reactor) {
+  cacheBelow_.onForget = [this](InodeId ino, Cached what) { return forget(ino, what); };
   below_->describeCaller = [this](Caller c) {
     return describeCaller ? describeCaller(std::move(c)) : c;
   };
   // The kernel does not hear that a commit has replaced a stored file, and would keep it alive.
-  below_->hasInode = [this](InodeId ino) { return hasInode && hasInode(ino) && !isShown(ino); };
-  below_->onDataChanged = [this](InodeId ino) {
-    if (onDataChanged) onDataChanged(ino);
-  };
+  cacheBelow_.hasInode = [this](InodeId ino) { return hasInode && hasInode(ino) && !isShown(ino); };
 }
 
 std::optional<MountedViews::Place> MountedViews::pathAt(InodeId parent,
@@ -150,13 +134,13 @@ Task<Result<void>> MountedViews::followCommit(InodeId ino, Attr gone) {
 // A derived directory with a version has only the attributes of the view's directory, so that lease
 // covers them. It saves a request for each name of a path.
 Duration MountedViews::mayCache(InodeId ino) {
-  if (!isShown(ino)) return below_->mayCache(ino);
+  if (!isShown(ino)) return cacheBelow_.mayCache(ino);
   const auto at = places_.find(ino);
   if (!isDerived(ino) || at == places_.end()) return {};
   const Place& place = at->second;
   if (!place.item.directory || place.item.version == 0) return {};
   place.view->cached.insert(ino);
-  return below_->mayCache(place.view->directory);
+  return cacheBelow_.mayCache(place.view->directory);
 }
 
 Task<void> MountedViews::forgetDerived(InodeId directory) {
@@ -267,7 +251,7 @@ void MountedViews::forgotten(InodeId ino) {
   places_.erase(ino);
   if (isDerived(ino)) return;
   retire(ino);
-  below_->forgotten(ino);
+  cacheBelow_.forgotten(ino);
 }
 
 }  // namespace views

@@ -5,12 +5,13 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "client/core/kernel_cache.h"
 #include "client/views/engine.h"
 #include "client/views/views.h"
 
 namespace cairn::client::views {
 
-class MountedViews final : public Filesystem {
+class MountedViews final : public Filesystem, private KernelCache {
  public:
   MountedViews(Env& env, std::unique_ptr<Filesystem> below);
 
@@ -72,22 +73,21 @@ class MountedViews final : public Filesystem {
                           std::shared_ptr<LockWait> wait) override;
   Task<Result<LockPiece>> testLock(std::shared_ptr<Handle> h, LockRequest what) override;
   Task<void> unlockRanges(std::shared_ptr<Handle> h, uint64_t owner) override;
+  KernelCache& kernelCache() override { return *this; }
 
+ private:
+  KernelFiles& files() override { return cacheBelow_.files(); }
   // The kernel keeps nothing of the files that an engine shows: they change without a lease.
-  Stamp stamp(InodeId ino) const override { return isDerived(ino) ? Stamp{} : below_->stamp(ino); }
+  Stamp stamp(InodeId ino) const override {
+    return isDerived(ino) ? Stamp{} : cacheBelow_.stamp(ino);
+  }
   Duration mayCache(InodeId ino) override;
   // An engine changes names in its view without the kernel.
   Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) override {
-    return viewAt(dir) || isShown(dir) ? Duration{} : below_->mayCacheName(dir, name, ino);
+    return viewAt(dir) || isShown(dir) ? Duration{} : cacheBelow_.mayCacheName(dir, name, ino);
   }
-  SizeDoubt sizeDoubt(InodeId ino) const override { return below_->sizeDoubt(ino); }
-  void sizeRaised(InodeId ino, SizeDoubt doubt) override { below_->sizeRaised(ino, doubt); }
-  std::vector<PageWait> pageWaits(InodeId ino) const override { return below_->pageWaits(ino); }
-  Task<void> writesAdmitted(InodeId ino) override { return below_->writesAdmitted(ino); }
-  bool writeWaits(InodeId ino) const override { return below_->writeWaits(ino); }
   void forgotten(InodeId ino) override;
 
- private:
   struct View {
     View(Reactor& reactor, InodeId ino, std::string mark)
         : directory(ino), kind(std::move(mark)), releasing(reactor) {}
@@ -198,6 +198,7 @@ class MountedViews final : public Filesystem {
 
   Env& env_;
   const std::unique_ptr<Filesystem> below_;
+  KernelCache& cacheBelow_;
   std::unordered_map<InodeId, ViewPtr> views_;
   std::list<ViewPtr> retired_;                 // removed or forgotten, and still in use
   std::unordered_map<InodeId, Place> places_;  // that the kernel may ask for

@@ -1,6 +1,7 @@
 // The store of key-value and document views, on mounts that are killed or stopped at any moment.
 #include <doctest/doctest.h>
 
+#include "client/core/kernel_cache.h"
 #include "client/views/documents/collection.h"
 #include "client/views/kv/feed.h"
 #include "client/views/state_directory.h"
@@ -222,7 +223,8 @@ TEST_CASE("view store: a mount writes again after its session has expired in an 
   const client::Attr log = view.must(0, fs.lookup(view.state, "log.1"));
   const auto late = view.cluster.clientNode(0).start(commitTexts(view.on(0), texts));
   // The record is on the OSD, and its size is not committed.
-  REQUIRE(world.runUntil([&] { return fs.sizeDoubt(log.ino).size > log.size; }, 1s));
+  const client::KernelFiles& files = fs.kernelCache().files();
+  REQUIRE(world.runUntil([&] { return files.sizeDoubt(log.ino).size > log.size; }, 1s));
   world.pause(view.cluster.clientNode(0));
   view.must(1, commitTexts(view.on(1), texts));
   world.resume(view.cluster.clientNode(0));

@@ -190,7 +190,7 @@ TEST_CASE("errors: a lost write hides no later time, and a half-done one is told
   });
   SUBCASE("buffered") {
     int changed = 0;
-    c.fs->onDataChanged = [&](InodeId) { ++changed; };
+    c.kernelFiles().onDataChanged = [&](InodeId) { ++changed; };
     REQUIRE(c.write(h, 0, "x"));
     CHECK(c.run(c.fs->fsync(h)).error().code == Errc::kNoSpace);
     CHECK(changed == 1);  // the kernel has the lost byte in its pages

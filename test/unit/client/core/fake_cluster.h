@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "client/core/filesystem.h"
+#include "client/core/kernel_cache.h"
 #include "common/sim/sim_world.h"
 #include "test/unit/client/core/fake_osd.h"
 
@@ -68,6 +69,8 @@ class FakeCluster {
   Env env;  // the client's
   Options options;
   std::unique_ptr<Filesystem> fs;
+  KernelCache& kernelCache() { return fs->kernelCache(); }
+  KernelFiles& kernelFiles() { return fs->kernelCache().files(); }
   FakeOsd& osd(size_t i);
   static constexpr size_t kOsds = 3;
   // For all OSDs.

@@ -144,7 +144,7 @@ TEST_CASE("locks: a probe is answered when what closed files held is unlocked") 
   l.c.mds.asked.clear();
   REQUIRE(probed(1));
   CHECK(l.c.mds.asked.empty());  // the lock is still held
-  l.c.fs->onHearCloses = [&](InodeId ino) -> Task<void> {
+  l.c.kernelFiles().onHearCloses = [&](InodeId ino) -> Task<void> {
     CHECK(ino == l.ino);
     l.c.spawn(l.c.fs->release(std::exchange(l.h, nullptr)));
     co_await yield(l.c.env.reactor);  // the release has begun
@@ -155,7 +155,7 @@ TEST_CASE("locks: a probe is answered when what closed files held is unlocked") 
     return r.isLock() && std::exchange(once, false) ? Fault::kDropBefore : Fault::kNone;
   };
   REQUIRE(probed(2));
-  l.c.fs->onHearCloses = {};
+  l.c.kernelFiles().onHearCloses = {};
   CHECK(show(l.c.mds.asked) == "flock 11 -0-, range 11 -0-");
   CHECK(l.c.mds.askedWhenProbed == 2);
   // A probe does not wait for pending unlocks of other files.
@@ -177,7 +177,7 @@ TEST_CASE("locks: the number of a closed file comes again before its release") {
   auto next = l.c.open("f");
   l.c.mds.asked.clear();
   size_t heard = 0;
-  l.c.fs->onHearCloses = [&](InodeId) -> Task<void> {
+  l.c.kernelFiles().onHearCloses = [&](InodeId) -> Task<void> {
     ++heard;
     if (l.h) l.c.spawn(l.c.fs->release(std::exchange(l.h, nullptr)));
     co_await yield(l.c.env.reactor);  // the release has begun
@@ -187,7 +187,7 @@ TEST_CASE("locks: the number of a closed file comes again before its release") {
   CHECK(heard == 1);
   CHECK(show(l.c.mds.asked) == "flock 11 -0-, range 11 -0-, range 11 r20-29, flock 11 w0-");
   CHECK(l.reclaimed() == "flock 11 w0-, range 11 r20-29");
-  l.c.fs->onHearCloses = {};
+  l.c.kernelFiles().onHearCloses = {};
 }
 
 TEST_CASE("locks: a wait ends with its grant") {

@@ -153,7 +153,7 @@ TEST_CASE("flush: opening again tells whether the data is what this client knows
   ++f.dataVersion;
   ++f.changeVersion;
   uint64_t invalidated = 0;
-  c.fs->onDataChanged = [&](InodeId i) { invalidated = i.value; };
+  c.kernelFiles().onDataChanged = [&](InodeId i) { invalidated = i.value; };
   auto third = c.reopen(ino);
   CHECK_FALSE(third.dataUnchanged);
   CHECK(invalidated == ino.value);
@@ -170,14 +170,14 @@ TEST_CASE(
   InodeId ino{c.mds.names["f"]};
   REQUIRE(c.write(h, 0, "mine"));
   REQUIRE(c.run(c.fs->flush(h)));
-  std::vector<Filesystem::Cached> forgotten;
-  c.fs->onForget = [&](InodeId, Filesystem::Cached what) -> Task<void> {
+  std::vector<KernelCache::Cached> forgotten;
+  c.kernelCache().onForget = [&](InodeId, KernelCache::Cached what) -> Task<void> {
     forgotten.push_back(what);
-    if (what == Filesystem::Cached::kPages)  // one of them was changed through a mapping
+    if (what == KernelCache::Cached::kPages)  // one of them was changed through a mapping
       CHECK(co_await c.fs->write(h, 0, c.bytes("MINE"), {.fromMapping = true}));
   };
   int changed = 0;
-  c.fs->onDataChanged = [&](InodeId) { ++changed; };
+  c.kernelFiles().onDataChanged = [&](InodeId) { ++changed; };
   auto byAnother = [&] {
     c.mds.recall("f");
     REQUIRE(c.world.runUntil([&] { return !c.mds.leases.contains(ino.value); }, 1s));
@@ -188,7 +188,7 @@ TEST_CASE(
   };
 
   byAnother();
-  CHECK(forgotten == std::vector{Filesystem::Cached::kPages});
+  CHECK(forgotten == std::vector{KernelCache::Cached::kPages});
   CHECK(c.run(c.fs->getattr(ino))->size == 5);
   CHECK(changed == 0);
 
@@ -196,7 +196,7 @@ TEST_CASE(
   CHECK(c.read(h, 0, 1).size() == 1);
   c.run(c.fs->release(h));
   byAnother();
-  CHECK(forgotten.back() == Filesystem::Cached::kAttributes);
+  CHECK(forgotten.back() == KernelCache::Cached::kAttributes);
   CHECK(c.run(c.fs->getattr(ino))->size == 5);
   CHECK(changed == 0);
   CHECK_FALSE(c.reopen(ino).dataUnchanged);

@@ -16,7 +16,7 @@ struct Silence {
     c.mds.fault = [this](schema::MdsRequest::Reader) {
       return away ? Fault::kRefuse : Fault::kNone;
     };
-    c.fs->onForget = [this](InodeId ino, Filesystem::Cached what) -> Task<void> {
+    c.kernelCache().onForget = [this](InodeId ino, KernelCache::Cached what) -> Task<void> {
       forgotten.emplace_back(ino, what);
       co_return;
     };
@@ -31,7 +31,7 @@ struct Silence {
   }
   FakeCluster& c;
   bool away = false;
-  std::vector<std::pair<InodeId, Filesystem::Cached>> forgotten;
+  std::vector<std::pair<InodeId, KernelCache::Cached>> forgotten;
 };
 
 }  // namespace
@@ -44,16 +44,16 @@ TEST_CASE("lapse: the kernel's pages of open files are dropped, once") {
   REQUIRE(c.write(h, 0, "text"));
   c.run(c.fs->release(std::exchange(g, nullptr)));
   Silence silence(c);
-  (void)c.fs->mayCache(open);
+  (void)c.kernelCache().mayCache(open);
   c.world.run(20s);
   CHECK(silence.forgotten.empty());  // while the MDS is reachable
   for (size_t i = 1; i <= 2; ++i) {
     silence.cut();
     c.world.run(10s);
     REQUIRE(silence.forgotten.size() == i);
-    CHECK(silence.forgotten.back() == std::pair(open, Filesystem::Cached::kPages));
+    CHECK(silence.forgotten.back() == std::pair(open, KernelCache::Cached::kPages));
     silence.heal();
-    CHECK(c.fs->mayCache(open) > 0s);
+    CHECK(c.kernelCache().mayCache(open) > 0s);
   }
   CHECK(c.read(h, 0, 10) == "text");
   CHECK(c.mds.leaseRequests == 0);  // the mount held the lease throughout
@@ -68,7 +68,7 @@ TEST_CASE("lapse: pages are dropped before others can have been let on") {
     if (!silence.away) heard = c.env.reactor.now();
     return silence.away ? Fault::kRefuse : Fault::kNone;
   };
-  c.fs->onForget = [&](InodeId, Filesystem::Cached) -> Task<void> {
+  c.kernelCache().onForget = [&](InodeId, KernelCache::Cached) -> Task<void> {
     dropped = c.env.reactor.now();
     co_return;
   };
@@ -95,7 +95,7 @@ TEST_CASE("lapse: more than the kernel can drop in time begins to go before, and
       if (!silence.away) heard = c.env.reactor.now();
       return silence.away ? Fault::kRefuse : Fault::kNone;
     };
-    c.fs->onForget = [&](InodeId, Filesystem::Cached) -> Task<void> {
+    c.kernelCache().onForget = [&](InodeId, KernelCache::Cached) -> Task<void> {
       dropped.push_back(c.env.reactor.now() - heard);
       co_return;
     };
@@ -230,12 +230,12 @@ TEST_CASE("lapse: a read that is under way looks again before it fills pages") {
   auto pages = started(c, c.fs->read(reader, 0, 8192, {.intoPages = true}));
   auto direct = started(c, c.fs->read(reader, 2 * kMiB, 8192));
   CHECK(asked == 2);
-  CHECK(c.fs->pageWaits(ino).empty());  // it will be answered: a drop waits for it
+  CHECK(c.kernelFiles().pageWaits(ino).empty());  // it will be answered: a drop waits for it
   silence.cut();
   // The reply arrived meanwhile, but not under a valid lease.
   CHECK(direct->has_value());
   CHECK_FALSE(pages->has_value());
-  const auto waits = c.fs->pageWaits(ino);
+  const auto waits = c.kernelFiles().pageWaits(ino);
   REQUIRE(waits.size() == 1);
   CHECK(waits[0].from == 0);
   CHECK(waits[0].to == 8192);
@@ -251,7 +251,7 @@ TEST_CASE("lapse: a read that is under way looks again before it fills pages") {
   REQUIRE(pages->has_value());
   REQUIRE(**pages);
   CHECK(join(***pages).substr(0, 4) == "new!");
-  CHECK(c.fs->pageWaits(ino).empty());
+  CHECK(c.kernelFiles().pageWaits(ino).empty());
 }
 
 TEST_CASE("lapse: a drop goes around a write that is under way; its pages are dropped after it") {
@@ -263,9 +263,9 @@ TEST_CASE("lapse: a drop goes around a write that is under way; its pages are dr
   REQUIRE(c.write(h, 0, pattern(kMiB, 1)));
   auto write = started(c, c.fs->write(h, 2 * kMiB, c.bytes("more"), {.intoPages = true}));
   CHECK_FALSE(write->has_value());
-  CHECK(c.fs->pageWaits(ino).empty());
+  CHECK(c.kernelFiles().pageWaits(ino).empty());
   silence.cut();
-  const auto waits = c.fs->pageWaits(ino);
+  const auto waits = c.kernelFiles().pageWaits(ino);
   REQUIRE(waits.size() == 1);
   CHECK(waits[0].from == 2 * kMiB);
   CHECK(waits[0].write);
@@ -278,5 +278,5 @@ TEST_CASE("lapse: a drop goes around a write that is under way; its pages are dr
   REQUIRE(write->has_value());
   CHECK(**write);
   CHECK(silence.forgotten.size() == 2);
-  CHECK(c.fs->pageWaits(ino).empty());
+  CHECK(c.kernelFiles().pageWaits(ino).empty());
 }

@@ -13,7 +13,7 @@ using namespace cairn::client::test;
 namespace {
 
 // Simulates a resize by another mount, and returns this mount's SizeDoubt.
-Filesystem::SizeDoubt resizedElsewhere(FakeCluster& c, uint64_t size) {
+KernelFiles::SizeDoubt resizedElsewhere(FakeCluster& c, uint64_t size) {
   const InodeId ino = inoOf(c, "f");
   c.mds.recall("f");
   REQUIRE(returned(c, ino));
@@ -22,7 +22,7 @@ Filesystem::SizeDoubt resizedElsewhere(FakeCluster& c, uint64_t size) {
   ++f.changeVersion;
   ++f.dataVersion;
   REQUIRE(c.run(c.fs->getattr(ino))->size == size);
-  return c.fs->sizeDoubt(ino);
+  return c.kernelFiles().sizeDoubt(ino);
 }
 
 }  // namespace
@@ -38,12 +38,12 @@ TEST_CASE("lease: what one covers is answered here; nothing is asked twice") {
     if (!r.isKeepalive()) ++asked;
     return Fault::kNone;
   };
-  CHECK(c.fs->mayCache(ino) == 0s);  // the kernel may not have applied the first reply
+  CHECK(c.kernelCache().mayCache(ino) == 0s);  // the kernel may not have applied the first reply
   c.world.run(1s);
   for (int i = 0; i < 10; ++i) {
     CHECK(c.run(c.fs->getattr(ino))->size == 4);
     CHECK(c.read(h, 0, 10) == "some");
-    CHECK(c.fs->mayCache(ino) > 0s);
+    CHECK(c.kernelCache().mayCache(ino) > 0s);
   }
   CHECK(asked == 0);
   CHECK(c.mds.leaseRequests == 0);  // create() brought it
@@ -53,17 +53,17 @@ TEST_CASE("lease: what was answered is known to be true only if it was answered 
   FakeCluster c;
   c.create("f");
   const InodeId ino = inoOf(c, "f");
-  const Filesystem::Stamp leased = c.fs->stamp(ino);
-  CHECK(c.fs->stillTrue(ino, leased));
+  const KernelCache::Stamp leased = c.kernelCache().stamp(ino);
+  CHECK(c.kernelCache().stillTrue(ino, leased));
   c.mds.recall("f");
   REQUIRE(returned(c, ino));
-  CHECK_FALSE(c.fs->stillTrue(ino, leased));
-  const Filesystem::Stamp bare = c.fs->stamp(ino);
-  CHECK_FALSE(c.fs->stillTrue(ino, bare));
+  CHECK_FALSE(c.kernelCache().stillTrue(ino, leased));
+  const KernelCache::Stamp bare = c.kernelCache().stamp(ino);
+  CHECK_FALSE(c.kernelCache().stillTrue(ino, bare));
   REQUIRE(c.run(c.fs->getattr(ino)));
-  CHECK_FALSE(c.fs->stillTrue(ino, leased));
-  CHECK_FALSE(c.fs->stillTrue(ino, bare));
-  CHECK(c.fs->stillTrue(ino, c.fs->stamp(ino)));
+  CHECK_FALSE(c.kernelCache().stillTrue(ino, leased));
+  CHECK_FALSE(c.kernelCache().stillTrue(ino, bare));
+  CHECK(c.kernelCache().stillTrue(ino, c.kernelCache().stamp(ino)));
 }
 
 TEST_CASE("lease: that a file has no extended attributes stays known while it is written") {
@@ -94,8 +94,8 @@ TEST_CASE("lease: a recalled write lease goes back when all is flushed and commi
   const InodeId ino = inoOf(c, "f");
   REQUIRE(c.write(h, 0, pattern(300'000, 1)));
   REQUIRE(c.mds.file("f").size == 0);
-  std::vector<std::pair<InodeId, Filesystem::Cached>> forgotten;
-  c.fs->onForget = [&](InodeId i, Filesystem::Cached what) -> Task<void> {
+  std::vector<std::pair<InodeId, KernelCache::Cached>> forgotten;
+  c.kernelCache().onForget = [&](InodeId i, KernelCache::Cached what) -> Task<void> {
     forgotten.emplace_back(i, what);
     co_return;
   };
@@ -105,13 +105,13 @@ TEST_CASE("lease: a recalled write lease goes back when all is flushed and commi
   CHECK(c.mds.leases.contains(ino.value));
   CHECK(c.mds.leaseReturns == 0);
   CHECK(forgotten.empty());
-  CHECK(c.fs->mayCache(ino) == 0s);  // from the first moment on
+  CHECK(c.kernelCache().mayCache(ino) == 0s);  // from the first moment on
   c.letWrites();
   REQUIRE(returned(c, ino));
   CHECK(c.mds.file("f").size == 300'000);
   CHECK(c.stored("f") == pattern(300'000, 1));
   REQUIRE(forgotten.size() == 1);
-  CHECK(forgotten[0] == std::pair(ino, Filesystem::Cached::kPages));
+  CHECK(forgotten[0] == std::pair(ino, KernelCache::Cached::kPages));
   // The next write asks for it again.
   REQUIRE(c.write(h, 0, "x"));
   CHECK(c.mds.leaseRequests == 1);
@@ -124,7 +124,7 @@ TEST_CASE("lease: a recall to read keeps what is cached") {
   const InodeId ino = inoOf(c, "f");
   REQUIRE(c.write(h, 0, "text"));
   bool forgotten = false;
-  c.fs->onForget = [&](InodeId, Filesystem::Cached) -> Task<void> {
+  c.kernelCache().onForget = [&](InodeId, KernelCache::Cached) -> Task<void> {
     forgotten = true;
     co_return;
   };
@@ -141,8 +141,8 @@ TEST_CASE("lease: nothing is invalidated that answers under way would seem older
   FakeCluster c;
   auto h = c.create("f", O_RDONLY);
   const InodeId ino = inoOf(c, "f");
-  std::vector<Filesystem::Cached> forgotten;
-  c.fs->onForget = [&](InodeId, Filesystem::Cached what) -> Task<void> {
+  std::vector<KernelCache::Cached> forgotten;
+  c.kernelCache().onForget = [&](InodeId, KernelCache::Cached what) -> Task<void> {
     forgotten.push_back(what);
     co_return;
   };
@@ -152,23 +152,23 @@ TEST_CASE("lease: nothing is invalidated that answers under way would seem older
     return forgotten.back();
   };
   // A process that opened the file may have older attributes.
-  CHECK(recalled() == Filesystem::Cached::kPages);
+  CHECK(recalled() == KernelCache::Cached::kPages);
   // Replies have been sent, but the kernel has not applied them yet.
   c.mds.leases[ino.value] = schema::Lease::READ;
   REQUIRE(c.run(c.fs->getattr(ino)));
-  CHECK(c.fs->mayCache(ino) == 0s);
-  CHECK(recalled() == Filesystem::Cached::kUntold);
+  CHECK(c.kernelCache().mayCache(ino) == 0s);
+  CHECK(recalled() == KernelCache::Cached::kUntold);
   // A read comes from a process that has received the attributes.
   c.mds.leases[ino.value] = schema::Lease::READ;
   (void)c.read(h, 0, 10);
-  CHECK(recalled() == Filesystem::Cached::kPages);
+  CHECK(recalled() == KernelCache::Cached::kPages);
   // After a second, all processes have received them.
   c.mds.leases[ino.value] = schema::Lease::READ;
   REQUIRE(c.run(c.fs->getattr(ino)));
-  CHECK(c.fs->mayCache(ino) == 0s);
+  CHECK(c.kernelCache().mayCache(ino) == 0s);
   c.world.run(1s);
-  CHECK(c.fs->mayCache(ino) > 0s);
-  CHECK(recalled() == Filesystem::Cached::kPages);
+  CHECK(c.kernelCache().mayCache(ino) > 0s);
+  CHECK(recalled() == KernelCache::Cached::kPages);
 }
 
 TEST_CASE("lease: what others have appended is doubtful until the kernel has taken it up") {
@@ -177,21 +177,21 @@ TEST_CASE("lease: what others have appended is doubtful until the kernel has tak
   const InodeId ino = inoOf(c, "f");
   REQUIRE(c.write(h, 0, "text"));
   REQUIRE(c.run(c.fs->fsync(h)));
-  CHECK(c.fs->sizeDoubt(ino).growth == 0);  // the kernel has written it itself
+  CHECK(c.kernelFiles().sizeDoubt(ino).growth == 0);  // the kernel has written it itself
   const auto becomes = [&](uint64_t size) { return resizedElsewhere(c, size); };
   const auto longer = becomes(10);
   REQUIRE(longer.growth != 0);
   CHECK(longer.size == 10);
-  c.fs->sizeRaised(ino, longer);
-  CHECK(c.fs->sizeDoubt(ino).growth == 0);
+  c.kernelFiles().sizeRaised(ino, longer);
+  CHECK(c.kernelFiles().sizeDoubt(ino).growth == 0);
   // The file is truncated and extended while the size is pushed: the kernel may lose it again.
   const auto again = becomes(20);
   CHECK(becomes(0).size == 0);
   const auto last = becomes(20);
-  c.fs->sizeRaised(ino, again);
-  CHECK(c.fs->sizeDoubt(ino).growth == last.growth);
-  c.fs->sizeRaised(ino, last);
-  CHECK(c.fs->sizeDoubt(ino).growth == 0);
+  c.kernelFiles().sizeRaised(ino, again);
+  CHECK(c.kernelFiles().sizeDoubt(ino).growth == last.growth);
+  c.kernelFiles().sizeRaised(ino, last);
+  CHECK(c.kernelFiles().sizeDoubt(ino).growth == 0);
 }
 
 TEST_CASE("lease: who only reads has no writes that an answer could meet") {
@@ -199,7 +199,7 @@ TEST_CASE("lease: who only reads has no writes that an answer could meet") {
   auto h = c.create("f", O_RDONLY);
   CHECK(resizedElsewhere(c, 10).growth == 0);
   auto writer = c.open("f", O_WRONLY);
-  CHECK(c.fs->sizeDoubt(inoOf(c, "f")).growth != 0);
+  CHECK(c.kernelFiles().sizeDoubt(inoOf(c, "f")).growth != 0);
 }
 
 TEST_CASE("lease: who asked for it gets something done before it is given back") {
@@ -274,12 +274,11 @@ TEST_CASE("lease: a write that takes S_ISUID off does not hold up a recall") {
                  : Fault::kNone;
     };
     // The kernel has the page locked until the write is answered.
-    c.fs->onForget = [&](InodeId i, Filesystem::Cached) -> Task<void> {
-      while (!written->has_value() && !over && c.fs->pageWaits(i).empty())
+    c.kernelCache().onForget = [&](InodeId i, KernelCache::Cached) -> Task<void> {
+      while (!written->has_value() && !over && c.kernelFiles().pageWaits(i).empty())
         co_await sleepFor(c.env.reactor, 1ms);
     };
-    written = started(
-        c, c.fs->write(h, 0, c.bytes("x"), {.intoPages = true, .clearSuid = true}));
+    written = started(c, c.fs->write(h, 0, c.bytes("x"), {.intoPages = true, .clearSuid = true}));
     c.mds.recall("f");
     CHECK(returned(c, ino));
     REQUIRE(written->has_value());
@@ -370,7 +369,7 @@ TEST_CASE("lease: without a word from the MDS nothing is answered from a cache")
   bool away = true;
   c.mds.fault = [&](schema::MdsRequest::Reader) { return away ? Fault::kRefuse : Fault::kNone; };
   c.world.run(4s);  // the lease is 2 s
-  CHECK(c.fs->mayCache(ino) == 0s);
+  CHECK(c.kernelCache().mayCache(ino) == 0s);
   auto got = started(c, c.fs->read(h, 0, 10));
   c.world.run(5s);
   CHECK_FALSE(got->has_value());
@@ -416,7 +415,7 @@ TEST_CASE(
     auto h = c.create("f", flags);
     const InodeId ino = inoOf(c, "f");
     Event forgotten(c.env.reactor);
-    c.fs->onForget = [&](InodeId, Filesystem::Cached) { return forgotten.wait(); };
+    c.kernelCache().onForget = [&](InodeId, KernelCache::Cached) { return forgotten.wait(); };
     c.mds.recall("f");
     c.world.run(1s);
     bool once = true;

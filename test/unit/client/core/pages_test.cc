@@ -16,10 +16,10 @@ TEST_CASE("pages: the kernel's pages are waited for, and it is told which operat
   REQUIRE(c.write(h, 0, "text"));
   Event pagesGone(c.env.reactor);
   size_t told = 0;
-  c.fs->onForget = [&](InodeId, Filesystem::Cached) { return pagesGone.wait(); };
-  c.fs->onPageWait = [&](InodeId i) {
+  c.kernelCache().onForget = [&](InodeId, KernelCache::Cached) { return pagesGone.wait(); };
+  c.kernelFiles().onPageWait = [&](InodeId i) {
     told += i == ino;
-    const auto waits = c.fs->pageWaits(ino);
+    const auto waits = c.kernelFiles().pageWaits(ino);
     REQUIRE(waits.size() == 1);
     CHECK(waits[0].from == 4096);
     CHECK(waits[0].to == 3 * 4096);
@@ -39,7 +39,7 @@ TEST_CASE("pages: the kernel's pages are waited for, and it is told which operat
   CHECK(**written);
   CHECK(c.mds.leaseReturns == 1);
   CHECK(c.mds.leaseRequests == 1);
-  CHECK(c.fs->pageWaits(ino).empty());
+  CHECK(c.kernelFiles().pageWaits(ino).empty());
 }
 
 TEST_CASE("pages: what a write has put into pages is not to be shown before it has its lease") {
@@ -49,14 +49,14 @@ TEST_CASE("pages: what a write has put into pages is not to be shown before it h
   REQUIRE(c.write(h, 0, "text"));
   c.mds.recall("f", true);
   REQUIRE(c.world.runUntil([&] { return c.mds.leaseReturns == 1; }, 5s));
-  (void)c.fs->mayCache(ino);
+  (void)c.kernelCache().mayCache(ino);
   c.world.run(1s);
-  CHECK(c.fs->mayCache(ino) > 0s);
+  CHECK(c.kernelCache().mayCache(ino) > 0s);
   size_t told = 0;
-  c.fs->onWriteWait = [&](InodeId i) { told += i == ino; };
+  c.kernelFiles().onWriteWait = [&](InodeId i) { told += i == ino; };
   // Data read into those pages meanwhile is dropped when the write completes.
   std::vector<std::pair<uint64_t, uint64_t>> late;
-  c.fs->onLateWrite = [&](InodeId i, Filesystem::PageWait pages) {
+  c.kernelFiles().onLateWrite = [&](InodeId i, KernelFiles::PageWait pages) {
     CHECK(i == ino);
     late.emplace_back(pages.from, pages.to);
   };
@@ -68,10 +68,10 @@ TEST_CASE("pages: what a write has put into pages is not to be shown before it h
   auto written = started(c, c.fs->write(h, 0, c.bytes(page), {.intoPages = true}));
   c.world.run(1s);
   CHECK(told == 1);
-  CHECK(c.fs->writeWaits(ino));
-  CHECK(c.fs->mayCache(ino) == 0s);
+  CHECK(c.kernelFiles().writeWaits(ino));
+  CHECK(c.kernelCache().mayCache(ino) == 0s);
   c.spawn([](FakeCluster& cluster, InodeId i, bool& out) -> Task<void> {
-    co_await cluster.fs->writesAdmitted(i);
+    co_await cluster.kernelFiles().writesAdmitted(i);
     out = true;
   }(c, ino, admitted));
   c.world.run(1s);
@@ -80,9 +80,9 @@ TEST_CASE("pages: what a write has put into pages is not to be shown before it h
   CHECK(late.empty());
   refused = false;
   REQUIRE(c.world.runUntil([&] { return written->has_value() && admitted; }, 5s));
-  CHECK_FALSE(c.fs->writeWaits(ino));
+  CHECK_FALSE(c.kernelFiles().writeWaits(ino));
   c.world.run(1s);
-  CHECK(c.fs->mayCache(ino) > 0s);
+  CHECK(c.kernelCache().mayCache(ino) > 0s);
   // With the lease held, the write does not wait and nothing is invalidated.
   CHECK(c.run(c.fs->write(h, 0, c.bytes(page), {.intoPages = true})));
   CHECK(told == 1);
@@ -142,8 +142,8 @@ TEST_CASE("pages: pages that may be written through a mapping are filled under t
   c.mds.openBringsWrite = false;
   size_t drops = 0;
   Event dropped(c.env.reactor);
-  c.fs->onForget = [&](InodeId, Filesystem::Cached what) {
-    drops += what == Filesystem::Cached::kPages;
+  c.kernelCache().onForget = [&](InodeId, KernelCache::Cached what) {
+    drops += what == KernelCache::Cached::kPages;
     return dropped.wait();
   };
   std::vector<Filesystem::Opened> writers;
@@ -173,8 +173,8 @@ TEST_CASE("pages: what was written into mapped pages goes out under the lease th
   REQUIRE(c.write(h, 0, "text"));
   size_t drops = 0;
   bool plain = false;
-  c.fs->onForget = [&](InodeId, Filesystem::Cached what) -> Task<void> {
-    CHECK(what == Filesystem::Cached::kPages);
+  c.kernelCache().onForget = [&](InodeId, KernelCache::Cached what) -> Task<void> {
+    CHECK(what == KernelCache::Cached::kPages);
     CHECK(c.mds.leases.contains(ino.value));
     auto put = [&](uint64_t at, const std::string& text, Writing how) {
       return c.fs->write(h, at, c.bytes(text), how);
@@ -203,7 +203,7 @@ TEST_CASE("pages: what was written into mapped pages goes out under the lease th
   c.mds.recall("f", true);
   REQUIRE(c.world.runUntil([&] { return c.mds.leaseReturns == 1; }, 1s));
   CHECK(drops == 5);
-  c.fs->onForget = {};
+  c.kernelCache().onForget = {};
   REQUIRE(c.world.runUntil([&] { return plain; }, 1s));
   CHECK(c.read(h, 0, 20) == std::string_view("MAPPED!?+", 9));
   CHECK(c.mds.leaseRequests == 1);  // for the last write
@@ -215,7 +215,7 @@ TEST_CASE("pages: what mappings have changed under a lease that was lost is not 
   REQUIRE(c.write(h, 0, "text"));
   REQUIRE(c.run(c.fs->fsync(h)));
   std::optional<Result<void>> late;
-  c.fs->onForget = [&](InodeId, Filesystem::Cached) -> Task<void> {
+  c.kernelCache().onForget = [&](InodeId, KernelCache::Cached) -> Task<void> {
     late = co_await c.fs->write(h, 0, c.env.buffers.copyOf(std::vector<uint8_t>(4, 'X')),
                                 {.fromMapping = true});
   };
@@ -226,7 +226,7 @@ TEST_CASE("pages: what mappings have changed under a lease that was lost is not 
   CHECK(c.run(c.fs->fsync(h)).error().code == Errc::kIo);  // reported once
   CHECK(c.read(h, 0, 10) == "text");
   // Later changes through a mapping fall under the next lease.
-  c.fs->onForget = {};
+  c.kernelCache().onForget = {};
   CHECK(c.run(c.fs->read(h, 0, 4096, {.intoPages = true})));
   CHECK(c.run(c.fs->write(h, 0, c.env.buffers.copyOf(std::vector<uint8_t>(4, 'Y')),
                           {.fromMapping = true})));

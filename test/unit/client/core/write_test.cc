@@ -206,13 +206,15 @@ TEST_CASE("write: flags that fcntl and pwritev2 have set since the open count") 
   REQUIRE(c.run(c.fs->write(h, 0, c.bytes("one"), {.flags = O_RDWR | O_DSYNC})));
   CHECK(c.stored("f") == "one");
   // The kernel assumed another end of file, and cached the bytes at that offset.
-  std::vector<Filesystem::PageWait> late;
-  c.fs->onLateWrite = [&](InodeId, Filesystem::PageWait pages) { late.push_back(pages); };
+  std::vector<KernelFiles::PageWait> late;
+  c.kernelFiles().onLateWrite = [&](InodeId, KernelFiles::PageWait pages) {
+    late.push_back(pages);
+  };
   const Writing append{.intoPages = true, .flags = O_RDWR | O_APPEND};
   REQUIRE(c.run(c.fs->write(h, 0, c.bytes("two"), append)));
   REQUIRE(late.size() == 1);
   CHECK(late[0].from == 0);
-  CHECK(c.fs->sizeDoubt(inoOf(c, "f")).growth != 0);
+  CHECK(c.kernelFiles().sizeDoubt(inoOf(c, "f")).growth != 0);
   REQUIRE(c.run(c.fs->write(h, 6, c.bytes("end"), append)));
   CHECK(late.size() == 1);
   auto appending = c.open("f", O_RDWR | O_APPEND);

@@ -21,7 +21,7 @@ struct Kernel {
   sim::SimNode& node = world.addNode("client");
   TaskScope scope{node.env().reactor};
   std::set<uint64_t> cached, locked;  // numbers of pages
-  std::vector<Filesystem::PageWait> waits;
+  std::vector<KernelFiles::PageWait> waits;
   Pulse unlocked{node.env().reactor};
   PageDrops drops{
       node.env().reactor, scope, [this](InodeId) { return waits; },

@@ -1,0 +1,103 @@
+// Tracks the pages, attributes and size that the kernel may have cached of one regular file, and
+// calls the hooks of KernelFiles when they become stale. Part of a File. One reactor thread; `core`
+// outlives it.
+#pragma once
+
+#include <algorithm>
+#include <list>
+#include <utility>
+
+#include "client/core/kernel_cache.h"
+#include "common/reactor/pulse.h"
+
+namespace cairn::client {
+
+struct Core;
+class PageRequest;
+
+class KernelState {
+ public:
+  KernelState(Core& core, InodeId ino);
+  KernelState(const KernelState&) = delete;
+  KernelState& operator=(const KernelState&) = delete;
+
+  // Whether the kernel may have attributes or pages of the file cached.
+  [[nodiscard]] bool told() const { return shown_ != 0 || attrsKept_; }
+
+  // ---- Attributes ----
+  // Whether the kernel may cache the attributes of this open file.
+  //
+  // A process consumes a reply some time after it is sent. If an invalidation comes in between, the
+  // kernel ignores the reply and uses the old size. So caching is allowed only from 1 s (kTakenUp)
+  // after the first reply under the current lease; until then a recall has nothing to invalidate.
+  // On a file that other clients write, each of their changes restarts this delay.
+  bool keepsAttrs();
+  void attrsKept() { attrsKept_ = true; }
+  // The kernel's cached attributes are stale.
+  void attrsUntrue();
+
+  // ---- Size: see KernelFiles::SizeDoubt ----
+  // If the file was never opened for writing here, no write can race with a reply. A closed file
+  // still counts: a write may have been running when the request was sent.
+  void openedToWrite() { writable_ = true; }
+  // The file has grown, and the kernel did not write the new end itself.
+  void grewUnseen() { ++foreignGrowth_; }
+  [[nodiscard]] KernelFiles::SizeDoubt sizeDoubt(uint64_t size) const {
+    return {writable_ && sizeRaised_ != foreignGrowth_ ? foreignGrowth_ : 0, size};
+  }
+  void sizeRaised(const KernelFiles::SizeDoubt& doubt) { sizeRaised_ = doubt.growth; }
+
+  // ---- Pages ----
+  // A read or write may have added this many bytes to the page cache.
+  void show(uint64_t bytes) { shown_ += bytes; }
+  // An upper bound on the bytes in the page cache, for a file of this size.
+  [[nodiscard]] uint64_t shownBytes(uint64_t size) const { return std::min(shown_, size); }
+  // The kernel's cached pages are stale. They are dropped at once if the file is `open`, else at
+  // its next open.
+  void pagesUntrue(bool open);
+  void dropAtOpen() { stale_ = true; }
+  // Whether an open must drop the kernel's pages, because they became stale while the file was
+  // closed here. Clears the flag.
+  bool takeStale() { return std::exchange(stale_, false); }
+  // Call forgetPages() before asking the kernel to drop the file's pages. Pass its result to
+  // pagesDropped() when the kernel has dropped them.
+  uint64_t forgetPages();
+  void pagesDropped(uint64_t losses);
+  // The write lease is lost, and with it all stores into mapped pages that were not written back.
+  void losePages() { ++losses_; }
+  [[nodiscard]] uint64_t losses() const { return losses_; }
+  // Whether a write-back that began when losses() was `before` may contain such lost stores.
+  [[nodiscard]] bool mayBeLost(uint64_t before) const {
+    return losses_ != before || losses_ != lossesDropped_;
+  }
+
+  // ---- Requests that keep pages locked: see KernelFiles and page_request.h ----
+  [[nodiscard]] std::vector<KernelFiles::PageWait> pageWaits() const;
+  [[nodiscard]] bool writeWaits() const;
+  Task<void> writesAdmitted();
+
+ private:
+  friend class PageRequest;
+  void pageWaitBegan(bool ofWrite);
+
+  Core& core_;
+  const InodeId ino_;
+
+  bool attrsKept_ = true;       // the kernel may have attributes cached
+  uint64_t answeredUnder_ = 0;  // LeaseTable::since() of the latest reply with attributes
+  TimePoint answeredAt_{};      // time of the first such reply under that lease
+
+  bool writable_ = false;
+  uint64_t foreignGrowth_ = 0;  // counts grewUnseen()
+  uint64_t sizeRaised_ = 0;     // the foreignGrowth_ that the kernel's size is known to cover
+
+  uint64_t shown_ = 0;          // bytes that were read or written since pages were forgotten
+  bool stale_ = false;          // see takeStale()
+  uint64_t losses_ = 0;         // counts losePages()
+  uint64_t lossesDropped_ = 0;  // the losses whose pages have been dropped
+
+  std::list<PageRequest*> pageRequests_;
+  Pulse admitted_;  // a page request has stopped waiting
+};
+
+}  // namespace cairn::client
