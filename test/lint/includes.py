@@ -21,6 +21,12 @@ MAY_INCLUDE = {
     "man": ("common", "client"),
 }
 
+# The kernel's cache concerns the FUSE edge and MountedViews, the layer behind it. Tools and the
+# engines of views must not include its interface, not even through another header.
+KERNEL_CACHE = "client/core/kernel_cache.h"
+WITHOUT_KERNEL = ("tools", "client/views")
+MOUNTED_VIEWS = re.compile(r"client/views/(mounted_views|view_lifecycle|\w+_operations)\.(h|cc)")
+
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]', re.M)
 
 
@@ -63,6 +69,22 @@ def check(path, text, exists):
             yield f"{where}: {owner}/ may include {allowed}, not \"{target}\""
 
 
+def check_kernel_cache(path, includes):
+    """`includes` maps each file to the files that it includes."""
+    if not longest(path, WITHOUT_KERNEL) or MOUNTED_VIEWS.fullmatch(path):
+        return
+    seen, todo = {path}, [path]
+    while todo:
+        file = todo.pop()
+        for target in includes.get(file, ()):
+            if target == KERNEL_CACHE:
+                yield f"{path}:1: may use only Filesystem, but {file} includes \"{target}\""
+                return
+            if target not in seen:
+                seen.add(target)
+                todo.append(target)
+
+
 def self_test():
     """A rule that cannot fail is no rule."""
     always = lambda _: True
@@ -89,12 +111,19 @@ def self_test():
     for path, text in allowed.items():
         assert not list(check(path, text, always)), f"{path} should be allowed"
     assert list(check("mds/a.cc", '#include "mds/gone.h"\n', lambda _: False))
+    for path, may in (("tools/nbd/a.cc", False), ("client/views/kv/a.cc", False),
+                      ("client/views/mounted_views.cc", True), ("client/fuse/a.cc", True)):
+        through = {path: ["client/core/file.h"], "client/core/file.h": [KERNEL_CACHE]}
+        assert bool(list(check_kernel_cache(path, through))) != may, path
 
 
 self_test()
 problems = []
-count = 0
+includes = {}
 for path in tree.files(".h", ".cc"):
-    count += 1
-    problems += check(path, tree.text(path), lambda p: (tree.ROOT / p).exists())
-tree.finish(problems, f"{count} files include only what their folder may")
+    text = tree.text(path)
+    includes[str(path)] = [target for _, target in INCLUDE.findall(text)]
+    problems += check(path, text, lambda p: (tree.ROOT / p).exists())
+for path in includes:
+    problems += check_kernel_cache(path, includes)
+tree.finish(problems, f"{len(includes)} files include only what their folder may")
