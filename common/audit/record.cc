@@ -64,7 +64,7 @@ Result<std::vector<Record>> decodeRun(std::string_view run) {
   std::vector<Record> records(parts->size());
   for (size_t i = 0; i < records.size(); ++i)
     if (!records[i].decode((*parts)[i]))
-      return fail(Errc::kCorrupt, "an audit record is damaged, or of a later release");
+      return fail(Errc::kCorrupt, "an audit record is damaged, or was written by a later release");
   return records;
 }
 

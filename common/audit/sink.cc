@@ -36,8 +36,9 @@ Result<Destination> Destination::parse(std::string text) {
   if (text.starts_with(kSyslogScheme))
     if (auto server = parseEndpoint(text.substr(kSyslogScheme.size())))
       return Destination{std::move(text), *server};
-  return fail(Errc::kInvalid,
-              "'" + text + "' is no destination; write syslog://HOST:PORT, or the path of a file");
+  return fail(
+      Errc::kInvalid,
+      "'" + text + "' is not a valid destination; write syslog://HOST:PORT, or the path of a file");
 }
 
 void Sink::stop() {

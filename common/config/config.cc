@@ -182,7 +182,7 @@ void takeValue(const toml::node& node, Entry& e) {
     for (const auto& item : *list) {
       auto part = item.value_exact<std::string>();
       if (!part) {
-        e.problem = "a list may hold texts only";
+        e.problem = "a list may contain only strings";
         return;
       }
       e.text += (e.text.empty() ? "" : ",") + *part;
@@ -190,7 +190,7 @@ void takeValue(const toml::node& node, Entry& e) {
   } else if (node.is_floating_point()) {
     e.problem = "a number with a fraction needs quotes and a unit, like \"1.5GiB\"";
   } else {
-    e.problem = "not a text, number, true or false";
+    e.problem = "not a string, a number, true or false";
   }
 }
 

@@ -29,63 +29,62 @@ constexpr Setting kMds[] = {
      "Unset: mds.listen, or the host's name when that is 0.0.0.0.",
      Unit::kEndpoint, ""},
     {"mds.key",
-     "File with the cluster's secret key, which both ends of every connection then prove. `cairn "
-     "key "
-     "new FILE` makes one; each machine of the cluster has a copy. Unset: nothing is proven, and "
-     "whoever reaches the port can read and change every file.",
+     "File with the cluster's secret key. Both ends of every connection must prove that they have "
+     "it. `cairn key new FILE` creates one; each machine of the cluster needs a copy. Unset: peers "
+     "are not authenticated, and any program that reaches the port can read and change every file.",
      Unit::kPath, ""},
     {"mds.key_required",
-     "Whether peers without the key are refused. False only while a cluster that had no key gets "
-     "one.",
+     "Whether peers without the key are refused. Set it to false only while adding a key to a "
+     "cluster that had none.",
      Unit::kBool, "true"},
     {"mds.metrics_listen", "Address and port of /metrics and /healthz. Empty: none.",
      Unit::kEndpoint, "127.0.0.1:7701"},
-    {"mds.log_level", "The least important messages that are logged.", Unit::kChoice, "info", 0, 0,
+    {"mds.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0, 0,
      kLogLevels},
     {"mds.replicas",
-     "Copies kept of each chunk of the first pool, which is made with the cluster. Later changes "
-     "of this setting change nothing.",
+     "Number of copies of each chunk in the first pool, which is created with the cluster. "
+     "Changing this setting later has no effect.",
      Unit::kCount, "3", 1, 7},
     {"mds.osd_lease",
-     "For so long an OSD may act on its map after asking for it. One that has not been heard for "
-     "this long and a quarter is called down, and others take its place. It is renewed five times "
-     "in that time. Stop the OSDs for the old time before the server starts with a shorter one.",
+     "How long an OSD may act on its cluster map after requesting it. The OSD renews the lease "
+     "five times in this period. An OSD that is silent for 1.25 times this period is marked down, "
+     "and other OSDs take its place. To shorten the lease, stop the OSDs and wait for the old "
+     "period before the server starts with the new one.",
      Unit::kDuration, "1500ms", 500 * kMs, kMinute},
     {"mds.client_lease",
-     "For so long a client may act on its map and its caches after asking for them. It waits for a "
-     "server that is away; others wait for it so long, and a quarter, if it is silent.",
+     "How long a client may act on its cluster map and its caches after requesting them. After "
+     "that, the client waits until it reaches the server again. If a client is silent, other "
+     "clients wait for it for 1.25 times this period.",
      Unit::kDuration, "5s", 500 * kMs, kMinute},
     {"mds.osd_out_after",
-     "An OSD that has been down for this long is put out: others get what it held, from the copies "
-     "that are left. It comes in again by itself. Nobody is put out while more than two OSDs and "
-     "more than a quarter of all are down: they may all come back. 0: never.",
+     "An OSD that has been down for this long is marked out, and its data is rebuilt on other OSDs "
+     "from the remaining copies. It is marked in automatically when it returns. No OSD is marked "
+     "out while more than two OSDs and more than a quarter of all OSDs are down, because they may "
+     "all return. 0: never.",
      Unit::kDuration, "10min", 0, 30 * 24 * kHour},
     {"mds.session_timeout",
-     "A client that has not been heard for this long is ended: its open files are released "
-     "and what it had not flushed is lost.",
+     "The session of a client that is silent for this long expires: its open files are released "
+     "and its unflushed data is lost.",
      Unit::kDuration, "60s", 5 * kSecond, kHour},
     {"mds.log_bytes", "Size of the command log, preallocated and recycled.", Unit::kBytes, "256MiB",
      16 * kMi, 64 * kGi},
     {"mds.cache_bytes", "Memory for the blocks of the metadata store.", Unit::kBytes, "256MiB",
      8 * kMi, 1 * kTi},
     {"mds.reserve",
-     "Free space on the file system of mds.data below which nothing new is made (removals go on), "
-     "so that the metadata store itself always finds room.",
+     "Free space kept on the file system of mds.data, so that the metadata store always has room. "
+     "With less free space, nothing new can be created; removals still work.",
      Unit::kBytes, "128MiB", 16 * kMi, 1 * kTi},
     {"mds.backup",
-     "Directory of the dumps of the metadata. Unset: the directory backup in mds.data. Another "
-     "disk "
-     "is better.",
+     "Directory for metadata dumps, preferably on another disk. Unset: the directory backup in "
+     "mds.data.",
      Unit::kPath, ""},
     {"mds.backup_interval",
-     "How old the newest dump of the metadata gets before the next is made. Each dump also reads "
-     "and "
-     "verifies every record. 0: none is made by itself.",
+     "Time between automatic metadata dumps, counted from the newest dump. Each dump also reads "
+     "and verifies every record. 0: no automatic dumps.",
      Unit::kDuration, "1h", 0, 30 * 24 * kHour},
     {"mds.backup_bytes",
-     "Space for all dumps of the metadata: 24 of them and one a day for 7 days. The oldest go "
-     "first, "
-     "the newest stays.",
+     "Space for all metadata dumps. The server keeps 24 dumps, and one a day for 7 days. If they "
+     "need more space, the oldest are deleted first; the newest is always kept.",
      Unit::kBytes, "10GiB", 0, 1024 * kTi},
     {"mds.audit", "Whether changes are recorded in the audit trail; see cairn-audit(7).",
      Unit::kBool, "true"},
@@ -112,13 +111,14 @@ constexpr Setting kOsd[] = {
      "Raw block device that holds the data. All of it is used. Unset: a file in osd.data.",
      Unit::kPath, ""},
     {"osd.replace",
-     "Whether an OSD that finds no store in osd.data makes one although another OSD of the cluster "
-     "had its address: its disk may only not be mounted. never: an administrator removes the other "
-     "one first (cairn osd rm). spared: if other OSDs have all of its data.",
+     "Whether an OSD that finds no store in osd.data creates one when another OSD of the cluster "
+     "had the same address. The risk is that the old disk is merely not mounted. never: an "
+     "administrator must remove the old OSD first (cairn osd rm). spared: only if other OSDs have "
+     "all of the old OSD's data. always: in every case.",
      Unit::kChoice, "never", 0, 0, "never|spared|always"},
     {"osd.size",
      "Size of the store's file when there is no osd.device. It is preallocated when the store is "
-     "made.",
+     "created.",
      Unit::kBytes, "16GiB", 64 * kMi, 1024 * kTi},
     {"osd.listen",
      "Address and port where clients and other OSDs are served. Each OSD of a host needs its own "
@@ -131,42 +131,43 @@ constexpr Setting kOsd[] = {
      Unit::kEndpoint, ""},
     {"osd.mds", "Addresses of the metadata servers.", Unit::kEndpoints, "127.0.0.1:7700"},
     {"osd.key",
-     "File with the cluster's secret key, which both ends of every connection then prove. `cairn "
-     "key "
-     "new FILE` makes one; each machine of the cluster has a copy. Unset: the file that the "
-     "metadata server names.",
+     "File with the cluster's secret key. Both ends of every connection must prove that they have "
+     "it. `cairn key new FILE` creates one; each machine of the cluster needs a copy. Unset: the "
+     "file that the metadata server names.",
      Unit::kPath, ""},
     {"osd.key_required",
-     "Whether peers without the key are refused. False only while a cluster that had no key gets "
-     "one.",
+     "Whether peers without the key are refused. Set it to false only while adding a key to a "
+     "cluster that had none.",
      Unit::kBool, "true"},
     {"osd.metrics_listen",
      "Address and port of /metrics and /healthz. Each OSD of a host needs its own port. "
      "Empty: none.",
      Unit::kEndpoint, "127.0.0.1:7900"},
-    {"osd.log_level", "The least important messages that are logged.", Unit::kChoice, "info", 0, 0,
+    {"osd.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0, 0,
      kLogLevels},
-    {"osd.class", "Kind of the device, which pools can ask for.", Unit::kChoice, "ssd", 0, 0,
-     "ssd|hdd"},
+    {"osd.class", "Class of the device. A pool can be restricted to one class.", Unit::kChoice,
+     "ssd", 0, 0, "ssd|hdd"},
     {"osd.host", "Name of the host as a failure domain. Unset: the host's own name.", Unit::kText,
      ""},
     {"osd.rack", "Name of the rack as a failure domain.", Unit::kText, ""},
     {"osd.wal_bytes",
      "Size of the write-ahead log for small writes, preallocated and recycled. Set when the store "
-     "is made.",
+     "is created.",
      Unit::kBytes, "256MiB", 16 * kMi, 64 * kGi},
     {"osd.cache_bytes", "Memory for the blocks of the store's metadata.", Unit::kBytes, "256MiB",
      8 * kMi, 1 * kTi},
     {"osd.disk_patience",
-     "A disk that has kept operations waiting for so long, of the last seconds, and done next to "
-     "nothing, is not fit: others take over if they can, until it has proved itself.",
+     "A disk is unfit if, within the last few seconds, it has kept operations waiting for this "
+     "long and completed almost none. Other OSDs then take over, if they can, until the disk "
+     "responds normally again.",
      Unit::kDuration, "1500ms", kSecond, kHour},
     {"osd.scrub_interval",
      "How often the copies of each placement group that this OSD leads are compared by chunks and "
      "versions. 0: only when asked (cairn scrub start).",
      Unit::kDuration, "24h", 0, 365 * 24 * kHour},
     {"osd.deep_scrub_interval",
-     "How often every block of them is read, verified and compared, and mended where it must be.",
+     "How often every block of the placement groups that this OSD leads is read, verified, "
+     "compared and, if necessary, repaired.",
      Unit::kDuration, "168h", 0, 365 * 24 * kHour},
     {"osd.reserve",
      "Free space that user data may not take, so that deletes and metadata always find room.",
@@ -180,37 +181,35 @@ constexpr Setting kClient[] = {
      "Unflushed data a mount may hold. Writers wait once it is reached.", Unit::kBytes, "128MiB",
      4 * kMi, 64 * kGi},
     {"client.flush_age",
-     "Written data is sent to the OSDs at the latest after this time, even without fsync or close, "
-     "and that of a file to which nothing is written any more after a sixth of it.",
+     "Longest time before written data is sent to the OSDs, even without fsync or close. The data "
+     "of a file that is no longer being written is sent after a sixth of this time.",
      Unit::kDuration, "3s", 10 * kMs, 10 * kMinute},
     {"client.readahead_bytes",
      "How far ahead of a sequential reader data is fetched. 0: not at all.", Unit::kBytes, "16MiB",
      0, 1 * kGi},
     {"client.request_timeout",
-     "How long an operation waits for servers that are away before it fails with an error. 0: for "
-     "as long as they are.",
+     "How long an operation waits for unreachable servers before it fails with an error. 0: no "
+     "limit.",
      Unit::kDuration, "0s", 0, 24 * kHour},
     {"client.key",
-     "File with the cluster's secret key, which both ends of every connection then prove. `cairn "
-     "key "
-     "new FILE` makes one; each machine of the cluster has a copy. Unset: the file that the "
-     "metadata server names, if root or the caller owns it.",
+     "File with the cluster's secret key. Both ends of every connection must prove that they have "
+     "it. `cairn key new FILE` creates one; each machine of the cluster needs a copy. Unset: the "
+     "file that the metadata server names, if root or the caller owns it.",
      Unit::kPath, ""},
-    {"client.log_level", "The least important messages that are logged.", Unit::kChoice, "info", 0,
+    {"client.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0,
      0, kLogLevels},
 };
 
 constexpr Setting kNbd[] = {
     {"nbd.mds", "Addresses of the metadata servers.", Unit::kEndpoints, "127.0.0.1:7700"},
     {"nbd.key",
-     "File with the cluster's secret key, which both ends of every connection then prove. `cairn "
-     "key "
-     "new FILE` makes one; each machine of the cluster has a copy. Unset: the file that the "
-     "metadata server names.",
+     "File with the cluster's secret key. Both ends of every connection must prove that they have "
+     "it. `cairn key new FILE` creates one; each machine of the cluster needs a copy. Unset: the "
+     "file that the metadata server names.",
      Unit::kPath, ""},
     {"nbd.key_required",
-     "Whether peers without the key are refused. False only while a cluster that had no key gets "
-     "one.",
+     "Whether peers without the key are refused. Set it to false only while adding a key to a "
+     "cluster that had none.",
      Unit::kBool, "true"},
     {"nbd.file", "The file that is served, as a path in the cluster: /.volumes/NAME for a volume.",
      Unit::kText, ""},
@@ -220,18 +219,19 @@ constexpr Setting kNbd[] = {
      "socket.",
      Unit::kPath, ""},
     {"nbd.listen",
-     "Address and port where clients are served instead, of this machine only: every user of it "
-     "can read and write the volume then.",
+     "Address and port where clients are served instead of on the socket. It must be local to this "
+     "machine. Every user of the machine can then read and write the volume.",
      Unit::kEndpoint, ""},
-    {"nbd.read_only", "Clients cannot change the volume. Several hosts may have it so.",
+    {"nbd.read_only",
+     "Clients cannot change the volume. Several hosts may export it read-only at once.",
      Unit::kBool, "false"},
     {"nbd.shared",
-     "Several hosts may have the volume at once, for the live migration of a guest. That only one "
-     "writes is the guest's part.",
+     "Several hosts may export the volume at once, for the live migration of a guest. The guest "
+     "must ensure that only one of them writes.",
      Unit::kBool, "false"},
     {"nbd.machine",
-     "Id under which this machine is remembered as the last that could write to the volume. Unset: "
-     "that of /etc/machine-id.",
+     "Id that is recorded to identify this machine as the last one with write access to the "
+     "volume. Unset: the id in /etc/machine-id.",
      Unit::kText, ""},
     {"nbd.cache_bytes", "Memory for data that was read or is read ahead.", Unit::kBytes, "64MiB",
      16 * kMi, 1 * kTi},
@@ -241,7 +241,7 @@ constexpr Setting kNbd[] = {
      "Address and port of /metrics and /healthz. Each volume of a host needs its own port. Empty: "
      "none.",
      Unit::kEndpoint, ""},
-    {"nbd.log_level", "The least important messages that are logged.", Unit::kChoice, "info", 0, 0,
+    {"nbd.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0, 0,
      kLogLevels},
 };
 
@@ -252,30 +252,31 @@ constexpr Setting kTierd[] = {
      "names, if root or the user of the daemon owns it.",
      Unit::kPath, ""},
     {"tierd.key_required",
-     "Whether servers without the key are refused. False only while a cluster that had no key gets "
-     "one.",
+     "Whether servers without the key are refused. Set it to false only while adding a key to a "
+     "cluster that had none.",
      Unit::kBool, "true"},
     {"tierd.interval",
-     "Time between two looks for changed directories. A file that comes due, a new rule and a pool "
-     "above its high mark are noticed earlier.",
+     "Time between two scans for changed directories. A file that becomes due, a new rule and a "
+     "pool above its high mark are noticed earlier.",
      Unit::kDuration, "10s", kSecond, 24 * kHour},
     {"tierd.share",
-     "Per cent of the time in which data moves while clients are busy. 100: moves never rest.",
+     "Percentage of the time in which data is moved while clients are busy. 100: moves never "
+     "pause.",
      Unit::kCount, "10", 1, 100},
     {"tierd.while_exists",
-     "The daemon ends when this file is removed. An embedded cluster names its own, so that the "
-     "daemon does not outlive it.",
+     "The daemon exits when this file is removed. An embedded cluster names one of its own files "
+     "here, so that the daemon does not outlive the cluster.",
      Unit::kPath, ""},
     {"tierd.metrics_listen", "Address and port of /metrics and /healthz. Empty: none.",
      Unit::kEndpoint, "127.0.0.1:7721"},
-    {"tierd.log_level", "The least important messages that are logged.", Unit::kChoice, "info", 0,
+    {"tierd.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0,
      0, kLogLevels},
 };
 
 constexpr Setting kGateway[] = {
     {"gateway.mds", "Addresses of the metadata servers.", Unit::kEndpoints, ""},
     {"gateway.listen",
-     "Address and port where HTTP is served. Only an address of the machine itself is taken.",
+     "Address and port where HTTP is served. The address must be local to this machine.",
      Unit::kEndpoint, "127.0.0.1:7710"},
     {"gateway.views",
      "The views that are served, as NAME=PATH[,NAME=PATH...]: the name in the URL, and the path "
@@ -286,23 +287,23 @@ constexpr Setting kGateway[] = {
      "from the root of the filesystem. Unset: the Redis protocol is not served.",
      Unit::kText, ""},
     {"gateway.redis_listen",
-     "Address and port for Redis clients. Only an address of the machine itself is taken.",
+     "Address and port for Redis clients. The address must be local to this machine.",
      Unit::kEndpoint, "127.0.0.1:6379"},
     {"gateway.token",
-     "File with the token that every request has to carry. The first start makes it, readable for "
-     "the user of the gateway alone.",
+     "File with the token that every request has to carry. The gateway creates it at its first "
+     "start, readable only by the gateway's user.",
      Unit::kPath, ""},
     {"gateway.key",
      "File with the cluster's secret key, as client.key. Unset: the file that the metadata server "
      "names, if root or the user of the gateway owns it.",
      Unit::kPath, ""},
     {"gateway.key_required",
-     "Whether servers without the key are refused. False only while a cluster that had no key gets "
-     "one.",
+     "Whether servers without the key are refused. Set it to false only while adding a key to a "
+     "cluster that had none.",
      Unit::kBool, "true"},
     {"gateway.metrics_listen", "Address and port of /metrics and /healthz. Empty: none.",
      Unit::kEndpoint, "127.0.0.1:7711"},
-    {"gateway.log_level", "The least important messages that are logged.", Unit::kChoice, "info", 0,
+    {"gateway.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0,
      0, kLogLevels},
 };
 

@@ -108,8 +108,9 @@ Result<int> runIn(const DaemonSpec& spec, const CommandLine& line,
   parseLogLevel(config->text(spec.section + ".log_level"), level);
   Log log(reactor.clock(), STDERR_FILENO, spec.section, level);
   if (!buffers.arena().empty() && !reactor.registerArena(buffers.arena()))
-    log.warning("memory is not registered",
-                {{"reason", "it may not be locked: raise LimitMEMLOCK (ulimit -l)"}});
+    log.warning(
+        "memory is not registered",
+        {{"reason", "the process may not lock enough memory: raise LimitMEMLOCK (ulimit -l)"}});
   MetricsRegistry metrics;
   SeededRandom random(systemRandom64());
   UringNetwork network(reactor);

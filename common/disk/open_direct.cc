@@ -62,7 +62,7 @@ std::unexpected<Error> openError(const std::string& path, int err, bool creating
   switch (err) {
     case EBUSY:
       e.message += ". The device is mounted or in use by another process (lsblk, fuser -v " + path +
-                   " show by whom)";
+                   " show which)";
       break;
     case EROFS:
       e.message += ". Mount it writable, or choose another directory";
@@ -122,7 +122,8 @@ Result<void> lockFile(const std::string& path, int fd) {
 // the filesystem reserves for a user do not count as free, even if we run as that user.
 Result<void> reserveSpace(const std::string& path, int fd, uint64_t bytes) {
   struct statfs fs{};
-  if (::fstatfs(fd, &fs) != 0) return fail(errnoError(errno, "cannot look at " + path));
+  if (::fstatfs(fd, &fs) != 0)
+    return fail(errnoError(errno, "cannot examine the file system of " + path));
   uint64_t freeBytes = uint64_t{fs.f_bavail} * static_cast<uint64_t>(fs.f_frsize);
   int err = freeBytes < bytes ? ENOSPC : 0;
   while (err == 0 && ::fallocate(fd, 0, 0, static_cast<off_t>(bytes)) != 0)
@@ -299,7 +300,7 @@ Result<void> removePath(const std::string& path) {
 Result<uint64_t> freeSpace(const std::string& path) {
   struct statvfs st{};
   if (::statvfs(path.c_str(), &st) != 0)
-    return fail(errnoError(errno, "cannot ask for the free space of " + path));
+    return fail(errnoError(errno, "cannot get the free space of " + path));
   return uint64_t{st.f_bavail} * st.f_frsize;
 }
 

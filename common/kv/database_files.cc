@@ -100,8 +100,9 @@ Result<bool> completeDatabaseFiles(const std::string& path) {
       manifests.push_back(entry.path().filename().string());
   if (ec) return fail(errnoError(ec.value(), path));
   if (manifests.size() != 1)
-    return fail(Errc::kNotFound, current + ": is missing, and " + std::to_string(manifests.size()) +
-                                     " files MANIFEST-* are there, not one; put the file back");
+    return fail(Errc::kNotFound,
+                current + ": is missing, and " + std::to_string(manifests.size()) +
+                    " MANIFEST-* files exist instead of exactly one; put the file back");
   TRY(checkListed(path, manifests.front()));
   TRY(writeCurrent(path, manifests.front()));
   return true;

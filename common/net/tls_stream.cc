@@ -174,7 +174,7 @@ Task<Result<void>> TlsStream::handshake() {
     auto sent = co_await send();  // an alert, too, which tells the peer
     if (done != 1 && why != SSL_ERROR_WANT_READ)
       co_return fail(Errc::kPermission,
-                     "the peer " + below_->peer() + " does not have the key of this end");
+                     "the peer " + below_->peer() + " does not have the same cluster key");
     CO_TRY(sent);
     if (done == 1) co_return Result<void>{};
     auto more = co_await receive();
@@ -202,7 +202,7 @@ Task<Result<size_t>> TlsStream::read(std::span<const iovec> parts) {
         if (why == SSL_ERROR_ZERO_RETURN) co_return got + filled;
         if (why != SSL_ERROR_WANT_READ)
           co_return fail(Errc::kUnavailable, "the connection to " + below_->peer() +
-                                                 " broke: bytes were changed on the way");
+                                                 " broke: bytes were changed in transit");
         break;
       }
       got += filled;

@@ -290,7 +290,8 @@ Error connectError(const Endpoint& to, int err, Duration timeout) {
 
 Task<Result<std::unique_ptr<Stream>>> UringNetwork::connect(Endpoint to, Duration timeout) {
   if (to.port == 0)
-    co_return fail(Errc::kInvalid, "cannot connect to " + to.text() + ": port 0 is no port");
+    co_return fail(Errc::kInvalid,
+                   "cannot connect to " + to.text() + ": port 0 is not a valid port");
   std::vector<SocketAddress> addresses(1);
   if (!literalAddress(to, addresses[0])) {
     Result<std::vector<SocketAddress>> found;
@@ -347,7 +348,7 @@ Result<std::unique_ptr<Listener>> UringNetwork::listen(Endpoint at) {
       e.code = Errc::kInvalid;
       e.message += ". No interface of this machine has that address (ip addr shows them)";
     } else if (err == EACCES) {
-      e.message += ". Ports below 1024 are root's: choose a higher one";
+      e.message += ". Ports below 1024 need root: choose a higher one";
     }
     return fail(std::move(e));
   }

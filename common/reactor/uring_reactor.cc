@@ -189,7 +189,7 @@ void UringReactor::run(Task<void> main) {
     if (ended) break;
     bool wait = ready_.empty() && completed_.empty();
     CAIRN_ASSERT(!wait || inFlight_ > 0 || !timers_.empty(),
-                 "somebody can still wake what the reactor runs");
+                 "an event can still wake the reactor's tasks");
     submitAndWait(wait, now);
     reap();
     dispatch();

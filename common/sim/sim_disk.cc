@@ -163,7 +163,7 @@ Task<Result<std::unique_ptr<File>>> SimDisk::open(std::string path, OpenOptions 
   if (options.createBytes) {
     if (*options.createBytes % kBlockSize != 0)
       co_return fail(Errc::kInvalid, path + ": a size of " + std::to_string(*options.createBytes) +
-                                         " bytes is no multiple of 4096");
+                                         " bytes is not a multiple of 4096");
     auto created = store.create(path, *options.createBytes);
     CO_TRY(created);
     stored = *created;

@@ -230,7 +230,7 @@ Result<std::unique_ptr<Listener>> SimNetwork::listen(Endpoint at) {
   SimMachine& machine = node_.machine();
   if (at.host != node_.host() && !isOwnHost(at.host) && at.host != "0.0.0.0" && at.host != "::")
     return fail(Errc::kInvalid,
-                "cannot listen on " + at.text() + ": it is no address of " + node_.host());
+                "cannot listen on " + at.text() + ": it is not an address of " + node_.host());
   if (at.port == 0) {
     while (machine.ports.contains(machine.nextPort)) ++machine.nextPort;
     at.port = machine.nextPort++;

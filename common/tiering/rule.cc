@@ -35,7 +35,7 @@ Result<void> Rule::check() const {
     const std::string name = "stage " + std::to_string(i + 1);
     if (stageOf(stages[i].pool) != i)
       return wrong(name + " names the pool of an earlier stage; name each pool once");
-    if (stages[i].after > kLongestAge) return wrong(name + ": an age is at most 100 years");
+    if (stages[i].after > kLongestAge) return wrong(name + ": the age must be at most 100 years");
     if (stages[i].byMtime == stages[i - 1].byMtime && stages[i].after < stages[i - 1].after &&
         stages[i].largerBytes <= stages[i - 1].largerBytes)
       return wrong(name + " has a shorter age than the stage before it; order the stages by age");
@@ -45,7 +45,8 @@ Result<void> Rule::check() const {
                  std::to_string(kFullPercent) + " %");
   if (heatReads > kHeatPeriods)
     return wrong("heat counts reads in at most " + std::to_string(kHeatPeriods) + " periods");
-  if (heatPeriod < 100ms || heatPeriod > 24h) return wrong("the period of heat is 100ms to 1d");
+  if (heatPeriod < 100ms || heatPeriod > 24h)
+    return wrong("the heat period must be between 100ms and 1d");
   return {};
 }
 

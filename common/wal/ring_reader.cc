@@ -73,7 +73,7 @@ class Reader {
     CO_TRY(co_await refuseLaterBatch());
     if (state_.lastLsn < durableLsn_)
       co_return fail(Errc::kCorrupt, damage() + "the log ends there, but records up to " +
-                                         std::to_string(durableLsn_) + " were durable once" +
+                                         std::to_string(durableLsn_) + " had been made durable" +
                                          wayOut());
     CO_TRY(co_await deliver(replay));
     co_return std::move(state_);
@@ -184,7 +184,7 @@ class Reader {
           co_return fail(Errc::kCorrupt, "record " + std::to_string(lsn) +
                                              " of the log at offset " +
                                              std::to_string(geometry_.blockOffset(place.position)) +
-                                             " runs out of its batch");
+                                             " extends past the end of its batch");
         if (lsn > state_.trimmedLsn) CO_TRY(replay(lsn, body.subspan(kLengthBytes, length)));
         body = body.subspan(kLengthBytes + length);
       }

@@ -42,18 +42,18 @@ Result<std::vector<Secret>> parseKeys(const std::string& file, const std::string
     at = end + 1;
     if (line.empty() || line[0] == '#') continue;
     if (!line.starts_with(kMark) || line.size() != kMark.size() + 2 * kSecretBytes)
-      return bad("not a key file of Cairn");
+      return bad("not a Cairn key file");
     Secret key;
     for (size_t i = 0; i < key.size(); ++i) {
       const int high = digit(line[kMark.size() + 2 * i]);
       const int low = digit(line[kMark.size() + 2 * i + 1]);
-      if (high < 0 || low < 0) return bad("a key has a character that is no hexadecimal digit");
+      if (high < 0 || low < 0) return bad("a key has a character that is not a hexadecimal digit");
       key[i] = static_cast<uint8_t>(high << 4 | low);
     }
     keys.push_back(key);
   }
-  if (keys.empty()) return bad("no key is in it");
-  if (keys.size() > kMaxKeys) return bad("more than two keys are in it");
+  if (keys.empty()) return bad("the file contains no key");
+  if (keys.size() > kMaxKeys) return bad("the file contains more than two keys");
   return keys;
 }
 
@@ -132,8 +132,9 @@ Result<void> ClusterKeys::read(const std::string& file, bool namedByServer) {
     return fail(Errc::kPermission,
                 file + ": other users can read or change this key; run: chmod 640 " + file);
   if (namedByServer && st.st_uid != 0 && st.st_uid != ::geteuid())
-    return fail(Errc::kPermission,
-                file + ": this key belongs to another user, and only a server has named it");
+    return fail(Errc::kPermission, file +
+                                       ": this key belongs to another user, and its path came from "
+                                       "a server, not from your settings");
   text.resize(static_cast<size_t>(n));
   auto keys = parseKeys(file, text);
   TRY(keys);

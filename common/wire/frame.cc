@@ -39,7 +39,7 @@ Task<Result<InMessage>> FrameReader::next() {
   if (p.magic != kMagic) co_return fail(Errc::kBadMessage, "not a Cairn frame");
   if (p.headerBytes == 0 || p.headerBytes % 8 != 0 || p.headerBytes > limits_.maxHeaderBytes ||
       p.payloadBytes > limits_.maxPayloadBytes)
-    co_return fail(Errc::kBadMessage, "a frame beyond the limits");
+    co_return fail(Errc::kBadMessage, "a frame's sizes are outside the limits");
   Buffer header = buffers_.get(p.headerBytes);
   CO_TRY(co_await in_.fill(header.bytes()));
   if (headerCrc(p, header.bytes()) != p.crc)
@@ -55,11 +55,13 @@ Task<Result<InMessage>> FrameReader::next() {
 Result<void> checkFits(OutMessage& message, FrameLimits limits) {
   const size_t header = message.flatHeader().size(), payload = message.payloadBytes();
   if (header > limits.maxHeaderBytes)
-    return fail(Errc::kInvalid, "a message of " + std::to_string(header) + " bytes, where " +
-                                    std::to_string(limits.maxHeaderBytes) + " are the limit");
+    return fail(Errc::kInvalid, "a message of " + std::to_string(header) +
+                                    " bytes exceeds the limit of " +
+                                    std::to_string(limits.maxHeaderBytes) + " bytes");
   if (payload > limits.maxPayloadBytes)
-    return fail(Errc::kInvalid, "a payload of " + std::to_string(payload) + " bytes, where " +
-                                    std::to_string(limits.maxPayloadBytes) + " are the limit");
+    return fail(Errc::kInvalid, "a payload of " + std::to_string(payload) +
+                                    " bytes exceeds the limit of " +
+                                    std::to_string(limits.maxPayloadBytes) + " bytes");
   return {};
 }
 

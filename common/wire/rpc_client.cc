@@ -176,7 +176,7 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
   const auto named = challenge.getKeyFile();
   const std::string file(named.begin(), named.size());
   if (auto found = keys->adopt(file); !found)
-    co_return distrust("the cluster asks for its key. " + found.error().message +
+    co_return distrust("the cluster requires its key. " + found.error().message +
                        ". Run this as a user that may read it, or name a copy of it: client.key "
                        "or osd.key in the configuration, mount -o key=FILE, cairn --key FILE");
   std::ranges::copy(challenge.getRandom(), h.serverRandom.begin());
@@ -187,9 +187,9 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
   (void)keys->known();  // reloads the key file if it has changed
   const auto matching = keys->accepts(ClusterKeys::Side::kServer, h, {proof.begin(), proof.size()});
   if (!matching)
-    co_return distrust("this server has another key than " + keys->file() +
-                       ", or another program passes its answers on. Copy the key file of the "
-                       "cluster's machines (there: " +
+    co_return distrust("this server's key differs from " + keys->file() +
+                       ", or another program relays its answers. Copy the key file of the "
+                       "cluster's machines (on the server: " +
                        file + "), and check the address");
   keys->met(h.required);
   conn->trusted = !h.encrypt;
@@ -231,7 +231,7 @@ Task<Result<void>> RpcClient::tryEstablish() {
   std::optional<TlsSecret> secret;
   auto reply = co_await reach(secret);
   if (reply && secret) {
-    if (auto plain = setup_) broken(*plain, Error(Errc::kUnavailable, "goes on with TLS"));
+    if (auto plain = setup_) broken(*plain, Error(Errc::kUnavailable, "reconnecting with TLS"));
     reply = co_await reach(secret);
   }
   CO_TRY(reply);
@@ -262,7 +262,7 @@ Task<Result<InMessage>> RpcClient::exchange(std::shared_ptr<Connection> conn, Ou
                                             Duration timeout) {
   if (conn->dead.isSet()) co_return fail(conn->why);
   if (auto fits = checkFits(message, options_.limits.frame()); !fits) {
-    env_.log.error("a request beyond the limits is not sent",
+    env_.log.error("request not sent: it exceeds the size limits",
                    {{"peer", options_.to.text()}, {"reason", fits.error().message}});
     co_return fail(fits.error());
   }

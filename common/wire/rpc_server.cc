@@ -100,7 +100,7 @@ Task<void> RpcServer::acceptLoop() {
       continue;
     }
     if (conns_.size() >= limits_.maxConnections) {
-      env_.log.warning("connection refused: too many", {{"peer", (*stream)->peer()}});
+      env_.log.warning("connection refused: too many connections", {{"peer", (*stream)->peer()}});
       continue;
     }
     scope_.spawn(serve(std::move(*stream)));
@@ -118,9 +118,9 @@ Result<bool> RpcServer::checkKey(Conn& conn, const InMessage& message, const Ide
   auto hello = message.body<schema::Hello>();
   if (!hello.hasRandom()) {
     if (!keys->required()) return true;
-    return refuse("this cluster asks for its key (" + keys->file() +
-                  "), which older releases of Cairn cannot prove: install the release of the "
-                  "daemons");
+    return refuse(
+        "this cluster requires its key (" + keys->file() +
+        "), which older releases of Cairn do not support: install the same release as the daemons");
   }
   if (hello.getRandom().size() != kSecretBytes)
     return fail(Errc::kBadMessage, "the hello is not readable");
@@ -148,9 +148,8 @@ Result<bool> RpcServer::checkKey(Conn& conn, const InMessage& message, const Ide
   // Another program may listen at the address that the client uses, and relay its frames. With TLS
   // such a relay can neither read nor change them.
   if (!h.encrypt && h.reached != here)
-    return refuse(
-        "the peer has connected to " + h.reached + ", and this daemon is at " + here +
-        ": another program passes the connection on. Connect to the daemon's own address");
+    return refuse("the peer has connected to " + h.reached + ", and this daemon is at " + here +
+                  ": another program relays the connection. Connect to the daemon's own address");
   h.serverRandom = keys->random();
   const auto proof = keys->prove(ClusterKeys::Side::kServer, h);
   OutMessage challenge;
@@ -359,7 +358,7 @@ Task<void> RpcServer::handleOne(std::shared_ptr<Conn> conn, InMessage request) {
   if (conn->dead.isSet()) co_return;
   if (answer) {
     if (auto fits = checkFits(*answer, limits_.frame()); !fits) {
-      env_.log.error("an answer beyond the limits is not sent",
+      env_.log.error("answer not sent: it exceeds the size limits",
                      {{"peer", conn->address()}, {"reason", fits.error().message}});
       answer = fail(fits.error());
     }

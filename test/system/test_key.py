@@ -123,14 +123,14 @@ def one_machine():
         say("a program between a client and the server")
         port = int(mds.rsplit(":", 1)[1])
         relay = Relay(socket.create_server(("::1", port), family=socket.AF_INET6), lambda: socket.create_connection(("127.0.0.1", port)))
-        refused([CAIRN, "status", "--cluster", f"[::1]:{relay.port}"], "another program passes the connection on")
+        refused([CAIRN, "status", "--cluster", f"[::1]:{relay.port}"], "another program relays the connection")
         sh([CAIRN, "status", "--cluster", mds])  # finds the key
 
         say("a key file that others could have written")
         other = f"{c.root}/other"
         sh([CAIRN, "key", "new", other])
         refused([CAIRN, "key", "new", other], other, "exists")
-        refused([CAIRN, "status", "--cluster", mds, "--key", other], other, "another key")
+        refused([CAIRN, "status", "--cluster", mds, "--key", other], other, "key differs")
         os.chmod(other, 0o644)
         refused([CAIRN, "status", "--cluster", mds, "--key", other], other, "chmod 640")
 
@@ -247,7 +247,7 @@ def two_machines():
         say("a machine without the key, or with another one")
         far = [*c.machines.on("far"), CAIRN, "status", "--cluster", c.mds]
         sh([CAIRN, "key", "new", c.key + ".other"])
-        refused([*far, "--key", c.key + ".other"], "another key", c.key)
+        refused([*far, "--key", c.key + ".other"], "key differs", c.key)
         shutil.move(c.key, c.key + ".away")
         refused(far, c.key, "No such file", "--key FILE")
         sh([*c.machines.on("far"), CAIRN, "mds", "dump", f"{c.root}/dump", "--cluster", c.mds, "--key", c.key + ".away"])

@@ -142,8 +142,8 @@ TEST_CASE("a bad unit is refused with the forms that are understood") {
   CHECK(has(loadError("[box]\nkind = \"pink\"\n"), "allowed is red, green, blue"));
   CHECK(has(loadError("[box]\nkind = \"red|green\"\n"), "allowed is"));
   CHECK(has(loadError("[box]\nsize = 1.5\n"), "\"1.5GiB\""));
-  CHECK(has(loadError("[box]\nsize = 1979-05-27\n"), "not a text"));
-  CHECK(has(loadError("[box]\npeers = [1]\n"), "texts only"));
+  CHECK(has(loadError("[box]\nsize = 1979-05-27\n"), "not a string"));
+  CHECK(has(loadError("[box]\npeers = [1]\n"), "only strings"));
   CHECK(has(loadError("[box]\npeers = []\n"), "box.peers"));
   CHECK(has(loadError("[box]\nname = \"a\\u0000b\"\n"), "control characters"));
   CHECK(has(loadError("[box]\nat = \"nowhere\"\n"), "box.at = \"nowhere\": "));

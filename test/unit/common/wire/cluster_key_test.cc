@@ -177,7 +177,7 @@ TEST_CASE("a key file is read whole or refused with the reason") {
   refused(outcome(""), Errc::kInvalid, "no key");
   refused(outcome(keyLine('a') + keyLine('b') + keyLine('c')), Errc::kInvalid, "more than two");
   refused(outcome(keyLine('x')), Errc::kInvalid, "hexadecimal");
-  refused(outcome("root:x:0:0\n"), Errc::kInvalid, "not a key file");
+  refused(outcome("root:x:0:0\n"), Errc::kInvalid, "not a Cairn key file");
   refused(outcome(std::string(10'000, '#')), Errc::kInvalid, "too large");
   refused(ClusterKeys({dir.path(""), true, "", {}}).load(), Errc::kInvalid, "regular");
   refused(ClusterKeys({dir.path("none"), true, "", {}}).load(), Errc::kNotFound, "none");
@@ -203,7 +203,7 @@ TEST_CASE("both ends prove the key, and nobody gets in without it") {
   End finds(world, "finds", "");
   CHECK(callOnce(world, same, {"server", 7000}));
   CHECK(callOnce(world, near, {"server", 7000}));
-  refused(callOnce(world, other, {"server", 7000}), Errc::kPermission, "another key");
+  refused(callOnce(world, other, {"server", 7000}), Errc::kPermission, "key differs");
   CHECK(callOnce(world, finds, {"server", 7000}));  // the file that the server names
   CHECK(finds.keys.file() == a);
   CHECK(echo.handled == 3);
@@ -280,8 +280,7 @@ TEST_CASE("a program that passes a connection on is refused") {
   RpcServer rpc(server.env, echo);
   REQUIRE(rpc.start({"0.0.0.0", 7000}));
   thief.node.spawn(relay(thief.env, 7001, {"server", 7000}));
-  refused(callOnce(world, client, {"127.0.0.1", 7001}), Errc::kPermission,
-          "passes the connection on");
+  refused(callOnce(world, client, {"127.0.0.1", 7001}), Errc::kPermission, "relays the connection");
   CHECK(echo.handled == 0);
   world.await(server.node, rpc.close());
   CHECK(world.drain(thief.node));
