@@ -91,9 +91,9 @@ Task<Result<int>> restore(Daemon& daemon, std::string dump) {
   auto done = co_await restoreMetadata(daemon.env(), std::move(o));
   CO_TRY(done);
   CO_TRY(adoptJournal(daemon.env(), dump, backupDirectory(config)));
-  std::printf("The metadata in %s is that of the dump again.\n", config.text("mds.data").c_str());
+  std::printf("The metadata in %s was restored from the dump.\n", config.text("mds.data").c_str());
   if (!done->replaced.empty())
-    std::printf("What was there is now in %s, and can be deleted.\n", done->replaced.c_str());
+    std::printf("The previous metadata is now in %s and can be deleted.\n", done->replaced.c_str());
   co_return 0;
 }
 
@@ -126,7 +126,7 @@ Task<Result<int>> run(Daemon& daemon) {
     auto completed = directory->completeFiles();
     CO_TRY(completed);
     if (*completed)
-      daemon.env().log.warning("the database's file CURRENT was missing and is written anew",
+      daemon.env().log.warning("the database's file CURRENT was missing and was recreated",
                                {{"directory", options->directory + "/meta"}});
   }
   options->cluster = directory->cluster();
@@ -150,9 +150,9 @@ int main(int argc, char** argv) {
   spec.settings = mdsSettings();
   std::string dump, inspected;
   spec.addOptions = [&](CLI::App& app) {
-    app.add_option(
-           "--restore", dump,
-           "Put the metadata of a dump into mds.data and exit; what is there is moved aside")
+    app.add_option("--restore", dump,
+                   "Restore the metadata from a dump into mds.data and exit; existing metadata is "
+                   "moved aside")
         ->type_name("FILE");
     app.add_option("--inspect", inspected,
                    "Print and check the records of a stopped server, and exit")

@@ -142,7 +142,9 @@ Result<void> AuditArchive::append(const audit::Digest& before, std::string_view 
   };
   if (current_ == 0 || !continues(all_.at(current_))) {
     if (files_.FileExists(pathOf(summary.first)))
-      return fail(Errc::kExists, pathOf(summary.first) + " is of another history; move it away");
+      return fail(Errc::kExists,
+                  pathOf(summary.first) +
+                      " belongs to a different history of the audit trail; move it away");
     current_ = summary.first;
     all_[current_] = {.dated = true};
   }
@@ -182,8 +184,8 @@ Result<void> AuditArchive::searchFile(uint64_t file, AuditSearch& search) {
   Result<void> outcome;
   const uint64_t end = layout->blocks.empty() ? file : layout->blocks.back().last + 1;
   if (auto after = all_.upper_bound(file); after != all_.end() && after->first > end)
-    outcome =
-        fail(Errc::kCorrupt, "missing behind it: " + audit::recordsText(end, after->first - 1));
+    outcome = fail(Errc::kCorrupt,
+                   "missing after this file: " + audit::recordsText(end, after->first - 1));
   if (!layout->damage.empty()) outcome = fail(Errc::kCorrupt, layout->damage.back());
   if (!search.oldestFirst) std::ranges::reverse(layout->blocks);
   const audit::ReadAt reader = readerOf(file);

@@ -239,7 +239,7 @@ Task<Result<void>> Auditor::seal(uint64_t first) {
     if (previous) next.previous = audit::sha256(trail_.seal());
     next.sign(*secret);
     if (previous && next.key != previous->nextKey)
-      env_.log.warning("the sealing key of the audit trail was lost; a new one takes its place");
+      env_.log.warning("the sealing key of the audit trail was lost; a new key replaces it");
     CO_TRY(co_await propose([&](auto change) { change.setSeal(trailData(next.encode())); }));
   }
   if (published_ == trail_.seal()) co_return Result<void>{};

@@ -16,7 +16,8 @@ void Origin::write(schema::Command::Builder command) const {
 Result<void> checkCaller(schema::Caller::Reader caller) {
   if (caller.getProcess().size() > kProcessBytes || caller.getHost().size() > kHostBytes ||
       caller.totalSize().wordCount > kCallerWords)
-    return fail(Errc::kInvalid, "a caller's process name has at most 64 bytes, its host name 255");
+    return fail(Errc::kInvalid,
+                "a caller's process name is limited to 64 bytes, and its host name to 255");
   return {};
 }
 

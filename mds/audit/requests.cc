@@ -27,7 +27,7 @@ Task<Result<OutMessage>> Auditor::answer(schema::AuditRequest::Reader request) {
     CO_TRY(co_await answerSearch(request.getSearch(), reply));
   } else if (request.isRead()) {
     const auto file = audit::firstInFile(textOf(request.getRead().getName()));
-    if (!file) co_return fail(Errc::kInvalid, "that is not the name of a file of the audit trail");
+    if (!file) co_return fail(Errc::kInvalid, "not the name of an audit trail file");
     auto bytes = co_await onFiles([&, offset = request.getRead().getOffset()] {
       return archive_.read(*file, offset, kTrailReadBytes);
     });
@@ -118,7 +118,8 @@ std::vector<std::string> Auditor::problems() const {
   if (!fillProblem_.empty())
     all.push_back("audit records lack the paths of old files: " + fillProblem_);
   if (forwarder_ && !forwarder_->problem().empty())
-    all.push_back("audit records wait for " + options_.forward + ": " + forwarder_->problem());
+    all.push_back("audit records are waiting to be forwarded to " + options_.forward + ": " +
+                  forwarder_->problem());
   return all;
 }
 

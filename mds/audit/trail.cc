@@ -20,7 +20,7 @@ Result<void> AuditTrail::load() {
   if (!*header) return {};
   Decoder in(**header);
   if (in.u8() > kTrailVersion)
-    return fail(Errc::kVersion, "the audit trail is of a later release: update cairn-mds");
+    return fail(Errc::kVersion, "the audit trail was written by a later release: update cairn-mds");
   on_ = in.u8() != 0;
   last_ = in.varint();
   archived_ = in.varint();

@@ -156,7 +156,7 @@ class Recovery {
       return fail(Errc::kCorrupt,
                   path_ + ": begins at command " + std::to_string(index) +
                       ", but the database ends at " + std::to_string(applied_) +
-                      ": it is older than the log; restore both from the same moment");
+                      ": the database is older than the log; restore both from the same moment");
     last_ = index;
     offset_ = index - lsn;
     if (index <= applied_) return {};
@@ -176,11 +176,10 @@ class Recovery {
                       ": the log is older than the database; restore both from the same moment");
     if (last_ == 0) {
       if (lastAppended > applied_)
-        return fail(Errc::kCorrupt, path_ + ": has had " + std::to_string(lastAppended) +
-                                        " commands, but the database only " +
-                                        std::to_string(applied_) +
-                                        ": it is older than the log; restore both from the same "
-                                        "moment");
+        return fail(Errc::kCorrupt,
+                    path_ + ": has recorded " + std::to_string(lastAppended) +
+                        " commands, but the database only " + std::to_string(applied_) +
+                        ": the database is older than the log; restore both from the same moment");
       offset_ = applied_ - lastAppended;
     }
     return {};

@@ -42,16 +42,16 @@ Result<Acl> Acl::parse(std::string_view bytes) {
     return fail(Errc::kInvalid, std::string("not an access control list: ") + why);
   };
   if (bytes.size() < kHeaderBytes || (bytes.size() - kHeaderBytes) % kEntryBytes != 0)
-    return invalid("its size");
+    return invalid("invalid size");
   if (load<uint32_t>(bytes.data()) != kVersion)
-    return fail(Errc::kNotSupported, "an access control list of another version");
+    return fail(Errc::kNotSupported, "unsupported version of access control list");
   Acl acl;
   for (size_t at = kHeaderBytes; at < bytes.size(); at += kEntryBytes) {
     const char* p = bytes.data() + at;
     Entry e{load<uint16_t>(p), load<uint16_t>(p + 2), load<uint32_t>(p + 4)};
-    if (e.permissions > 7) return invalid("its permissions");
+    if (e.permissions > 7) return invalid("invalid permissions");
     const bool named = e.tag == kUser || e.tag == kGroup;
-    if (named && e.id == kUndefinedId) return invalid("an entry for nobody");
+    if (named && e.id == kUndefinedId) return invalid("a named entry has no user or group id");
     if (!named) e.id = kUndefinedId;
     acl.entries_.push_back(e);
   }
@@ -69,9 +69,9 @@ Result<Acl> Acl::parse(std::string_view bytes) {
       case kOther:
         break;
       default:
-        return invalid("its tags");
+        return invalid("unknown tag");
     }
-    if (e.tag < before) return invalid("the order of its entries");
+    if (e.tag < before) return invalid("the entries are out of order");
     before = e.tag;
     ++counts[e.tag];
   }

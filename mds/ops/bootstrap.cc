@@ -13,10 +13,11 @@ Result<void> bootstrap(OpContext& ctx, schema::Bootstrap::Reader args) {
   const Uuid cluster{args.getCluster().getHi(), args.getCluster().getLo()};
   if (ctx.state().bootstrapped())
     return fail(Errc::kExists,
-                "the cluster is set up already: it is " + ctx.cluster().map.cluster.text());
+                "the cluster is set up already, with the UUID " + ctx.cluster().map.cluster.text());
   if (!cluster) return fail(Errc::kInvalid, "a cluster needs a uuid");
   if (args.getReplicas() == 0 || args.getReplicas() > kMaxReplicas)
-    return fail(Errc::kInvalid, "1 to " + std::to_string(kMaxReplicas) + " copies");
+    return fail(Errc::kInvalid,
+                "a pool must have 1 to " + std::to_string(kMaxReplicas) + " copies");
 
   ctx.changeCluster().map.cluster = cluster;
   Pool pool;

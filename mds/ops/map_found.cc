@@ -43,7 +43,8 @@ Result<void> mapLost(OpContext& ctx) {
 }
 
 Result<void> mapFound(OpContext& ctx, schema::ClusterMap::Reader args) {
-  if (!ctx.cluster().mapLost) return fail(Errc::kInvalid, "no map is searched for");
+  if (!ctx.cluster().mapLost)
+    return fail(Errc::kInvalid, "the MDS is not searching for a cluster map");
   ClusterMap found = ClusterMap::read(args);
   if (found.cluster != ctx.cluster().map.cluster)
     return fail(Errc::kInvalid, "that is the map of another cluster");

@@ -57,8 +57,8 @@ Result<void> osdRemove(OpContext& ctx, schema::OsdRemove::Reader args) {
     return fail(Errc::kBusy,
                 name + " may hold the last good copy of blocks that are damaged elsewhere, in " +
                     std::to_string(last) +
-                    " placement groups: start its daemon again, which mends them, or, if its disk "
-                    "is gone for good, use --lose-data");
+                    " placement groups: start its daemon again so that they are repaired, or, if "
+                    "its disk is gone for good, use --lose-data");
   const MapEpoch next(cluster.map.epoch.value + 1);
   size_t needed = 0, lost = 0;
   std::string pools;
@@ -85,15 +85,15 @@ Result<void> osdRemove(OpContext& ctx, schema::OsdRemove::Reader args) {
     pools += (pools.empty() ? "" : ", ") + pool.name;
   }
   if (lost > 0 && !args.getLoseData())
-    return fail(Errc::kBusy, name + " holds what " + std::to_string(lost) +
+    return fail(Errc::kBusy, name + " holds data that " + std::to_string(lost) +
                                  " placement groups of " + pools +
                                  " cannot do without: their data would be lost; start its daemon "
                                  "again, or, if its disk is gone for good, use --lose-data");
   if (needed > 0 && !args.getForce() && !args.getLoseData())
     return fail(Errc::kBusy, name + " may be needed by " + std::to_string(needed) +
                                  " placement groups of " + pools +
-                                 ", whose members are down: start them or it again, or, if it is "
-                                 "gone for good, use --force");
+                                 ", whose members are down: start those members or this OSD again, "
+                                 "or, if this OSD is gone for good, use --force");
   cluster.map.osds.erase(id);
   newEpoch(cluster, ctx.counters());
   return {};

@@ -25,7 +25,8 @@ Result<void> checkRedundancy(const Pool& pool) {
     if (pool.ecData != 0 || pool.ecParity != 0)
       return fail(Errc::kInvalid, "a pool has copies or an erasure code, not both");
     if (pool.replicas > kMaxReplicas)
-      return fail(Errc::kInvalid, "at most " + std::to_string(kMaxReplicas) + " copies");
+      return fail(Errc::kInvalid,
+                  "a pool can have at most " + std::to_string(kMaxReplicas) + " copies");
     return {};
   }
   if (pool.ecData < 2 || pool.ecData > kMaxEcData || pool.ecParity < 1 ||
@@ -39,7 +40,7 @@ Result<void> checkRedundancy(const Pool& pool) {
 // 0 selects the default.
 Result<void> setStripeUnit(Pool& pool, uint32_t bytes) {
   if (!pool.erasureCoded()) {
-    if (bytes != 0) return fail(Errc::kInvalid, "a pool of whole copies has no stripe unit");
+    if (bytes != 0) return fail(Errc::kInvalid, "a replicated pool has no stripe unit");
     return {};
   }
   if (bytes != 0 &&
@@ -78,7 +79,8 @@ Result<void> poolCreate(OpContext& ctx, schema::PoolCreate::Reader args) {
       pool.failureDomain > schema::FailureDomain::RACK)
     return fail(Errc::kInvalid, "unknown device class or failure domain");
   if (args.getPgCount() > kMaxPgCount)
-    return fail(Errc::kInvalid, "at most " + std::to_string(kMaxPgCount) + " placement groups");
+    return fail(Errc::kInvalid,
+                "a pool can have at most " + std::to_string(kMaxPgCount) + " placement groups");
   const uint32_t pgCount = args.getPgCount() != 0 ? args.getPgCount() : choosePgCount(map, pool);
   const PoolId id = addPool(ctx, std::move(pool), args.getAutoDomain(), pgCount);
   ctx.reply().setId(id.value);

@@ -19,9 +19,11 @@ namespace {
 Result<void> change(Pool& pool, schema::PoolSet::Reader args) {
   if (args.getSetReplicas()) {
     if (pool.erasureCoded())
-      return fail(Errc::kInvalid, "pool " + pool.name + " has an erasure code, which stays");
+      return fail(Errc::kInvalid,
+                  "pool " + pool.name + " has an erasure code, which cannot be changed");
     if (args.getReplicas() == 0 || args.getReplicas() > kMaxReplicas)
-      return fail(Errc::kInvalid, "1 to " + std::to_string(kMaxReplicas) + " copies");
+      return fail(Errc::kInvalid,
+                  "a pool must have 1 to " + std::to_string(kMaxReplicas) + " copies");
     pool.replicas = args.getReplicas();
   }
   if (args.getSetReplicas() || args.getSetMinSize())
@@ -51,7 +53,7 @@ Result<void> poolSet(OpContext& ctx, schema::PoolSet::Reader args) {
 
   const bool placed = std::ranges::any_of(pool.pgs, [](const auto& g) { return !g.osds.empty(); });
   if (const size_t domains = usableDomains(cluster.map, pool); placed && domains < pool.width())
-    return fail(Errc::kNoSpace, "that needs " + std::to_string(pool.width()) +
+    return fail(Errc::kNoSpace, "the changed pool needs " + std::to_string(pool.width()) +
                                     " failure domains, and there are " + std::to_string(domains) +
                                     ": start more cairn-osd first");
   const auto stopped = std::ranges::count_if(pool.pgs, [&](const auto& g) {
@@ -59,10 +61,10 @@ Result<void> poolSet(OpContext& ctx, schema::PoolSet::Reader args) {
   });
   if (placed && stopped > 0)
     return fail(Errc::kInvalid,
-                "the smallest size of " + std::to_string(pool.minSize) + " is more than " +
+                "a min-size of " + std::to_string(pool.minSize) + " would stop writes to " +
                     std::to_string(stopped) +
-                    " placement groups have in sync now, and writes to them would stop: go in "
-                    "steps, with a min-size of at most what they have");
+                    " placement groups, which have fewer members in sync: change the pool in "
+                    "steps, with a min-size of at most the number of members in sync");
   newEpoch(cluster, ctx.counters());
   return {};
 }

@@ -10,8 +10,8 @@ namespace cairn::mds::ops {
 inline Result<void> setMinSize(Pool& pool, uint16_t minSize) {
   const size_t least = pool.needed();
   if (minSize != 0 && (minSize < least || minSize > pool.width()))
-    return fail(Errc::kInvalid, "the smallest size of a group in a pool " + pool.redundancy() +
-                                    " is from " + std::to_string(least) + " to " +
+    return fail(Errc::kInvalid, "the min-size of a pool with redundancy " + pool.redundancy() +
+                                    " must be from " + std::to_string(least) + " to " +
                                     std::to_string(pool.width()));
   pool.minSize = minSize != 0 ? minSize : pool.usualMinSize();
   return {};

@@ -26,7 +26,7 @@ Result<bool> isBelow(OpContext& ctx, const Inode& dir, const Inode& ancestor) {
     TRY(up);
     if (*up == nullptr)
       return fail(Errc::kCorrupt, "directory " + std::to_string(at->ino.value) +
-                                      " lies in one that does not exist");
+                                      " has a parent that does not exist");
     at = *up;
   }
   return fail(Errc::kTooManyLinks);

@@ -18,10 +18,10 @@ using Role = schema::Hello::Role;
 Result<void> checkName(capnp::Data::Reader name) {
   if (name.size() > kMaxNameBytes)
     return fail(Errc::kNameTooLong, "a name has at most " + std::to_string(kMaxNameBytes) +
-                                        " bytes, this one " + std::to_string(name.size()));
+                                        " bytes; this one has " + std::to_string(name.size()));
   if (name.size() == 0) return fail(Errc::kInvalid, "a name is empty");
   for (uint8_t c : name)
-    if (c == 0 || c == '/') return fail(Errc::kInvalid, "a name holds a slash or a zero byte");
+    if (c == 0 || c == '/') return fail(Errc::kInvalid, "a name contains a slash or a zero byte");
   return {};
 }
 
@@ -32,7 +32,7 @@ Result<void> checkLabel(std::string_view what, capnp::Text::Reader text,
                 std::string(what) + " has more than " + std::to_string(limit) + " bytes");
   for (char c : text)
     if (static_cast<unsigned char>(c) < ' ')
-      return fail(Errc::kInvalid, std::string(what) + " holds a control character");
+      return fail(Errc::kInvalid, std::string(what) + " contains a control character");
   return {};
 }
 
@@ -40,21 +40,21 @@ Result<void> checkXattrName(schema::XattrName::Reader x) {
   if (x.getName().size() == 0 || x.getName().size() > kMaxNameBytes)
     return fail(Errc::kInvalid, "the name of an extended attribute has 1 to 255 bytes");
   for (uint8_t c : x.getName())
-    if (c == 0) return fail(Errc::kInvalid, "an attribute's name holds a zero byte");
+    if (c == 0) return fail(Errc::kInvalid, "an attribute's name contains a zero byte");
   return {};
 }
 
 Result<void> checkChunks(schema::Chunks::Reader c) {
   if (c.getCount() > kMaxChunksAsked)
     return fail(Errc::kInvalid,
-                "at most " + std::to_string(kMaxChunksAsked) + " chunks are asked for at once");
+                "at most " + std::to_string(kMaxChunksAsked) + " chunks can be requested at once");
   if (uint64_t{c.getFirst()} + c.getCount() > kMaxFileSize / kChunkSize)
-    return fail(Errc::kTooBig, "files end at 2^50 bytes");
+    return fail(Errc::kTooBig, "the maximum file size is 2^50 bytes");
   return {};
 }
 
 Result<void> onlyLeader() {
-  return fail(Errc::kPermission, "only the leading metadata server decides this");
+  return fail(Errc::kPermission, "only the leading metadata server may make this change");
 }
 
 Result<void> only(Role role, Role needed, std::string_view who) {
@@ -66,19 +66,20 @@ Result<void> checkLock(schema::FileLock::Reader lock, bool unlocks) {
   if (static_cast<uint16_t>(lock.getSpace()) > 1 || static_cast<uint16_t>(lock.getType()) > 2)
     return fail(Errc::kInvalid, "unknown kind of lock");
   if (lock.getType() == schema::LockType::NONE && !unlocks)
-    return fail(Errc::kInvalid, "a lock is for reading or for writing");
+    return fail(Errc::kInvalid, "a lock must be a read lock or a write lock");
   if (lock.getStart() > lock.getEnd() || lock.getEnd() > kLastLockByte)
-    return fail(Errc::kInvalid, "a lock begins before it ends, and ends at 2^63-1 at most");
+    return fail(Errc::kInvalid,
+                "a lock's start must not be after its end, and its end must be at most 2^63-1");
   if (lock.getSpace() == schema::LockSpace::FLOCK &&
       (lock.getStart() != 0 || lock.getEnd() != kLastLockByte))
-    return fail(Errc::kInvalid, "flock locks whole files");
+    return fail(Errc::kInvalid, "a flock lock must cover the whole file");
   return {};
 }
 
 Result<void> checkMake(schema::Make::Reader m) {
   if (!m.getUnnamed()) TRY(checkName(m.getName()));
   if (m.getUnnamed() && m.getName().size() != 0)
-    return fail(Errc::kInvalid, "a file without a name was given one");
+    return fail(Errc::kInvalid, "a request for an unnamed file contains a name");
   if (m.getTarget().size() > kMaxSymlinkBytes)
     return fail(Errc::kNameTooLong, "a symbolic link's target has at most " +
                                         std::to_string(kMaxSymlinkBytes) + " bytes");
@@ -150,7 +151,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       if (m.getSetxattr().getName().size() == 0 || m.getSetxattr().getName().size() > kMaxNameBytes)
         return fail(Errc::kInvalid, "the name of an extended attribute has 1 to 255 bytes");
       for (uint8_t c : m.getSetxattr().getName())
-        if (c == 0) return fail(Errc::kInvalid, "an attribute's name holds a zero byte");
+        if (c == 0) return fail(Errc::kInvalid, "an attribute's name contains a zero byte");
       if (m.getSetxattr().getValue().size() > kMaxXattrBytes)
         return fail(Errc::kTooBig, "the value of an extended attribute has at most 64 KiB");
       break;
@@ -177,7 +178,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       break;
     case Mutation::ACCESSED:
       if (m.getAccessed().getAccesses().size() > kMaxAccesses)
-        return fail(Errc::kTooBig, "too many times of access at once");
+        return fail(Errc::kTooBig, "too many access times at once");
       break;
     case Mutation::SET_LAYOUT:
       TRY(checkLabel("a pool's name", m.getSetLayout().getPool(), kMaxPoolNameBytes));
@@ -232,7 +233,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::SNAPSHOT_SCHEDULE: {
       TRY(only(role, Role::ADMIN, "administrators"));
       auto schedule = m.getSnapshotSchedule();
-      TRY(checkLabel("what a schedule keeps", schedule.getKeep(), 64));
+      TRY(checkLabel("a schedule's retention", schedule.getKeep(), 64));
       if (schedule.getEverySec() != 0)
         TRY(parseRetention({schedule.getKeep().begin(), schedule.getKeep().size()}));
       needsSession = false;
@@ -271,7 +272,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
   if (request.getSeq() != 0 && request.getSession() == 0)
     return fail(Errc::kInvalid, "a numbered change needs a session");
   if (request.getAckedBelow() > request.getSeq() && request.getSeq() != 0)
-    return fail(Errc::kInvalid, "a change is numbered below what was acknowledged");
+    return fail(Errc::kInvalid, "the change's number is below the acknowledged number");
   if (request.getAnswered().size() > kMaxAnsweredRanges)
     return fail(Errc::kTooBig, "too many ranges of answers are acknowledged at once");
   return {};
@@ -371,7 +372,7 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
       if (request.getSession() == 0) return fail(Errc::kInvalid, "this request needs a session");
       for (auto lock : request.getReclaim().getLocks()) TRY(checkLock(lock, false));
       if (request.getReclaim().getSerial() >= kSerialsEnd)
-        return fail(Errc::kInvalid, "no lease had that serial");
+        return fail(Errc::kInvalid, "the lease serial is out of range");
       return {};
     case MdsRequest::KEEPALIVE:
       for (auto osd : request.getKeepalive().getUnreached()) (void)osd.getReason().cStr();

@@ -105,8 +105,8 @@ void Backups::note(const Result<Backup>& made) {
       damaged ? "the metadata is damaged: " + error.message +
                     "; stop the metadata server and restore the newest dump in " +
                     options_.directory + ": cairn mds restore FILE"
-              : "the metadata has no new dump: " + error.message;
-  env_.log.error("no dump of the metadata", {{"reason", error.message}});
+              : "the metadata could not be dumped: " + error.message;
+  env_.log.error("metadata dump failed", {{"reason", error.message}});
 }
 
 Task<Result<Backup>> Backups::makeAlone() {
@@ -127,7 +127,7 @@ Task<Result<Backup>> Backups::makeAlone() {
   });
   if (!info && info.error().code == Errc::kNoSpace)
     co_return fail(Errc::kNoSpace, options_.directory + ": " + std::to_string(room / kMiB) +
-                                       " MiB are too little for a dump; free space there, or set "
+                                       " MiB is not enough for a dump; free space there, or set "
                                        "mds.backup to another directory");
   CO_TRY(info);
   co_return backup;

@@ -12,8 +12,9 @@ void Caller::leave() {
 Result<void> Caller::mayWait() const {
   if (gone_) return fail(Errc::kUnavailable, "the connection is gone");
   if (waits_.size() < kMaxWaits) return {};
-  return fail(Errc::kBusyTryLater, std::to_string(kMaxWaits) +
-                                       " requests of this client already wait for what others do");
+  return fail(
+      Errc::kBusyTryLater,
+      std::to_string(kMaxWaits) + " requests of this client are already waiting for other clients");
 }
 
 void Wait::wake() {

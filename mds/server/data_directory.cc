@@ -99,7 +99,7 @@ Result<DataDirectory> DataDirectory::open(const std::string& path) {
   if (!ours && fs::exists(d.at("cluster"), ec) && fs::exists(d.at("meta"), ec))
     return fail(Errc::kCorrupt, d.at("version") +
                                     ": is missing; put the file back: it holds the format of the "
-                                    "directory, for this cairn-mds the line " +
+                                    "directory. For this cairn-mds, its only line is " +
                                     std::to_string(kDirectoryFormat));
   if (!ours) {
     // Do not touch an unrelated directory, not even to create the lock file.
@@ -190,9 +190,9 @@ Result<void> DataDirectory::prepare() {
   if (lockFd_ < 0) TRY(lock());
   if (fs::exists(at("version"), ec) && !fs::exists(at("making"), ec)) {
     ::close(std::exchange(lockFd_, -1));
-    return fail(Errc::kBusy, path_ +
-                                 ": another cairn-mds has just made its directory there; start "
-                                 "again");
+    return fail(
+        Errc::kBusy,
+        path_ + ": another cairn-mds has just created its data directory there; start again");
   }
   prepared_ = true;
   // Write the marker first, so that the next start clears the remains if this one is interrupted.

@@ -26,7 +26,7 @@ GarbageCollector::GarbageCollector(Env& env, StateMachine& state, Proposer& prop
       slots_(env.reactor, kGroupsAtOnce),
       stopped_(env.reactor),
       counter_(env.metrics.counter("mds_garbage_chunks_removed",
-                                   "Deleted chunks whose space was given back")) {}
+                                   "Deleted chunks whose space was freed")) {}
 
 Task<void> GarbageCollector::run() {
   while (!co_await stopped_.waitFor(interval_)) {

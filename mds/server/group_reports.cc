@@ -112,8 +112,8 @@ Task<void> GroupReports::decide() {
     for (const auto& [id, beats] : hearing.heardAt)
       if ((id == hearing.reporter) == cutOff) verdict.push_back({key, hearing.epoch, id, false});
     env_.log.warning(
-        cutOff ? "a primary is cut off from its group and taken out"
-               : "a group goes on with too few members for writes",
+        cutOff ? "a primary is cut off from its group and is removed from it"
+               : "a group continues with too few members for writes",
         {{"osd", hearing.reporter.value}, {"pool", key.first.value}, {"pg", key.second.value}});
     return true;
   });

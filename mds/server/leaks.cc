@@ -114,7 +114,7 @@ Task<Result<std::vector<ChunkId>>> Leaks::removeAlone(std::vector<Suspect> suspe
   }
   auto done = co_await proposer_.propose(std::move(draft));
   CO_TRY(done);
-  env_.log.warning("chunks that no file names are removed", {{"chunks", removed.size()}});
+  env_.log.warning("removing chunks that belong to no file", {{"chunks", removed.size()}});
   co_return removed;
 }
 

@@ -42,7 +42,7 @@ size_t LeaseTable::heldBy(SessionId session) const {
 }
 
 void LeaseTable::grant(SessionId id, InodeId ino, LeaseMode mode, uint64_t serial) {
-  CAIRN_ASSERT(mode != LeaseMode::kNone, "what is granted is something");
+  CAIRN_ASSERT(mode != LeaseMode::kNone, "a granted lease has a mode");
   const bool conflict =
       othersHoldMore(ino, id, mode == LeaseMode::kWrite ? LeaseMode::kNone : LeaseMode::kRead);
   CAIRN_ASSERT(!conflict, "one writer, or readers");
@@ -111,7 +111,7 @@ bool LeaseTable::renew(SessionId session, InodeId ino, LeaseMode atMost, uint64_
                        TimePoint now) {
   Lease* lease = find(session, ino);
   if (lease == nullptr) return false;
-  CAIRN_ASSERT(atMost != LeaseMode::kNone, "what is held again is something");
+  CAIRN_ASSERT(atMost != LeaseMode::kNone, "a reclaimed lease has a mode");
   const bool less = atMost < lease->mode && giveBack(session, ino, lease->serial, atMost, now).less;
   lease->serial = serial;
   return less;

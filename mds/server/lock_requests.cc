@@ -70,11 +70,11 @@ Result<void> Server::reclaimLocks(Connection& connection, SessionId session,
                                   schema::Reclaim::Reader reclaim) {
   // Grants to waiters can take a session above the limit.
   if (connection.locks.size() + reclaim.getLocks().size() > 2 * LockTable::kMaxPerSession)
-    return fail(Errc::kInvalid, "a session has fewer locks");
+    return fail(Errc::kInvalid, "the session reclaims more locks than a session can hold");
   for (auto lock : reclaim.getLocks()) connection.locks.push_back(read(lock, session));
   if (!reclaim.getLast()) return {};
   if (!locks_.reclaimed(session, std::exchange(connection.locks, {}))) {
-    env_.log.error("a session claims locks that others hold: it is expired",
+    env_.log.error("session expired: it reclaims locks that other sessions hold",
                    {{"session", session.value}});
     sessions_.refuse(session);
   }

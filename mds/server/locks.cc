@@ -7,7 +7,8 @@ namespace cairn::mds {
 Task<Result<void>> Locks::settled(Caller& caller, const Asking& asking) {
   const SessionId session = asking.lock.owner.session;
   if (sessions_.isUnreclaimed(session))
-    co_return fail(Errc::kInvalid, "a session reclaims what it holds before it asks for more");
+    co_return fail(Errc::kInvalid,
+                   "the session must reclaim its leases and locks before it requests more");
   if (!sessions_.awaitsOthers(session)) co_return Result<void>{};
   Wait wait(reactor_, caller);
   while (sessions_.awaitsOthers(session) && !asking.abandoned) {

@@ -52,9 +52,9 @@ std::string MapSearch::problem() const {
   std::string names;
   for (OsdId id : missing())
     names += (names.empty() ? "osd." : ", osd.") + std::to_string(id.value);
-  return "the metadata was restored: files can be read when " + names +
-         " has told which copies are the newest. Start it, or, if it is gone for good: cairn osd "
-         "out ID";
+  return "the metadata was restored: files cannot be read until " + names +
+         " has reported which copies are the newest. Start it, or, if it is gone for good: cairn "
+         "osd out ID";
 }
 
 Task<Result<void>> MapSearch::finish() {

@@ -60,7 +60,7 @@ Task<Result<void>> Mds::bringUp() {
                                    {"up_to", state_->applied().value}});
   auto upgraded = state_->upgrade();
   CO_TRY(upgraded);
-  if (*upgraded) env_.log.info("the metadata has today's format now");
+  if (*upgraded) env_.log.info("metadata upgraded to the current format");
   CO_TRY(co_await server_.start(*log_));
   if (options_.onMade) CO_TRY(options_.onMade());
   CO_TRY(rpc_.start(options_.listen));

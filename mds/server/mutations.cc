@@ -172,8 +172,8 @@ Result<void> checkMapFits(const ClusterMap& map, Mutation::Reader m) {
   }
   if (more == 0 || mapBytes(map) + more <= kMaxMapBytes) return {};
   return fail(Errc::kNoSpace,
-              "the cluster map has no room for that: it grows with OSDs, pools and their placement "
-              "groups; make pools with fewer groups");
+              "the cluster map would become too large: it grows with OSDs, pools and their "
+              "placement groups; make pools with fewer groups");
 }
 
 // Changes the cluster map.
@@ -207,11 +207,12 @@ Result<void> checkNotInView(Mutation::Reader m) {
   const Changed changed = changedBy(m);
   const InodeId made{m.isMake() ? m.getMake().getParent() : 0};
   for (InodeId ino : {changed.directory, changed.otherDirectory, changed.inode, made})
-    if (viewOf(ino) != 0) return fail(Errc::kReadOnly, "a snapshot is never changed");
+    if (viewOf(ino) != 0) return fail(Errc::kReadOnly, "snapshots are read-only");
   if ((m.isMake() && nameOf(m.getMake().getName()) == kSnapshotsName) ||
       (m.isLink() && nameOf(m.getLink().getName()) == kSnapshotsName) ||
       (m.isRename() && nameOf(m.getRename().getNewName()) == kSnapshotsName))
-    return fail(Errc::kExists, "every directory has a .snap, in which its snapshots are");
+    return fail(Errc::kExists,
+                "the name .snap is reserved: every directory shows its snapshots there");
   return {};
 }
 
@@ -249,10 +250,11 @@ Result<void> Server::checkPlaced(Mutation::Reader m) {
 // Refuses a removed OSD. Its store would be registered as new, but still has its old id.
 Result<void> Server::checkNotRemoved(OsdId osd) const {
   if (!osd || state_.map().osd(osd) != nullptr) return {};
-  return fail(Errc::kWrongCluster,
-              "osd." + std::to_string(osd.value) +
-                  " is not in the cluster: it was removed, or the metadata was restored from "
-                  "before it came; if it was removed, move its store away to use its disk again");
+  return fail(
+      Errc::kWrongCluster,
+      "osd." + std::to_string(osd.value) +
+          " is not in the cluster: it was removed, or the metadata was restored from before it was "
+          "added; if it was removed, move its store away to use its disk again");
 }
 
 // Two OSDs under one address: clients would reach one of them in place of the other.
@@ -302,7 +304,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   CO_TRY(checkPlaced(m));
   CO_TRY(checkMapFits(state_.map(), m));
   if (m.isSessionOpen() && sessions_.size() >= Sessions::kMaxSessions)
-    co_return fail(Errc::kBusyTryLater, "there are too many clients: end some");
+    co_return fail(Errc::kBusyTryLater, "there are too many clients: unmount or stop some");
   const SessionId session{isOutsideSessions(m.which()) ? 0 : request.getSession()};
   const bool takesLeases = sessions_.takesLeases(session);
   // A retry of an applied mutation changes nothing, so it needs no lease.
@@ -416,7 +418,8 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
 // The reporter is the OSD that registered or said hello on this connection.
 Task<Result<OutMessage>> Server::groupReport(Mutation::Reader m, RpcPeer& peer) {
   const OsdId reporter = peerAt_.at(&peer)->osd;
-  if (!reporter) co_return fail(Errc::kPermission, "only registered OSDs report of groups");
+  if (!reporter)
+    co_return fail(Errc::kPermission, "only registered OSDs may report on placement groups");
   CO_TRY(co_await reports_.report(reporter, m.getGroupReport()));
   co_return answerOf({});
 }

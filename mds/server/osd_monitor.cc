@@ -160,7 +160,7 @@ Task<void> OsdMonitor::check() {
     auto list = draft.mutation().initOsdsLost(static_cast<uint32_t>(ids.size()));
     for (uint32_t i = 0; i < ids.size(); ++i) {
       list.set(i, ids[i].value);
-      env_.log.warning("osd is lost: others get what it held", {{"osd", ids[i].value}});
+      env_.log.warning("osd is lost: its data is rebuilt on other OSDs", {{"osd", ids[i].value}});
     }
     (void)co_await proposer_.propose(std::move(draft));
   }
@@ -191,8 +191,8 @@ std::string OsdMonitor::whyNotOut() const {
   }
   if (down <= std::max(kAlways, all / 4) || lost().empty()) return {};
   return std::to_string(down) + " of " + std::to_string(all) +
-         " OSDs are down, which may be the network or the power: so none of them is put out by "
-         "itself. To give others what one held: cairn osd out ID";
+         " OSDs are down. The cause may be a network or power failure, so none of them is marked "
+         "out automatically. To rebuild an OSD's data on other OSDs: cairn osd out ID";
 }
 
 bool OsdMonitor::writable() {
@@ -302,8 +302,8 @@ Result<std::set<OsdMonitor::GroupKey>> OsdMonitor::damaged() const {
     auto it = heard_.find(id);
     if (it == heard_.end() || !it->second.told)
       return fail(Errc::kBusy, nameOf(id) +
-                                   " was started a moment ago and has not told yet whether its "
-                                   "data is whole: try again in a second");
+                                   " was started a moment ago and has not yet reported whether its "
+                                   "data is intact: try again in a second");
     const Heard& heard = it->second;
     out.insert(heard.damaged.begin(), heard.damaged.end());
     if (heard.scrub.unrepairable == 0 || !heard.damaged.empty()) continue;

@@ -244,7 +244,7 @@ Result<void> Queries::writeEntry(schema::Entry::Builder entry, const Inode& inod
 
 Result<Inode> Queries::resolve(std::string_view path) {
   const std::string whole(path);
-  if (!path.starts_with('/')) return fail(Errc::kInvalid, whole + ": a path begins with /");
+  if (!path.starts_with('/')) return fail(Errc::kInvalid, whole + ": the path must begin with /");
   auto inode = state_.inode(kRootInode);
   TRY(inode);
   while (!path.empty()) {

@@ -242,12 +242,13 @@ Task<Result<OutMessage>> Server::lease(MdsRequest::Reader request, RpcPeer& peer
   const InodeId ino{request.getLease().getIno()};
   const LeaseMode wanted = request.getLease().getWrite() ? LeaseMode::kWrite : LeaseMode::kRead;
   if (!sessions_.takesLeases(session))
-    co_return fail(Errc::kInvalid, "this session did not say that it answers recalls");
+    co_return fail(Errc::kInvalid,
+                   "this session cannot hold leases: it did not declare that it answers recalls");
   if (wanted == LeaseMode::kWrite) CO_TRY(checkMayWrite(session, ino));
   auto inode = state_.inode(ino);
   CO_TRY(inode);
   if (wanted == LeaseMode::kWrite && !inode->isRegular())
-    co_return fail(Errc::kInvalid, "only files are leased for writing");
+    co_return fail(Errc::kInvalid, "only files can be leased for writing");
   Leases::Claim claim(
       leases_, callerOf(peer), session,
       wanted == LeaseMode::kWrite ? ClaimKind::kAcquireWrite : ClaimKind::kAcquireRead, {ino});
@@ -260,7 +261,8 @@ Task<Result<OutMessage>> Server::lease(MdsRequest::Reader request, RpcPeer& peer
   }
   if (inode->nlink == 0 && sessions_.surelyNotHolding(session, ino)) co_return fail(Errc::kStale);
   if (sessions_.isUnreclaimed(session))
-    co_return fail(Errc::kInvalid, "a session reclaims what it holds before it asks for more");
+    co_return fail(Errc::kInvalid,
+                   "the session must reclaim its leases and locks before it requests more");
   Leases::Grants grants(leases_, session);
   auto out = queries_.entry(*inode, grants, wanted, &claim);
   co_return sealed(std::move(out), grants);

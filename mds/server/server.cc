@@ -58,7 +58,8 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
       snapshotRemoved_(env.reactor),
       scope_(env.reactor) {
   proposer_.onFatal = [this](const Error& error) {
-    env_.log.error("nothing can be changed any more", {{"reason", error.text()}});
+    env_.log.error("fatal error: the metadata cannot be changed any more",
+                   {{"reason", error.text()}});
     if (options_.onFatal) options_.onFatal(error);
   };
   auditor_ = std::make_unique<Auditor>(env, state, proposer_, options_.directory + "/audit",
@@ -379,7 +380,7 @@ void Server::addGauges() {
       [](S s) { return static_cast<double>(s.leases_.table().size()); });
   for (double q : {0.5, 0.95, 0.99}) {
     env_.metrics.gauge(
-        "mds_recall_seconds", "From a recall to its answer, since the start",
+        "mds_recall_seconds", "Time from a lease recall to its answer, since the daemon started",
         [this, q, alive = std::weak_ptr<bool>(alive_)] {
           return alive.expired() ? 0 : leases_.answers().quantileSeconds(q);
         },
@@ -387,27 +388,28 @@ void Server::addGauges() {
                                 : q == 0.95 ? "0.95"
                                             : "0.99"));
   }
-  add("mds_locks", "File locks that are held, in pieces",
+  add("mds_locks", "File locks that are held, counted as ranges",
       [](S s) { return static_cast<double>(s.locks_.table().size()); });
   add("mds_lock_waits", "Requests that wait for a file lock",
       [](S s) { return static_cast<double>(s.locks_.table().waiting()); });
-  add("mds_claims", "Requests that lay claim to an inode, times inodes",
+  add("mds_claims", "Claims of requests on inodes, one for each request and inode",
       [](S s) { return static_cast<double>(s.leases_.claims().size()); });
-  add("mds_osds_up", "OSDs that serve", [](S s) { return static_cast<double>(s.osds_.upCount()); });
+  add("mds_osds_up", "OSDs that are up",
+      [](S s) { return static_cast<double>(s.osds_.upCount()); });
   add("mds_map_epoch", "Epoch of the cluster map",
       [](S s) { return static_cast<double>(s.state_.map().epoch.value); });
   add("mds_inodes", "Inodes", [](S s) { return static_cast<double>(s.state_.counts().inodes); });
   add("mds_chunks", "Chunks of files",
       [](S s) { return static_cast<double>(s.state_.counts().chunks); });
-  add("mds_garbage_chunks", "Deleted chunks whose space was not given back yet",
+  add("mds_garbage_chunks", "Deleted chunks whose space has not been freed yet",
       [](S s) { return static_cast<double>(s.state_.counts().garbage); });
-  add("mds_audit_records", "Records of the audit trail since the cluster was made",
+  add("mds_audit_records", "Records of the audit trail since the cluster was created",
       [](S s) { return static_cast<double>(s.state_.trail().last()); });
-  add("mds_audit_problems", "Reasons why the audit trail is not archived or forwarded",
+  add("mds_audit_problems", "Problems that keep the audit trail from being archived or forwarded",
       [](S s) { return static_cast<double>(s.auditor_->problems().size()); });
-  add("mds_log_fullness", "Part of the command log in use, 0 to 1",
+  add("mds_log_fullness", "Fraction of the command log in use, 0 to 1",
       [](S s) { return s.log_->fullness(); });
-  add("mds_log_commands", "Commands applied since the cluster was made",
+  add("mds_log_commands", "Commands applied since the cluster was created",
       [](S s) { return static_cast<double>(s.state_.applied().value); });
 }
 

@@ -58,7 +58,7 @@ Result<InodeId> Server::checkSnapshot(const Wanted& wanted, bool repeated) {
       wanted.file.empty() ? state_.inode(wanted.dir) : state_.lookup(wanted.dir, wanted.file);
   TRY(source);
   if (wanted.file.empty() ? !source->isDirectory() : !source->isRegular())
-    return fail(Errc::kInvalid, "a snapshot is of a directory or a regular file");
+    return fail(Errc::kInvalid, "only a directory or a regular file can have a snapshot");
   if (repeated) return source->ino;
   for (const Snapshot& s : state_.snapshots())
     TRY(ops::checkNameFree(s, wanted.dir, wanted.file, wanted.name));
@@ -165,7 +165,7 @@ Task<Result<OutMessage>> Server::changeSnapshots(schema::MdsRequest::Reader requ
   auto m = request.getMutate();
   const SessionId session{request.getSession()};
   if (isFilesDirectory(InodeId{m.isMake() ? m.getMake().getParent() : m.getRemove().getParent()}))
-    co_return fail(Errc::kReadOnly, "a snapshot is never changed");
+    co_return fail(Errc::kReadOnly, "snapshots are read-only");
   const Origin origin{request.getCaller(), peer.address()};
   if (m.isMake()) {
     const InodeId list{m.getMake().getParent()};
@@ -275,13 +275,14 @@ Result<std::string> Server::pathOf(InodeId dir) {
 
 // A client without snapshot support would overwrite frozen chunks.
 Result<void> Server::checkMayWrite(SessionId session, InodeId ino) {
-  if (viewOf(ino) != 0) return fail(Errc::kReadOnly, "a snapshot is never changed");
+  if (viewOf(ino) != 0) return fail(Errc::kReadOnly, "snapshots are read-only");
   if (sessions_.replacesFrozen(session)) return {};
   auto frozen = state_.holdsFrozen(ino);
   TRY(frozen);
   if (!*frozen) return {};
-  return fail(Errc::kReadOnly, "a snapshot holds data of inode " + std::to_string(ino.value) +
-                                   ", which a client of this version cannot spare: update it");
+  return fail(Errc::kReadOnly,
+              "a snapshot holds data of inode " + std::to_string(ino.value) +
+                  ", and a client of this version would overwrite that data: update the client");
 }
 
 Result<OutMessage> Server::schedules() {

@@ -13,8 +13,8 @@ Task<void> SpaceWatch::look() {
     problem = "the free space of the metadata server is not known: " + free.error().message;
   } else if (*free < reserve_) {
     problem = "the metadata server has " + std::to_string(*free / kMiB) + " MiB left at " +
-              directory_ + " and makes nothing new below " + std::to_string(reserve_ / kMiB) +
-              " MiB: free space there";
+              directory_ + " and creates nothing new with less than " +
+              std::to_string(reserve_ / kMiB) + " MiB: free space there";
   }
   if (problem.empty() && !problem_.empty()) env_.log.info("there is space again");
   if (!problem.empty() && problem_.empty()) env_.log.warning("low on space", {{"reason", problem}});

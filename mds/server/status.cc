@@ -38,7 +38,7 @@ OsdId successorOf(const ClusterMap& map, const OsdEntry& osd) {
 std::string whatFollows(const ClusterMap& map, OsdId id, const OsdEntry& osd, bool rests) {
   const OsdId successor = successorOf(map, osd);
   const std::string wayOut =
-      rests       ? "; it is back when its disk has proved itself"
+      rests       ? "; it is back when its disk responds normally again"
       : successor ? "; start it again, at another address: " + osdName(successor) + " has this one"
                   : "; start cairn-osd there again";
   size_t needing = 0;
@@ -51,19 +51,19 @@ std::string whatFollows(const ClusterMap& map, OsdId id, const OsdEntry& osd, bo
     pools += (pools.empty() ? "" : ", ") + pool.name;
   }
   if (needing > 0)
-    return ": " + std::to_string(needing) + " placement groups of " + pools +
-           " wait for what it holds" + wayOut +
+    return ": " + std::to_string(needing) + " placement groups of " + pools + " wait for its data" +
+           wayOut +
            (rests ? ""
                   : ", or, if its disk is gone for good: cairn osd rm " + std::to_string(id.value));
   if (successor)
-    return ": others serve what it held, and " + osdName(successor) +
+    return ": other OSDs serve its data, and " + osdName(successor) +
            " has a new store in its place; if the old one will not come back: cairn osd rm " +
            std::to_string(id.value);
   if (osd.autoOut)
-    return ", for too long: others get what it held, where they can" +
+    return ", for too long: its data is rebuilt on other OSDs where possible" +
            (rests ? wayOut : "; start it again or remove it");
   if (!osd.in) return "; it is out, and nothing waits for it";
-  return ": others serve what it held" + wayOut;
+  return ": other OSDs serve its data" + wayOut;
 }
 
 std::string needsMore(const ClusterMap& map, const Pool& pool) {
@@ -85,8 +85,8 @@ std::string judgePool(const ClusterMap& map, const Pool& pool, const PgCounts& n
   say(n.degraded, pool.erasureCoded() ? "have fewer shards than they should"
                                       : "have fewer copies than they should");
   if (text.empty()) return text;
-  text =
-      "pool " + pool.name + ": of " + std::to_string(pool.pgs.size()) + " placement groups " + text;
+  text = "pool " + pool.name + ": of its " + std::to_string(pool.pgs.size()) +
+         " placement groups, " + text;
   return usableDomains(map, pool) < pool.width() ? text + "; it" + needsMore(map, pool) : text;
 }
 
@@ -99,18 +99,18 @@ void judgeOsds(const ClusterMap& map, const std::function<Duration(OsdId)>& down
     if (u != unfit.end()) text += " is not fit to serve: " + u->second.why + ". It";
     if (!osd.up)
       text += (u == unfit.end() ? " on " + (osd.host.empty() ? "an unnamed host" : osd.host) : "") +
-              " is down since " + std::to_string(downFor(id) / 1s) + " s" +
+              " has been down for " + std::to_string(downFor(id) / 1s) + " s" +
               whatFollows(map, id, osd, u != unfit.end());
     else if (u != unfit.end())
-      text += u->second.rests ? " makes way for others"
-                              : " goes on, because groups would take no writes without it";
+      text += u->second.rests ? " is handing its work over to other OSDs"
+                              : " keeps serving, because groups would take no writes without it";
     if (!osd.up || u != unfit.end()) out.problems.push_back(std::move(text));
     if (osd.up && isFull(osd))
-      out.problems.push_back(osdName(id) +
-                             " is full: what belongs there is refused (ENOSPC), although others "
-                             "may have room: delete files, add OSDs, or give it a smaller share "
-                             "(cairn osd reweight " +
-                             std::to_string(id.value) + " WEIGHT)");
+      out.problems.push_back(
+          osdName(id) +
+          " is full: writes to its placement groups are refused (ENOSPC), although other OSDs may "
+          "have room: delete files, add OSDs, or give it a smaller share (cairn osd reweight " +
+          std::to_string(id.value) + " WEIGHT)");
     else if (osd.bytesTotal > 0 && osd.bytesUsed / kNearlyFullPercent >= osd.bytesTotal / 100)
       out.problems.push_back(osdName(id) + " is " +
                              std::to_string(osd.bytesUsed / (osd.bytesTotal / 100 + 1)) +
@@ -122,7 +122,7 @@ void judgeOsds(const ClusterMap& map, const std::function<Duration(OsdId)>& down
 
 std::string whyNotPlaced(const ClusterMap& map, const Pool* pool) {
   if (pool == nullptr) {
-    return "no pool exists yet: it is made when enough OSDs have registered (" +
+    return "no pool exists yet: it is created when enough OSDs have registered (" +
            std::to_string(map.osds.size()) + " so far)";
   }
   const bool placed = std::all_of(pool->pgs.begin(), pool->pgs.end(),
@@ -151,7 +151,7 @@ Health judge(const ClusterMap& map, const std::function<Duration(OsdId)>& downFo
   });
   if (unavailable > 0 && garbageChunks > 0)
     out.problems.push_back(std::to_string(garbageChunks) +
-                           " deleted chunks give their space back when their groups take writes");
+                           " deleted chunks will be freed when their groups take writes again");
   if (map.pools.empty() || unavailable > 0) {
     out.text = "unavailable";
   } else {
@@ -172,8 +172,8 @@ std::vector<std::string> judgeDisks(const ClusterMap& map, const std::map<OsdId,
     out.push_back("the disk of " + osdName(id) + " on " +
                   (osd->host.empty() ? "an unnamed host" : osd->host) + " has damaged " +
                   std::to_string(disk.badBlocks) +
-                  " blocks so far, which are mended from other copies: if there are more every "
-                  "day, replace it (cairn osd out " +
+                  " blocks so far, which are repaired from other copies: if the number grows every "
+                  "day, replace the disk (cairn osd out " +
                   std::to_string(id.value) + ")");
   }
   return out;

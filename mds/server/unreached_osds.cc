@@ -40,7 +40,7 @@ std::vector<std::string> UnreachedOsds::problems(const ClusterMap& map,
         " is up, but not reached by " + said.first +
         (said.mounts > 1 ? " and " + std::to_string(said.mounts - 1) + " other mounts" : "") +
         ", where operations wait (" + said.reason +
-        "): open its port in the firewall, or see to it that the name is known there");
+        "): open its port in the firewall, or make sure that its host name resolves on the client");
   return out;
 }
 

@@ -75,14 +75,14 @@ Result<DumpInfo> infoOf(KvIterator& records, WallNs now) {
   auto counters = decodeCounters(keys::counters(), *stored);
   TRY(counters);
   if (counters->old)
-    return fail(Errc::kVersion, "the metadata is still being brought to today's format");
+    return fail(Errc::kVersion, "the metadata is still being upgraded to the current format");
   return DumpInfo{header->cluster, counters->applied, now, 0};
 }
 
 Result<DumpInfo> readInfo(KvIterator& records, const std::string& path) {
   records.seek("");
   TRY(records.status());
-  if (!records.valid() || records.key() != kFirstKey) return fail(noDump(path, "is no dump"));
+  if (!records.valid() || records.key() != kFirstKey) return fail(noDump(path, "is not a dump"));
   const std::string first(records.value());
   Decoder in(first);
   const uint8_t version = in.u8();
@@ -97,7 +97,7 @@ Result<DumpInfo> readInfo(KvIterator& records, const std::string& path) {
   if (!in.done()) return fail(noDump(path, "is damaged"));
   records.seekLast();
   TRY(records.status());
-  if (!records.valid() || records.key() != kLastKey) return fail(noDump(path, "is not whole"));
+  if (!records.valid() || records.key() != kLastKey) return fail(noDump(path, "is incomplete"));
   const std::string last(records.value());
   Decoder end(last);
   end.u8();

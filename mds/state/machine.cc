@@ -141,13 +141,13 @@ Result<std::vector<Applied>> Machine::apply(LogIndex first,
   };
   if (state_.counters.old)
     return stop(Error(Errc::kVersion,
-                      "the metadata is of an older cairn-mds, which was not stopped but cut off: "
-                      "start that one once more, and stop it"));
+                      "the metadata was written by an older cairn-mds that did not stop cleanly: "
+                      "start that older cairn-mds once more, and stop it cleanly"));
   if (first.value > applied().value + 1)
     return stop(
         Error(Errc::kCorrupt, "the log continues at command " + std::to_string(first.value) +
                                   ", but the metadata ends at " + std::to_string(applied().value) +
-                                  ": they are not of one history"));
+                                  ": they belong to different histories"));
   std::vector<Applied> out(commands.size());
   bool any = false;
   for (size_t i = 0; i < commands.size(); ++i) {
@@ -232,7 +232,7 @@ void Machine::acknowledge(SessionId id, Session& session, schema::Command::Reade
 // One command, with all of its effects or none.
 Result<Applied> Machine::execute(schema::Command::Reader command) {
   if (command.getOnlyIfDone())
-    return failureOf(Error(Errc::kCanceled, "it was not done, and is wanted no more"));
+    return failureOf(Error(Errc::kCanceled, "the change was canceled before it was applied"));
   state_.txn.mark();
   OpContext ctx(state_, command, scratch_.asPtr());
   Result<void> done;

@@ -305,7 +305,7 @@ Result<Counters> decodeCounters(std::string_view key, std::string_view value) {
                 "the database has format " + std::to_string(version) +
                     ", which no release ever wrote, and this program reads formats " +
                     std::to_string(kOldFormat) + " and " + std::to_string(kFormatVersion) +
-                    "; make the cluster anew");
+                    "; create a new cluster");
   const bool old = version == kOldFormat;
   const uint64_t known = kKnownIncompat | (old ? kUpgrading : 0);
   uint64_t incompat = in.varint();

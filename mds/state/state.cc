@@ -176,7 +176,7 @@ Result<void> State::loadMap() {
         return {};
       }));
   if (cluster.targets.size() != map.pools.size() && !counters.old)
-    return fail(Errc::kCorrupt, "a pool has no record of where its groups belong");
+    return fail(Errc::kCorrupt, "a pool has no record of the target OSDs of its groups");
   return eachRecord(
       txn, under('g'), [&](std::string_view key, std::string_view value) -> Result<void> {
         auto group = decodeGroup(key, value);

@@ -128,7 +128,7 @@ class Verifier {
         break;
       case keys::kCounters:
         with(decodeCounters(key, value), [&](Counters& c) {
-          if (!(c == state_.counters)) say("the stored counters are not those in memory");
+          if (!(c == state_.counters)) say("the stored counters differ from those in memory");
         });
         break;
       case keys::kMap:
@@ -168,7 +168,7 @@ class Verifier {
         with(decodeSnapshot(key, value), [&](Snapshot& s) {
           auto it = state_.snapshots.all.find(s.number);
           if (it == state_.snapshots.all.end() || encodeSnapshot(it->second) != value)
-            say("a stored snapshot is not the one in memory");
+            say("a stored snapshot differs from the one in memory");
           ++snapshots_;
         });
         return;
@@ -179,7 +179,8 @@ class Verifier {
       case 'l':
         with(decodeKept(key, value), [&](auto& versions) {
           for (auto& version : versions) {
-            if (keys::lastOf(version) != keys::be64(key, 2)) say("a version is listed elsewhere");
+            if (keys::lastOf(version) != keys::be64(key, 2))
+              say("a version is listed under the wrong snapshot");
             if (!listed_.insert(std::move(version)).second) say("a version is listed twice");
           }
         });
@@ -209,10 +210,10 @@ class Verifier {
   }
 
   void checkVersions() {
-    if (schedules_ != state_.schedules) say("the stored schedules are not those in memory");
-    if (listed_ != versions_) say("the lists of versions are not what there is");
+    if (schedules_ != state_.schedules) say("the stored schedules differ from those in memory");
+    if (listed_ != versions_) say("the lists of versions differ from the stored versions");
     if (snapshots_ != state_.snapshots.all.size() || lastSnapshot_ != state_.snapshots.last)
-      say("the stored snapshots are not those in memory");
+      say("the stored snapshots differ from those in memory");
   }
 
   void dentry(std::string_view key, DentryRecord d) {
@@ -256,11 +257,11 @@ class Verifier {
         if (!unlinked) expect(i.nlink, 2 + seen.subdirectories, "nlink");
         expect(i.size, seen.entries, "entries");
         expect(seen.names, unlinked || ino == kRootInode ? 0 : 1, "names");
-        if (seen.names != 0 && i.parent != seen.namedIn) say(name(ino) + " has another parent");
+        if (seen.names != 0 && i.parent != seen.namedIn) say(name(ino) + " has the wrong parent");
       } else {
         expect(i.nlink, seen.names, "nlink");
         if (seen.names == 1 && i.parent && i.parent != seen.namedIn)
-          say(name(ino) + " has another parent");
+          say(name(ino) + " has the wrong parent");
         if (seen.names > 1 && i.parent) say(name(ino) + " has several names and one parent");
         expect(seen.entries, 0, "entries");
       }
@@ -284,10 +285,10 @@ class Verifier {
             i.condemned[k - 1].below > i.condemned[k].below)
           say(name(ino) + " has truncations out of order");
       if (i.condemned.empty() == state_.condemned.contains(ino))
-        say(name(ino) + " is not known by its condemned chunks");
+        say(name(ino) + " disagrees with the index of inodes that have condemned chunks");
       if ((unlinked || !i.condemned.empty()) != orphans_.contains(ino))
         say(name(ino) + (unlinked || !i.condemned.empty() ? " is missing from the orphans"
-                                                          : " is an orphan without need"));
+                                                          : " is wrongly listed as an orphan"));
     }
     if (state_.bootstrapped() && !inodes_.contains(kRootInode)) say("there is no root directory");
   }
@@ -314,7 +315,7 @@ class Verifier {
   }
 
   void checkOrphans() {
-    if (orphans_ != state_.orphans) say("the stored orphans are not those in memory");
+    if (orphans_ != state_.orphans) say("the stored orphans differ from those in memory");
     for (const auto& [ino, holders] : orphans_) {
       auto it = inodes_.find(ino);
       if (it == inodes_.end() || !it->second.inode.ino) say("orphan " + name(ino) + " is missing");
@@ -331,12 +332,13 @@ class Verifier {
     for (const auto& [id, session] : state_.sessions) {
       if (!sessions_.contains(id)) say("session " + std::to_string(id.value) + " is not stored");
       if (session.remembered != replies_[id])
-        say("session " + std::to_string(id.value) + " remembers other answers than are stored");
+        say("session " + std::to_string(id.value) +
+            " has answers in memory that differ from the stored ones");
       if (!session.remembered.empty() && *session.remembered.begin() < session.ackedBelow)
-        say("session " + std::to_string(id.value) + " remembers what it may forget");
+        say("session " + std::to_string(id.value) + " keeps an answer below its ackedBelow");
       for (uint64_t seq : session.remembered)
         if (session.answered.contains(seq))
-          say("session " + std::to_string(id.value) + " remembers what was acknowledged");
+          say("session " + std::to_string(id.value) + " keeps an answer that was acknowledged");
     }
     for (auto id : sessions_) {
       if (!state_.sessions.contains(id))
@@ -359,25 +361,26 @@ class Verifier {
       say("the counts of inodes, chunks or garbage are wrong");
     std::map<PoolId, PoolUse> live = state_.poolUse;
     std::erase_if(live, [](const auto& entry) { return entry.second == PoolUse(); });
-    if (poolUse_ != foundUse_ || live != foundUse_)
-      say("a pool's counts of what uses it are wrong");
+    if (poolUse_ != foundUse_ || live != foundUse_) say("a pool's usage counts are wrong");
   }
 
   void checkMap() {
     const ClusterMap& map = state_.cluster.map;
     for (const auto& [id, pool] : map.pools) {
       if (pool.pgs.empty()) say("pool " + pool.name + " has no groups");
-      if (id.value >= state_.counters.nextPool) say("pool " + pool.name + " was never made");
+      if (id.value >= state_.counters.nextPool) say("pool " + pool.name + " was never created");
       for (const auto& group : pool.pgs) {
-        if (group.epoch > map.epoch) say("a group of pool " + pool.name + " is from the future");
+        if (group.epoch > map.epoch)
+          say("a group of pool " + pool.name + " has an epoch newer than the map's");
         checkGroup(pool, group);
       }
     }
     checkFence();
-    if (paused_ != map.rebalancePaused) say("the stored pause is not the one in memory");
-    if (away_ != state_.cluster.away) say("who is stored as away is not who is so in memory");
+    if (paused_ != map.rebalancePaused) say("the stored pause differs from the one in memory");
+    if (away_ != state_.cluster.away)
+      say("the stored lists of away OSDs differ from those in memory");
     if (targets_ != state_.cluster.targets)
-      say("where groups belong is not stored as it is in memory");
+      say("the stored target OSDs of the groups differ from those in memory");
     for (const auto& [key, away] : away_) checkAway(key.first, key.second, away);
     for (const auto& [id, osd] : map.osds)
       if (id.value >= state_.counters.nextOsd) say("an OSD was never registered");
@@ -387,7 +390,8 @@ class Verifier {
     const ClusterMap& map = state_.cluster.map;
     auto isUp = [&](OsdId id) { return map.osd(id) != nullptr && map.osd(id)->up; };
     for (const auto& [one, other] :
-         {std::pair(&group.joining, "joins"), std::pair(&group.complete, "is complete beside")}) {
+         {std::pair(&group.joining, "that is joining is listed twice in"),
+          std::pair(&group.complete, "that is complete is listed twice in")}) {
       std::set<OsdId> distinct(group.osds.begin(), group.osds.end());
       if (distinct.size() != group.osds.size()) say("a group lists an OSD twice");
       for (OsdId id : *one)
@@ -398,18 +402,20 @@ class Verifier {
     for (OsdId id : group.joining)
       if (!isUp(id)) say("an OSD that is down joins a group of pool " + pool.name);
     if (std::ranges::any_of(group.osds, isUp) && !std::ranges::all_of(group.osds, isUp))
-      say("a group of pool " + pool.name + " counts on an OSD that is down");
-    if (group.emptied > map.epoch) say("a group of pool " + pool.name + " begins anew one day");
+      say("a group of pool " + pool.name + " lists an OSD that is down as in sync");
+    if (group.emptied > map.epoch)
+      say("a group of pool " + pool.name + " was emptied at an epoch newer than the map's");
     if (group.osds.empty() && !(group.joining.empty() && group.complete.empty()))
-      say("a group of pool " + pool.name + " has members and nobody in sync");
+      say("a group of pool " + pool.name + " has members, but none is in sync");
     if (!group.complete.empty() && group.inSync() >= pool.minSize)
-      say("a group of pool " + pool.name + " trusts who has missed writes");
+      say("a group of pool " + pool.name + " takes writes, but lists absent OSDs as complete");
     checkShards(pool, group);
   }
 
   void checkShards(const Pool& pool, const PlacementGroup& group) {
     if (!pool.erasureCoded() || group.osds.empty()) {
-      if (!group.shards.empty()) say("a group of pool " + pool.name + " has shards for nothing");
+      if (!group.shards.empty())
+        say("a group of pool " + pool.name + " has shards, but is replicated or empty");
       return;
     }
     for (const auto* list : {&group.osds, &group.joining, &group.complete})
@@ -428,26 +434,26 @@ class Verifier {
   void checkAway(PoolId id, PgIndex pg, const std::vector<OsdId>& away) {
     const ClusterMap& map = state_.cluster.map;
     auto group = map.group(id, pg);
-    if (!group) return say("somebody is away from a group that does not exist");
+    if (!group) return say("an OSD is away from a group that does not exist");
     std::set<OsdId> distinct((*group)->osds.begin(), (*group)->osds.end());
     for (OsdId osd : away) {
       if (map.osd(osd) == nullptr || !distinct.insert(osd).second)
-        say("an OSD is away that does not exist, or twice, or from where it is in sync");
+        say("an away OSD does not exist, is listed twice, or is in sync in the same group");
       else if (map.osd(osd)->up && std::ranges::count((*group)->joining, osd) == 0)
-        say("an OSD is away that is up and no member");
+        say("an away OSD is up, but is not joining its group");
     }
-    if (away.empty()) say("a list of who is away is empty");
+    if (away.empty()) say("a list of away OSDs is empty");
   }
 
   void checkFence() {
     const ClusterMap& map = state_.cluster.map;
     if (fence_.epoch != state_.cluster.fenceEpoch || fence_.fence != map.fence)
-      say("the stored fence is not the one in memory");
-    if (fence_.epoch > map.epoch) say("the fence is from the future");
+      say("the stored fence differs from the one in memory");
+    if (fence_.epoch > map.epoch) say("the fence has an epoch newer than the map's");
     if (map.fence.below.value > state_.counters.nextSession)
       say("the fence covers sessions that were never opened");
     if (!map.fence.alive.empty() && *map.fence.alive.rbegin() >= map.fence.below)
-      say("the fence spares sessions that it does not reach");
+      say("the fence exempts sessions that are outside its range");
     for (const auto& [id, session] : state_.sessions)
       if (map.fenced(id)) say("session " + std::to_string(id.value) + " is live and fenced");
   }

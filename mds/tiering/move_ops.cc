@@ -154,7 +154,7 @@ Result<void> tier(OpContext& ctx, schema::TierCommand::Reader command) {
       for (auto one : command.getRedo()) TRY(redoSwitch(ctx, one));
       return {};
   }
-  return fail(Errc::kNotSupported, "this MDS does not know that command of tiering");
+  return fail(Errc::kNotSupported, "this MDS does not know that tiering command");
 }
 
 }  // namespace cairn::mds::ops

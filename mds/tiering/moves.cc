@@ -205,7 +205,7 @@ Task<Result<void>> Moves::finish(schema::TierRequest::FinishMove::Reader args, C
   const auto written = args.getWritten();
   Move* move = waiting(args.getMove());
   if (move == nullptr) co_return fail(moveEnded());
-  Result<void> done = fail(Errc::kInvalid, "the move has another number of copies");
+  Result<void> done = fail(Errc::kInvalid, "the move has a different number of copies");
   if (written.size() == move->to.size()) {
     for (uint32_t i = 0; i < written.size(); ++i) move->to[i].written = written[i];
     move->inRequest = true;

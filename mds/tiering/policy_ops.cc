@@ -21,7 +21,8 @@ Result<void> changePolicy(OpContext& ctx, const Inode& inode, schema::TierSet::R
   switch (args.which()) {
     case schema::TierSet::RULE:
       if (!inode.isDirectory())
-        return fail(Errc::kNotDirectory, "a rule is set on a directory; pin a single file");
+        return fail(Errc::kNotDirectory,
+                    "a rule can be set only on a directory; for a single file, use a pin");
       policy.rule = tiering::Rule::read(args.getRule());
       for (const tiering::Stage& stage : policy.rule.stages) TRY(checkTierPool(ctx, stage.pool));
       return policy.rule.check();

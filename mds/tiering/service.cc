@@ -19,13 +19,14 @@ constexpr Duration kDaemonSilence = 10s;
 Result<void> checkTierRequest(TierRequest::Reader request) {
   // Follows every pointer: a damaged message throws here, and not halfway through a move.
   if (request.totalSize().wordCount > kMaxTierRequestWords)
-    return fail(Errc::kTooBig, "a request of tiering has at most 12 KiB");
+    return fail(Errc::kTooBig, "a tiering request is limited to 12 KiB");
   InodeId ino;
   if (request.isSet()) ino = InodeId(request.getSet().getIno());
   if (request.isList()) ino = InodeId(request.getList().getIno());
   if (request.isBeginMove()) ino = InodeId(request.getBeginMove().getIno());
   if (viewOf(ino) == 0) return {};
-  return fail(Errc::kReadOnly, "a snapshot moves along with the live files; name those");
+  return fail(Errc::kReadOnly,
+              "the data of a snapshot moves with the live files; name the live files instead");
 }
 
 }  // namespace
@@ -111,7 +112,8 @@ Result<void> TierService::state(TierRequest::State::Reader args, const Caller& c
   if (args.hasReport()) {
     const uint64_t id = args.getReport().getId();
     if (!daemons_.contains(id) && daemons_.size() == kMaxDaemons)
-      return fail(Errc::kBusy, std::to_string(kMaxDaemons) + " cairn-tierd run already");
+      return fail(Errc::kBusy,
+                  std::to_string(kMaxDaemons) + " cairn-tierd daemons are running already");
     auto report = std::make_unique<capnp::MallocMessageBuilder>();
     report->setRoot(args.getReport());
     daemons_[id] = {&caller, now, std::move(report)};

@@ -82,16 +82,16 @@ TEST_CASE("of an erasure code it is different shards that count") {
   CHECK(pgState(map, pool, pg) == PgState::kDegraded);
   REQUIRE(judged(map).problems.size() == 1);
   CHECK(judged(map).problems[0] ==
-        "pool default: of 1 placement groups 1 have fewer shards than they should");
+        "pool default: of its 1 placement groups, 1 have fewer shards than they should");
   pg.osds = {OsdId{2}, OsdId{4}};
   CHECK(pgState(map, pool, pg) == PgState::kUnavailable);
   // The group waits for a member that left meanwhile, as long as the others are too few.
   pg.complete = {OsdId{3}};
   map.osds[OsdId{3}].up = false;
-  CHECK(judged(map).problems[0].find("1 placement groups of default wait for what it holds") !=
+  CHECK(judged(map).problems[0].find("1 placement groups of default wait for its data") !=
         std::string::npos);
   pg.osds = {OsdId{1}, OsdId{2}};
-  CHECK(judged(map).problems[0].find("others serve what it held") != std::string::npos);
+  CHECK(judged(map).problems[0].find("other OSDs serve its data") != std::string::npos);
 }
 
 TEST_CASE("an OSD that is down is named, with what follows") {
@@ -103,17 +103,16 @@ TEST_CASE("an OSD that is down is named, with what follows") {
   CHECK(h.text == "degraded");
   REQUIRE(h.problems.size() == 2);
   CHECK(h.problems[0] ==
-        "osd.2 at h:7802 on h is down since 12 s: others serve what it held; start cairn-osd there "
-        "again");
+        "osd.2 at h:7802 on h has been down for 12 s: other OSDs serve its data; start cairn-osd "
+        "there again");
   CHECK(h.problems[1] ==
-        "pool default: of 2 placement groups 1 have fewer copies than they should");
+        "pool default: of its 2 placement groups, 1 have fewer copies than they should");
   map.osds[OsdId{1}].up = false;
   pool.pgs[1].osds = {OsdId{3}};
   h = judged(map);
   CHECK(h.text == "unavailable");
   REQUIRE(h.problems.size() == 3);
-  CHECK(h.problems[0].find("1 placement groups of default wait for what it holds") !=
-        std::string::npos);
+  CHECK(h.problems[0].find("1 placement groups of default wait for its data") != std::string::npos);
   CHECK(h.problems[2].find("1 take no writes until OSDs are back, 1 have fewer copies") !=
         std::string::npos);
   // A down OSD degrades the status even if it holds no data.

@@ -98,10 +98,10 @@ TEST_CASE("an OSD that dies while it is not fit to serve is down like any other"
   };
   rig.osds[2]->unfit = "its disk is slow";
   rig.world.run(5s);
-  CHECK(told().contains("is not fit to serve: its disk is slow. It is down since "));
-  CHECK(told().contains(" s: others serve what it held; it is back when its disk has proved"));
+  CHECK(told().contains("is not fit to serve: its disk is slow. It has been down for "));
+  CHECK(told().contains(" s: other OSDs serve its data; it is back when its disk responds"));
   rig.osds[2]->stopBeating();
   rig.world.run(5s);
   CHECK_FALSE(told().contains("fit"));
-  CHECK(told().contains(" s: others serve what it held; start cairn-osd there again"));
+  CHECK(told().contains(" s: other OSDs serve its data; start cairn-osd there again"));
 }

@@ -306,7 +306,7 @@ TEST_CASE("open: a newer format, damage and a foreign database are told apart") 
   auto older = encodeCounters({});
   older[0] = 2;
   CHECK(openWith("N", older).code == Errc::kVersion);
-  CHECK(openWith("N", older).message.find("make the cluster anew") != std::string::npos);
+  CHECK(openWith("N", older).message.find("create a new cluster") != std::string::npos);
   auto unknownFeature = encodeCounters({});
   unknownFeature[1] = 2;
   CHECK(openWith("N", unknownFeature).code == Errc::kVersion);
