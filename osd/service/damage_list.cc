@@ -149,7 +149,7 @@ Task<Result<void>> DamageList::lookAt(ChunkId chunk, GroupId id, const Look& loo
   const uint8_t shard = lists->shardOf(map_.self());
   auto blocks = co_await unreadable(store_, chunks_, chunk, shard, throttle_);
   CO_TRY(blocks);
-  if (groups_.find(id)) co_return fail(Errc::kUnavailable, "the group is led here now");
+  if (groups_.find(id)) co_return fail(Errc::kUnavailable, "this OSD is now the group's primary");
   if (blocks->empty())
     forget(chunk);
   else if (suspects_.contains(chunk))

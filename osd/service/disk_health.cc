@@ -35,10 +35,10 @@ void DiskHealth::judge() {
   const TimePoint now = env_.reactor.now();
   const bool again = fitSince_ != TimePoint{} && now - fitSince_ < kForgiven * proof_;
   proof_ = again ? std::min(2 * proof_, options_.longestProof) : options_.proof;
-  fit_ = fail(Errc::kUnavailable,
-              "its disk has kept operations waiting for " + std::to_string(lost / 1ms) +
-                  " ms of the last seconds and done next to nothing; look at it and its cables "
-                  "(dmesg, smartctl)");
+  fit_ = fail(Errc::kUnavailable, "its disk has kept operations waiting for " +
+                                      std::to_string(lost / 1ms) +
+                                      " ms in the last few seconds and completed almost none; "
+                                      "check the disk and its cables (dmesg, smartctl)");
   env_.log.warning("the disk is not fit to serve", {{"reason", fit_.error().message}});
   changed_();
 }
@@ -51,7 +51,7 @@ Task<void> DiskHealth::examine() {
   disk_.forgive();
   fit_ = {};
   fitSince_ = now;
-  env_.log.info("the disk has proved itself", {{"seconds", proof_ / 1s}});
+  env_.log.info("the disk responds normally again", {{"seconds", proof_ / 1s}});
   changed_();
 }
 

@@ -48,7 +48,7 @@ std::vector<BlockHash> hashesOf(const ReadData& data, uint32_t blocks) {
 
 Result<void> Equalizer::still(const GroupRef& group) const {
   if (group->over) return fail(Errc::kStaleEpoch, "not the primary any more");
-  if (!map_.leased()) return fail(Errc::kUnavailable, "the lease is over");
+  if (!map_.leased()) return fail(Errc::kUnavailable, "the lease has expired");
   return {};
 }
 
@@ -352,7 +352,7 @@ Task<Result<bool>> Equalizer::recall(GroupRef group, ChunkId chunk, std::vector<
     auto here = isWhole(store_, chunk);
     CO_TRY(here);
     if (!*here) continue;
-    env_.log.error("a chunk was lost here and is taken from another member",
+    env_.log.error("a chunk was lost on this OSD and is copied from another member",
                    {{"chunk", chunk.value}, {"osd", member.value}});
     co_return true;
   }
@@ -367,7 +367,7 @@ Task<Result<uint64_t>> Equalizer::removeThere(GroupRef group, const ChunkTable::
   CO_TRY(still(group));
   auto info = store_.stat(chunk.id());
   CO_TRY(info);
-  if (*info) co_return fail(Errc::kBusyTryLater, "the chunk was made meanwhile");
+  if (*info) co_return fail(Errc::kBusyTryLater, "the chunk was created in the meantime");
   auto removal = store_.lastChange(chunk.id());
   CO_TRY(removal);
   auto theirs = co_await members_.digest(member, group->id, chunk.id(), 0, kBlockSize);

@@ -60,7 +60,7 @@ Task<Result<void>> Healer::healBlock(const GroupRef& group, ChunkId chunk, uint3
     if (good) {
       CO_TRY(co_await put(group, chunk, block, std::move(*good)));
       ++probe_.healed;
-      env_.log.warning("a damaged block was written anew",
+      env_.log.warning("a damaged block was repaired",
                        {{"chunk", chunk.value}, {"block", block}, {"from_osd", other.value}});
       co_return Result<void>{};
     }
@@ -70,8 +70,9 @@ Task<Result<void>> Healer::healBlock(const GroupRef& group, ChunkId chunk, uint3
   const std::string what = "block " + std::to_string(block) + " of chunk " +
                            std::to_string(chunk.value) + " is damaged, and ";
   if (unheard)
-    co_return fail(Errc::kBusyTryLater,
-                   what + "a member that may have it whole does not give it: " + unheard->text());
+    co_return fail(
+        Errc::kBusyTryLater,
+        what + "a member that may have a good copy did not return it: " + unheard->text());
   ++probe_.unhealed;
   env_.log.error("a block is damaged and no other copy is good",
                  {{"chunk", chunk.value}, {"block", block}});

@@ -79,7 +79,8 @@ Task<Result<void>> MdsLink::chooseAddress() {
     }
     CO_TRY(answer);
     auto reply = answer->body<schema::MdsReply>();
-    if (!reply.isUnreached()) co_return fail(Errc::kBadMessage, "not an answer to reach");
+    if (!reply.isUnreached())
+      co_return fail(Errc::kBadMessage, "unexpected answer to a reach request");
     if (reply.getUnreached().size() == 0) {
       addr_ = candidate;
       co_return Result<void>{};
@@ -181,7 +182,7 @@ Task<Result<void>> MdsLink::beat() {
   // Report readiness: the MDS waits for other OSDs, which may be started only after this one.
   if (tells) noteJoined();
   auto reply = answer->body<schema::MdsReply>();
-  if (!reply.isHeartbeat()) co_return fail(Errc::kBadMessage, "not an answer to a heartbeat");
+  if (!reply.isHeartbeat()) co_return fail(Errc::kBadMessage, "unexpected answer to a heartbeat");
   auto news = reply.getHeartbeat();
   const Duration lease = std::chrono::milliseconds(news.getLeaseMs());
   if (news.getWantHeld()) {
@@ -201,11 +202,11 @@ Task<Result<void>> MdsLink::beat() {
   }
   if (MapEpoch{news.getEpoch()} != map_.epoch())
     co_return fail(Errc::kBadMessage, "the MDS is at map epoch " + std::to_string(news.getEpoch()) +
-                                          ", we at " + std::to_string(map_.epoch().value));
+                                          ", this OSD at " + std::to_string(map_.epoch().value));
   if (lease == Duration::zero()) {
     // The MDS lets us rest. Confirm at once, so that it need not wait for our lease to expire.
     if (map_.leased()) {
-      env_.log.warning("serves nothing for now: others take over");
+      env_.log.warning("this OSD stops serving for now: other OSDs take over");
       map_.surrender();
       poke();
     }
@@ -236,7 +237,8 @@ Task<Result<void>> MdsLink::step() {
 }
 
 void MdsLink::note(const Result<void>& outcome) {
-  if (!outcome && outcome_) env_.log.warning("MDS is away", {{"reason", outcome.error().message}});
+  if (!outcome && outcome_)
+    env_.log.warning("MDS is unreachable", {{"reason", outcome.error().message}});
   if (outcome && !outcome_) env_.log.info("MDS is back");
   outcome_ = outcome;
 }
@@ -319,7 +321,7 @@ Task<Result<ClusterMap>> askMap(Env& env, std::vector<Endpoint> mds, Duration pa
     auto answer = co_await client.call(std::move(m), 2s);
     const Identity peer = client.peerIdentity();
     co_await client.close();
-    Error error = answer ? Error(Errc::kUnavailable, "it does not say which cluster it is of")
+    Error error = answer ? Error(Errc::kUnavailable, "it does not say which cluster it belongs to")
                          : answer.error();
     if (peer.cluster && peer.role != schema::Hello::Role::MDS) {
       error = Error(Errc::kUnavailable, "that is not a metadata server");

@@ -74,7 +74,7 @@ Result<void> MemberCalls::checkShard(Holder member, GroupId group) const {
   const PlacementGroup* lists = groups_.lists(group);
   if (lists == nullptr || lists->shardOf(member.id) == member.shard) return {};
   return fail(Errc::kStaleEpoch,
-              "osd." + std::to_string(member.id.value) + " holds another shard by now");
+              "osd." + std::to_string(member.id.value) + " now holds a different shard");
 }
 
 Task<Result<void>> MemberCalls::replicate(Holder to, GroupId group, const Mutation* mutation,
@@ -110,7 +110,8 @@ Task<Result<MemberChanges>> MemberCalls::changes(OsdId to, GroupId group, Change
   auto answer = co_await demand(to, group, std::move(m));
   CO_TRY(answer);
   auto reply = answer->body<schema::OsdReply>();
-  if (!reply.isChanges()) co_return fail(Errc::kBadMessage, "not an answer to changes");
+  if (!reply.isChanges())
+    co_return fail(Errc::kBadMessage, "unexpected answer to a request for changes");
   auto got = reply.getChanges();
   MemberChanges out;
   out.state = {ChunkVersion{got.getCommitted()}, ChunkVersion{got.getLast()},
@@ -122,7 +123,7 @@ Task<Result<MemberChanges>> MemberCalls::changes(OsdId to, GroupId group, Change
     for (auto c : got.getChanges()) out.blocks.push_back(c.getBlocks());
   out.more = got.getMore();
   if (out.more && (out.changes.empty() || !(after < out.changes.back())))
-    co_return fail(Errc::kBadMessage, "a list of changes that does not go on");
+    co_return fail(Errc::kBadMessage, "a list of changes that makes no progress");
   co_return out;
 }
 
@@ -133,7 +134,8 @@ Task<Result<MemberDigest>> MemberCalls::digest(OsdId to, GroupId group, ChunkId 
   auto answer = co_await demand(to, group, std::move(m));
   CO_TRY(answer);
   auto reply = answer->body<schema::OsdReply>();
-  if (!reply.isDigest()) co_return fail(Errc::kBadMessage, "not an answer to digest");
+  if (!reply.isDigest())
+    co_return fail(Errc::kBadMessage, "unexpected answer to a request for a digest");
   auto got = reply.getDigest();
   MemberDigest out{got.getExists(), ChunkVersion{got.getVersion()}, got.getEnd(), {}};
   const Bytes hashes = asBytes(got.getHashes());
@@ -151,7 +153,7 @@ Task<Result<ReadData>> MemberCalls::fetch(OsdId to, GroupId group, ChunkId chunk
   auto answer = co_await call(to, group, std::move(m));
   CO_TRY(answer);
   auto reply = answer->body<schema::OsdReply>();
-  if (!reply.isRead()) co_return fail(Errc::kBadMessage, "not an answer to fetch");
+  if (!reply.isRead()) co_return fail(Errc::kBadMessage, "unexpected answer to a fetch request");
   auto got = reply.getRead();
   ReadData out;
   out.version = ChunkVersion{got.getVersion()};
@@ -177,11 +179,13 @@ Task<Result<std::vector<std::pair<uint32_t, uint32_t>>>> MemberCalls::extents(Os
     auto answer = co_await demand(to, group, std::move(m));
     CO_TRY(answer);
     auto reply = answer->body<schema::OsdReply>();
-    if (!reply.isExtents()) co_return fail(Errc::kBadMessage, "not an answer to extents");
+    if (!reply.isExtents())
+      co_return fail(Errc::kBadMessage, "unexpected answer to a request for extents");
     for (auto e : reply.getExtents().getData()) all.emplace_back(e.getOffset(), e.getLength());
     const uint32_t end = reply.getExtents().getEnd();
     if (end >= kChunkSize) co_return all;
-    if (end <= offset) co_return fail(Errc::kBadMessage, "a list of extents that does not go on");
+    if (end <= offset)
+      co_return fail(Errc::kBadMessage, "a list of extents that makes no progress");
     offset = end;
   }
 }
@@ -197,7 +201,8 @@ Task<Result<ChunkPlaces>> MemberCalls::places(Holder to, GroupId group, ChunkId 
   auto answer = co_await demand(to.id, group, std::move(m));
   CO_TRY(answer);
   auto reply = answer->body<schema::OsdReply>();
-  if (!reply.isPlaces()) co_return fail(Errc::kBadMessage, "not an answer to places");
+  if (!reply.isPlaces())
+    co_return fail(Errc::kBadMessage, "unexpected answer to a request for block places");
   auto got = reply.getPlaces();
   ChunkPlaces out{ChunkVersion{got.getVersion()}, got.getShares(), {}};
   for (auto r : got.getRuns()) {
@@ -224,7 +229,8 @@ Task<Result<std::set<ChunkId>>> MemberCalls::sharing(OsdId to, GroupId group) {
     auto answer = co_await demand(to, group, std::move(m));
     CO_TRY(answer);
     auto reply = answer->body<schema::OsdReply>();
-    if (!reply.isChanges()) co_return fail(Errc::kBadMessage, "not an answer to changes");
+    if (!reply.isChanges())
+      co_return fail(Errc::kBadMessage, "unexpected answer to a request for changes");
     auto got = reply.getChanges();
     last = std::min(last, ChunkVersion{got.getLast()});
     const Changed before = after;
@@ -233,7 +239,8 @@ Task<Result<std::set<ChunkId>>> MemberCalls::sharing(OsdId to, GroupId group) {
       if (c.getShares()) found.insert(after.chunk);
     }
     if (!got.getMore()) break;
-    if (after <= before) co_return fail(Errc::kBadMessage, "a list of changes that does not go on");
+    if (after <= before)
+      co_return fail(Errc::kBadMessage, "a list of changes that makes no progress");
   }
   co_return found;
 }
@@ -249,12 +256,13 @@ Task<Result<std::vector<ChunkId>>> MemberCalls::suspects(OsdId to, GroupId group
     auto answer = co_await demand(to, group, std::move(m));
     CO_TRY(answer);
     auto reply = answer->body<schema::OsdReply>();
-    if (!reply.isDamaged()) co_return fail(Errc::kBadMessage, "not an answer to damaged");
+    if (!reply.isDamaged())
+      co_return fail(Errc::kBadMessage, "unexpected answer to a request for damaged blocks");
     const ChunkId last = all.empty() ? ChunkId{} : all.back();
     for (auto c : reply.getDamaged().getChunks()) all.emplace_back(c.getChunk());
     if (!reply.getDamaged().getMore()) co_return all;
     if (all.empty() || all.back() <= last)
-      co_return fail(Errc::kBadMessage, "a list of damage that does not go on");
+      co_return fail(Errc::kBadMessage, "a list of damage that makes no progress");
   }
 }
 
@@ -264,7 +272,8 @@ Task<Result<std::vector<StagedOp>>> MemberCalls::staged(OsdId to, GroupId group,
   auto answer = co_await demand(to, group, std::move(m));
   CO_TRY(answer);
   auto reply = answer->body<schema::OsdReply>();
-  if (!reply.isStaged()) co_return fail(Errc::kBadMessage, "not an answer to staged");
+  if (!reply.isStaged())
+    co_return fail(Errc::kBadMessage, "unexpected answer to a request for staged changes");
   std::vector<StagedOp> ops;
   for (auto o : reply.getStaged().getOps())
     ops.push_back({ChunkVersion{o.getNumber()},

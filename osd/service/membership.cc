@@ -44,12 +44,14 @@ Task<Result<void>> Membership::exclude(GroupRef group, OsdId member) {
     if (group->over || stopped_)
       why.emplace(Errc::kStaleEpoch, "not the primary any more");
     else if (!map_.leased())
-      why.emplace(Errc::kUnavailable, "the lease ended before a member could be taken out");
+      why.emplace(Errc::kUnavailable,
+                  "the lease ended before a member could be removed from the group");
     else if (lists == nullptr || excluded(group->id, *lists, member, wish))
       break;
     else if (!groups_.readableWithout(group->id, member))
-      why.emplace(Errc::kUnavailable, "osd." + std::to_string(member.value) +
-                                          " does not do what it is asked, and is needed");
+      why.emplace(Errc::kUnavailable,
+                  "osd." + std::to_string(member.value) +
+                      " fails its requests, but the group cannot be read without it");
     if (why) {
       forget(key, group);
       co_return fail(*why);
@@ -113,7 +115,7 @@ Task<void> Membership::run() {
     auto told = co_await source_.report(std::move(reports));
     if (stopped_ || (told && map_.epoch() != before)) continue;
     if (!told)
-      env_.log.warning("the MDS could not be told of a change in a group",
+      env_.log.warning("a change in a group could not be reported to the MDS",
                        {{"reason", told.error().text()}});
     work_.reset();
     co_await work_.waitFor(kRetry);

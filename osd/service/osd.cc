@@ -45,7 +45,7 @@ Task<Result<std::unique_ptr<Store>>> Osd::openOrCreate(Env& env, const OsdOption
   auto cluster = co_await clusterToJoin(env, options, stopping, std::move(*at));
   CO_TRY(cluster);
   CO_TRY(co_await Store::create(env, options.store, *cluster));
-  env.log.info("store made",
+  env.log.info("store created",
                {{"directory", options.store.directory}, {"cluster", cluster->text()}});
   co_return co_await Store::open(env, options.store);
 }
@@ -123,7 +123,7 @@ Task<void> Osd::keepJoined() {
 
 void Osd::giveUp(const Error& error) {
   if (failed_.isSet()) return;
-  env_.log.error("cannot go on", {{"reason", error.text()}});
+  env_.log.error("cannot continue", {{"reason", error.text()}});
   failure_ = error;
   failed_.set();
   settled_.set();

@@ -88,7 +88,8 @@ Task<Result<void>> Peering::attempt(const GroupRef& group) {
   const GroupId stored = inStore(group->id, lists->shardOf(map_.self()));
   auto givenUp = isGivenUp(store_, *lists, stored);
   CO_TRY(givenUp);
-  if (*givenUp) co_return fail(Errc::kUnavailable, "what is left of lost data is being removed");
+  if (*givenUp)
+    co_return fail(Errc::kUnavailable, "the remains of the group's lost data are being removed");
   auto ours = store_.groupState(stored);
   if (!ours) onStoreError_(ours.error());  // another OSD must take over
   CO_TRY(ours);
@@ -112,7 +113,7 @@ Task<Result<void>> Peering::attempt(const GroupRef& group) {
       const Error why = answers[i].error();
       if (why.code == Errc::kStaleEpoch) (void)co_await source_.refresh(MapEpoch{epoch.value + 1});
       if (why.code != Errc::kUnavailable) co_return fail(why);
-      env_.log.warning("a member does not answer and is taken out",
+      env_.log.warning("a member does not answer and is removed from the group",
                        {{"osd", others[i].value}, {"reason", why.message}});
       CO_TRY(co_await membership_.exclude(group, others[i]));
       co_return fail(why);

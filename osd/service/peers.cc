@@ -76,7 +76,7 @@ Task<Result<InMessage>> Peers::call(OsdId to, OutMessage message, Duration timeo
   auto answer = co_await attempt(to, std::move(message), timeout);
   const bool away = !answer && answer.error().code == Errc::kUnavailable;
   if (away && !closed_ && suspects_.insert(to).second)
-    env_.log.warning("osd is away", {{"osd", to.value}, {"reason", answer.error().message}});
+    env_.log.warning("osd is unreachable", {{"osd", to.value}, {"reason", answer.error().message}});
   if (!away && suspects_.erase(to) != 0) env_.log.info("osd answers again", {{"osd", to.value}});
   co_return answer;
 }

@@ -25,22 +25,24 @@ struct Probe {
         places(m.op("places")),
         forward(m.op("forward")),
         move(m.op("move")),
-        bytesRead(m.counter("osd_read_bytes", "Bytes of data that reads were answered with.")),
+        bytesRead(m.counter("osd_read_bytes", "Bytes of data returned by reads.")),
         bytesWritten(m.counter("osd_written_bytes", "Bytes of data that clients wrote.")),
         bytesCloned(
-            m.counter("osd_cloned_bytes", "Bytes that clients had cloned instead of written.")),
+            m.counter("osd_cloned_bytes", "Bytes that clients cloned instead of writing them.")),
         bytesReplicated(
             m.counter("osd_replicated_bytes", "Bytes of data stored for other primaries.")),
         refusedBusy(m.counter("osd_refused_busy", "Requests refused because a limit was reached.")),
-        refusedStale(m.counter("osd_refused_stale", "Requests refused for their map epoch.")),
+        refusedStale(
+            m.counter("osd_refused_stale", "Requests refused because of their map epoch.")),
         refusedFenced(
             m.counter("osd_refused_fenced", "Requests refused because their session expired.")),
         unhealed(m.counter("osd_unhealed_blocks",
                            "Times that no member had a good copy of a damaged block.")),
-        disputed(m.counter("osd_disputed_blocks",
-                           "Blocks of which copies differed that all matched their checksums.")),
+        disputed(
+            m.counter("osd_disputed_blocks",
+                      "Blocks whose copies differed although each copy matched its checksum.")),
         healed(m.counter("osd_healed_blocks",
-                         "Damaged blocks that were written anew from another member.")) {}
+                         "Damaged blocks that were repaired from another member.")) {}
 
   OpMetrics &read, &write, &zero, &allocate, &clone;
   OpMetrics &remove, &replicate, &extents, &stat, &list, &ping, &changes, &digest, &fetch, &staged;

@@ -345,7 +345,7 @@ Task<void> Recovery::dropIfLeft(GroupId stored) {
 Task<Result<void>> Recovery::drop(GroupId stored) {
   const GroupId group = onWire(stored);
   env_.log.info(
-      "what is here of a group is no part of it any more, and is removed",
+      "removing the local data of a group that this OSD has left",
       {{"pool", group.pool.value}, {"group", group.pg.value}, {"shard", shardOf(stored)}});
   dropping_.insert(stored);
   co_await replicator_.applied(group);

@@ -91,8 +91,8 @@ std::optional<Error> Replicator::slotGone(const Mutation& m) {
   auto hole = store_.isHole(m.source, m.sourceOffset, m.length);
   if (!hole) return hole.error();
   if (!*hole) return std::nullopt;
-  return Error(Errc::kStale, "nothing is staged where chunk " + std::to_string(m.chunk.value) +
-                                 " is to be changed from");
+  return Error(Errc::kStale, "the staged data for a change of chunk " +
+                                 std::to_string(m.chunk.value) + " is missing");
 }
 
 Task<Result<void>> Replicator::apply(Mutation m, Stamp stamp, uint8_t shard) {
@@ -230,9 +230,8 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
     co_return fail(Errc::kUnavailable, "group " + std::to_string(group->id.pool.value) + "." +
                                            std::to_string(group->id.pg.value) + " has " +
                                            std::to_string(at.group->osds.size()) +
-                                           " copies up to date; the pool takes "
-                                           "changes from " +
-                                           std::to_string(least) + " on");
+                                           " copies up to date; the pool needs at least " +
+                                           std::to_string(least) + " to accept changes");
   const Counted counted(group->mutations);
   auto holes = holesOf(store_, mutation);
   CO_TRY(holes);
@@ -305,7 +304,7 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
   }
   for (const Outcome& o : outcomes) {
     if (o.result) continue;
-    env_.log.warning("a member lacks a change and is taken out",
+    env_.log.warning("a member lacks a change and is removed from the group",
                      {{"osd", o.member.value},
                       {"group", group->id.pg.value},
                       {"reason", o.result.error().text()}});
@@ -316,7 +315,7 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
     co_return unknown(done.error());
   // All remaining members have the mutation, but they are too few: it may be lost with them.
   if (tooFew(group, mutation))
-    co_return unknown(Error(Errc::kUnavailable, "too few copies are left to go on; try again"));
+    co_return unknown(Error(Errc::kUnavailable, "too few copies are left to continue; try again"));
   group->settle(number, numbers);
   co_return number;
 }

@@ -32,7 +32,7 @@ Result<void> checkPayload(uint32_t offset, uint32_t length, const Buffer& payloa
     return fail(Errc::kInvalid, "a write of " + std::to_string(length) +
                                     " bytes with a payload of " + std::to_string(payload.size()));
   if (!blockCrcsMatch(offset, payload.bytes(), crcs))
-    return fail(Errc::kCorrupt, "the data does not match its checksums: it was damaged on the way");
+    return fail(Errc::kCorrupt, "the data does not match its checksums: it was damaged in transit");
   return {};
 }
 

@@ -39,7 +39,7 @@ Result<void> RequestGate::checkFence(const Context& ctx) {
 Result<Served> RequestGate::recheck(const Context& ctx, Need need, std::optional<ChunkId> chunk) {
   if (closed_) return fail(Errc::kUnavailable, "the OSD is stopping; try again");
   if (env_.reactor.now() >= ctx.deadline)
-    return fail(Errc::kTimeout, "the request waited longer than its sender");
+    return fail(Errc::kTimeout, "the request's deadline passed while it was waiting");
   TRY(checkFence(ctx));
   auto at = map_.check(ctx.target, need);
   if (!at && at.error().code == Errc::kStaleEpoch) ++probe_.refusedStale;
@@ -50,13 +50,15 @@ Result<Served> RequestGate::recheck(const Context& ctx, Need need, std::optional
   auto givenUp = isGivenUp(store_, *at->group, stored);
   TRY(givenUp);
   if (*givenUp || dropping_(stored))
-    return fail(Errc::kBusyTryLater, "what was left of the group here is being removed; try again");
+    return fail(Errc::kBusyTryLater,
+                "the group's old data on this OSD is being removed; try again");
   Served served{std::move(*at), need == Need::kPrimary ? groups_.find(id) : nullptr};
   if (need == Need::kPrimary && (!served.group || !served.group->committable))
-    return fail(Errc::kUnavailable,
-                "osd." + std::to_string(map_.self().value) + ": group " +
-                    std::to_string(id.pool.value) + "." + std::to_string(id.pg.value) +
-                    " is not ready: its members are being made equal, or are too few; try again");
+    return fail(Errc::kUnavailable, "osd." + std::to_string(map_.self().value) + ": group " +
+                                        std::to_string(id.pool.value) + "." +
+                                        std::to_string(id.pg.value) +
+                                        " is not ready: its members are being synchronized, or "
+                                        "there are too few of them; try again");
   return served;
 }
 

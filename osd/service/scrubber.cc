@@ -248,12 +248,12 @@ Task<Result<void>> Scrubber::look(GroupRef group, ChunkId chunk) {
 
 void Scrubber::note(GroupId group, ChunkId chunk, uint64_t mended, std::vector<BlockRange> lost) {
   if (mended != 0)
-    env_.log.warning("a scrub has mended a chunk", {{"chunk", chunk.value}, {"blocks", mended}});
+    env_.log.warning("a scrub has repaired a chunk", {{"chunk", chunk.value}, {"blocks", mended}});
   found_ += mended;
   repaired_ += mended;
   if (!damage_.looked(group, chunk, std::move(lost))) return;
   ++found_;
-  env_.log.error("a chunk has blocks of which nothing good is left", {{"chunk", chunk.value}});
+  env_.log.error("a chunk has blocks with no good copy left", {{"chunk", chunk.value}});
 }
 
 ScrubProgress Scrubber::progress() {

@@ -83,31 +83,32 @@ Service::~Service() {
 
 std::vector<Service::Gauge> Service::gauges() {
   return {
-      {"osd_bytes_capacity", "Room for data in the store.",
+      {"osd_bytes_capacity", "Capacity of the store for data.",
        [this] { return static_cast<double>(store_.space().totalBytes); }},
       {"osd_bytes_used", "Data in the store.",
        [this] { return static_cast<double>(store_.space().usedBytes); }},
       {"osd_bad_blocks",
-       "Blocks that the disk did not give back as they were stored, since the store was made.",
+       "Blocks that the disk did not return as they were written, since the store was created.",
        [this] { return static_cast<double>(store_.damage().badBlocks); }},
       {"osd_chunks", "Chunks in the store.",
        [this] { return static_cast<double>(store_.space().chunks); }},
       {"osd_map_epoch", "Epoch of the cluster map in use.",
        [this] { return static_cast<double>(map_.epoch().value); }},
-      {"osd_lease_seconds", "What is left of the lease on the map; 0: nothing is served.",
+      {"osd_lease_seconds",
+       "Time left of the lease on the cluster map; at 0 the OSD serves no requests.",
        [this] { return std::chrono::duration<double>(map_.leaseLeft()).count(); }},
       {"osd_ops_in_flight", "Client requests being served.",
        [this] { return static_cast<double>(ops_); }},
       {"osd_bytes_in_flight", "Data of client requests being served.",
        [this] { return static_cast<double>(bytes_); }},
-      {"osd_groups_led", "Placement groups whose primary this is.",
+      {"osd_groups_led", "Placement groups for which this OSD is the primary.",
        [this] { return static_cast<double>(groups_.all().size()); }},
-      {"osd_groups_active", "Of them, those that are served.",
+      {"osd_groups_active", "Active placement groups for which this OSD is the primary.",
        [this] {
          return static_cast<double>(
              std::ranges::count_if(groups_.all(), [](auto& g) { return g.second->active; }));
        }},
-      {"osd_recovery_chunks", "Chunks that members which are joining may still lack.",
+      {"osd_recovery_chunks", "Chunks that joining members may still lack.",
        [this] { return static_cast<double>(recovery_.progress().chunksLeft); }},
       {"osd_scrub_groups_left", "Groups whose scrub is due.",
        [this] { return static_cast<double>(scrubber_.progress().groupsLeft); }},
@@ -294,7 +295,7 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
           replicate(ctx, body.getReplicate(), request.payload(), peer.identity()));
     case schema::OsdRequest::REMOVE: {
       if (peer.identity().role != schema::Hello::Role::MDS)
-        co_return fail(Errc::kPermission, "only the MDS removes chunks");
+        co_return fail(Errc::kPermission, "only the MDS may remove chunks");
       auto chunks = chunksOf(body.getRemove());
       CO_TRY(chunks);
       co_return co_await timed(probe_.remove, clock, remove(ctx, std::move(*chunks)));
@@ -330,7 +331,7 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
       co_return damaged(body.getDamaged());
     case schema::OsdRequest::SCRUB: {
       if (peer.identity().role != schema::Hello::Role::ADMIN)
-        co_return fail(Errc::kPermission, "scrubs are asked for by administrators");
+        co_return fail(Errc::kPermission, "only administrators may request a scrub");
       CO_TRY(scrubber_.request(body.getScrub().getDeep()));
       OutMessage out;
       out.body<schema::OsdReply>().setNone();

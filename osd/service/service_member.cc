@@ -19,7 +19,7 @@ Result<void> Service::checkPrimary(const Placement& at, const Identity& sender) 
   if (sender.role == schema::Hello::Role::OSD && sender.peer == primary.value &&
       primary != map_.self())
     return {};
-  return fail(Errc::kStaleEpoch, "this is for the primary to ask, osd." +
+  return fail(Errc::kStaleEpoch, "only the primary may send this request; the primary is osd." +
                                      std::to_string(primary.value) + ", in map epoch " +
                                      std::to_string(map_.epoch().value));
 }

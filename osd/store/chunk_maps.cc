@@ -317,7 +317,7 @@ Result<void> ChunkMaps::applyClone(const Record& record, Renamed& renamed) {
       phys += n;
     });
   }
-  if (!asRecorded) return damaged(range.source, "map, of which a part was cloned,");
+  if (!asRecorded) return damaged(range.source, "partly cloned map");
   uint32_t next = range.first;
   const uint32_t* crcs = record.crcs.data();
   for (const Piece& piece : record.pieces) {

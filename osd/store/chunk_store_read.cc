@@ -48,7 +48,7 @@ void ChunkStore::foundBad(ChunkId chunk, uint32_t block, PhysBlock at) {
   const uint64_t before = bad_.count();
   bad_.found(at, env_.reactor.wallNow());
   if (bad_.count() == before) return;
-  env_.log.warning("the disk does not give back what was stored",
+  env_.log.warning("the disk does not return the data that was written",
                    {{"file", files_.path},
                     {"offset", files_.superblock.offsetOf(at)},
                     {"chunk", chunk.value},

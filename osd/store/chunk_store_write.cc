@@ -94,7 +94,7 @@ std::unexpected<Error> ChunkStore::stop(const Error& error, const std::string& w
                        what + " failed: " + error.message;
     if (error.code == Errc::kNoSpace)
       text += "; free space on the file system of " + options_.directory +
-              " (removing its file `ballast` gives some) and start the daemon again";
+              " (removing its file `ballast` frees some) and start the daemon again";
     else
       text += "; check the disk, then start the daemon again";
     stopped_ = Error(error.code == Errc::kCanceled ? Errc::kCanceled : Errc::kIo, std::move(text));
@@ -108,8 +108,8 @@ Result<ChunkRef> ChunkStore::openToChange(ChunkId chunk, uint32_t first, uint32_
   auto opened = maps_.open(chunk, first, count);
   TRY(opened);
   if (!(*opened)->mayBeOf(group))
-    return fail(Errc::kInvalid, "chunk " + std::to_string(chunk.value) + " is of " +
-                                    nameOf((*opened)->header().group) + ", not of " +
+    return fail(Errc::kInvalid, "chunk " + std::to_string(chunk.value) + " belongs to " +
+                                    nameOf((*opened)->header().group) + ", not to " +
                                     nameOf(group));
   return opened;
 }
@@ -311,7 +311,8 @@ Task<Result<void>> ChunkStore::unfill(ChunkId chunk, uint32_t offset, uint32_t l
   if (fill == nullptr) co_return {};
   if (*fill != Fill{stamp.version, chunk, first, count})
     co_return fail(Errc::kInvalid, "change " + std::to_string(stamp.version.value) + " of " +
-                                       nameOf(stamp.group) + " filled other blocks than that");
+                                       nameOf(stamp.group) +
+                                       " was already applied as a fill of different blocks");
   auto opened = openToChange(chunk, first, count, stamp.group);
   CO_TRY(opened);
   ChunkRef map = *opened;

@@ -24,7 +24,7 @@ void HistoryCheck::removal(std::string_view key, std::string_view value) {
   if (!chunk) return problem_("the metadata has an entry of unknown kind");
   auto header = ChunkHeader::decode(key, value);
   if (!header || header->blocks != 0)
-    return problem_(nameOf(*chunk) + ": what is left of its removal is damaged");
+    return problem_(nameOf(*chunk) + ": the record of its removal is damaged");
   lookUp(*chunk, *header, true);
 }
 
@@ -37,7 +37,8 @@ void HistoryCheck::entry(std::string_view key, std::string_view value) {
   if (!flags) return problem_(what + " is damaged");
   const std::string of = flags->removed ? keys::removed(k->chunk) : keys::header(k->chunk);
   auto stored = metadata_.get(of);
-  if (!stored) return problem_(what + " names what cannot be read: " + stored.error().message);
+  if (!stored)
+    return problem_(what + " refers to a record that cannot be read: " + stored.error().message);
   auto header = *stored ? ChunkHeader::decode(of, **stored) : std::nullopt;
   // A damaged header is reported when its own key is checked.
   if (!*stored || (header && (header->version != k->version || header->group != k->group)))
@@ -47,7 +48,7 @@ void HistoryCheck::entry(std::string_view key, std::string_view value) {
     problem_(what + " is newer than the group, whose last change is " +
              std::to_string(state.last.value));
   if (flags->removed && k->version <= state.trimmed)
-    problem_(what + " is a removal, but those up to " + std::to_string(state.trimmed.value) +
+    problem_(what + " is a removal, but removals up to " + std::to_string(state.trimmed.value) +
              " were forgotten");
 }
 

@@ -183,7 +183,7 @@ Task<Result<void>> ChunkStore::finishRecovery() {
   CO_TRY(bad);
   bad_.load(*bad);
   if (files_.damagedSuperblock) {
-    env_.log.warning("a superblock was damaged, and is written anew",
+    env_.log.warning("a superblock was damaged, and is rewritten",
                      {{"reason", files_.damagedSuperblock->error.message}});
     bad_.found(files_.superblock.dataBlocks, env_.reactor.wallNow());  // not a data block's number
     CO_TRY(putNote(BadBlocks::kNote, bad_.text()));

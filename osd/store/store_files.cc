@@ -19,7 +19,7 @@ KvOptions kvOptions(bool writable) {
 }
 
 std::string rebuild(const std::string& directory) {
-  return "; put back what is missing or damaged, or, if other OSDs have its data, remove " +
+  return "; restore the missing or damaged files, or, if other OSDs have its data, remove " +
          directory + " and start again: the cluster fills the new store";
 }
 
@@ -191,7 +191,7 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
   auto file = co_await env.disk.open(out.path, o);
   if (!file && file.error().code == Errc::kNotFound) {
     if (co_await holdsRemains(env, options))
-      co_return fail(Errc::kCorrupt, out.path + " is gone, and other parts of the store are there" +
+      co_return fail(Errc::kCorrupt, out.path + " is missing, but other parts of the store exist" +
                                          rebuild(options.directory));
     co_return fail(
         Errc::kNotFound,
@@ -205,7 +205,7 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
     CO_TRY(co_await (*file)->read(block, 0));
     auto device = decodeDeviceRecord(block.bytes());
     if (!device)
-      co_return fail(Errc::kCorrupt, out.path + " neither is a store nor names a device" +
+      co_return fail(Errc::kCorrupt, out.path + " is neither a store nor a reference to a device" +
                                          rebuild(options.directory));
     out.record = std::move(*file);
     out.path = options.device.value_or(*device);
@@ -241,15 +241,16 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
   if (identity) id = StoreIdentity::decode(*identity);
   if (!id) {
     if (!identity && identity.error().code != Errc::kNotFound) CO_TRY(identity);
-    co_return fail(Errc::kCorrupt, metaPath(options) + " does not say whose metadata it is" +
+    co_return fail(Errc::kCorrupt, metaPath(options) + " does not say which store it belongs to" +
                                        rebuild(options.directory));
   }
   if (id->store != out.superblock.store || id->cluster != out.superblock.cluster)
-    co_return fail(Errc::kWrongCluster,
-                   metaPath(options) + " belongs to store " + id->store.text() + " of cluster " +
-                       id->cluster.text() + ", but " + out.path + " is store " +
-                       out.superblock.store.text() + " of cluster " +
-                       out.superblock.cluster.text() + ": put together what belongs together");
+    co_return fail(Errc::kWrongCluster, metaPath(options) + " belongs to store " +
+                                            id->store.text() + " of cluster " + id->cluster.text() +
+                                            ", but " + out.path + " is store " +
+                                            out.superblock.store.text() + " of cluster " +
+                                            out.superblock.cluster.text() +
+                                            ": use the metadata and the data of the same store");
   auto applied = out.kv->get(keys::kApplied);
   if (applied)
     out.applied = Decoder(*applied).get<uint64_t>();

@@ -117,13 +117,13 @@ Result<Superblock> decodeSuperblock(Bytes block, const std::string& where) {
   if (crc32c(block.first(offsetof(Layout, crc))) != l.crc)
     return fail(Errc::kCorrupt, where + " is damaged");
   if (l.version < kOldVersion)
-    return fail(Errc::kVersion,
-                where + " has format version " + std::to_string(l.version) +
-                    ", of a release before placement groups had histories; this program knows "
-                    "version " +
-                    std::to_string(kVersion) +
-                    ": start the older cairn-osd, or remove the store and create a new one, which "
-                    "the cluster fills");
+    return fail(
+        Errc::kVersion,
+        where + " has format version " + std::to_string(l.version) +
+            ", from a release before placement groups had histories; this program knows version " +
+            std::to_string(kVersion) +
+            ": start the older cairn-osd, or remove the store and create a new one, which "
+            "the cluster fills");
   if (l.version > kVersion || (l.incompat & ~kKnownIncompat) != 0)
     return fail(Errc::kVersion, where + " has format version " + std::to_string(l.version) +
                                     " with features " + std::to_string(l.incompat) +

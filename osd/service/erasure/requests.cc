@@ -78,7 +78,7 @@ Task<Result<void>> ErasurePool::checkShards(const Served& served, ChunkId chunk)
   CO_TRY(there);
   if (*there) co_return Result<void>{};
   co_return fail(Errc::kStale, "chunk " + std::to_string(chunk.value) +
-                                   " was written, and no shard of it is there");
+                                   " was written, but none of its shards exists");
 }
 
 // ---- Reading ----
@@ -233,7 +233,8 @@ Task<Result<OutMessage>> ErasurePool::changeAll(Context ctx, Served served, Chun
   auto allowed = [&]() -> Result<void> {
     auto now = gate_.recheck(ctx, Need::kPrimary, std::nullopt);
     TRY(now);
-    if (now->group != served.group) return fail(Errc::kUnavailable, "the group began anew");
+    if (now->group != served.group)
+      return fail(Errc::kUnavailable, "the group was restarted during the request");
     return {};
   };
   std::vector<Task<Result<ChunkVersion>>> tasks;
@@ -319,8 +320,9 @@ Task<Result<OutMessage>> ErasurePool::zero(Context ctx, ChunkId chunk, uint32_t 
 Task<Result<OutMessage>> ErasurePool::clone(Context ctx, Mutation what, bool sourceWritten) {
   const ChunkId source = what.source, target = what.chunk;
   if (source == target || what.sourceOffset != what.offset)
-    co_return fail(Errc::kNotSupported,
-                   "in an erasure-coded pool only the same place of another chunk is cloned");
+    co_return fail(
+        Errc::kNotSupported,
+        "in an erasure-coded pool, a clone must come from the same offset of another chunk");
   const BlockRange blocks = blocksOf(what.offset, what.length);
   CO_TRY(co_await gate_.admit(ctx, Need::kPrimary, target));
   const Pool* pool = erasurePool(ctx);

@@ -50,7 +50,7 @@ Task<Result<ReadData>> ShardReader::direct(GroupRef group, ChunkId chunk, uint8_
   // Prefers the primary, which is first in the list.
   auto holder = std::ranges::find(lists->osds, shard, [&](OsdId id) { return lists->shardOf(id); });
   if (holder == lists->osds.end())
-    co_return fail(Errc::kUnavailable, "nobody in sync holds shard " + std::to_string(shard) +
+    co_return fail(Errc::kUnavailable, "no in-sync member holds shard " + std::to_string(shard) +
                                            " of chunk " + std::to_string(chunk.value));
   if (*holder == map_.self()) co_return co_await store_.read(inStore(chunk, shard), offset, length);
   co_return co_await members_.fetch(*holder, group->id, chunk, offset, length);

@@ -170,7 +170,7 @@ Task<Result<uint64_t>> ShardRebuilder::removeThere(GroupRef group, ChunkId chunk
   auto guard = co_await entry->lock.lock(0, kBlocksPerChunk, false);
   auto known = co_await survey(group, chunk, member.id);
   CO_TRY(known);
-  if (known->exists) co_return fail(Errc::kBusyTryLater, "the chunk was made meanwhile");
+  if (known->exists) co_return fail(Errc::kBusyTryLater, "the chunk was created in the meantime");
   const PlacementGroup* lists = groups_.lists(group->id);
   if (group->over || lists == nullptr) co_return fail(ended());
   auto removal = store_.lastChange(inStore(chunk, lists->shardOf(map_.self())));
@@ -207,7 +207,7 @@ Task<Result<uint64_t>> ShardRebuilder::writeBlocks(const GroupRef& group, ChunkI
     // No new number, because the chunk's contents do not change.
     CO_TRY(co_await replicator_.send(group, id, shard, m, {}, {}));
     env_.log.warning(
-        "a damaged block was written anew",
+        "a damaged block was repaired",
         {{"chunk", chunk.value}, {"shard", shard}, {"row", rows.from}, {"osd", id.value}});
   }
   probe_.healed += rows.to - rows.from;
@@ -300,11 +300,11 @@ Task<Result<uint64_t>> ShardRebuilder::mendRow(GroupRef group, ChunkId chunk, ui
         suspects.push_back(s);
   if (suspects.size() != 1) {
     ++probe_.unhealed;
-    env_.log.error("the shards of a row do not belong together, and none is certainly wrong",
+    env_.log.error("the shards of a row are inconsistent, and the wrong shard cannot be identified",
                    {{"chunk", chunk.value}, {"row", row}});
     co_return fail(Errc::kCorrupt, "row " + std::to_string(row) + " of chunk " +
                                        std::to_string(chunk.value) +
-                                       ": its shards do not belong together");
+                                       ": its shards are inconsistent");
   }
   const ShardSet wrong = ShardSet{1} << suspects.front();
   auto right = co_await reader_.rows(group, chunk, wrong, rows, wrong);

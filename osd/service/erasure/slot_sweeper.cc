@@ -67,7 +67,7 @@ Task<Result<void>> SlotSweeper::trySweep(GroupRef group, const std::vector<Chunk
   const PlacementGroup* lists = groups_.lists(group->id);
   if (lists == nullptr) co_return fail(Errc::kStaleEpoch, "the group is gone");
   const ChunkVersion committed = group->told();
-  if (!committed) co_return fail(Errc::kUnavailable, "others may come back who need the slots");
+  if (!committed) co_return fail(Errc::kUnavailable, "absent OSDs may return and need the slots");
   std::vector<Task<Result<void>>> sends;
   for (OsdId id : lists->osds)
     sends.push_back(replicator_.send(group, id, lists->shardOf(id), gone, {}, committed));

@@ -41,7 +41,9 @@ std::optional<SlotPlace> slotPlaceAt(uint32_t block) {
 StagedSlots::Chunk& StagedSlots::of(const GroupRef& group, ChunkId chunk) {
   Chunk& c = chunks_[chunk];
   if (c.group != group) {
-    CAIRN_ASSERT(c.taken == 0, "a primaryship begins when the changes of the last one have ended");
+    CAIRN_ASSERT(
+        c.taken == 0,
+        "a new term as primary begins only after the changes of the previous term have ended");
     c = {};
     c.group = group;
   }

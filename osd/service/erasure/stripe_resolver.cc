@@ -123,9 +123,9 @@ Task<Result<void>> StripeResolver::settle(GroupRef group, const Members& members
     return (op.shards & ShardSet{1} << m.shard) == 0 ||
            std::ranges::count(change.has, m.id, &Member::id) != 0;
   });
-  env_.log.debug("a change that was under way", {{"chunk", change.chunk.value},
-                                                 {"number", op.number.value},
-                                                 {"made", everywhere ? "yes" : "no"}});
+  env_.log.debug("resolving an interrupted change", {{"chunk", change.chunk.value},
+                                                     {"number", op.number.value},
+                                                     {"made", everywhere ? "yes" : "no"}});
   // A fill that all members have is complete. A slot that some lack is ignored.
   if (op.fill == everywhere) co_return Result<void>{};
   std::vector<Task<Result<void>>> sends;

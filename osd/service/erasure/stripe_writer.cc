@@ -76,8 +76,8 @@ Result<void> StripeWriter::still(const Op& op) const {
     return fail(Errc::kUnavailable, "group " + std::to_string(op.group->id.pool.value) + "." +
                                         std::to_string(op.group->id.pg.value) + " has " +
                                         std::to_string(lists->inSync()) +
-                                        " shards up to date; the pool takes changes from " +
-                                        std::to_string(pool->minSize) + " on");
+                                        " shards up to date; the pool needs at least " +
+                                        std::to_string(pool->minSize) + " to accept changes");
   return {};
 }
 
@@ -138,7 +138,7 @@ Task<Result<void>> StripeWriter::settle(Op& op, const std::vector<Result<void>>&
       good.push_back(party);
       continue;
     }
-    env_.log.warning("a member lacks a change and is taken out",
+    env_.log.warning("a member lacks a change and is removed from the group",
                      {{"osd", party.id.value},
                       {"group", op.group->id.pg.value},
                       {"reason", results[i].error().text()}});

@@ -107,7 +107,7 @@ Task<Result<uint64_t>> ReplicatedPool::bringUp(GroupRef group, ChunkId chunk, Ho
     auto left = store_.stat(chunk);
     CO_TRY(left);
     if (!*found && *left)
-      co_return fail(Errc::kUnavailable, "who has the rest of the chunk is not in sync");
+      co_return fail(Errc::kUnavailable, "the OSD that has the rest of the chunk is not in sync");
   }
   co_return co_await equalizer_.blocks(group, chunk, member.id, std::move(blocks), &throttle_);
 }
@@ -144,7 +144,7 @@ Task<Result<Mended>> ReplicatedPool::mend(GroupRef group, ChunkId chunk) {
     if (!taken) continue;
     equal.push_back(member);
     if (*taken == 0) continue;
-    env_.log.error("changes of a chunk were lost here and are taken from another member",
+    env_.log.error("changes of a chunk were lost on this OSD and are copied from another member",
                    {{"chunk", chunk.value}, {"osd", member.value}});
     sent += *taken;
   }

@@ -77,7 +77,7 @@ Error removedChunk(ChunkId chunk) {
 
 Error notThere(ChunkId chunk) {
   return Error(Errc::kStale, "chunk " + std::to_string(chunk.value) +
-                                 " was written and is not there: it was removed, or it is lost");
+                                 " was written but does not exist: it was removed, or it is lost");
 }
 
 }  // namespace
@@ -190,7 +190,8 @@ Task<Result<OutMessage>> ReplicatedPool::mutateAll(Context ctx, Served served,
     // Nothing suspends between this check and numbering and sending the mutation.
     auto now = gate_.recheck(ctx, Need::kPrimary, std::nullopt);
     CO_TRY(now);
-    if (now->group != served.group) co_return fail(Errc::kUnavailable, "the group began anew");
+    if (now->group != served.group)
+      co_return fail(Errc::kUnavailable, "the group was restarted during the request");
     auto done = co_await replicator_.mutate(std::move(now->at), served.group, std::move(piece));
     CO_TRY(done);
     version = *done;
