@@ -102,19 +102,19 @@ Task<Result<void>> ChunkIo::ask(SessionId session, ChunkAddr at, Fill fill,
   while (!stop_.isSet()) {
     if (session_ != session)
       co_return fail(Errc::kSessionExpired, "session " + std::to_string(session.value) +
-                                                " is over: what was not sent is lost");
+                                                " has ended: unsent data is lost");
     std::shared_ptr<const ClusterMap> map = maps_.map();
     // A reader of a snapshot is not told when a chunk moves to another pool.
     if (at.pool < map->poolsEnd && map->pool(at.pool) == nullptr)
       co_return fail(Errc::kStale, "the chunk's pool was removed");
     if (emptied(*map, at) > began)
-      co_return fail(Errc::kStale, "what its placement group held was given up for lost");
+      co_return fail(Errc::kStale, "the data of the chunk's placement group was declared lost");
     auto reply = co_await attempt(*map, at, fill, payload, retry.limit(kAttemptTimeout));
     Error why;
     if (reply) {
       auto taken = decode(*reply, [&](const InMessage& answer) {
         if (answer.body<schema::OsdReply>().getNearlyFull())
-          noteFull(at.pool, scarceUntil_, "a pool is nearly full: what is written is not buffered");
+          noteFull(at.pool, scarceUntil_, "a pool is nearly full: writes are not buffered");
         return take(answer);
       });
       if (taken) co_return taken;
@@ -153,7 +153,7 @@ Task<Result<void>> ChunkIo::ask(SessionId session, ChunkAddr at, Fill fill,
       if (why.code == Errc::kNoSpace)
         noteFull(at.pool, noneUntil_, "a pool is full");
       else if (why.code != Errc::kStale)
-        env_.log.warning("an OSD refuses a request",
+        env_.log.warning("an OSD refused a request",
                          {{"chunk", at.chunk.value}, {"reason", why.text()}});
       co_return fail(std::move(why));
     }
@@ -177,7 +177,7 @@ Task<Result<Buffer>> ChunkIo::read(ChunkAddr at, uint32_t offset, uint32_t lengt
   };
   Check take = [&](const InMessage& reply) -> Result<void> {
     auto body = reply.body<schema::OsdReply>();
-    if (!body.isRead()) return fail(Errc::kBadMessage, "not an answer to a read");
+    if (!body.isRead()) return fail(Errc::kBadMessage, "unexpected reply to a read request");
     auto data = body.getRead();
     if (data.getHole()) {
       got = zeros(length);
@@ -191,8 +191,7 @@ Task<Result<Buffer>> ChunkIo::read(ChunkAddr at, uint32_t offset, uint32_t lengt
     got = reply.payload();
     return {};
   };
-  CO_TRY(
-      co_await ask(session, at, std::move(fill), {}, std::move(take), std::move(recalled)));
+  CO_TRY(co_await ask(session, at, std::move(fill), {}, std::move(take), std::move(recalled)));
   co_return got;
 }
 
@@ -268,8 +267,8 @@ bool ChunkIo::erasureCoded(PoolId id) const {
   return pool != nullptr && pool->erasureCoded();
 }
 
-Task<Result<ChunkExtents>> ChunkIo::extents(ChunkAddr at, uint32_t offset,
-                                              SessionId session, Recalled recalled) {
+Task<Result<ChunkExtents>> ChunkIo::extents(ChunkAddr at, uint32_t offset, SessionId session,
+                                            Recalled recalled) {
   ChunkExtents out;
   Fill fill = [&](schema::OsdRequest::Builder request) {
     auto extents = request.initExtents();
@@ -278,20 +277,19 @@ Task<Result<ChunkExtents>> ChunkIo::extents(ChunkAddr at, uint32_t offset,
   };
   Check take = [&](const InMessage& reply) -> Result<void> {
     auto body = reply.body<schema::OsdReply>();
-    if (!body.isExtents()) return fail(Errc::kBadMessage, "not an answer to extents");
+    if (!body.isExtents()) return fail(Errc::kBadMessage, "unexpected reply to an extents request");
     out.data.clear();
     for (auto r : body.getExtents().getData()) {
       if (r.getOffset() > kChunkSize || r.getLength() > kChunkSize - r.getOffset())
-        return fail(Errc::kBadMessage, "an extent beyond its chunk");
+        return fail(Errc::kBadMessage, "the OSD listed an extent outside its chunk");
       out.data.emplace_back(r.getOffset(), r.getLength());
     }
     out.end = body.getExtents().getEnd();
     if (out.end <= offset || out.end > kChunkSize)
-      return fail(Errc::kBadMessage, "extents that lead nowhere");
+      return fail(Errc::kBadMessage, "the OSD's list of extents has an invalid end offset");
     return {};
   };
-  CO_TRY(
-      co_await ask(session, at, std::move(fill), {}, std::move(take), std::move(recalled)));
+  CO_TRY(co_await ask(session, at, std::move(fill), {}, std::move(take), std::move(recalled)));
   co_return out;
 }
 
@@ -303,7 +301,7 @@ Task<Result<uint64_t>> ChunkIo::storedBlocks(ChunkAddr at, SessionId session, Re
     };
     Check take = [&](const InMessage& reply) -> Result<void> {
       auto body = reply.body<schema::OsdReply>();
-      if (!body.isStat()) return fail(Errc::kBadMessage, "not an answer to stat");
+      if (!body.isStat()) return fail(Errc::kBadMessage, "unexpected reply to a stat request");
       blocks = body.getStat().getBlocks();
       return {};
     };

@@ -85,7 +85,7 @@ Task<Result<ChunkAddr>> ChunkMap::make(uint32_t index, SessionId holder) {
   note(*list, index, count);
   lastMade_ = index + count - 1;
   if (auto it = chunks_.find(index); it != chunks_.end()) co_return it->second;
-  co_return fail(Errc::kBadMessage, "the MDS made no chunk");
+  co_return fail(Errc::kBadMessage, "the MDS did not allocate the chunk");
 }
 
 Task<Result<ChunkAddr>> ChunkMap::makeNear(uint32_t index, std::vector<ChunkId> near, bool replace,
@@ -98,7 +98,7 @@ Task<Result<ChunkAddr>> ChunkMap::makeNear(uint32_t index, std::vector<ChunkId> 
   ++changes_;
   note(*list, index, count);
   if (auto it = chunks_.find(index); it != chunks_.end()) co_return it->second;
-  co_return fail(Errc::kBadMessage, "the MDS made no chunk");
+  co_return fail(Errc::kBadMessage, "the MDS did not allocate the chunk");
 }
 
 Task<Result<void>> ChunkMap::makeRange(uint32_t first, uint32_t count, SessionId holder) {

@@ -14,7 +14,7 @@ auto decode(const InMessage& message, F read) -> decltype(read(message)) {
   try {
     return read(message);
   } catch (const kj::Exception& e) {
-    return fail(Errc::kBadMessage, std::string("unreadable answer: ") + e.getDescription().cStr());
+    return fail(Errc::kBadMessage, std::string("malformed reply: ") + e.getDescription().cStr());
   }
 }
 

@@ -83,7 +83,7 @@ class Handle {
   bool broken = false;  // locks that were taken through it are lost, see FileLocks
   // Call under a lease: the session is then alive, so no other client has taken over the locks.
   [[nodiscard]] Result<void> usable() const {
-    if (broken) return fail(Errc::kIo, "locks that were taken through this handle are lost");
+    if (broken) return fail(Errc::kIo, "the file locks of this handle were lost");
     return {};
   }
 };

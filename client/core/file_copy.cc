@@ -113,7 +113,7 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
     target = *found;
   }
   if (dirty_.touches(offset, end)) co_await drain(offset, end);  // older bytes go first
-  if (co_await unwanted()) co_return fail(Errc::kCanceled, "who asked for it was killed");
+  if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
   Result<void> done;
   {
     auto lock = co_await onDisk_.lock(offset, end, true);

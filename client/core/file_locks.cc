@@ -193,7 +193,8 @@ Task<Result<void>> FileLocks::settle(Ask& ask) {
       case LockAnswer::Outcome::kWaiting:
         break;
     }
-    if (ask.id == 0) co_return fail(Errc::kBadMessage, "the MDS waits unasked");
+    if (ask.id == 0)
+      co_return fail(Errc::kBadMessage, "the MDS queued a lock request that must not wait");
     dropOther(ask);
     ask.waiting = true;
     if (auto over = co_await awaitGrant(ask)) co_return std::move(*over);

@@ -30,7 +30,7 @@ Task<Result<Attr>> File::setattr(AttrChange change) {
     const SessionId session = core_.io.session();
     auto gate = co_await gate_.lock(0, 1, true);
     CO_TRY(co_await sync(false));
-    if (co_await unwanted()) co_return fail(Errc::kCanceled, "who asked for it was killed");
+    if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
     auto attr = co_await resize(change, session);
     if (attr && uncounted()) {
       (void)co_await countHeld();  // on failure the file stays uncounted
@@ -89,8 +89,8 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
   if (what != 0 && what != FALLOC_FL_ZERO_RANGE && what != FALLOC_FL_PUNCH_HOLE)
     co_return fail(Errc::kNotSupported, "this mode of fallocate is not supported");
   if (what == FALLOC_FL_PUNCH_HOLE && !keepSize)
-    co_return fail(Errc::kNotSupported, "a hole is punched with the size kept");
-  if (length == 0) co_return fail(Errc::kInvalid, "nothing to allocate");
+    co_return fail(Errc::kNotSupported, "FALLOC_FL_PUNCH_HOLE requires FALLOC_FL_KEEP_SIZE");
+  if (length == 0) co_return fail(Errc::kInvalid, "the length to allocate is zero");
   if (length > kMaxFileSize || offset > kMaxFileSize - length)
     co_return fail(Errc::kTooBig, "a file holds at most 2^50 bytes");
   const uint64_t end = offset + length;
@@ -101,7 +101,7 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
   auto gate = co_await gate_.lock(0, 1, true);
   CO_TRY(handle.usable());
   CO_TRY(co_await sync(false));
-  if (co_await unwanted()) co_return fail(Errc::kCanceled, "who asked for it was killed");
+  if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
   CO_TRY(co_await uncount(session));
   holes_ = true;
   if (what != 0) CO_TRY(co_await punch(offset, end, session));
@@ -283,7 +283,7 @@ Task<Result<void>> File::countHeld() {
 // kNoAttribute stands for ENXIO. The end of the file is a hole.
 Task<Result<uint64_t>> File::seek(uint64_t offset, int whence) {
   if (whence != SEEK_DATA && whence != SEEK_HOLE)
-    co_return fail(Errc::kInvalid, "seek is for data and holes");
+    co_return fail(Errc::kInvalid, "seek supports only SEEK_DATA and SEEK_HOLE");
   const bool data = whence == SEEK_DATA;
   // The kernel does not write back dirty mapped pages before an lseek request.
   if (mapped()) co_await core_.dropPages(ino_);

@@ -63,7 +63,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     if (append) offset = size();
     CO_TRY(checkEnd(offset, data.size()));
     const uint64_t end = offset + data.size();
-    if (end > how.endAtMost) co_return fail(Errc::kTooBig, "the write passes its size limit");
+    if (end > how.endAtMost) co_return fail(Errc::kTooBig, "the write exceeds its size limit");
     if (tailInTheWay(end)) {
       CO_TRY(co_await cleanTail(accepted));
       continue;
@@ -80,7 +80,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   CO_TRY(stillIn(accepted));
   // If the caller was killed during a wait, the write must not overwrite newer data.
   if (!how.fromMapping && co_await unwanted())
-    co_return fail(Errc::kCanceled, "who asked for it was killed");
+    co_return fail(Errc::kCanceled, "the calling process was killed");
   if (roundDown(offset, kBlockSize) > roundUp(size(), kBlockSize)) holes_ = true;
   if (how.intoPages && offset != asked) {
     // O_APPEND was set by fcntl(2), and the kernel cached the bytes at its stale end of file.
@@ -117,7 +117,7 @@ void File::noteWriter(Handle& handle) {
 
 Result<void> File::stillIn(SessionId accepted) const {
   if (accepted == core_.io.session()) return {};
-  return fail(Errc::kIo, "the session expired: what was not stored is lost");
+  return fail(Errc::kIo, "the session expired: unflushed data is lost");
 }
 
 void File::changedThrough(const Result<void>& outcome, uint64_t end) {
@@ -130,8 +130,8 @@ void File::changedThrough(const Result<void>& outcome, uint64_t end) {
 // the file since.
 Result<void> File::checkMapping(uint64_t lossesBefore) {
   if (!kernel_.mayBeLost(lossesBefore)) return {};
-  errors_.record(Error(Errc::kIo, "the session expired: what mappings have changed is lost"));
-  return fail(Errc::kIo, "the session expired under a mapping");
+  errors_.record(Error(Errc::kIo, "the session expired: changes to mapped pages are lost"));
+  return fail(Errc::kIo, "the session expired while the file was mapped");
 }
 
 // Runs under the lease, before the data changes. Uses commitWrite, which never waits for other

@@ -26,7 +26,7 @@ Result<void> MapCache::take(const InMessage& reply, bool keepalive) {
   auto news = decode(reply, [&](const InMessage& m) -> Result<std::shared_ptr<const ClusterMap>> {
     auto body = m.body<schema::MdsReply>();
     if (keepalive ? !body.isKeepalive() : !body.isMap())
-      return fail(Errc::kBadMessage, "not a map");
+      return fail(Errc::kBadMessage, "unexpected reply to a request for the cluster map");
     auto answer = keepalive ? body.getKeepalive() : body.getMap();
     if (answer.getLeaseMs() != 0) lease_ = answer.getLeaseMs() * Duration(1ms);
     nearlyFull_.clear();

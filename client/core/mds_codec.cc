@@ -9,7 +9,7 @@ namespace cairn::client {
 namespace {
 
 std::unexpected<Error> otherKind() {
-  return fail(Errc::kBadMessage, "the MDS answered another question");
+  return fail(Errc::kBadMessage, "unexpected type of reply from the MDS");
 }
 
 // stat(2) counts what is stored, in 512-byte units.

@@ -235,7 +235,7 @@ Task<Result<ServerPage>> MdsOps::readdir(InodeId dir, uint64_t cookie, uint32_t 
   CO_TRY(reply);
   co_return decode(*reply, [&](const InMessage& m) -> Result<ServerPage> {
     auto body = m.body<schema::MdsReply>();
-    if (!body.isReaddir()) return fail(Errc::kBadMessage, "the MDS answered another question");
+    if (!body.isReaddir()) return fail(Errc::kBadMessage, "unexpected type of reply from the MDS");
     const uint64_t serial = body.getLeaseSerial();
     if (body.getDirLease()) leases_.granted(dir, LeaseMode::kRead, serial);
     ServerPage out;
@@ -278,7 +278,8 @@ Task<Result<std::vector<std::string>>> MdsOps::listxattr(InodeId ino) {
   std::vector<std::string> names;
   for (size_t at = 0; at < data->size();) {
     size_t zero = data->find('\0', at);
-    if (zero == std::string::npos) co_return fail(Errc::kBadMessage, "an attribute name is cut");
+    if (zero == std::string::npos)
+      co_return fail(Errc::kBadMessage, "an extended attribute's name is truncated");
     names.push_back(data->substr(at, zero - at));
     at = zero + 1;
   }
@@ -337,7 +338,7 @@ Task<Result<Capacity>> MdsOps::statfs() {
   CO_TRY(reply);
   co_return decode(*reply, [](const InMessage& m) -> Result<Capacity> {
     auto body = m.body<schema::MdsReply>();
-    if (!body.isStatfs()) return fail(Errc::kBadMessage, "the MDS answered another question");
+    if (!body.isStatfs()) return fail(Errc::kBadMessage, "unexpected type of reply from the MDS");
     auto s = body.getStatfs();
     return Capacity{s.getBytesTotal(), s.getBytesFree(), s.getInodes(), s.getInodesFree()};
   });
@@ -362,7 +363,7 @@ Task<Result<ServerEntry>> MdsOps::lease(InodeId ino, bool write) {
   CO_TRY(reply);
   auto entry = enter(decode(*reply, readEntryReply));
   if (entry && entry->attr.lease < (write ? LeaseMode::kWrite : LeaseMode::kRead))
-    co_return fail(Errc::kBadMessage, "the MDS answered without the lease");
+    co_return fail(Errc::kBadMessage, "the MDS replied without granting the lease");
   co_return entry;
 }
 
@@ -402,7 +403,7 @@ Task<Result<LockAnswer>> MdsOps::lock(HeldLock what, bool gone, std::function<ui
   co_return decode(*reply, [](const InMessage& m) -> Result<LockAnswer> {
     auto body = m.body<schema::MdsReply>();
     if (!body.isLock() || static_cast<uint16_t>(body.getLock().getOutcome()) > 3)
-      return fail(Errc::kBadMessage, "the MDS answered another question");
+      return fail(Errc::kBadMessage, "unexpected type of reply from the MDS");
     auto lock = body.getLock();
     return LockAnswer{static_cast<LockAnswer::Outcome>(lock.getOutcome()), lock.getSerial()};
   });
@@ -414,7 +415,7 @@ Task<Result<LockPiece>> MdsOps::testLock(HeldLock what) {
   co_return decode(*reply, [](const InMessage& m) -> Result<LockPiece> {
     auto body = m.body<schema::MdsReply>();
     if (!body.isLockHeld() || static_cast<uint16_t>(body.getLockHeld().getType()) > 2)
-      return fail(Errc::kBadMessage, "the MDS answered another question");
+      return fail(Errc::kBadMessage, "unexpected type of reply from the MDS");
     auto held = body.getLockHeld();
     return LockPiece{held.getStart(), held.getEnd(), static_cast<LockType>(held.getType()),
                      held.getPid()};
@@ -531,7 +532,7 @@ Task<Result<std::vector<InodeId>>> MdsOps::accessed(const std::vector<AccessTime
   CO_TRY(reply);
   co_return decode(*reply, [](const InMessage& m) -> Result<std::vector<InodeId>> {
     auto body = m.body<schema::MdsReply>();
-    if (!body.isAccessed()) return fail(Errc::kBadMessage, "the MDS answered another question");
+    if (!body.isAccessed()) return fail(Errc::kBadMessage, "unexpected type of reply from the MDS");
     std::vector<InodeId> different;
     for (uint64_t ino : body.getAccessed()) different.emplace_back(ino);
     std::ranges::sort(different);

@@ -218,7 +218,7 @@ bool Mount::muchToForget() const {
 
 // Covers all mappings, because a mapped file is open.
 void Mount::leasesLapsed() {
-  env_.log.info("the MDS is not heard: what the kernel has of open files is dropped");
+  env_.log.info("no reply from the MDS: dropping the kernel's cache of open files");
   budget_.wake();
   for (InodeId ino : files_.openInodes()) scope_.spawn(kernel_.forget(ino));
 }

@@ -48,7 +48,7 @@ void OsdLinks::note(const OsdEntry& osd, const Result<InMessage>& outcome) {
   if (at == links_.end() || !at->second.client || closed_) return;
   Link& link = at->second;
   if (outcome || link.client->isConnected()) {
-    if (link.logged) env_.log.info("the OSD is reached again", {{"osd", osd.id.value}});
+    if (link.logged) env_.log.info("the OSD is reachable again", {{"osd", osd.id.value}});
     link.unreachedSince.reset();
     link.logged = false;
     return;
@@ -59,7 +59,7 @@ void OsdLinks::note(const OsdEntry& osd, const Result<InMessage>& outcome) {
   if (!link.unreachedSince) link.unreachedSince = now;
   if (link.logged || now - *link.unreachedSince < kUnreached) return;
   link.logged = true;
-  env_.log.warning("an OSD that is up is not reached: is its port open for this machine?",
+  env_.log.warning("an OSD is up but unreachable: is its port open for this machine?",
                    {{"osd", osd.id.value}, {"addr", osd.addr}, {"reason", link.reason}});
 }
 

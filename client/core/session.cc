@@ -213,11 +213,11 @@ Task<Result<InMessage>> Session::mutate(Fill fill, Repeat repeat, std::optional<
     const bool over = only && (!id_ || id_ != *only);
     if (over || session != id_) {
       if (mayHaveHappened && repeat == Repeat::kNever) {
-        outcome = fail(Errc::kIo, "the session expired: whether this was done is unknown");
+        outcome = fail(Errc::kIo, "the session expired: the outcome of the request is unknown");
         break;
       }
       if (over) {
-        outcome = fail(Errc::kLeaseLost, "the session expired, and its leases with it");
+        outcome = fail(Errc::kLeaseLost, "the session expired: its leases are lost");
         break;
       }
       session = id_;
@@ -228,7 +228,7 @@ Task<Result<InMessage>> Session::mutate(Fill fill, Repeat repeat, std::optional<
     // cannot, because others wait for it.)
     const bool gone = !only && co_await unwanted();
     if (gone && !mayHaveHappened) {
-      outcome = fail(Errc::kCanceled, "who asked for it was killed");
+      outcome = fail(Errc::kCanceled, "the calling process was killed");
       break;
     }
     outcome = co_await attempt(fill, session, seq, retry.limit(kAttemptTimeout), gone);
@@ -300,7 +300,8 @@ Task<Result<void>> Session::openNew(Duration patience) {
     if (reply) {
       auto id = decode(*reply, [](const InMessage& m) -> Result<uint64_t> {
         auto body = m.body<schema::MdsReply>();
-        if (!body.isId() || body.getId() == 0) return fail(Errc::kBadMessage, "no session id");
+        if (!body.isId() || body.getId() == 0)
+          return fail(Errc::kBadMessage, "the MDS replied without a session id");
         return body.getId();
       });
       CO_TRY(id);

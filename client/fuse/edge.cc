@@ -237,7 +237,7 @@ Result<void> FuseEdge::mount(const std::string& directory,
                                     said.orElse("no reason given") + "); see mount.cairn(8)");
   if (fuse_session_mount(session_, directory.c_str()) != 0)
     return fail(Errc::kIo, directory + ": cannot mount: " +
-                               said.orElse("fusermount3 has said why; is it installed, and "
+                               said.orElse("see the message of fusermount3; is it installed, and "
                                            "allowed to mount here? See fuse(8)"));
   mounted_ = true;
   int fd = fuse_session_fd(session_);
@@ -345,7 +345,7 @@ void FuseEdge::run(uint64_t unique, const char* op, Task<Result<void>> task) {
 // Returns the errno to reply with, or 0 if the task has replied.
 Task<int> FuseEdge::outcome(uint64_t unique, OpMetrics& metrics, Task<Result<void>> task) {
   OpTimer timer(metrics, env.reactor.clock());
-  Result<void> result = fail(Errc::kBadMessage, "an answer that cannot be read");
+  Result<void> result = fail(Errc::kBadMessage, "malformed reply from a server");
   bool gone = false;
   onGivenUp[unique] = [&gone] { gone = true; };
   try {

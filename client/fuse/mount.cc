@@ -127,7 +127,7 @@ class Ending {
  private:
   Task<void> giveUpAfter(Duration retry) {
     if (co_await ended_.waitFor(retry) || connected_) co_return;
-    env_.log.error("no metadata server has answered in the time of the option retry: unmounting",
+    env_.log.error("no metadata server answered within the time set by retry=: unmounting",
                    {{"mount", directory_}});
     stop_.set();
     co_await fs_.abandon();
@@ -143,9 +143,8 @@ class Ending {
 
   Task<void> abandonAfter(Duration patience) {
     if (co_await ended_.waitFor(patience)) co_return;
-    env_.log.error(
-        "the mount is still in use, or servers are away: it ends, and loses buffered data",
-        {{"mount", directory_}});
+    env_.log.error("the mount is busy or servers are unreachable: ending it; buffered data is lost",
+                   {{"mount", directory_}});
     co_await fs_.abandon();
     if (edge_ == nullptr || !edge_->mounted()) co_return;
     // The kernel fails the requests that it still queues. Where its control files are not mounted,
@@ -202,7 +201,7 @@ Result<void> checkMountPoint(const std::string& directory) {
     int err = errno;
     if (err == ENOENT || err == ENXIO || err == ENODEV)
       return fail(Errc::kNotSupported,
-                  "/dev/fuse is not there: load the kernel module (modprobe fuse), or give the "
+                  "/dev/fuse is missing: load the kernel module (modprobe fuse), or give the "
                   "container --device /dev/fuse");
     return fail(errnoError(
         err,
