@@ -145,7 +145,14 @@ struct Options {
   bool closeWaits = true;
   Duration connectTimeout = 10s;
   bool connectsLater = false;  // mount() succeeds after connectTimeout, and operations wait
-  std::function<void()> onSession = {};  // a session was opened
+  std::function<void(SessionId)> onSession = {};  // a session was opened
+  // The session of an earlier process with the same host and mount point. The MDS expires it
+  // without waiting for its leases to lapse. Requires: that process is dead.
+  struct Predecessor {
+    SessionId session;
+    uint32_t pid = 0;
+  };
+  Predecessor replaces{};
 };
 
 // How bytes are read.

@@ -45,7 +45,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                   [this](SessionId id) {
                     links_.identify(session_.cluster(), id.value);
                     io_.sessionOpened(id);
-                    if (options_.onSession) options_.onSession();
+                    if (options_.onSession) options_.onSession(id);
                   },
               .onMapChanged = [this](MapEpoch epoch) { maps_.announced(epoch); },
               .onRecall = [this](InodeId ino, uint64_t serial,

@@ -294,6 +294,8 @@ Task<Result<void>> Session::openNew(Duration patience) {
     open.setPid(info_.pid);
     open.setLeases(true);
     open.setSnapshots(true);
+    open.setReplaces(options_.replaces.session.value);
+    open.setReplacesPid(options_.replaces.pid);
   };
   while (!stop_.isSet()) {
     auto reply = co_await attempt(fill, SessionId{}, 0, retry.limit(kAttemptTimeout));

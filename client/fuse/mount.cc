@@ -223,7 +223,7 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
   ::gethostname(host, sizeof host - 1);
   bool connected = false;
   Options wanted = filesystemOptions(options);
-  wanted.onSession = [&connected] { connected = true; };
+  wanted.onSession = [&connected](SessionId) { connected = true; };
   auto fs = co_await Filesystem::mount(
       env, std::move(wanted), {options.directory, host, static_cast<uint32_t>(::getpid())});
   CO_TRY(fs);

@@ -400,6 +400,8 @@ struct SessionOpen {
   leases @4 :Bool;          # the client accepts leases and answers recalls
   snapshots @5 :Bool;       # the client replaces frozen chunks before it changes them. Others may only read files that a
                             # snapshot holds.
+  replaces @6 :UInt64;      # a session whose process the client knows to be dead: it is expired at once (LEASES.md)
+  replacesPid @7 :UInt32;   # that process
 }
 
 struct SessionEnd {

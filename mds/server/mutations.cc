@@ -303,6 +303,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   }
   CO_TRY(checkPlaced(m));
   CO_TRY(checkMapFits(state_.map(), m));
+  if (m.isSessionOpen()) CO_TRY(co_await expireReplaced(m.getSessionOpen()));
   if (m.isSessionOpen() && sessions_.size() >= Sessions::kMaxSessions)
     co_return fail(Errc::kBusyTryLater, "there are too many clients: unmount or stop some");
   const SessionId session{isOutsideSessions(m.which()) ? 0 : request.getSession()};
@@ -459,6 +460,21 @@ void Server::forgetIfGone(InodeId ino) {
   if ((!leased && !locked) || state_.inode(ino)) return;
   if (leased) leases_.dropInode(ino);
   if (locked) locks_.dropInode(ino);
+}
+
+// A dead process trusts no lease, so there is nothing to wait for. Its requests may still be in
+// flight, so it is fenced like any expired session.
+Task<Result<void>> Server::expireReplaced(schema::SessionOpen::Reader open) {
+  const SessionId id{open.getReplaces()};
+  if (!sessions_.alive(id)) co_return Result<void>{};
+  const bool same = std::ranges::any_of(state_.sessions(), [&](const SessionInfo& s) {
+    return s.id == id && s.pid == open.getReplacesPid() && s.host == open.getHost().cStr() &&
+           s.mount == open.getMount().cStr();
+  });
+  if (!same) co_return Result<void>{};
+  sessions_.refuse(id);
+  env_.log.info("session replaced after a restart of its client", {{"session", id.value}});
+  co_return co_await endSession(id, true);
 }
 
 Task<Result<void>> Server::endSession(SessionId session, bool expired) {

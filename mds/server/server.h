@@ -116,6 +116,7 @@ class Server final : public RpcHandler {
   Task<Answer> searched(schema::Mutation::Reader mutation, RpcPeer& peer);
   Task<Answer> groupReport(schema::Mutation::Reader mutation, RpcPeer& peer);
   Task<Result<void>> endSession(SessionId session, bool expired);
+  Task<Result<void>> expireReplaced(schema::SessionOpen::Reader open);
   Result<void> checkPlaced(schema::Mutation::Reader mutation);
   Result<void> checkNotRemoved(OsdId osd) const;
   Result<void> checkAddressFree(schema::OsdRegister::Reader osd) const;

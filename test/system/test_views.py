@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A time series view through two mounts: text goes in through one, files come out of the other, and tools see sizes that are exact."""
+import contextlib
 import json
 import os
 import subprocess
@@ -111,6 +112,24 @@ def gateway(cluster, there):
         finally:
             daemon.terminate()
         check(daemon.wait(60) == 0, "the gateway ends in order")
+
+    def session_pids():
+        return [client["pid"] for client in cluster.status()["clients"] if client["mount"] == "cairn-gateway"]
+    with contextlib.ExitStack() as stack:
+        def start(*more):
+            daemon = stack.enter_context(subprocess.Popen([*command, *more], stdout=subprocess.PIPE, text=True))
+            stack.callback(daemon.terminate)
+            check(daemon.stdout.readline().startswith("ready"), "the gateway starts")
+            return daemon
+        first, beside = start(), start()
+        check(session_pids() == [first.pid, beside.pid], "a gateway with the same token leaves a live one alone")
+        sh(f"cp -a {token_file} {token_file}2; cp -a {token_file}.session {token_file}2.session")
+        copy = start("--set", f"gateway.token={token_file}2")
+        check(session_pids() == [first.pid, beside.pid, copy.pid], "so does one with a copy of its files")
+        first.kill()
+        first.wait()
+        successor = start()
+        check(session_pids() == [beside.pid, copy.pid, successor.pid], "the session of a killed gateway ends when the next one starts")
     sh(f"rm -r {there}/http {there}/text")
 
 

@@ -1,5 +1,7 @@
 // cairn-gateway: views over HTTP and for Redis clients. See cairn-gateway(8).
 #include "common/daemon/daemon.h"
+#include "common/logging/log.h"
+#include "tools/gateway/last_session.h"
 #include "tools/gateway/redis_server.h"
 #include "tools/gateway/service.h"
 #include "tools/gateway/token.h"
@@ -92,6 +94,14 @@ Task<Result<int>> run(Daemon& daemon) {
   options.readaheadBytes = 2 * kMiB;
   options.mds = *servers;
   options.access.when = client::AccessPolicy::When::kNever;
+  auto last = LastSession::open(daemon.config().text("gateway.token") + ".session");
+  if (last) {
+    options.replaces = (*last)->predecessor();
+    options.onSession = [&last](SessionId id) { (*last)->record(id, Daemon::pid()); };
+  } else {
+    daemon.env().log.info("a restart after a crash will wait for the old session to expire",
+                          {{"reason", last.error().text()}});
+  }
   auto fs = co_await client::Filesystem::mount(
       daemon.env(), options,
       {.mountPoint = "cairn-gateway", .host = Daemon::hostName(), .pid = Daemon::pid()});

@@ -1,5 +1,5 @@
 gateway_lib = static_library('cairn_gateway',
-  files('http_server.cc', 'remote_read.cc', 'remote_write.cc', 'service.cc', 'token.cc'),
+  files('http_server.cc', 'last_session.cc', 'remote_read.cc', 'remote_write.cc', 'service.cc', 'token.cc'),
   override_options: edge_options,
   cpp_pch: '../../common/pch/common_pch.h', include_directories: root_inc,
   dependencies: [dep_client_views, dep_snappy, dep_re2])

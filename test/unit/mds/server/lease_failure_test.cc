@@ -93,6 +93,32 @@ TEST_CASE("a holder that just died is waited for until its map lease is over, an
   CHECK(w.answered(write, 1500ms));
 }
 
+TEST_CASE("a holder that its successor names as dead is expired and fenced at once") {
+  World w;
+  REQUIRE(w.b.lease(w.file, true).code() == Errc::kOk);
+  w.b.die();
+  auto write = w.a.startLease(w.file, true);
+  Client next(w.rig.world, "successor");
+  auto replace = [&](const char* host, const char* mount, uint32_t pid) {
+    auto opened = next.call([&](schema::MdsRequest::Builder r) {
+      auto open = r.initMutate().initSessionOpen();
+      open.setHost(host);
+      open.setMount(mount);
+      open.setReplaces(w.b.session);
+      open.setReplacesPid(pid);
+    });
+    REQUIRE(opened.code() == Errc::kOk);
+  };
+  replace("elsewhere", "/mnt", 0);
+  replace("", "/other", 0);
+  replace("", "/mnt", 7);
+  CHECK_FALSE(w.answered(write, 100ms));
+  replace("", "/mnt", 0);
+  CHECK(w.answered(write, 100ms));
+  CHECK(w.rig.state().map().fenced(SessionId{w.b.session}));
+  CHECK(w.a.barrier == w.rig.state().map().epoch.value);
+}
+
 TEST_CASE("a holder that is heard and gives nothing back is expired after the recall timeout") {
   World w;
   REQUIRE(w.b.lease(w.file, true).code() == Errc::kOk);

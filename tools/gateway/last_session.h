@@ -1,0 +1,35 @@
+// A local file that names the gateway's session, so that a gateway that starts after a crash need
+// not wait for that session to expire. A gateway locks the file for as long as it lives. So the
+// holder of the lock knows that the process named in the file is dead.
+//
+// A copy of the file could name a live process. So the content counts only in the inode and during
+// the boot in which it was written. For the same reason it is not synced.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "client/core/filesystem.h"
+
+namespace cairn::gateway {
+
+class LastSession {
+ public:
+  // Creates the file if it is missing. Errors: kBusy if another process has it; those of open(2).
+  static Result<std::unique_ptr<LastSession>> open(const std::string& path);
+  ~LastSession();
+  LastSession(const LastSession&) = delete;
+  LastSession& operator=(const LastSession&) = delete;
+
+  // Session 0 if the file names none.
+  [[nodiscard]] client::Options::Predecessor predecessor() const;
+  // If this fails, the next start is only slower.
+  void record(SessionId session, uint32_t pid);
+
+ private:
+  explicit LastSession(int fd) : fd_(fd) {}
+  const int fd_;
+  std::string identity_;  // boot id, device and inode
+};
+
+}  // namespace cairn::gateway
