@@ -94,7 +94,8 @@ class KernelCache {
   // Zero: not at all. Call it right before replying, with no wait in between.
   virtual Duration mayCache(InodeId ino) = 0;
   // The same for a name of `ino` (0: of any inode), unless onForget() of `dir` has completed
-  // before.
+  // before. kPermanentName: the name goes only with `dir`, so onForget() need not wait for it.
+  static constexpr Duration kPermanentName = Duration::max();
   virtual Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) = 0;
 
   // kUntold: the file is open, but since its pages were dropped there was no read, no write and no

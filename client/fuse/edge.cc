@@ -467,7 +467,10 @@ fuse_entry_param FuseEdge::entryOf(const Attr& attr) {
 fuse_entry_param FuseEdge::entryOf(fuse_req_t request, InodeId dir, const std::string& name,
                                    const Attr& attr) {
   fuse_entry_param e = entryOf(attr);
-  if (cache.mayCacheName(dir, name, attr.ino) >= KernelNames::kTimeout)
+  const Duration longest = cache.mayCacheName(dir, name, attr.ino);
+  if (longest == KernelCache::kPermanentName)
+    e.entry_timeout = seconds(KernelNames::kTimeout);
+  else if (longest >= KernelNames::kTimeout)
     e.entry_timeout = seconds(names_.give(dir, threadOf(request).pid));
   return e;
 }

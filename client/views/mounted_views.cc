@@ -143,6 +143,13 @@ Duration MountedViews::mayCache(InodeId ino) {
   return cacheBelow_.mayCache(place.view->directory);
 }
 
+// An engine changes names in its view without the kernel.
+Duration MountedViews::mayCacheName(InodeId dir, const std::string& name, InodeId ino) {
+  if (!viewAt(dir) && !isShown(dir)) return cacheBelow_.mayCacheName(dir, name, ino);
+  const auto at = places_.find(ino);
+  return at != places_.end() && at->second.item.permanent ? kPermanentName : Duration{};
+}
+
 Task<void> MountedViews::forgetDerived(InodeId directory) {
   const ViewPtr view = viewAt(directory);
   if (!view) co_return;

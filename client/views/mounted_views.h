@@ -82,10 +82,7 @@ class MountedViews final : public Filesystem, private KernelCache {
     return isDerived(ino) ? Stamp{} : cacheBelow_.stamp(ino);
   }
   Duration mayCache(InodeId ino) override;
-  // An engine changes names in its view without the kernel.
-  Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) override {
-    return viewAt(dir) || isShown(dir) ? Duration{} : cacheBelow_.mayCacheName(dir, name, ino);
-  }
+  Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) override;
   void forgotten(InodeId ino) override;
 
   struct View {

@@ -20,6 +20,7 @@ struct Item {
   uint64_t version = 0;
   // The stored file in the view's directory that is shown here, under its own name and inode.
   std::optional<Attr> file = {};
+  bool permanent = false;  // a derived directory that exists for as long as its view
 };
 
 class OpenItem {

@@ -48,8 +48,10 @@ class Collection {
   Task<Result<void>> merge(std::string name, const Json& patch, Metadata ifNew, Caller caller);
 
   // When it completes, the names show all commits that preceded the call, each of them whole.
-  // Also removes expired documents, and resumes a survey.
-  Task<Result<Totals>> settle();
+  // Also removes expired documents, and resumes a survey. `reading` sees the state that the result
+  // describes, and may run more than once.
+  using Step = std::function<Task<Result<void>>(Catalog&)>;
+  Task<Result<Totals>> settle(Step reading = {});
   template <class T>
   Task<Result<T>> query(std::function<Task<Result<T>>(Catalog&)> step) {
     T result{};
@@ -69,7 +71,6 @@ class Collection {
   Task<void> close();
 
  private:
-  using Step = std::function<Task<Result<void>>(Catalog&)>;
   using RulesPtr = std::shared_ptr<const Rules>;
 
   Task<Result<void>> runStep(kv::Transaction& t, const Step& step);
@@ -88,7 +89,7 @@ class Collection {
 
   // upkeep.cc
   struct SurveyPage;
-  Task<Result<Totals>> totals();
+  Task<Result<Totals>> totals(Step reading = {});
   [[nodiscard]] bool expiryDue(const Totals& totals) const;
   Task<Result<void>> expire();
   Task<Result<void>> enterExpired(Catalog& catalog, bool logged);

@@ -15,6 +15,7 @@ constexpr std::string_view kMergePrefix = ".merge/", kIndexPrefix = ".by/";
 constexpr std::string_view kMisfitsName = ".misfits";
 
 const Item kDerivedDirectory{.directory = true, .version = 1};
+const Item kPermanentDirectory{.directory = true, .version = 1, .permanent = true};
 
 bool isStoredName(std::string_view name) {
   return isDocumentName(name) || isRulesName(name);
@@ -48,7 +49,7 @@ class CollectionFiles final : public Engine {
       CO_TRY(co_await settleNames());
       co_return co_await stored(std::move(path));
     }
-    if (path == ".by" || path == ".merge" || path == kMisfitsName) co_return kDerivedDirectory;
+    if (path == ".by" || path == ".merge" || path == kMisfitsName) co_return kPermanentDirectory;
     if (path.starts_with(kIndexPrefix) || path.starts_with(".misfits/"))
       co_return co_await findIndexed(std::move(path));
     if (path == kBatchName) co_return co_await batchDirectory();
@@ -79,7 +80,6 @@ class CollectionFiles final : public Engine {
       for (const std::string& field : totals->completeFields) all.push_back({field, true});
       co_return all;
     }
-    CO_TRY(co_await checkIndexed(path));
     const bool values = std::ranges::count(path, '/') == 1;
     while (true) {
       auto names = co_await children(path, all.empty() ? "" : all.back().name, kPageEntries);
@@ -161,29 +161,34 @@ class CollectionFiles final : public Engine {
   }
 
   // kNotFound below a field whose index is not complete.
-  Task<Result<void>> checkIndexed(std::string_view path) {
-    auto totals = co_await collection_.settle();
-    CO_TRY(totals);
-    if (kv::takeName(path) == kMisfitsName) co_return {};
-    if (!totals->completeFields.contains(kv::takeName(path))) co_return fail(Errc::kNotFound);
-    co_return {};
+  static Result<void> checkIndexed(const Totals& totals, std::string_view path) {
+    if (kv::takeName(path) == kMisfitsName) return {};
+    if (!totals.completeFields.contains(kv::takeName(path))) return fail(Errc::kNotFound);
+    return {};
   }
 
   Task<Result<std::vector<std::string>>> children(std::string path, std::string after,
                                                   size_t limit) {
-    return collection_.query<std::vector<std::string>>(
-        [=](Catalog& c) { return c.children(path, after, limit); });
+    std::vector<std::string> names;
+    auto totals = co_await collection_.settle(
+        [&](Catalog& c) { return kv::Store::assign(c.children(path, after, limit), names); });
+    CO_TRY(totals);
+    CO_TRY(checkIndexed(*totals, path));
+    co_return names;
   }
 
   Task<Result<Item>> findIndexed(std::string path) {
-    CO_TRY(co_await checkIndexed(path));
     const auto depth = path.starts_with(kIndexPrefix) ? std::ranges::count(path, '/') : 3;
     if (depth == 2) {
       auto first = co_await children(path, "", 1);
       CO_TRY(first);
       if (first->empty()) co_return fail(Errc::kNotFound);
+      co_return kDerivedDirectory;
     }
-    if (depth <= 2) co_return kDerivedDirectory;
+    auto totals = co_await collection_.settle();
+    CO_TRY(totals);
+    CO_TRY(checkIndexed(*totals, path));
+    if (depth < 2) co_return kDerivedDirectory;
     // The file has the value if its record is the same before and after the lookup.
     Result<Item> item;
     for (uint64_t before = 0;;) {

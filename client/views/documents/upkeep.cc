@@ -16,7 +16,8 @@ constexpr size_t kUpkeepStepBytes = 1 * kMiB;
 constexpr Duration kTakeOverTime = 1s;
 constexpr Duration kUpkeepPause = 5s;  // after a failure
 
-Task<Result<Totals>> totalsOf(Catalog& catalog) {
+Task<Result<Totals>> totalsOf(Catalog& catalog, const Collection::Step& reading) {
+  if (reading) CO_TRY(co_await reading(catalog));
   co_return catalog.totals;
 }
 
@@ -30,8 +31,8 @@ struct Collection::SurveyPage {
   std::vector<Change> examined = {};  // for each record
 };
 
-Task<Result<Totals>> Collection::totals() {
-  return query<Totals>(totalsOf);
+Task<Result<Totals>> Collection::totals(Step reading) {
+  co_return co_await query<Totals>([&](Catalog& c) { return totalsOf(c, reading); });
 }
 
 bool Collection::expiryDue(const Totals& totals) const {
@@ -40,10 +41,10 @@ bool Collection::expiryDue(const Totals& totals) const {
          std::cmp_less_equal(totals.oldestMs + ttlMs, env.reactor.wallNow() / 1'000'000);
 }
 
-Task<Result<Totals>> Collection::settle() {
-  auto now = co_await totals();
+Task<Result<Totals>> Collection::settle(Step reading) {
+  auto now = co_await totals(reading);
   if (!now || store_.readOnly() || upkeep_.size() != 0) co_return now;
-  if (expiryDue(*now) && co_await expire()) now = co_await totals();
+  if (expiryDue(*now) && co_await expire()) now = co_await totals(reading);
   if (now && (now->survey.running || expiryDue(*now) || !stage_.notes().empty()) &&
       upkeep_.size() == 0 && !closing_.isSet())
     upkeep_.spawn(upkeep());
