@@ -24,6 +24,7 @@ add_project_arguments(
   '-Wno-unused-parameter', '-Wno-gnu-zero-variadic-macro-arguments', '-Wno-c99-extensions',
   '-Wshadow-uncaptured-local', '-Wnon-virtual-dtor', '-Woverloaded-virtual', '-Wthread-safety',
   '-D_FILE_OFFSET_BITS=64', '-D_GNU_SOURCE', '-fno-omit-frame-pointer',
+  '-fpch-instantiate-templates',  # once for a precompiled header, not in each unit that uses it
   language: 'cpp')
 
 # Sanitized builds: -Db_sanitize=address,undefined or -Db_sanitize=thread.

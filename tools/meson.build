@@ -17,4 +17,4 @@ cairn_sources += files('cairn/audit.cc', 'cairn/audit_query.cc', 'cairn/audit_se
 cairn_sources += files('cairn/sync.cc')
 cairn = executable('cairn', cairn_sources, include_directories: root_inc,
   dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_nbd, dep_tierd, dep_cli11, dep_json], install: true,
-  override_options: edge_options + ['unity=on', 'unity_size=100'])
+  override_options: edge_options + ['unity_size=100'])

@@ -4,5 +4,5 @@ client_fuse_lib = static_library('cairn_client_fuse',
     'mount_table.cc', 'namespace_ops.cc', 'newer_ops.cc', 'page_drops.cc', 'processes.cc', 'thread_state.cc',
     'under_way.cc'),
   include_directories: root_inc, dependencies: [dep_client, dep_fuse],
-  override_options: ['unity=on', 'unity_size=100'])
+  override_options: ['unity_size=100'])
 dep_client_fuse = declare_dependency(link_with: client_fuse_lib, dependencies: [dep_client, dep_fuse])

@@ -31,5 +31,5 @@ test('cluster_sim',
     'worker.cc',
     'worker_verify.cc',
     'view_stores_sim_test.cc',
-    dependencies: [dep_mds, dep_osd, dep_client, dep_tierd, dep_client_views], kwargs: test_program + {'override_options': optimised_test}),
+    dependencies: [dep_mds, dep_osd, dep_client, dep_tierd, dep_client_views], kwargs: test_program + {'override_options': []}),
   timeout: 900, priority: 1)  # the longest of all, so it begins

@@ -4,12 +4,11 @@ doctest_main = static_library('doctest_main', 'main.cc', include_directories: ro
 
 # Several sources make one translation unit, so that what they all share is compiled once: for the
 # tests of mds/ops a fifth of the time. Names in anonymous namespaces must differ within a program.
-optimised_test = ['unity=on', 'unity_size=8']
 test_program = {
   'cpp_pch': meson.current_source_dir() / 'pch/test_pch.h',
   'link_with': doctest_main,
   'include_directories': root_inc,
-  'override_options': optimised_test + edge_options,
+  'override_options': edge_options,
 }
 subdir('common')
 subdir('mds')
