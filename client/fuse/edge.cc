@@ -437,7 +437,9 @@ struct stat FuseEdge::statOf(const Attr& a) {
   st.st_gid = a.gid;
   st.st_rdev = a.rdev;
   st.st_size = static_cast<off_t>(S_ISDIR(a.mode) ? kBlockSize : a.size);
-  st.st_blksize = static_cast<blksize_t>(kMiB);
+  // readdir(3) uses a buffer of this size, and Linux allocates as much for each request to fill it.
+  // With 1 MiB, listing a small directory took twice as long.
+  st.st_blksize = static_cast<blksize_t>(S_ISDIR(a.mode) ? kBlockSize : kMiB);
   st.st_blocks = static_cast<blkcnt_t>(a.blocks512);
   st.st_atim = timeOf(a.atimeNs);
   st.st_mtim = timeOf(a.mtimeNs);
