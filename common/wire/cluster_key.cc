@@ -151,7 +151,7 @@ void ClusterKeys::refresh() {
   const Version now{st.st_ino, static_cast<uint64_t>(st.st_size),
                     st.st_ctim.tv_sec * 1'000'000'000 + st.st_ctim.tv_nsec};
   // If the file is unreadable, keep the old keys: it may be half written.
-  if (now != version_) (void)read(std::string(file_), false);
+  if (now != version_) (void)read(std::string(file_), file_ != options_.file);
 }
 
 bool ClusterKeys::known() {
@@ -223,7 +223,7 @@ Result<void> makeKeyFile(const std::string& file) {
   if (fd < 0) return fail(errnoError(errno, file));
   std::string text =
       "# Secret key of a Cairn cluster. Each machine of the cluster needs a copy of this file.\n"
-      "# Who can read it can read and change every file of the cluster.\n" +
+      "# Any reader of it can read and change every file of the cluster.\n" +
       std::string(kMark);
   for (size_t i = 0; i < kSecretBytes / sizeof(uint64_t); ++i) {
     uint64_t word = systemRandom64();

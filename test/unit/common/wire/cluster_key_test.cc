@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <fstream>
 #include <functional>
@@ -186,6 +187,19 @@ TEST_CASE("a key file is read whole or refused with the reason") {
   REQUIRE(makeKeyFile(made));
   CHECK(ClusterKeys({made, true, "", {}}).load());
   refused(makeKeyFile(made), Errc::kExists, "exists");
+}
+
+TEST_CASE("a key file that a server named is not read again once another user owns it" *
+          doctest::skip(::geteuid() != 0)) {
+  ScratchDir dir;
+  const std::string file = keyFile(dir, "key", keyLine('a'));
+  ClusterKeys keys({"", true, "", {}});
+  REQUIRE(keys.adopt(file));
+  const auto before = keys.tlsSecrets().front().key;
+  keyFile(dir, "key", "# longer\n" + keyLine('b'));
+  REQUIRE(::chown(file.c_str(), 4321, 4321) == 0);
+  CHECK(keys.known());
+  CHECK(keys.tlsSecrets().front().key == before);
 }
 
 TEST_CASE("both ends prove the key, and nobody gets in without it") {
