@@ -4,6 +4,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <cerrno>
+
 namespace cairn::tools {
 
 int runAndWait(const std::vector<std::string>& argv) {
@@ -14,7 +16,8 @@ int runAndWait(const std::vector<std::string>& argv) {
   if (::posix_spawnp(&pid, pointers[0], nullptr, nullptr, pointers.data(), environ) != 0)
     return 127;
   int status = 0;
-  ::waitpid(pid, &status, 0);
+  while (::waitpid(pid, &status, 0) < 0)
+    if (errno != EINTR) return 127;
   return WIFEXITED(status) ? WEXITSTATUS(status) : 127;
 }
 
