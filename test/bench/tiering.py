@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
-"""Tiering on six OSDs, three of each class: test/bench/tiering.py BUILD_DIR walk [FILES] | load | kills [SECONDS]
+"""Tiering on six OSDs, three of each class: test/bench/tiering.py BUILD_DIR walk [FILES] | load | room | kills [SECONDS]
 
 walk   how long the first pass takes to find the due files
 load   the throughput of a client while files move, against the same client during a pause, in turn
-kills  files and snapshots keep their contents under writes, renames, truncations and SIGKILL of the daemons
+room   files move down by age and up by heat, a full target is left alone, and a crowded pool is relieved
+kills  files and snapshots keep their contents under writes, renames, truncations and SIGKILL, with two movers
 """
+import atexit
 import concurrent.futures
 import hashlib
 import json
@@ -12,11 +14,12 @@ import mmap
 import os
 import random
 import statistics
+import subprocess
 import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "system"))
-from harness import Cluster, check, eventually, need, say, sh, write  # noqa: E402
+from harness import BUILD, Cluster, check, eventually, need, say, sh, write  # noqa: E402
 
 MIB = 1 << 20
 
@@ -96,6 +99,48 @@ def digest(path):
         return hashlib.sha256(buffer[:f.readinto(buffer)]).digest()
 
 
+def pool_of(path):
+    return json.loads(c.cairn("stat", "--json", path))["pool"]
+
+
+def used_bytes(kind):
+    return sum(osd["bytes_used"] for osd in c.status()["osds"] if osd["class"] == kind)
+
+
+def percent(name):
+    return next(pool["used_percent"] for pool in status()["pools"] if pool["name"] == name)
+
+
+def room():
+    data, path = os.urandom(4 * MIB), f"{top}/f"
+
+    def fill(directory, pool, mark):
+        while percent(pool) < mark:
+            write(f"{directory}/{time.time_ns()}", data)
+    write(path, data)
+    set_rule("--heat-period", "200ms")
+    eventually(lambda: pool_of(path) == "slow" and used_bytes("ssd") == 0 < used_bytes("hdd"), "the file moves down")
+    eventually(lambda: digest(path) == hashlib.sha256(data).digest() and pool_of(path) == "fast", "reads bring it back")
+    os.unlink(path)
+
+    os.mkdir(filler := f"{c.mount}/filler")
+    c.cairn("layout", "set", filler, "--pool", "slow")
+    fill(filler, "slow", 90)
+    write(path, data)
+    eventually(lambda: any("slow" in problem for problem in status()["problems"]), "tier status names the full pool")
+    say(eventually(lambda: [line for line in c.admin("status").splitlines() if "slow is full" in line], "status names it"))
+    check(json.loads(c.admin("tier", "run", "--json"))["bytes"] == 0 and pool_of(path) == "fast", "the file stays")
+    sh(["rm", "-r", filler])
+    eventually(lambda: pool_of(path) == "slow", "the file moves once there is room", 60)
+
+    c.admin("tier", "pause")
+    c.cairn("tier", "set", top, "--stage", "pool=fast", "--stage", "pool=slow,after=30d", "--high", "30", "--low", "10")
+    fill(top, "fast", 35)
+    c.admin("tier", "resume")
+    eventually(lambda: percent("fast") <= 10, "the fast pool falls to its low mark", 60)
+    say(f"the fullest SSD fell from 35 % to {percent('fast')} %")
+
+
 def change(files, name):
     path, data, kind = f"{top}/{name}", files[name], random.choice(["write", "map", "truncate", "rename"])
     if kind == "rename":
@@ -135,6 +180,10 @@ def kills(seconds=120):
     for name, data in files.items():
         write(f"{top}/{name}", data)
     set_rule("--heat-period", "100ms", "--heat-reads", "2")
+    settings = {"mds": c.status()["mds"][0]["addr"], "key": f"{c.data}/key", "metrics_listen": "", "log_level": "error"}
+    second = subprocess.Popen([f"{BUILD}/tools/tierd/cairn-tierd", *(f"--set=tierd.{k}={v}" for k, v in settings.items())])
+    atexit.register(second.kill)
+    eventually(lambda: len(status()["daemons"]) == 2, "two daemons run")
 
     def digests():
         return {name: hashlib.sha256(data).digest() for name, data in files.items()}
@@ -159,15 +208,14 @@ def kills(seconds=120):
                 verify(oldest, snapshots.pop(oldest))
                 os.rmdir(oldest)
     set_rule("--heat-reads", "0")
-    eventually(lambda: all(json.loads(c.cairn("stat", "--json", f"{top}/{name}"))["pool"] == "slow" for name in files),
-               "all files end in the slow pool", 60)
+    eventually(lambda: all(pool_of(f"{top}/{name}") == "slow" for name in files), "all files end in the slow pool", 60)
     for directory, expected in {**snapshots, top: digests()}.items():
         verify(directory, expected)
     journal = sum(f.stat().st_size for f in os.scandir(f"{c.data}/backup") if f.name.endswith(".moves"))
     say(f"{killer.result()} kills, {journal // 42} moves; {c.admin('fsck')}")
 
 
-c = Cluster("bench-tiering", osds=6, replicas=2)
+c = Cluster("bench-tiering", osds=6, replicas=2, osd_size="512MiB" if sys.argv[2] == "room" else "1GiB")
 c.options += ["--osd-class", "ssd,hdd"]
 top = f"{c.mount}/top"
 with c:
@@ -175,4 +223,4 @@ with c:
     c.admin("pool", "create", "slow", "--ec", "2+1", "--class", "hdd")
     os.mkdir(top)
     c.cairn("layout", "set", top, "--pool", "fast")
-    {"walk": walk, "load": load, "kills": kills}[sys.argv[2]](*map(int, sys.argv[3:]))
+    {"walk": walk, "load": load, "room": room, "kills": kills}[sys.argv[2]](*map(int, sys.argv[3:]))

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A block volume through cairn-nbd, beside a file on the mount with O_DIRECT and qemu-nbd on that file: medians of three rounds.
+"""A block volume through cairn-nbd, beside a file on the mount with O_DIRECT and qemu-nbd on that file: medians of seven rounds.
 
 usage: test/bench/volumes.py BUILD-DIR [SECONDS-A-RUN]
 """
@@ -12,7 +12,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system"))
 from harness import Cluster, eventually, sh  # noqa: E402
 
-SECONDS = sys.argv[2] if len(sys.argv) > 2 else "5"
+SECONDS = sys.argv[2] if len(sys.argv) > 2 else "2"
 LOADS = [("read", "1M", 1), ("write", "1M", 1), *((rw, "4k", depth) for rw in ("randread", "randwrite") for depth in (1, 64))]
 
 
@@ -36,7 +36,7 @@ with Cluster("volumes", replicas=2, osd_size="3GiB") as c:
             print(f"{'IOPS':24}" + "".join(f"{name:>12}" for name in ways))
             for rw, block, depth in LOADS:
                 load = [f"--rw={rw}", f"--bs={block}", f"--iodepth={depth}", f"--runtime={SECONDS}", "--time_based"]
-                rounds = [[iops(*way, *load) for way in ways.values()] for _ in range(3)]
+                rounds = [[iops(*way, *load) for way in ways.values()] for _ in range(7)]
                 print(f"{f'{rw} {block} depth {depth}':24}" + "".join(f"{statistics.median(v):12.0f}" for v in zip(*rounds)), flush=True)
         finally:
             qemu.terminate()
