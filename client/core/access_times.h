@@ -1,18 +1,19 @@
 // Access times: decides which reads through this mount update atime, and sends the updates to the
 // MDS.
 //
-// A read never waits for this. A due update is noted, shown by this mount at once, and sent in the
-// background, many inodes in one message. Unsent updates keep nothing alive: they are dropped with
-// the session, and at most kMaxNoted are kept.
+// A read never waits for this. The mount notes a due update and shows it at once. It sends the
+// updates in the background, many inodes in one message. Unsent updates keep nothing alive: they
+// are dropped with the session, and at most kMaxNoted are kept.
 //
 // Three rules keep an access ordered before later changes at the MDS:
 //   - Call supersede() before this mount sets a time itself.
 //   - Call hurry() before returning the lease under which the inode was read. The access is then
 //     applied before the change that caused the recall.
-//   - An access is held back while `unsettled`: by the MDS's older times it might not be due.
+//   - An access is not sent while its inode is `unsettled`. The MDS still has older times then, and
+//     might find that no update is due.
 //
-// One reactor thread; everything it is given outlives it; stop() and the end of run() come before
-// destruction.
+// One reactor thread; the constructor's arguments outlive this object. Set `stop` and let run() end
+// before destruction.
 #pragma once
 
 #include <functional>
@@ -49,8 +50,8 @@ class AccessTimes {
   // Returns `attr` with this mount's pending atime update applied.
   [[nodiscard]] Attr shown(Attr attr) const;
 
-  // Call before an application sets the inode's times. Drops the noted access, which is older, and
-  // waits until none is in flight.
+  // Call before an application sets the inode's times. Drops the inode's noted access, which is
+  // older than those times. Then waits until no access of the inode is in flight.
   Task<void> supersede(InodeId ino);
   // Call before returning the inode's lease. Sends its noted access at once.
   void hurry(InodeId ino);

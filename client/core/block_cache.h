@@ -2,10 +2,10 @@
 // holds pieces of 1 MiB (shorter at the end of a file).
 //
 // Here a fill is a read in flight that will cache its piece. Other readers of the piece wait for it
-// instead of reading again. An operation that changes bytes on the OSDs calls invalidate() when it
-// is done, before readers learn of the change. That drops cached pieces. Fills in flight may carry
-// the old bytes, so they are neither cached nor joined by later readers. Pure data: nothing waits
-// here. One reactor thread.
+// instead of reading again. After an operation has changed bytes on the OSDs, it calls invalidate()
+// before readers learn of the change. invalidate() drops the cached pieces. Fills in flight may
+// carry the old bytes, so their results are not cached, and later readers do not wait for them.
+// Pure data: nothing waits here. One reactor thread.
 #pragma once
 
 #include <list>
@@ -34,8 +34,8 @@ class BlockCache {
   BlockCache(const BlockCache&) = delete;
   BlockCache& operator=(const BlockCache&) = delete;
 
-  // The piece, if it is here and at least `length` bytes long; a shorter one is dropped, because
-  // the file has grown since.
+  // Returns the piece if it is cached and at least `length` bytes long. A shorter piece is dropped,
+  // because the file has grown since it was read.
   std::optional<Buffer> find(InodeId ino, uint64_t index, uint64_t length);
   [[nodiscard]] bool holds(InodeId ino, uint64_t index) const;
   // The piece's fill in flight, or nullptr.

@@ -6,7 +6,7 @@
 
 namespace cairn::client {
 
-// The default names no process: the record then shows only the session.
+// A default Caller names no process. The audit record then shows only the session.
 struct Caller {
   static constexpr uint32_t kUnknown = UINT32_MAX;
   uint32_t uid = kUnknown, gid = kUnknown;

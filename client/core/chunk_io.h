@@ -2,17 +2,17 @@
 // checksums of its blocks; a damaged payload is sent or requested again.
 //
 // Transient failures (no connection, a stale map, no lease, a primary that is down) are retried
-// with the same bytes. That is safe because the caller never has two overlapping mutations of one
-// chunk in flight, and because an older connection is drained before its successor is served. A
-// returned error is final: kNoSpace, kIo, kCorrupt (stored bytes do not match their checksum),
-// kSessionExpired, kLeaseLost (reads), kCanceled (stopping).
+// with the same bytes. That is safe for two reasons. The caller never has two overlapping mutations
+// of one chunk in flight. And an OSD finishes the requests of a client's old connection before it
+// serves the new one. A returned error is final: kNoSpace, kIo, kCorrupt (stored bytes do not match
+// their checksum), kSessionExpired, kLeaseLost (reads), kCanceled (stopping).
 //
 // Every request carries its session and the map epoch that an OSD must have to serve it (LEASES.md,
-// "Clients that are silent"). A request is sent only in the session under whose leases it began,
-// because another client may have written since. A reader starts over under the next session's
-// leases. When an OSD or sessionLost() reports the end of the session, the request fails with
-// kSessionExpired. The MDS has been contacted by then, so the whole client knows that the session
-// has ended.
+// "Clients that are silent"). A request is sent only in the session in which its operation began.
+// After that session has ended, another client may have written. A reader starts over under the
+// next session's leases. When an OSD or sessionLost() reports the end of the session, the request
+// fails with kSessionExpired. The MDS has been contacted by then, so the whole client knows that
+// the session has ended.
 //
 // A mutation that completed is durable on every in-sync copy. One reactor thread.
 #pragma once
@@ -41,7 +41,8 @@ struct ChunkAddr {
   bool operator==(const ChunkAddr& o) const { return chunk == o.chunk && pool == o.pool; }
 };
 
-// Where a chunk has data: ascending (offset, length), complete from the offset asked to `end`.
+// The ranges of a chunk that hold data, as ascending (offset, length). The list is complete from
+// the requested offset to `end`.
 struct ChunkExtents {
   std::vector<std::pair<uint32_t, uint32_t>> data;
   uint32_t end = 0;
@@ -76,11 +77,13 @@ class ChunkIo {
   //
   // `session` is the one that had the lease when the operation began.
 
-  // Returns whether the read's lease is being recalled. If so, the read is not retried and fails
-  // with kLeaseLost. Other clients then do not wait for an OSD that only this client cannot reach.
+  // A Recalled function returns whether the read's lease is being recalled. If so, the read is not
+  // retried and fails with kLeaseLost. Other clients then do not wait for an OSD that only this
+  // client cannot reach.
   using Recalled = std::function<bool()>;
-  // At most kPieceSize, whole blocks; exactly `length` bytes. A hole costs no memory.
-  // With `file`, the read counts for the heat of that file.
+  // Returns exactly `length` bytes. Requires: whole blocks, at most kPieceSize. A hole costs no
+  // memory.
+  // If `file` is given, the read counts in that file's access statistics (its heat).
   Task<Result<Buffer>> read(ChunkAddr at, uint32_t offset, uint32_t length, SessionId session,
                             Recalled recalled, InodeId file = {});
   // At most kMaxIoBytes, at any offset. All parts but the last must end at a block boundary. The
@@ -90,8 +93,8 @@ class ChunkIo {
   Task<Result<void>> zero(ChunkAddr at, uint32_t offset, uint32_t length, SessionId session);
   Task<Result<void>> allocate(ChunkAddr at, uint32_t offset, uint32_t length, SessionId session);
   // Makes `target` share the blocks of `source` at the same offset, without moving data. Requires:
-  // both are in one group. Errors: kStale also if `source` was never written; kNotSupported if the
-  // OSD cannot clone.
+  // both are in one group. Errors: kStale as above, or if `source` was never written; kNotSupported
+  // if the OSD cannot clone.
   Task<Result<void>> clone(ChunkAddr source, ChunkAddr target, uint32_t offset, uint32_t length,
                            SessionId session);
   [[nodiscard]] bool sameGroup(ChunkAddr a, ChunkAddr b) const;

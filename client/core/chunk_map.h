@@ -33,18 +33,18 @@ class ChunkMap {
   // The first index in [index, end) that has a chunk, or none.
   Task<Result<std::optional<uint32_t>>> firstFrom(uint32_t index, uint32_t end);
   // The chunk at `index`, allocated if missing. Allocates a few more ahead of a sequential writer.
-  // `holder`, here and below: the session that had the write lease, see MdsOps.
+  // `holder`, here and below, is the session that had the write lease, see MdsOps.
   Task<Result<ChunkAddr>> make(uint32_t index, SessionId holder);
   // The chunk at `index`. If missing, it is allocated in the group of `near[0]`, and the following
-  // chunks in the groups of the rest of `near`. `replace`: the file has no visible data from
-  // `index` on, so an existing chunk in another group may be replaced.
+  // chunks in the groups of the rest of `near`. Set `replace` if the file has no visible data from
+  // `index` on. An existing chunk in another group may then be replaced.
   Task<Result<ChunkAddr>> makeNear(uint32_t index, std::vector<ChunkId> near, bool replace,
                                    SessionId holder);
   // Allocates the missing chunks of [first, first + count).
   Task<Result<void>> makeRange(uint32_t first, uint32_t count, SessionId holder);
 
-  // Returns an empty chunk that may replace the frozen chunk at `index`. Returns none if that chunk
-  // has ceased to be frozen; find() then shows this too.
+  // Returns an empty chunk that may replace the frozen chunk at `index`. Returns none if the chunk
+  // at `index` is no longer frozen. find() then also reports it as not frozen.
   Task<Result<std::optional<ChunkAddr>>> makeSpare(uint32_t index, SessionId holder);
   // Call when `spare` holds all data of the frozen chunk at `index`. The file then uses the spare.
   // The MDS keeps listing the frozen chunk until the next commit.
@@ -77,8 +77,8 @@ class ChunkMap {
   void truncated(uint32_t index);
   // [first, first + count) is a hole now.
   void removed(uint32_t first, uint32_t count);
-  // An OSD reports `addr` as removed, so the next lookup asks the MDS. Another client may have
-  // truncated the file.
+  // Call when an OSD reports `addr` as removed, perhaps because another client has truncated the
+  // file. The next lookup of `index` then asks the MDS.
   void doubt(uint32_t index, ChunkAddr addr);
   void forget();
 
@@ -92,8 +92,8 @@ class ChunkMap {
   AsyncMutex asking_;
   std::map<uint32_t, ChunkAddr> chunks_;
   IntervalSet known_;
-  std::map<uint32_t, ChunkId> untold_;     // written, and the MDS does not know
-  std::map<uint32_t, Replaced> replaced_;  // likewise
+  std::map<uint32_t, ChunkId> untold_;     // written, but not yet reported to the MDS
+  std::map<uint32_t, Replaced> replaced_;  // not yet reported to the MDS
   uint64_t changes_ = 0;                   // a reply requested at an older value is ignored
   uint32_t lastMade_ = 0;                  // highest index of the last make()
   uint32_t ahead_ = 1;

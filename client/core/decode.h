@@ -1,5 +1,5 @@
-// Decodes a peer's message. Cap'n Proto's accessors throw on a malformed message. That becomes
-// kBadMessage, like any other invalid reply.
+// Decodes a peer's message. Cap'n Proto's accessors throw on a malformed message. decode() turns
+// the exception into kBadMessage, like any other invalid reply.
 #pragma once
 
 #include <string>

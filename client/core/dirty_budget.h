@@ -1,6 +1,6 @@
-// The memory that all files of a mount together may hold as dirty data. Writers wait for room; a
-// single write may overshoot, so that one larger than the budget still gets through. One reactor
-// thread.
+// The memory that all files of a mount together may hold as dirty data. Writers wait for room. A
+// single write may exceed the limit; otherwise a write larger than the budget could never proceed.
+// One reactor thread.
 #pragma once
 
 #include <cstdint>
@@ -15,8 +15,8 @@ class DirtyBudget {
  public:
   DirtyBudget(Reactor& reactor, uint64_t limitBytes) : limit_(limitBytes), freed_(reactor) {}
 
-  // Waits until there is room, or `waived` says that it is not needed. kCanceled once `stop` is
-  // set. When either may have changed, call wake().
+  // Waits until there is room, or until `waived` returns true. Errors: kCanceled once `stop` is
+  // set. Call wake() when `stop` or the result of `waived` may have changed.
   Task<Result<void>> admit(Event& stop, std::function<bool()> waived) {
     if (idle_ != 0 && used_ >= limit_ / 2) onPressure();
     while (used_ >= limit_ && !waived()) {

@@ -6,7 +6,8 @@
 // is being flushed: an overwrite begins another extent, which is flushed after it.
 //
 // Invariants
-//   - Idle and queued extents do not overlap each other; nor do those that are being flushed.
+//   - Idle and queued extents do not overlap each other. Extents that are being flushed do not
+//     overlap each other either.
 //   - An extent lies inside one window, so inside one chunk.
 //   - overlay() shows the most recently written bytes.
 // Pure data: nothing waits here. One reactor thread; `budget` outlives it.
@@ -29,7 +30,7 @@ struct DirtyExtent {
   Buffer buffer;              // its size is its capacity
   uint64_t cut = 0;           // of its oldest byte, see DirtyMap::cut()
   State state = State::kIdle;
-  std::vector<std::shared_ptr<DirtyExtent>> behind;  // queued, and overlap this one's flush
+  std::vector<std::shared_ptr<DirtyExtent>> behind;  // queued; wait for this extent's flush
 
   [[nodiscard]] Buffer bytes() const { return buffer.slice(from - base, to - from); }
 };
@@ -58,9 +59,9 @@ class DirtyMap {
   [[nodiscard]] bool pending(uint64_t from, uint64_t to, uint64_t cut) const;
 
   // The next run to flush; may be empty. A run is a series of queued extents of one chunk that
-  // adjoin at window boundaries. It has at most `most` bytes, unless it is a single extent. A run
-  // below `least` bytes is held back while a sequential writer is extending it. The extents stay
-  // visible until done().
+  // adjoin at window boundaries. A run has at most `most` bytes, unless it is a single extent. A
+  // run below `least` bytes is held back while a sequential writer is extending it. The extents
+  // stay visible until done().
   using Run = std::vector<ExtentPtr>;
   Run next(uint64_t most, uint64_t least = 0);
   // Call when the extent is stored or its flush has failed. Does nothing if it was dropped
@@ -69,8 +70,8 @@ class DirtyMap {
   // Drops all extents, including those being flushed.
   void drop();
 
-  // The dirty bytes of [from, to), later pieces over earlier ones. The buffers may still change
-  // when the same bytes are written again.
+  // The dirty bytes of [from, to). Where pieces overlap, the later piece in the list wins. The
+  // buffers may still change when the same bytes are written again.
   [[nodiscard]] std::vector<Piece> overlay(uint64_t from, uint64_t to) const;
   [[nodiscard]] bool touches(uint64_t from, uint64_t to) const;
   [[nodiscard]] bool empty() const { return unflushed_.empty() && flushing_.empty(); }

@@ -1,7 +1,7 @@
 // Errors of background flushes, like errseq_t in Linux. fsync reports each error once on every
 // handle that was open when it happened, regardless of which handle wrote the data. Writes and
-// closes report it earlier, but their result may not reach the application, so fsync still reports
-// it. One reactor thread.
+// closes report the error earlier. Their results may not reach the application, so fsync reports it
+// again. One reactor thread.
 #pragma once
 
 #include <cstdint>
@@ -25,20 +25,22 @@ class ErrorSeq {
     ++count_;
     unseen_ = unsynced_ = true;
   }
-  // The initial state of a new handle: it sees an earlier error only if that is still unreported.
+  // The initial state of a new handle. The handle sees an earlier error only if no close or sync
+  // has reported that error.
   [[nodiscard]] Seen sample() const {
     const uint64_t from = unseen_ ? count_ - 1 : count_;
     return {from, from};
   }
   // For a write or copy: returns an error newer than `seen`, once. The kernel splits a large
-  // write(2) into several requests; if one fails, it returns a short count instead of the error.
+  // write(2) into several requests; if one fails, write(2) returns a short count instead of the
+  // error.
   std::optional<Error> atWrite(Seen& seen) const {
     if (seen.byWrite == count_) return std::nullopt;
     seen.byWrite = count_;
     return error_;
   }
-  // For a close: returns the error every time until a sync has reported it. A child process closes
-  // its copies of all descriptors and ignores the results.
+  // For a close: returns the error every time until a sync has reported it. Once is not enough,
+  // because a child process closes its copies of all descriptors and ignores the results.
   std::optional<Error> atClose(const Seen& seen) {
     if (seen.bySync == count_) return std::nullopt;
     unseen_ = false;

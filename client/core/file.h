@@ -3,8 +3,8 @@
 // `core` outlives it.
 //
 // A read needs a read lease on the inode, and a change of size or data needs a write lease
-// (lease_table.h). Each operation enters the lease first. Inside the lease, the only MDS requests
-// that it waits for are those reserved for the lease holder.
+// (lease_table.h). Each operation enters the lease first. While it uses the lease, the operation
+// waits only for those MDS requests that are reserved for the lease holder.
 //
 // Order of locks, outermost first:
 //   the lease
@@ -14,15 +14,16 @@
 //   onDisk_     byte ranges that are being changed on the OSDs: no two overlapping changes are in
 //               flight, so that each may be repeated (see chunk_io.h)
 //   committing_ commits of size and time, one at a time
-// Flushing never takes gate_ or enters the lease, because operations that hold or give up either
-// wait for flushes. Dirty data stays under the write lease until it is flushed and committed.
+// Flushing never takes gate_ or enters the lease. That could deadlock: holders of gate_, and
+// operations that use or return the lease, wait for flushes. Dirty data stays under the write lease
+// until it is flushed and committed.
 //
 // Data first, size after: commit() tells the MDS only of bytes that are durable.
 //
-// Mappings: the kernel does not report stores into mapped pages. So while a handle that allows them
-// (O_RDWR) is open, pages are filled only under the write lease, and are dropped when it is
-// returned (lease_table.h). A writable page thus exists in one mount at a time, and mappings are as
-// coherent across mounts as on one machine.
+// Mappings: the kernel does not report stores into mapped pages. So while a handle that allows such
+// stores (O_RDWR) is open, pages are filled only under the write lease. They are dropped when that
+// lease is returned (lease_table.h). A writable page thus exists in one mount at a time, and
+// mappings are as coherent across mounts as on one machine.
 #pragma once
 
 #include <algorithm>
@@ -46,7 +47,7 @@ namespace cairn::client {
 
 class File;
 
-// How many times in a row an OSD may report a chunk as missing that the MDS has just listed.
+// How many times in a row an OSD may report a chunk as missing although the MDS has just listed it.
 inline constexpr int kMaxStale = 3;
 
 // The services shared by all files of a mount.
@@ -64,7 +65,7 @@ struct Core {
   std::function<void(File&)> onPending;          // the file has changes to flush or commit
   std::function<void(PoolId)> onScarceRoom;      // flush the data buffered for this pool
   std::function<Task<void>(InodeId)> dropPages;  // from the kernel's cache
-  // Grows before and after each change of names or attributes by this client whose reply does not
+  // Grows before and after this client changes names or attributes, if the MDS's reply does not
   // list the affected inodes.
   uint64_t nameChanges = 0;
 };
@@ -116,13 +117,15 @@ class File : public std::enable_shared_from_this<File> {
   void doubtAccess() { learnedAt_ = UINT64_MAX; }
   // This client may have set security.capability on the file.
   void doubtCapability() { incapableUnder_ = 0; }
-  // An expired client may have changed the data without a new version, unless we have a lease.
+  // Notes that an expired client may have changed the data without a new version. Does nothing if
+  // this client has a lease on the file.
   void doubtData() {
     if (core_.leases.since(ino_) == 0) state_.doubtData();
   }
   // Whether attr() is up to date with the MDS.
   [[nodiscard]] bool current() const;
-  // Like current(), and a lease of `mode` keeps it so until the caller yields.
+  // Whether current() is true and a lease of `mode` is held. Both stay true until the caller
+  // yields.
   [[nodiscard]] bool currentUnder(LeaseMode mode) const;
 
   Task<Result<std::vector<Buffer>>> read(Handle& handle, uint64_t offset, uint32_t length,
@@ -131,10 +134,11 @@ class File : public std::enable_shared_from_this<File> {
   // Makes all earlier writes durable. With `sizeOnly` (fdatasync), commits at the MDS only if the
   // file has grown, a chunk was replaced, or the audit trail lacks a writer.
   Task<Result<void>> sync(bool sizeOnly);
-  // Any change of attributes; a size truncates or extends, under the write lease.
+  // Changes any attributes. A new size truncates or extends the file, under the write lease.
   Task<Result<Attr>> setattr(AttrChange change);
-  // file_held.cc. Makes the change here, to be sent after the buffered data. False: the change is
-  // not of that kind, or nothing is buffered. `nowNs`: MapCache::mdsTimeNs().
+  // file_held.cc. Applies the change locally; it is sent to the MDS after the buffered data.
+  // Returns false if the change cannot be held (a new size, for example) or nothing is buffered.
+  // `nowNs` is MapCache::mdsTimeNs().
   bool hold(const AttrChange& change, int64_t nowNs);
   [[nodiscard]] bool holds() const { return state_.holds(); }
   // Whether close(2) may return before the file is stored.
@@ -148,7 +152,8 @@ class File : public std::enable_shared_from_this<File> {
 
   // The two steps of a copy by reference (file_copy.h), each under the lease of one file.
   // Step 1, on the source: makes the whole blocks of [from, to) durable and returns their chunks.
-  // `to` is clamped to the file's last whole block, and set to `from` if too little is left.
+  // Limits `to` to the end of the file's last whole block. If the range is then too short to clone,
+  // sets `to` to `from`.
   Task<Result<std::vector<std::optional<ChunkAddr>>>> lookToClone(const Handle& handle,
                                                                   uint64_t from, uint64_t& to);
   // Step 2, on the target: clones [offset, offset + length), whole blocks of one chunk, from the
@@ -160,8 +165,8 @@ class File : public std::enable_shared_from_this<File> {
   // An OSD reports the chunk as missing.
   void doubtChunk(uint32_t index, ChunkAddr chunk) { chunks_.doubt(index, chunk); }
 
-  // At close(2): if the file may have holes and the MDS has no block count, sends one. If another
-  // client has the lease, this happens later in the background.
+  // At close(2): sends the file's block count if the file may have holes and the MDS has no count.
+  // If another client has the lease, the count is sent later in the background.
   Task<void> countBlocks();
   // Whether anything is not flushed or not committed.
   [[nodiscard]] bool pending() const {
@@ -195,11 +200,12 @@ class File : public std::enable_shared_from_this<File> {
   void abandon() { dirty_.drop(); }
 
   ErrorSeq& errors() { return errors_; }
-  // Data is about to change through the handle. The first time, the next commit names its opener.
+  // Call before data changes through the handle. After the first call for a handle, the next commit
+  // reports the handle's opener to the audit trail.
   void noteWriter(Handle& handle);
 
-  // Maintained by FileTable. `opens`: handles plus opens in progress. `mappable`: those of them
-  // that allow writable mappings. `handles`: handles given out.
+  // Maintained by FileTable. `opens`: handles plus opens in progress. `mappable`: the part of
+  // `opens` that allows writable mappings. `handles`: handles given out.
   uint32_t opens = 0, mappable = 0, handles = 0;
 
  private:
@@ -229,16 +235,16 @@ class File : public std::enable_shared_from_this<File> {
   Task<void> drain(uint64_t from, uint64_t to);
   Task<Result<void>> commit(bool sizeOnly);
   Task<Result<void>> sendHeld(uint64_t upTo);
-  // Only in `session`, in which the bytes were accepted.
+  // Stores the bytes only in `session`, the session in which they were accepted.
   Task<Result<void>> store(uint64_t offset, std::vector<Buffer> parts, SessionId session);
   // Handles an OSD's error for the chunk at `index`. Returns true if this or another client removed
-  // the chunk: the caller must ask the MDS again. If the MDS keeps listing the chunk, it is lost,
-  // and `why` is changed to say so. `tries` starts at 0.
+  // the chunk: the caller must ask the MDS again. If the MDS keeps listing the chunk, the chunk is
+  // lost, and `why` is changed to say so. `tries` starts at 0.
   bool lookAgain(uint32_t index, ChunkAddr chunk, Error& why, int& tries);
 
   // file_write.cc
-  // Fails if the session in which the bytes were accepted has ended. They must not be stored in
-  // another session.
+  // Fails if the session in which the bytes were accepted has ended. The bytes must not be stored
+  // in another session.
   [[nodiscard]] Result<void> stillIn(SessionId accepted) const;
   // Records a change for the next commit even if it failed, because part of it may be stored.
   void changedThrough(const Result<void>& outcome, uint64_t end);
@@ -273,8 +279,8 @@ class File : public std::enable_shared_from_this<File> {
       uint32_t index, std::span<const std::optional<ChunkAddr>> sources, SessionId session);
   Task<Result<void>> tookData(uint32_t index, ChunkAddr chunk, SessionId session);
 
-  // file_space.cc. `session` had the lease when the operation began: nothing is read or changed in
-  // another one.
+  // file_space.cc. `session` had the lease when the operation began. These functions read and
+  // change nothing in any other session.
   Task<Result<uint64_t>> seekHeld(uint64_t offset, bool data, SessionId session);
   Task<Result<Attr>> resize(AttrChange change, SessionId session);
   Task<Result<void>> punch(uint64_t from, uint64_t to, SessionId session);
@@ -299,10 +305,10 @@ class File : public std::enable_shared_from_this<File> {
   DirtyMap dirty_;
   ErrorSeq errors_;
   KernelState kernel_;
-  std::vector<Caller> writers_;  // that no commit has named yet
+  std::vector<Caller> writers_;  // not yet reported by a commit
   RangeLock gate_;
   // Locks block ranges, so that no read sees part of a write within a block. A write holds it
-  // exclusively. A read that overlays dirty bytes holds it shared while it waits for stored ones.
+  // exclusively. A read that overlays dirty bytes holds it shared while it waits for the OSDs.
   RangeLock mixing_;
   RangeLock onDisk_;
   AsyncMutex committing_;
@@ -316,7 +322,7 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t flushBytesInFlight_ = 0;
   TimePoint pendingSince_{}, writtenAt_{};
   uint64_t learnedUnder_ = 0;    // LeaseTable::since() when the state was learned
-  uint64_t learnedAt_ = 0;       // Core::nameChanges when it was asked for
+  uint64_t learnedAt_ = 0;       // Core::nameChanges when the state was requested
   uint64_t incapableUnder_ = 0;  // LeaseTable::since() when security.capability was dropped
   bool wasPending_ = false;
   bool settling_ = false;

@@ -4,11 +4,13 @@
 // byte moves (osd.capnp, Clone). For that, a target chunk is allocated in the group of its source
 // chunk. Only whole blocks before the end of the source are cloned, because the last block may hold
 // nonzero bytes past the end. The rest is read and written: the edges, and data that cannot be
-// shared (another pool, or a target chunk that exists in another group).
+// shared. Data cannot be shared between pools, or if the target chunk already exists in another
+// group.
 //
 // A copy is not atomic: each byte has a value that the source held at some time during the call.
-// This avoids holding one file's lease while waiting for the other's, which could deadlock two
-// mounts. The source is flushed and inspected under its lease, then cloned under the target's.
+// An atomic copy would hold one file's lease while waiting for the other's, which could deadlock
+// two mounts. So the source is flushed and inspected under its lease, then cloned under the
+// target's lease.
 #pragma once
 
 #include "client/core/file.h"

@@ -1,7 +1,7 @@
 // This mount's file locks (common/schema/LOCKS.md). The MDS decides every request. This table keeps
 // the granted locks, for the reclaim, and the outstanding requests. One reactor thread.
 //
-// Invariant: at every reclaim, the table holds no more than the MDS may still count as ours.
+// Invariant: at every reclaim, the table lists no lock that the MDS may already have released.
 // Replies update the table in the order of their serials. A reclaim first removes the locks that an
 // unanswered request may have released (`weaken`).
 #pragma once
@@ -40,9 +40,9 @@ class FileLocks {
   Task<void> released(std::shared_ptr<Handle> h);
   // Waits until all earlier unlockRanges() and released() calls on the inode have reached the MDS.
   Task<void> closesTold(InodeId ino);
-  // Whether the same owner has locked through another handle. Either a process has several
-  // descriptors, or the kernel has reused the owner id of a closed file. In the latter case the
-  // release of the old handle is still to come, and must be processed first.
+  // Whether the same owner has locked through another handle. That happens if a process has several
+  // descriptors, or if the kernel has reused the owner id of a closed file. With a reused id, the
+  // release of the old handle has not arrived yet, and must be processed before this request.
   [[nodiscard]] bool tookThroughAnother(const Handle& h, const LockRequest& what) const;
 
   // ---- Hooks of the session ----
@@ -122,7 +122,7 @@ class FileLocks {
   [[nodiscard]] bool nothingThere(const Key& key, const LockPiece& piece) const;
   // The caller has stopped waiting for the request.
   [[nodiscard]] static bool abandoned(const Ask& ask) { return ask.wait && ask.wait->interrupted_; }
-  // The request is abandoned and may be dropped, because it is not an unlock.
+  // The request is abandoned and is not an unlock, so it may be dropped.
   [[nodiscard]] static bool interrupted(const Ask& ask) {
     return abandoned(ask) && ask.piece.type != LockType::kNone;
   }

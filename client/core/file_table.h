@@ -23,19 +23,21 @@ class FileTable {
   Attr see(const ServerAttr& a);
   // The file if it is known, or nullptr.
   [[nodiscard]] std::shared_ptr<File> find(InodeId ino) const;
-  // The file with attributes that the MDS gave during this call; known from now on, open or not.
-  // kIsDirectory or kInvalid when it is not a regular file.
+  // Returns the file with current attributes, and asks the MDS for them if necessary. The file is
+  // in the table afterwards, even if it is not open. Errors: kIsDirectory or kInvalid if the inode
+  // is not a regular file.
   Task<Result<std::shared_ptr<File>>> fetch(InodeId ino);
 
   Task<Result<Filesystem::Opened>> open(InodeId ino, int flags, bool clearSuid, Caller caller);
   // Returns a handle for a file that the MDS has created and opened.
   Filesystem::Opened adopt(const ServerEntry& entry, int flags);
-  // close(2): starts storing the file. False: the caller has to wait for that itself.
+  // For close(2): starts storing the file in the background. If it returns false, the caller must
+  // store the file and wait.
   bool closeEarly(const std::shared_ptr<File>& file);
   void release(Handle& handle);
   // The inodes that this mount counts as open.
   [[nodiscard]] std::vector<InodeId> openInodes() const;
-  // Counts an unlinked inode that is not a regular file as open until forgotten() is called.
+  // Counts an unlinked inode as open until forgotten() is called. Not for regular files.
   void keep(InodeId ino) { kept_.insert(ino); }
   void forgotten(InodeId ino);
   // An upper bound on the bytes of open files in the page cache.
@@ -49,10 +51,11 @@ class FileTable {
   [[nodiscard]] size_t pendingFiles() const;
   // Marks all cached atimes as stale: reads by other clients may have been missed.
   void doubtAccesses();
-  // A client was expired, which may have changed data and not committed it.
+  // Call when another client's session has expired. That client may have changed data without a
+  // commit.
   void doubtData();
-  // Drops the unflushed data of all files, and the stores into mapped pages of `written`, the files
-  // that had write leases.
+  // Drops the unflushed data of all files. `written` lists the files that had write leases; stores
+  // into their mapped pages are dropped too.
   void sessionLost(const std::vector<InodeId>& written);
   // Flushes and commits everything. Returns the first error not yet reported to an application.
   Task<Result<void>> flushAll();
@@ -91,7 +94,7 @@ class FileTable {
     bool again = false;  // closed once more meanwhile
   };
   std::map<InodeId, Closing> closing_;  // finishClosed() runs
-  uint32_t syncs_ = 0;  // flushAll() runs; each reports an error that comes meanwhile
+  uint32_t syncs_ = 0;  // running flushAll() calls; each reports the errors that occur meanwhile
   TimePoint pushOutFrom_{};
   std::map<InodeId, std::shared_ptr<File>> pending_;  // something to flush or to commit, perhaps
   std::set<InodeId> kept_;                            // see keep()

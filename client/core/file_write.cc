@@ -1,4 +1,5 @@
 // Writing: into the dirty map, or through to the OSDs.
+// The new size is committed to the MDS by File::commit in file.cc.
 #include <fcntl.h>
 
 #include <algorithm>

@@ -8,11 +8,12 @@
 //   - write() into the write-behind buffer is not durable. After fsync(), the data is on every
 //     in-sync copy, and size and times are in the MDS log.
 //   - An error of a background flush is kept, and fsync reports it once on each open handle of the
-//     inode (like errseq_t in Linux). Until then the next write and every flush report it too. The
-//     affected data is lost, but never silently.
+//     inode (like errseq_t in Linux). Until that fsync, the handle's next write() and every flush()
+//     report the error too. The affected data is lost, but never silently.
 // Coherence: exact, except for access times. Once a mount has written, created, renamed or changed
 // something, every other mount sees it. All caches are under leases (common/schema/LEASES.md).
-// Audit: each change names its Caller. Changes of data count for the caller that opened the file.
+// Audit: each change names its Caller. A change of data is attributed to the caller that opened the
+// file.
 #pragma once
 
 #include <sys/stat.h>
@@ -134,17 +135,18 @@ struct Options {
   std::vector<Endpoint> mds;
   uint64_t cacheBytes = 256 * kMiB;        // clean data read ahead or just read
   uint64_t writeBufferBytes = 128 * kMiB;  // dirty data of all files; writers wait beyond
-  // Dirty data older than this is flushed, and a file without new writes after a sixth of it.
+  // Dirty data is flushed when it reaches this age. A file that has had no write for a sixth of
+  // this time is flushed too.
   Duration flushAge = 3s;
   uint64_t readaheadBytes = 16 * kMiB;  // per sequential reader
   Duration requestTimeout =
       0s;  // give up on dead daemons after this (kIo at the application); 0 = never
   AccessPolicy access{};
-  // False: flush() of a small file only starts storing it, and changes of mode, owner and times
-  // follow a file's buffered data (cairn-posix(7)).
+  // If false, flush() of a small file only starts storing it. Changes of mode, owner and times are
+  // then sent after the file's buffered data (cairn-posix(7)).
   bool closeWaits = true;
   Duration connectTimeout = 10s;
-  bool connectsLater = false;  // mount() succeeds after connectTimeout, and operations wait
+  bool connectsLater = false;  // after connectTimeout, mount() still succeeds; operations wait
   std::function<void(SessionId)> onSession = {};  // a session was opened
   // The session of an earlier process with the same host and mount point. The MDS expires it
   // without waiting for its leases to lapse. Requires: that process is dead.
@@ -165,33 +167,34 @@ struct Reading {
 struct Writing {
   bool fromMapping = false;  // write-back of mapped pages: ignores O_APPEND
   bool intoPages = false;    // the kernel has the bytes too, in pages that it has locked
-  bool clearSuid = false;    // clear S_ISUID and S_ISGID if set,
-  std::function<bool()> mayKeepSuid = {};  // unless this says that the writer may keep them
+  bool clearSuid = false;    // clear S_ISUID and S_ISGID if set
+  std::function<bool()> mayKeepSuid = {};  // if this returns true, the two bits stay
   bool dropCapability = false;             // remove security.capability if present
   // The open(2) flags for this write. fcntl(2) may have changed them since the open, and
   // pwritev2(2) adds to them.
   std::optional<int> flags = {};
   std::shared_ptr<Handle> lock = {};  // see Filesystem::link
-  // A write that would end behind this offset fails with kTooBig and writes nothing.
+  // A write that would end past this offset fails with kTooBig and writes nothing.
   uint64_t endAtMost = kMaxFileSize;
 };
 
 class Filesystem {
  public:
   virtual ~Filesystem() = default;
-  // Connects, opens a session, fetches the map. Fails when no MDS answers in time or it
-  // refuses.
+  // Connects, opens a session, fetches the map. Fails if no MDS answers in time, or if the MDS
+  // refuses the session.
   static Task<Result<std::unique_ptr<Filesystem>>> mount(Env& env, Options options, MountInfo info);
-  // Flushes everything, ends the session. The first flush error, if any.
+  // Flushes everything and ends the session. Returns the first flush error, if any.
   virtual Task<Result<void>> unmount() = 0;
   // For a simulated kill: ends everything at once without flushing.
   virtual Task<void> abandon() = 0;
 
   virtual Task<Result<Attr>> lookup(InodeId parent, std::string name) = 0;
-  // Includes this client's unflushed size and mtime. `toRead`: the call precedes a read that may be
-  // served from the page cache, so it first acquires the lease under which pages are filled.
+  // Includes this client's unflushed size and mtime. Set `toRead` if a read follows that the page
+  // cache may serve. getattr() then first acquires the lease under which pages are filled.
   virtual Task<Result<Attr>> getattr(InodeId ino, bool toRead = false) = 0;
-  // The size that one open file sees, if it is not the inode's (a draft of client/views).
+  // The size that this open file sees, if that differs from the inode's size. Drafts (client/views)
+  // have their own size.
   [[nodiscard]] virtual std::optional<uint64_t> ownSize(const std::shared_ptr<Handle>& h) const {
     return std::nullopt;
   }
@@ -218,7 +221,8 @@ class Filesystem {
                                         bool quiet = false) = 0;
   virtual Task<Result<std::string>> getxattr(InodeId ino, std::string name) = 0;
   virtual Task<Result<std::vector<std::string>>> listxattr(InodeId ino) = 0;
-  // `dropSgid`: it is an access ACL, and the caller is not in the file's group.
+  // Set `dropSgid` to clear S_ISGID: the attribute is an access ACL, and the caller is not in the
+  // file's group.
   virtual Task<Result<void>> setxattr(InodeId ino, std::string name, std::string value,
                                       uint32_t flags, bool dropSgid, Caller caller = {}) = 0;
   virtual Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) = 0;
@@ -227,28 +231,30 @@ class Filesystem {
   // file error that was not yet reported on any handle.
   virtual Task<Result<void>> sync() = 0;
 
-  // Tells the audit trail of an operation that the MDS does not see: on `path` in the view `ino`,
-  // or with an empty path on `ino` itself. The record is durable when it completes.
+  // Adds an audit record for an operation that the MDS does not see. The operation is on `path` in
+  // the view `ino`; if `path` is empty, it is on `ino` itself. The record is durable when the call
+  // completes.
   enum class Audited : uint8_t { kRead, kUnlinked };
   virtual Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) = 0;
-  // Completes a caller that has a thread but no process name, so that an open for reading pays for
-  // that only if the file is watched. May be empty.
+  // Fills in the process details of a Caller that has only a thread id. An open for reading calls
+  // this hook only if the file is watched, because the hook is costly. May be empty.
   std::function<Caller(Caller)> describeCaller;
 
   struct Opened {
     Attr attr;
     std::shared_ptr<Handle> handle;
     bool dataUnchanged =
-        false;  // since this client last had it open: the kernel may keep its pages
-    // The kernel is to keep no pages of this open file.
+        false;  // since this client's last open, so the kernel may keep the file's pages
+    // The kernel must not cache pages of this open file.
     bool direct = false;
   };
-  // `flags` as open(2): O_TRUNC, O_APPEND, O_DIRECT, O_SYNC, O_DSYNC count here. `clearSuid`: if it
-  // truncates, see Writing.
+  // `flags` are those of open(2); O_TRUNC, O_APPEND, O_DIRECT, O_SYNC and O_DSYNC have an effect
+  // here. `clearSuid` applies if the open truncates; see Writing.
   virtual Task<Result<Opened>> open(InodeId ino, int flags, bool clearSuid = false,
                                     Caller caller = {}) = 0;
-  // If the name exists, it is opened only if the caller is root and it is a regular file. Otherwise
-  // the result is kStale: the caller must look it up and check its type and permissions.
+  // If the name exists, O_EXCL gives kExists. Without O_EXCL, an existing regular file is opened if
+  // the caller is root. Otherwise the result is kStale: the caller must look the name up and check
+  // the file's type and permissions.
   virtual Task<Result<Opened>> create(InodeId parent, std::string name, uint32_t mode, Maker maker,
                                       int flags) = 0;
   // O_TMPFILE: a file without a name, gone when it is released; link() gives it one.
@@ -263,8 +269,8 @@ class Filesystem {
   virtual Task<Result<void>> flush(
       std::shared_ptr<Handle> h) = 0;  // close(2): stores data and size, reports errors
   virtual Task<Result<void>> fsync(std::shared_ptr<Handle> h) = 0;
-  // As fsync(), but the times may follow later: saves the round trip to the MDS when the size is
-  // known there.
+  // Like fsync(), but the times may be committed later. This saves a round trip if the MDS already
+  // has the file's size.
   virtual Task<Result<void>> fdatasync(std::shared_ptr<Handle> h) { return fsync(std::move(h)); }
   virtual Task<Result<void>> fsyncInode(
       InodeId ino) = 0;  // also directories (their operations are durable already)
@@ -311,14 +317,16 @@ class Filesystem {
   // grant, kNoLocks if there are too many locks.
   virtual Task<Result<void>> lock(std::shared_ptr<Handle> h, LockRequest what,
                                   std::shared_ptr<LockWait> wait) = 0;
-  // Returns a conflicting lock, or type kNone. Its pid is known only on the same mount.
+  // Returns a conflicting lock, or type kNone. The lock's pid is known only if its holder uses this
+  // mount.
   virtual Task<Result<LockPiece>> testLock(std::shared_ptr<Handle> h, LockRequest what) = 0;
   // For close(2): unlocks this owner's ranges on the inode. Locks that other owners took through
   // the handle are unlocked by release().
   virtual Task<void> unlockRanges(std::shared_ptr<Handle> h, uint64_t owner) = 0;
 
-  // The session has expired, and its leases and file locks with it. Others may have them. May be
-  // empty. Called on the reactor's thread, before a new session is opened; it must not wait.
+  // The session has expired, and its leases and file locks with it. Other clients may hold them
+  // now. The hook may be empty. Called on the reactor's thread, before a new session is opened; it
+  // must not wait.
   std::function<void()> onSessionLost;
 
   // Only for the FUSE edge and for layers in front of this filesystem: see kernel_cache.h.

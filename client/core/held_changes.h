@@ -20,7 +20,7 @@ class HeldChanges {
   [[nodiscard]] bool empty() const { return held_.empty(); }
   [[nodiscard]] bool full() const { return held_.size() >= kMaxHeld; }
 
-  // Requires: no size, and no time that is "now".
+  // Requires: `change` sets no size, and sets no time to "now".
   void add(const AttrChange& change, int64_t atNs) {
     if (held_.empty() || !joins(held_.back(), change)) {
       held_.push_back({change, atNs, ++last_});
@@ -34,11 +34,12 @@ class HeldChanges {
     if (change.mtime) both.mtime = change.mtime;
     held_.back().atNs = atNs;
   }
-  // A later write sets the time of modification again.
+  // Call after a write. The write's mtime replaces the mtime of all held changes.
   void written() {
     for (Held& h : held_) h.change.mtime.reset();
   }
-  // The number of the last change so far. Later changes join none of these.
+  // Returns the number of the last change so far. Later changes are not merged into the changes up
+  // to that number.
   uint64_t seal() { return sealed_ = last_; }
   // The oldest change, if its number is at most `upTo`.
   [[nodiscard]] const Held* next(uint64_t upTo) const {
@@ -48,7 +49,8 @@ class HeldChanges {
     while (next(upTo) != nullptr) held_.pop_front();
   }
 
-  // As mds/ops/setattr.cc does it. Applying a change twice does no harm.
+  // Applies the changes in the same way as mds/ops/setattr.cc. Applying a change twice does no
+  // harm.
   void applyTo(Attr& attr) const {
     for (const auto& [change, atNs, number] : held_) {
       if (change.mode) attr.mode = (attr.mode & S_IFMT) | (*change.mode & 07777);
@@ -62,7 +64,8 @@ class HeldChanges {
 
  private:
   static constexpr size_t kMaxHeld = 8;
-  // One command serves both if the audit trail loses neither a caller nor a value by it.
+  // Whether the two changes may be merged into one command. The audit trail must lose neither a
+  // caller nor a value.
   [[nodiscard]] bool joins(const Held& older, const AttrChange& b) const {
     const AttrChange& a = older.change;
     return older.number > sealed_ && a.caller == b.caller && !(a.mode && b.mode) &&

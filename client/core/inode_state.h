@@ -40,7 +40,7 @@ class InodeState {
   void wrote(int64_t nowNs);
   // Bytes up to `end` of the file are durable on the OSDs (0: bytes changed, none were added).
   void stored(uint64_t end);
-  // This client has set the size at the MDS, which settles the pending changes.
+  // This client has set the size at the MDS, so no size or mtime is left to commit.
   void resized();
 
   // Shows the change from now on; see HeldChanges.

@@ -1,6 +1,6 @@
-// Keeps the kernel's caches of a mount exact: attributes, names and pages. The FUSE edge gets it
-// from Filesystem::kernelCache(), asks it before each reply, and sets the hooks that invalidate the
-// caches. Other users of a Filesystem need none of it.
+// Keeps the kernel's caches of a mount exact: attributes, names and pages. The FUSE edge gets the
+// KernelCache from Filesystem::kernelCache() and consults it before each reply. The edge also sets
+// the hooks that invalidate the caches. Other users of a Filesystem do not need this header.
 //
 // The Filesystem owns both interfaces. One reactor thread, which also calls the hooks. Each hook
 // may be empty. A hook that does not return a Task must not wait.
@@ -16,13 +16,13 @@
 
 namespace cairn::client {
 
-// The kernel's pages, size and pending closes of regular files. A mount has one, which layers in
-// front share: the files that they add bypass the page cache.
+// The kernel's pages, size and pending closes of regular files. A mount has one KernelFiles. Layers
+// in front share it, because the files that they add bypass the page cache.
 class KernelFiles {
  public:
   // The kernel cuts reads at its cached size and ignores sizes in replies while it writes, so it
-  // may miss another client's appends. If `growth != 0`, push `size` to it before replying with
-  // attributes.
+  // may miss another client's appends. If `growth != 0`, push `size` to the kernel before replying
+  // with attributes.
   struct SizeDoubt {
     uint64_t growth = 0;  // 0: the kernel's size is not in doubt
     uint64_t size = 0;
@@ -42,14 +42,14 @@ class KernelFiles {
   std::function<void(InodeId)> onPageWait;
 
   // The data of a waiting write is already in the page cache, but must stay invisible until
-  // writesAdmitted() completes. So replies with attributes wait for that, and onWriteWait
-  // invalidates the cached attributes.
+  // writesAdmitted() completes. So replies with attributes wait for writesAdmitted(), and
+  // onWriteWait invalidates the cached attributes.
   virtual Task<void> writesAdmitted(InodeId ino) = 0;
   [[nodiscard]] virtual bool writeWaits(InodeId ino) const = 0;
   std::function<void(InodeId)> onWriteWait;
   // Called before the reply to a write that had to wait for its lease. Its pages may have been
-  // dropped meanwhile and refilled with old data. The hook must drop them again, and replies with
-  // attributes wait for that.
+  // dropped meanwhile and refilled with old data. The hook must drop them again. Replies with
+  // attributes wait for that drop.
   std::function<void(InodeId, PageWait)> onLateWrite;
 
   // The file's cached pages are stale; replies with its attributes wait until they are dropped.
@@ -57,8 +57,8 @@ class KernelFiles {
   std::function<void(InodeId)> onDataChanged;
 
   // Completes when Filesystem::release() has been called for every close of the file that returned
-  // before this call. The kernel may send a release after close(2) has returned. The hook waits for
-  // nothing that could wait for a file lock.
+  // before this call. The kernel may send a release after close(2) has returned. The hook must not
+  // wait for anything that could wait for a file lock.
   std::function<Task<void>(InodeId)> onHearCloses;
 
  protected:
@@ -71,9 +71,9 @@ class KernelCache {
  public:
   virtual KernelFiles& files() = 0;
 
-  // Returns whether the kernel references the inode. If this hook is set, a referenced inode that
-  // this client unlinks stays usable until forgotten() is called. A process may be inside a removed
-  // directory, or wait at a FIFO. (Regular files live while they are open.)
+  // Returns whether the kernel references the inode. If this hook is set and this client unlinks a
+  // referenced inode, the inode stays usable until forgotten() is called. For example, a process
+  // may be inside a removed directory, or wait at a FIFO. (Regular files live while they are open.)
   std::function<bool(InodeId)> hasInode;
   // The kernel has dropped its last reference to the inode.
   virtual void forgotten(InodeId ino) = 0;
@@ -93,17 +93,21 @@ class KernelCache {
   // How long the kernel may cache the attributes just returned, unless onForget() is called first.
   // Zero: not at all. Call it right before replying, with no wait in between.
   virtual Duration mayCache(InodeId ino) = 0;
-  // The same for a name of `ino` (0: of any inode), unless onForget() of `dir` has completed
-  // before. kPermanentName: the name goes only with `dir`, so onForget() need not wait for it.
+  // How long the kernel may cache `name` in `dir` for the inode `ino` (0: for any inode). The
+  // permission ends early when onForget() of `dir` completes.
+  // kPermanentName: the name exists as long as `dir` does, so onForget() need not wait for it.
+  // After a view is removed, such a name of the view can stay visible for the kernel's name timeout
+  // (0.1 s).
   static constexpr Duration kPermanentName = Duration::max();
   virtual Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) = 0;
 
-  // kUntold: the file is open, but since its pages were dropped there was no read, no write and no
-  // cacheable reply. Only drops still in progress must be waited for.
+  // kUntold: the file is open, but the kernel has cached nothing since its pages were dropped:
+  // there was no read, write or cacheable reply. onForget() then has work only if a drop is still
+  // in progress.
   enum class Cached : uint8_t { kAttributes, kPages, kUntold };
-  // Invalidates the kernel's cache of the inode: the attributes when called and, with kPages, the
-  // pages by completion. Dirty mapped pages are written back (Writing::fromMapping) before it
-  // completes. It must not wait for requests that wait for a lease.
+  // Invalidates the kernel's cached attributes of the inode. With kPages, the inode's pages are
+  // also dropped before the task completes; dirty mapped pages are written back first
+  // (Writing::fromMapping). The hook must not wait for requests that wait for a lease.
   std::function<Task<void>(InodeId, Cached)> onForget;
 
  protected:

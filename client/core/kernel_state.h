@@ -1,5 +1,5 @@
-// Tracks the pages, attributes and size that the kernel may have cached of one regular file, and
-// calls the hooks of KernelFiles when they become stale. Part of a File. One reactor thread; `core`
+// Tracks what the kernel may have cached of one regular file: pages, attributes and size. Calls the
+// hooks of KernelFiles when that cache becomes stale. Part of a File. One reactor thread; `core`
 // outlives it.
 #pragma once
 
@@ -29,16 +29,17 @@ class KernelState {
   //
   // A process consumes a reply some time after it is sent. If an invalidation comes in between, the
   // kernel ignores the reply and uses the old size. So caching is allowed only from 1 s (kTakenUp)
-  // after the first reply under the current lease; until then a recall has nothing to invalidate.
-  // On a file that other clients write, each of their changes restarts this delay.
+  // after the first reply under the current lease. Until then, a recall has nothing to invalidate.
+  // Each change of the file by another client restarts this delay.
   bool keepsAttrs();
   void attrsKept() { attrsKept_ = true; }
   // The kernel's cached attributes are stale.
   void attrsUntrue();
 
   // ---- Size: see KernelFiles::SizeDoubt ----
-  // If the file was never opened for writing here, no write can race with a reply. A closed file
-  // still counts: a write may have been running when the request was sent.
+  // The size can be in doubt only if the file was opened for writing here, because only then can a
+  // write race with a reply. The flag stays set after the close: a write may have been running when
+  // the request was sent.
   void openedToWrite() { writable_ = true; }
   // The file has grown, and the kernel did not write the new end itself.
   void grewUnseen() { ++foreignGrowth_; }

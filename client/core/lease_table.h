@@ -1,12 +1,13 @@
 // The leases that this mount holds, and how it gives them up. The contract with the MDS is
-// common/schema/LEASES.md. One reactor thread; everything it is given outlives it; `stop` is set
-// and the scope joined before destruction.
+// common/schema/LEASES.md. One reactor thread; the constructor's arguments outlive this object. Set
+// `stop` and join the scope before destruction.
 //
 // Operations that rely on a lease run inside a Use. A recalled lease is returned once the last Use
-// has ended, buffered changes are written back, and the kernel's cache is invalidated. Meanwhile a
-// new Use begins only if the invalidation waits for it (Urgency). Giving up a lease waits only for
-// OSDs and for requests reserved for the lease holder, never for another operation's request to the
-// MDS. So it always completes, whichever requests are waiting there.
+// has ended, buffered changes are written back, and the kernel's cache is invalidated. Meanwhile,
+// an operation may begin a new Use only if the invalidation has to wait for that operation (see
+// Urgency). Giving up a lease waits only for OSDs and for requests reserved for the lease holder,
+// never for another operation's request to the MDS. So a lease is always given up in the end, even
+// if other requests are waiting at the MDS.
 #pragma once
 
 #include <functional>
@@ -57,15 +58,17 @@ class LeaseTable {
     std::function<bool(InodeId)> mapped;
     // Sends lease returns, retrying until the MDS has them.
     std::function<Task<void>(std::vector<LeaseReturn>)> send;
-    // Whether the lease is to be kept, used or not: the inode is open, or something is buffered.
+    // Whether to keep the lease even if it is unused. True if the inode is open, or something is
+    // buffered.
     std::function<bool(InodeId)> keep;
     // Whether dropping pages would take so long that lapsed() must also be called halfway through
     // the lease period.
     std::function<bool()> lapsesEarly;
-    // The MDS has not replied for a whole lease period. The leases become valid again with its next
-    // reply, unless the session has expired. Until then nothing cached may be served. The kernel's
-    // attributes and names time out by themselves, but mapped pages must be dropped. Their dirty
-    // data arrives as Urgency::kFromMapping and joins the write buffer. Must not wait.
+    // The MDS has not replied for a whole lease period. The leases become valid again with the
+    // MDS's next reply, unless the session has expired. Until that reply, nothing cached may be
+    // served. The kernel's attributes and names time out by themselves, but mapped pages must be
+    // dropped. Their dirty data arrives as Urgency::kFromMapping and joins the write buffer. The
+    // hook must not wait.
     std::function<void()> lapsed;
     // The lease of the inode has left the table. May be empty.
     std::function<void(InodeId)> dropped = {};
@@ -119,8 +122,9 @@ class LeaseTable {
   // Changes with since(), and when this client changes the inode (changed()). 0 without a lease.
   [[nodiscard]] uint64_t stamp(InodeId ino) const;
   void changed(InodeId ino);
-  // Whether the inode is known to have no extended attributes and no ACL. Call inside a Use. Other
-  // changes keep the flag, because the kernel asks before each write(2).
+  // Whether the inode is known to have no extended attributes and no ACL. Call inside a Use.
+  // Changes of data or of other attributes do not clear the flag, because the kernel asks for an
+  // extended attribute before each write(2).
   [[nodiscard]] bool bare(InodeId ino) const;
   // Grows when a session is lost with all its leases.
   [[nodiscard]] uint64_t session() const { return session_; }
@@ -134,9 +138,9 @@ class LeaseTable {
   [[nodiscard]] bool givingUp(InodeId ino) const;
   // Waits until the inode's lease is not being given up, or an operation of this urgency may begin.
   Task<void> settled(InodeId ino, Urgency urgency = Urgency::kCanWait);
-  // A page was handed out that a process is about to touch through a mapping. The write lease is
-  // then kept for a moment. Otherwise two mounts could take the page from each other forever,
-  // before either process wakes up.
+  // Call after giving the kernel a page that a process is about to touch through a mapping. The
+  // write lease is then kept for a moment. Otherwise two mounts could take the page from each other
+  // forever, before either process wakes up.
   void pageShown(InodeId ino);
   // How long the kernel may cache a reply about the inode that is sent now. Zero without a lease.
   [[nodiscard]] Duration handOut(InodeId ino);
@@ -157,9 +161,9 @@ class LeaseTable {
     LeaseMode mode = LeaseMode::kNone;
     bool givingUp = false;
     bool toRead = false;              // of the recall that is being answered
-    bool dropping = false;            // mapped pages, while the lease is being given up
+    bool dropping = false;            // mapped pages are being dropped to give up the lease
     Urgency admits{};                 // the lowest urgency admitted while dropping
-    bool locked = false;              // something that locks pages was admitted
+    bool locked = false;              // an operation that locks pages was admitted
     uint32_t users = 0;               // Uses
     uint64_t serial = 0;              // the highest seen for this inode
     uint64_t since = 0;               // see since()

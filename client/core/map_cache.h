@@ -1,6 +1,6 @@
 // This client's copy of the cluster map, and the keepalives of its session. The map is only a hint
-// here: every data request carries the placement group's epoch, and an OSD with a newer one refuses
-// it. One reactor thread; `session` and `stop` outlive it.
+// here: every data request carries the placement group's epoch, and an OSD with a newer epoch
+// refuses the request. One reactor thread; `session` and `stop` outlive it.
 #pragma once
 
 #include <functional>
@@ -24,7 +24,8 @@ class MapCache {
   MapCache(const MapCache&) = delete;
   MapCache& operator=(const MapCache&) = delete;
 
-  // Never null; empty, with epoch 0, before the first fetch. Immutable: keep it across waits.
+  // Never null; empty, with epoch 0, before the first fetch. The map is immutable, so a copy of the
+  // pointer stays valid across waits.
   [[nodiscard]] const std::shared_ptr<const ClusterMap>& map() const { return map_; }
   // Asks the MDS once for a newer map. Concurrent calls share one request.
   Task<Result<void>> refresh();
@@ -39,13 +40,13 @@ class MapCache {
   [[nodiscard]] Duration lease() const { return lease_; }
   // Whether the pool is low on space, according to the MDS's latest reply.
   [[nodiscard]] bool nearlyFull(PoolId pool) const { return nearlyFull_.contains(pool); }
-  // Likewise: whether space of deleted files is still being freed.
+  // Whether the space of deleted files is still being freed, according to the same reply.
   [[nodiscard]] bool freeing() const { return freeing_; }
-  // The time of day at the MDS, a little behind it. 0 if the MDS does not tell it.
+  // An estimate of the MDS's time of day, slightly too early. 0 if the MDS does not send its time.
   [[nodiscard]] int64_t mdsTimeNs() const {
     return clockNs_ == 0 ? 0 : clockNs_ + (reactor_.now() - clockAt_) / 1ns;
   }
-  // Asked before each keepalive: which OSDs this client does not reach, and why.
+  // Called before each keepalive. Returns the OSDs that this client cannot reach, with the reasons.
   std::function<std::map<OsdId, std::string>()> unreached;
   // The statistics of this mount for each keepalive. Set before keepAlive().
   std::function<Activity()> activity;

@@ -22,7 +22,7 @@ struct ChunkList {
 
 struct ServerEntry {
   ServerAttr attr;
-  ChunkList chunks;  // of an inode that was opened: those with an index below kFirstChunks
+  ChunkList chunks;  // after an open: the chunks with an index below kFirstChunks
 };
 inline constexpr size_t kFirstChunks = 16;
 inline constexpr uint32_t kMaxChunksPerCall = 1024;
@@ -86,15 +86,16 @@ class MdsOps {
   // These two answer from names() if they can.
   Task<Result<ServerAttr>> lookup(InodeId parent, std::string name);
   Task<Result<ServerAttr>> getattr(InodeId ino);
-  // A change of size needs `holder` (see removeChunks). So does one with `heldNs` (see mds.capnp).
+  // `holder` (see removeChunks) is required if the size changes, or if `heldNs` is set (see
+  // mds.capnp).
   Task<Result<ServerAttr>> setattr(InodeId ino, AttrChange change, SessionId holder = {},
                                    int64_t heldNs = 0);
   Task<Result<ServerEntry>> make(MakeRequest what);
   // `only`: see Session::mutate.
   Task<Result<ServerAttr>> link(InodeId ino, InodeId parent, std::string name, Caller caller,
                                 std::optional<SessionId> only = {});
-  // With `keep`, these return the inode that lost its last name, if any. It lives until it is
-  // released.
+  // With `keep`, these return the inode that lost its last name, if any. The MDS keeps that inode
+  // until release() is called.
   Task<Result<InodeId>> remove(InodeId parent, std::string name, bool directory, bool keep,
                                Caller caller, std::optional<SessionId> only = {});
   Task<Result<InodeId>> rename(InodeId parent, std::string name, InodeId newParent,
@@ -117,21 +118,22 @@ class MdsOps {
   Task<Result<ServerEntry>> lease(InodeId ino, bool write);
   Task<Result<void>> returnLeases(std::vector<LeaseReturn> leases);
   Task<Result<void>> release(std::vector<InodeId> inodes);
-  // Locks or unlocks. `gone`, with an unlock: the owner is gone, so its outstanding requests are
-  // canceled. `begin` is called for each attempt and returns the id of the wait, or 0 if the
-  // request must not wait. `givenUp`, `early`: see Session::query.
+  // Locks or unlocks. For an unlock, set `gone` if the owner is gone; the MDS then cancels the
+  // owner's outstanding requests. `begin` is called for each attempt and returns the id of the
+  // wait, or 0 if the request must not wait. `givenUp`, `early`: see Session::query.
   Task<Result<LockAnswer>> lock(HeldLock what, bool gone, std::function<uint64_t()> begin,
                                 std::function<bool()> givenUp, Event* early);
   // Returns a conflicting lock, or type kNone.
   Task<Result<LockPiece>> testLock(HeldLock what);
   // Retried until the MDS replies, unless `once`.
   Task<Result<void>> cancelLock(uint64_t id, bool once);
-  // Answers a probe: confirms this mount's locks on the inode, except those unlocked before.
+  // Answers a probe. Confirms that this mount still holds each lock on the inode that it has not
+  // unlocked before this call.
   Task<Result<void>> lockProbed(InodeId ino, uint64_t serial);
   // At most kMaxChunksPerCall.
   Task<Result<ChunkList>> chunks(InodeId ino, uint32_t first, uint32_t count);
-  // These are valid only under the write lease that session `holder` had when the operation began;
-  // see Session::mutate.
+  // `holder` is the session that had the write lease when the operation began. These requests are
+  // valid only under that lease; see Session::mutate.
   Task<Result<ServerAttr>> removeChunks(InodeId ino, uint32_t first, uint32_t count,
                                         SessionId holder);
   Task<Result<ServerAttr>> commitWrite(CommitRequest what, SessionId holder);

@@ -1,5 +1,5 @@
-// The Filesystem of one mount: wires the parts together, lets operations in, and ends them. One
-// reactor thread.
+// The Filesystem of one mount: connects the parts, admits operations, and ends the running
+// operations at unmount. One reactor thread.
 #pragma once
 
 #include "client/core/access_times.h"
@@ -15,7 +15,7 @@ class Mount final : public Filesystem {
   Mount(Env& env, Options options, MountInfo info);
   ~Mount() override;
 
-  // Connects; on failure the mount has been ended again.
+  // Connects. If that fails, the mount is shut down before start() returns.
   Task<Result<void>> start();
   Task<Result<void>> unmount() override;
   Task<void> abandon() override;

@@ -1,9 +1,9 @@
-// Names and attributes that the MDS has told this mount, kept while their leases stand. MdsOps
-// feeds it with every reply, in the order of the replies. One reactor thread; `leases` outlives it.
+// Caches names and attributes from the MDS while their leases are valid. MdsOps passes every reply
+// to this cache, in the order of the replies. One reactor thread; `leases` outlives it.
 //
 // Another mount's change recalls the lease first, which drops the entry (drop()). This mount's own
-// change recalls nothing, so it runs inside a Change: its inodes are not answered from here until
-// the reply has said what they became.
+// change recalls nothing, so it runs inside a Change. The cache answers nothing about the affected
+// inodes until the reply has arrived.
 #pragma once
 
 #include <optional>
@@ -38,8 +38,9 @@ class NameCache {
   void drop(InodeId ino);
   [[nodiscard]] size_t bytes() const { return bytes_; }
 
-  // A mutation, from before it is sent until its reply is read. At its end the attributes of its
-  // inodes are forgotten, and so are its names unless done() was called.
+  // Lives from before a mutation is sent until its reply is read. At the end, the cache forgets the
+  // attributes of the affected inodes. It also forgets the affected names, unless done() was
+  // called.
   class Change {
    public:
     struct Name {
@@ -54,8 +55,8 @@ class NameCache {
 
     // The inode that name `i` had when the mutation began, if that is known.
     [[nodiscard]] std::optional<InodeId> before(size_t i) const { return before_[i].ino; }
-    // The mutation has succeeded, and its names now have these inodes. Call it before the
-    // attributes of the reply are learned.
+    // Call when the mutation has succeeded, before the attributes of the reply are passed to
+    // learn(). `after[i]` is the inode that name `i` has now.
     void done(std::vector<std::optional<InodeId>> after = {}) { end(after); }
 
    private:
@@ -83,7 +84,7 @@ class NameCache {
   };
   struct Busy {
     uint32_t changes = 0;
-    bool overlapped = false;  // the order of their replies may differ from that at the MDS
+    bool overlapped = false;  // replies may arrive in another order than the MDS ran the changes
   };
   Entry* usable(InodeId ino);
   Entry* toFill(InodeId ino);

@@ -1,5 +1,5 @@
-// Counts the operations of callers, so that the end of the mount can refuse new ones and wait for
-// those that run. One reactor thread.
+// Counts running operations, so that an unmount can refuse new operations and wait for the running
+// ones. One reactor thread.
 #pragma once
 
 #include "common/base/result.h"

@@ -26,7 +26,8 @@ class OsdLinks {
   Result<std::shared_ptr<RpcClient>> to(const OsdEntry& osd);
   // Records the outcome of a call. An OSD that stays unreachable for long is logged.
   void note(const OsdEntry& osd, const Result<InMessage>& outcome);
-  // OSDs that have not been reached for long, and why. An OSD without requests is forgotten.
+  // The OSDs that have been unreachable for long, with the reasons. An OSD is left out if no
+  // request to it has failed recently.
   [[nodiscard]] std::map<OsdId, std::string> unreached() const;
   // Disconnects from OSDs that the map marks as down, so that waiting requests look for the new
   // primary.

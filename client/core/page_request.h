@@ -1,7 +1,7 @@
 // Tracks a kernel read or write that keeps pages locked until the reply. A drop of the file's pages
-// skips these pages while the request waits for a lease. It also skips them if the leases have
-// lapsed since the request began: a server may then take long to reply, and the request would leave
-// stale data in its pages. After a lapse, a read is repeated before it fills its pages, and a
+// skips these pages while the request waits for a lease. The drop also skips them if the leases
+// have lapsed since the request began. A server may then take long to reply, and the request would
+// leave stale data in its pages. After a lapse, a read is repeated before it fills its pages, and a
 // write's pages are dropped when it ends.
 //
 // A write's data is in the local page cache from the start. It must stay invisible while the write
@@ -39,7 +39,7 @@ class PageRequest {
   [[nodiscard]] bool isWaitingWrite() const { return waits_ && pages_.write; }
   // Whether the leases have lapsed since the start or the last beginAnew().
   [[nodiscard]] bool lapsed() const { return any() && lapses_ != file_.core_.leases.lapses(); }
-  // The data was written at another offset than that of its pages.
+  // Call if the data was written at a file offset other than the offset of its pages.
   void misplaced() { misplaced_ = true; }
   void beginAnew() { lapses_ = file_.core_.leases.lapses(); }
 

@@ -11,8 +11,8 @@ class ReadPattern {
   struct Plan {
     bool wholePieces = false;  // read, and keep, the whole pieces that are touched
     uint64_t aheadTo = 0;      // and those after them up to this offset
-    // A long stream has left these bytes behind. Their memory serves its next pieces, so it neither
-    // touches fresh pages nor pushes other files out of the cache.
+    // A long sequential reader has finished with these bytes. Their memory is reused for its next
+    // pieces, so the reader neither touches fresh pages nor pushes other files out of the cache.
     uint64_t spentFrom = 0, spentTo = 0;
   };
   // Takes note of a read of `length` bytes at `offset` in a file of `size` bytes. `maxAhead` bounds

@@ -12,13 +12,13 @@ namespace cairn::client {
 
 class Retry {
  public:
-  // `what` names the operation's peer for the log, as a literal. `patience`: give up after so long;
-  // 0 = never. `stop` ends every wait.
+  // `what` is a string literal that names the operation's peer in the log. The operation gives up
+  // after `patience`; 0 = never. `stop` ends every wait.
   Retry(Env& env, Event& stop, Duration patience, const char* what);
 
-  // Waits after an attempt failed with `why`. kCanceled when stopping; kIo, with `why` in its text,
-  // once patience is over. `early`, when set, ends the wait sooner; its owner sets it also when
-  // stopping.
+  // Waits after an attempt failed with `why`. Errors: kCanceled when stopping; kIo, with `why` in
+  // its text, once `patience` has run out. If `early` is given, setting it ends the wait. The wait
+  // then does not watch `stop`, so the owner of `early` must also set it when stopping.
   Task<Result<void>> pause(Error why, Event* early = nullptr);
   // The timeout of the next attempt: `usual`, or the remaining patience if that is shorter.
   [[nodiscard]] Duration limit(Duration usual) const;

@@ -6,10 +6,10 @@
 // retried. After a reconnect, the first request is the reclaim, which lists the open inodes.
 //
 // If the MDS reports that the session has expired, the hooks are called (unflushed data is lost,
-// see Errc::kSessionExpired), and operations continue in a new session. A mutation whose outcome in
-// the old session is unknown fails with kIo, unless repeating it is harmless. A mutation that needs
-// a lease is sent only in the session that had the lease: another client may have changed the inode
-// since, even if this mount has the lease again.
+// see Errc::kSessionExpired), and operations continue in a new session. If a mutation's outcome in
+// the old session is unknown, the mutation fails with kIo, unless repeating it is harmless. A
+// mutation that needs a lease is sent only in the session that had the lease. Even if this mount
+// has the lease again, another client may have changed the inode in between.
 //
 // One reactor thread. `env`, `options` and `stop` outlive the session; close() before destruction.
 #pragma once
@@ -54,12 +54,12 @@ class Session {
     std::function<void(InodeId, uint64_t serial, bool toRead)> onRecall;
     // Called when the push is read. Replies that arrived with it may be processed earlier or later.
     std::function<void(uint64_t id, uint64_t serial)> onLockGranted;
-    // The MDS asks whether this mount still holds its locks on the inode, before it refuses a
-    // conflicting request.
+    // Before the MDS refuses a conflicting request, it asks whether this mount still holds its
+    // locks on the inode.
     std::function<void(InodeId, uint64_t serial)> onLockProbe;
-    // Others have read inodes of which this mount holds leases.
+    // Other clients have read inodes on which this mount holds leases.
     std::function<void(std::vector<InodeId>)> onAccessed;
-    // A request of the open session that was sent at this time was answered.
+    // A request of the open session got its reply. The request was sent at `sentAt`.
     std::function<void(TimePoint sentAt)> onAnswered;
     // Data requests must carry at least this epoch (see LEASES.md).
     std::function<void(MapEpoch)> onBarrier;
@@ -78,20 +78,23 @@ class Session {
   // The MDS then gets a reclaim before any other request. Setting `early` ends the wait between
   // attempts.
   Task<Result<InMessage>> query(Fill fill, std::function<bool()> givenUp, Event* early);
-  // `only`, for requests reserved for a lease holder: the session that had the lease. The request
-  // is sent in no other. Errors: kLeaseLost if that session has ended, and the mutation either was
-  // not applied or is safe to repeat; kCanceled also if the caller gave up (task.h) and the
-  // mutation was not applied.
+  // For a request that is reserved for a lease holder, `only` is the session that had the lease.
+  // The request is sent in no other session.
+  // Errors: kLeaseLost if that session has ended; the mutation then either was not applied or is
+  // safe to repeat. kCanceled when stopping, or if the caller gave up (task.h) and the mutation was
+  // not applied.
   Task<Result<InMessage>> mutate(Fill fill, Repeat repeat,
                                  std::optional<SessionId> only = std::nullopt);
-  // Tells the MDS that the session is over, if it can be reached soon. Nothing else is sent after.
+  // Tells the MDS that the session is over, if the MDS can be reached soon. Nothing is sent
+  // afterwards.
   Task<void> end();
   // Ends every call with kCanceled and waits until nothing runs here. Requires: `stop` is set.
   Task<void> close();
 
   [[nodiscard]] SessionId id() const { return id_; }
   [[nodiscard]] Uuid cluster() const { return cluster_; }
-  // Grows with every connection; two equal values: no reclaim was sent in between.
+  // Grows with every connection. If two calls return the same value, no reclaim was sent in
+  // between.
   [[nodiscard]] uint64_t connections() const { return connections_; }
 
  private:
