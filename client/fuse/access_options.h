@@ -1,7 +1,7 @@
 // Derives the atime policy from mount options and the kernel's mount table. The kernel leaves atime
-// to the FUSE server (FUSE inodes are S_NOATIME) and does not notify it of a remount, so the table
-// is watched. Options of bind mounts have no effect: a request does not say which mount it came
-// through.
+// to the FUSE server (FUSE inodes are S_NOATIME). It does not notify the server of a remount, so
+// the server watches the table. Options of bind mounts have no effect: a request does not say which
+// mount it came through.
 #pragma once
 
 #include <string>
@@ -19,7 +19,8 @@ AccessPolicy accessPolicyOf(unsigned long flags);
 // The policy that a mount's options in /proc/self/mountinfo ask for.
 AccessPolicy accessPolicyOf(std::string_view mountOptions);
 
-// Gives the mount at `directory` the options that libfuse cannot pass on. kPermission: not root.
+// Gives the mount at `directory` the options that libfuse cannot pass on. Errors: kPermission if
+// the process is not root.
 Result<void> setAccessOptions(const std::string& directory, AccessPolicy policy);
 
 // The same for the option nosymfollow. If this fails, the mount must fail too.

@@ -1,6 +1,6 @@
 // The credentials behind a request, for permission decisions. With support for id-mapped mounts
-// (Linux 6.12), the kernel sends ids only in requests that create an inode. For other requests they
-// are read from proc(5) while the process waits for the reply.
+// (Linux 6.12), the kernel sends ids only in requests that create an inode. For other requests the
+// ids are read from proc(5) while the process waits for the reply.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +24,7 @@ class Asker {
 
  private:
   static constexpr uint32_t kUnsaid = UINT32_MAX;
-  // The numbers behind `key` in /proc/PID/status.
+  // The numbers that follow `key` in /proc/PID/status.
   [[nodiscard]] std::vector<uint32_t> status(std::string_view key) const;
   uint32_t uid_, gid_;
   pid_t pid_;

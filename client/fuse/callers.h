@@ -1,11 +1,11 @@
 // Tracks which thread waits for which request, so that a process can be killed while a daemon is
 // unreachable. Linux cancels a request only if the FUSE server has not read it; otherwise the
 // process waits for the reply. So if a process is being killed, or is closing its files on exit,
-// its request gets EINTR and the real reply is discarded ("swallowed").
+// its request gets EINTR. The real reply is discarded ("swallowed").
 //
-// The operation is notified (FuseEdge::onGivenUp) and makes no further change, which could undo the
-// work of a successor process. It may already have taken effect, as when a machine crashes between
-// request and reply, but the caller is not there to notice.
+// The operation is notified (FuseEdge::onGivenUp) and makes no further change, because a late
+// change could undo the work of a later process. The operation may already have taken effect, as
+// when a machine crashes between request and reply. The dead caller cannot notice that.
 //
 // Non-fatal signals are ignored: programs do not expect EINTR from unlink(2). A thread that has
 // already exited is ignored too: other threads wait for the io_submit(2) or read-ahead requests
@@ -38,8 +38,8 @@ class Callers {
     std::array<InodeId, 2> files;
   };
   [[nodiscard]] std::optional<Swallowed> swallowed(uint64_t unique);
-  // Returns the requests older than `since` whose callers are dying. Reply to them with EINTR at
-  // once.
+  // Returns the requests that arrived by the time `since` and whose callers are dying. Reply to
+  // them with EINTR at once.
   [[nodiscard]] std::vector<uint64_t> abandoned(TimePoint since);
 
  private:

@@ -9,27 +9,27 @@
 // The kernel's caches are exact. Replies under a lease carry a cache timeout, and a recall
 // invalidates them through the hooks of client/core/kernel_cache.h:
 //   - Attributes are invalidated without locks. The kernel serves cached pages only under valid
-//     attributes, so this also prevents stale reads. For that, a reply with attributes must wait
-//     for page drops in progress, and for writes that are in the page cache but still lack their
-//     lease (settledAttr).
-//   - Pages are dropped on a pool thread, skipping those locked by requests that wait here
-//     (page_drops.h).
-//   - Names get a short timeout, and a recall waits for it to expire (kernel_names.h). Invalidating
-//     a name needs the directory's lock, which a request that waits for us may hold. It would also
-//     detach mounts on that name and break getcwd(2) for processes inside. Raising the mount's
-//     epoch (Linux 6.16) does the same to all names.
+//     attributes, so this also prevents stale reads. To keep that true, a reply with attributes
+//     waits for page drops in progress. It also waits for writes that are in the page cache but
+//     still lack their lease (settledAttr).
+//   - Pages are dropped on a pool thread. The drop skips pages that are locked by requests waiting
+//     in this client (page_drops.h).
+//   - Names get a short timeout, and a recall waits for it to expire (kernel_names.h). Names are
+//     not invalidated: that needs the directory's lock, and a request that waits for this client
+//     may hold that lock. Invalidation would also detach mounts on that name and break getcwd(2)
+//     for processes inside. Raising the mount's epoch (Linux 6.16) has those effects on all names.
 //
-// The kernel cannot invalidate an inode that it has not set up yet, because the requesting process
-// has not consumed the entry reply. The invalidation is then repeated until it has.
+// The kernel sets up an inode only when the requesting process consumes the entry reply. Until then
+// the inode cannot be invalidated, so the edge repeats the invalidation until it succeeds.
 //
 // Reads and mappings end at the kernel's cached size. The kernel ignores the size in a reply if the
 // inode was invalidated after the request was sent. So the edge does not repeat a recall's
-// invalidation, and an open waits until stale pages are dropped. The same happens to a reply that
-// is already written, until the requesting process runs. So a recall skips the invalidation of an
-// open file of which the kernel caches nothing (KernelState::keepsAttrs).
+// invalidation, and an open waits until stale pages are dropped. An invalidation also affects a
+// reply that is already written, if the requesting process has not run yet. So a recall does not
+// invalidate an open file if the kernel caches nothing of it (KernelState::keepsAttrs).
 //
 // The kernel also ignores the size if the reply arrives during a write(2) to the inode, or was
-// requested before such a write ended. While this mount writes, it could then not read another
+// requested before such a write ended. A mount that is writing could then fail to see another
 // mount's appends. Where that can happen, the edge raises the kernel's size before it replies
 // (raiseSize).
 //
@@ -104,15 +104,16 @@ class FuseEdge {
   // Mounts. `arguments`: "-o" options for libfuse. The directory was checked before (see mount.h).
   Result<void> mount(const std::string& directory, const std::vector<std::string>& arguments);
   // Serves until the kernel ends the mount or quit() is called. Then completes every request that
-  // it has read.
+  // was already read.
   Task<void> serve();
-  // Takes no more requests: when the edge is destroyed, the kernel fails those that are left.
+  // Stops reading requests. The kernel fails the remaining requests when the edge is destroyed.
   void quit();
   [[nodiscard]] bool mounted() const { return mounted_; }
 
   // Returns true once, for the first message to the kernel: the reply to INIT.
   bool firstAnswer() { return std::exchange(unanswered_, false); }
-  // Whether the answer to a request is to be written: its caller may have been killed.
+  // Whether the reply to a request must be written. False if its caller was killed and already got
+  // EINTR.
   [[nodiscard]] bool expected(uint64_t unique);
   // Call when the reply is being written.
   void answering(uint64_t unique) { underWay_.answered(unique); }
@@ -131,14 +132,16 @@ class FuseEdge {
   }
   Caller callerOf(fuse_req_t request) { return processes.describe(threadOf(request)); }
 
-  // Runs `task`; if it fails, replies its errno. A task that succeeds has replied.
+  // Runs `task`. If the task fails, run() replies with its errno. A task that succeeds must send
+  // the reply itself.
   void run(fuse_req_t request, const char* op, Task<Result<void>> task);
-  // The same for a request that libfuse does not know, by the number that the kernel gave it.
+  // The same for a request that libfuse does not know. `unique` is the kernel's id of the request.
   void run(uint64_t unique, const char* op, Task<Result<void>> task);
-  // Answers such a request; a negative errno, -ENOENT if it was interrupted.
+  // Answers such a request. On failure, returns a negative errno: -ENOENT if the request was
+  // interrupted.
   int answer(uint64_t unique, int error, std::string_view payload);
-  // The bytes of a write request: a slice of the request's own memory where that saves a large
-  // copy.
+  // Returns the bytes of a write request. To avoid a large copy, the result may be a slice of the
+  // request's own memory.
   Buffer takeWritten(const char* data, size_t size);
 
   static FuseEdge& of(fuse_req_t request) {
@@ -160,7 +163,7 @@ class FuseEdge {
     auto file = open_.extract(reinterpret_cast<OpenFile*>(info->fh));
     return file ? std::move(file.mapped()) : nullptr;
   }
-  // Null if it was taken back.
+  // Null after takeBack() of this file.
   std::shared_ptr<OpenFile> find(const fuse_file_info* info) const {
     auto file = open_.find(reinterpret_cast<OpenFile*>(info->fh));
     return file == open_.end() ? nullptr : file->second;
@@ -173,26 +176,29 @@ class FuseEdge {
   void entriesForgotten(uint64_t ino, uint64_t count);
   // An entry reply with a timeout for its attributes.
   [[nodiscard]] fuse_entry_param entryOf(const Attr& attr);
-  // The same with a timeout for its name, to be answered to `request` at once.
+  // The same, with a timeout for the name too. Send the result to `request` without waiting.
   [[nodiscard]] fuse_entry_param entryOf(fuse_req_t request, InodeId dir, const std::string& name,
                                          const Attr& attr);
-  // Before a rename is answered: the kernel moves a name of `from` to `to`, with its timeout.
+  // Call before replying to a rename. The kernel will move a name, with its timeout, from the
+  // directory `from` to the directory `to`.
   Task<void> nameMoves(InodeId from, InodeId to, std::string newName);
-  // Seconds for which the kernel may keep attributes that are answered now.
+  // Seconds for which the kernel may cache the attributes of a reply that is sent now.
   [[nodiscard]] double attrTimeout(InodeId ino);
   // Begins to drop the kernel's pages of the file: they may be wrong.
   void startDrop(InodeId ino);
   [[nodiscard]] bool dropping(InodeId ino) const { return drops_.underWay(ino); }
-  // For each request id: called at most once, if the caller is killed or the kernel ends the mount.
-  // The default makes unwanted() true for the operation, which may install its own callback.
+  // A callback for each request id. It is called at most once, if the caller is killed or the
+  // kernel ends the mount. The default callback makes unwanted() true for the operation. An
+  // operation may install its own callback instead.
   std::unordered_map<uint64_t, std::function<void()>> onGivenUp;
   // Starts a background task. Only the end of serve() waits for it.
   void start(Task<void> task) { scope_.spawn(std::move(task)); }
   // The id of the request that is being dispatched.
   [[nodiscard]] uint64_t taking() const { return taking_; }
-  // Waits until no pages of it are being dropped.
+  // Waits until no pages of the inode are being dropped.
   Task<void> dropped(InodeId ino) { return drops_.ended(ino); }
-  // Returns the attributes, after waiting until they cannot make a stale page readable.
+  // Waits until a reply with attributes can no longer make a stale page readable. Then returns the
+  // attributes.
   Task<Result<Attr>> settledAttr(InodeId ino, bool toRead);
 
  private:
@@ -244,7 +250,7 @@ class FuseEdge {
 // Replies success when `task` has succeeded.
 Task<Result<void>> replyDone(fuse_req_t request, Task<Result<void>> task);
 
-// Fill in the table of callbacks, one part of it per file of operations.
+// Each function adds the callbacks of one source file to the table.
 void addNamespaceOps(fuse_lowlevel_ops& ops);
 void addAttributeOps(fuse_lowlevel_ops& ops);
 void addFileOps(fuse_lowlevel_ops& ops);

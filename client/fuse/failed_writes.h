@@ -1,9 +1,10 @@
 // The failed direct writes (those that bypass the page cache) of one open file.
 //
-// If such a write would have ended past the kernel's cached size, Linux truncates the file to that
-// size, with a request that looks like ftruncate(2) (fs/fuse/file.c, fuse_direct_IO). That must not
-// remove data that other clients have written since. So the edge pushes the current size to the
-// kernel before it returns the error, and ignores a matching truncation from the same thread.
+// If such a write would have ended past the kernel's cached size, Linux truncates the file to the
+// cached size. The request looks like ftruncate(2) (fs/fuse/file.c, fuse_direct_IO). This
+// truncation must not remove data that other clients have written since. So the edge pushes the
+// current size to the kernel before it returns the error. It then ignores a matching truncation
+// from the same thread.
 //
 // One reactor thread.
 #pragma once
@@ -18,7 +19,8 @@ namespace cairn::client {
 
 class FailedWrites {
  public:
-  // `caller`: the thread. `size`: the file size, a lower bound on the kernel's; 0 if unknown.
+  // `caller`: the thread. `size`: the file size, or 0 if unknown; the kernel's cached size is at
+  // least this.
   // `end`: where the write would have ended.
   void failed(uint32_t caller, uint64_t size, uint64_t end, TimePoint now) {
     std::erase_if(all_, [&](const Failed& f) { return now - f.at > kFollows; });

@@ -1,15 +1,17 @@
-// The directories of which the kernel may keep names. One reactor thread.
+// Tracks the directories in which the kernel may have names cached. One reactor thread.
 //
-// The kernel keeps a present name for kTimeout, so that a path costs one request and not one for
-// each directory. A name cannot be invalidated safely (edge.h). So before a directory's lease goes
-// back, the mount stops giving timeouts and waits until the last has run out.
+// The kernel caches an existing name for kTimeout. Resolving a path then costs one request, instead
+// of one for each directory. A name cannot be invalidated safely (edge.h). So before the mount
+// returns a directory's lease, it stops giving timeouts and waits until the last timeout has
+// expired.
 //
-// A timeout starts when the requesting thread consumes ("takes up") the reply, which is late if it
-// gets no CPU. It has done so once it sends its next request, sleeps, has used CPU time, or is
-// gone.
+// A timeout starts when the requesting thread consumes ("takes up") the reply. That can be late if
+// the thread gets no CPU. The reply counts as consumed once the thread sends its next request,
+// sleeps, has used CPU time, or is gone.
 //
-// A wait delays another mount. So the directory's names then get no timeout for 10 s, doubling up
-// to 10 min, and no name gets one for 2 s.
+// Waiting for timeouts delays another mount. So after such a wait, no name of this mount gets a
+// timeout for 2 s. Names in that directory get none for 10 s; this pause doubles with each wait, up
+// to 10 min.
 #pragma once
 
 #include <functional>
@@ -29,9 +31,10 @@ class KernelNames {
   KernelNames(Reactor& reactor, TaskScope& scope, Event& unmounted, Probe probe = threadState)
       : reactor_(reactor), scope_(scope), unmounted_(unmounted), probe_(std::move(probe)) {}
 
-  // The timeout for a name of `dir` that is answered to `thread` without a wait in between.
+  // Returns the timeout for a name in `dir`. Send the reply to `thread` without waiting.
   Duration give(InodeId dir, uint32_t thread);
-  // The thread has sent a request that it waits for.
+  // Call when the thread has sent a request that it waits for. The thread has then consumed its
+  // earlier replies.
   void asked(uint32_t thread);
   // The kernel moves a name with its timeout to another directory.
   void moved(InodeId from, InodeId to);

@@ -1,5 +1,5 @@
-// Mounting: options, the checks before, and the life of a mount from connect to unmount. Used by
-// `cairn mount` and mount.cairn.
+// Mounting: options, the checks before mounting, and the life of a mount from connect to unmount.
+// Used by `cairn mount` and mount.cairn.
 #pragma once
 
 #include <functional>

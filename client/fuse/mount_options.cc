@@ -1,3 +1,4 @@
+// Parses mount options. The options are declared in the table in option_table.h.
 #include "client/fuse/mount_options.h"
 
 #include <unistd.h>

@@ -1,4 +1,4 @@
-// The words of "-o", read by the table in option_table.h.
+// Parses the options of "-o". The options are declared in option_table.h.
 #pragma once
 
 #include <optional>
@@ -20,7 +20,7 @@ struct GivenOptions {
 };
 
 // Each of `lists` is "a,b,..."; commas between double quotes do not separate. A later option wins.
-// Errors: kInvalid for a wrong value, and for an unknown option unless `tolerant`.
+// Errors: kInvalid for a wrong value. An unknown option is kInvalid too, unless `tolerant` is set.
 Result<GivenOptions> parseMountOptions(const std::vector<std::string>& lists, bool tolerant);
 
 // The argument of libfuse's "-o" for a mount of `source`.

@@ -1,5 +1,5 @@
-// The kernel's table of mounts, as this process sees it: proc_pid_mountinfo(5). Reading it asks no
-// filesystem anything, so it works while a mount hangs.
+// The kernel's table of mounts, as this process sees it: proc_pid_mountinfo(5). Reading the table
+// sends no request to any filesystem, so it works while a mount hangs.
 #pragma once
 
 #include <string>

@@ -1,6 +1,6 @@
-// Every mount option: its effect on a mount and on a remount, and its text in mount.cairn(8), which
-// man/generate.cc writes from this table. Settings of the [client] section are options too; they
-// are in common/config/tables.cc.
+// Every mount option: its effect on a mount and on a remount, and its text in mount.cairn(8).
+// man/generate.cc writes that text from this table. Settings of the [client] section are options
+// too; they are in common/config/tables.cc.
 #pragma once
 
 #include <sys/mount.h>
@@ -24,7 +24,7 @@ struct MountOption {
     kSyncClose,
     kNoViews,
   };
-  // Separated by blanks. A name that ends with "=" or "-" takes any text behind it.
+  // Separated by blanks. A name that ends with "=" or "-" may be followed by any text.
   std::string_view names;
   Effect effect = Effect::kNone;
   unsigned long set = 0, clear = 0;

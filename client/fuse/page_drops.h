@@ -1,13 +1,13 @@
 // Drops a file's pages from the kernel's cache. The kernel walks page by page and waits for each
 // locked page. A request that waits for a lease may itself depend on this drop, so the drop must
-// not wait for it:
+// not wait for that request:
 //   - The pages of a waiting read are skipped. They stay empty until the read has its lease.
-//   - The pages of a waiting write are skipped too. The kernel may lock more than those, so drop()
-//     stops waiting for a walk that stalls while writes wait. A caller that needs all pages dropped
-//     must admit the writes (see LeaseTable).
-// A walk blocks a thread. If it may be stuck at a page that was locked after it began, a new walk
-// starts that skips this page, and the old one goes no further. So the number of threads depends on
-// the number of such restarts, not on the number of requests.
+//   - The pages of a waiting write are skipped too. The kernel may have locked further pages for
+//     the write. So if a walk stalls while writes are waiting, drop() stops waiting for the walk. A
+//     caller that needs all pages dropped must admit the writes (see LeaseTable).
+// A walk blocks a thread. A walk may get stuck at a page that was locked after the walk began. A
+// new walk then starts and skips this page, and the old walk goes no further. So the number of
+// threads depends on the number of such restarts, not on the number of requests.
 // One reactor thread; `scope` is joined before destruction.
 #pragma once
 

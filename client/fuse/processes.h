@@ -1,7 +1,8 @@
-// Completes the caller of a request from proc(5), while the calling thread waits for the answer.
+// Fills in the details of a request's Caller from proc(5), while the calling thread waits for the
+// answer.
 //
-// Only descriptors are kept, no contents: a thread may call execve(2) or setfsuid(2) between two
-// requests, as shells and file servers do. One reactor thread.
+// The descriptors of the proc files are cached, but their contents are not. A thread may call
+// execve(2) or setfsuid(2) between two requests, as shells and file servers do. One reactor thread.
 #pragma once
 
 #include <list>
@@ -13,8 +14,8 @@ namespace cairn::client {
 
 class Processes {
  public:
-  // `said`: the ids that the kernel gave, and the thread as `pid`. It is returned unchanged if the
-  // thread cannot be seen.
+  // `said` has the ids from the kernel, with the thread id in `pid`. If the thread is not visible
+  // in proc(5), `said` is returned unchanged.
   Caller describe(Caller said);
 
  private:

@@ -1,6 +1,7 @@
 // Tracks the kernel's background requests (reads, writes and RELEASE) from arrival to reply. They
 // can delay a RELEASE in two ways. At its limit of background requests, the kernel holds further
-// ones back. And it does not release an open file while a read or write of it is in flight.
+// ones back. The kernel also does not release an open file while a read or write of it is in
+// flight.
 // One reactor thread.
 #pragma once
 
@@ -29,7 +30,7 @@ class UnderWay {
   [[nodiscard]] bool full() const { return requests_.size() >= limit_; }
   // Waits for the next reply.
   Task<void> nextAnswer() { return answered_.wait(); }
-  // Waits for the replies to the inode's reads and writes that are in flight at the call.
+  // Waits until the inode's reads and writes that are now in flight have their replies.
   Task<void> ended(InodeId ino);
 
  private:
