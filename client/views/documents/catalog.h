@@ -29,7 +29,7 @@ struct Totals {
   uint64_t rulesId = 0, documents = 0, lineBytes = 0, misfits = 0;
   uint64_t oldestMs = 0;  // a lower bound of savedMs
   Survey survey;
-  Strings completeFields;  // their index has every document
+  Strings completeFields;  // the fields whose index covers every document
 };
 
 class Catalog {
@@ -38,27 +38,30 @@ class Catalog {
 
   kv::Transaction& transaction;
   Totals totals;
-  // Must follow the last change of a step.
+  // Call after the last change of a step.
   void saveTotals();
 
   Task<Result<Record>> find(std::string name);
-  // The documents behind `after`: up to `limit`, and as many as have about 8 MiB.
+  // Returns up to `limit` documents whose names sort after `after`. The page ends early once the
+  // documents' files add up to 8 MiB.
   Task<Result<Records>> page(std::string after, size_t limit = 256);
-  // `before` is the current record. A default `after` removes it.
+  // `before` is the current record. If `after` is a default Record, the record is removed.
   void replace(const std::string& name, const Record& before, const Record& after);
 
-  // Up to `limit` documents that were saved until `timeMs`. Makes `oldestMs` exact.
+  // Up to `limit` documents that were saved at or before `timeMs`. Makes `oldestMs` exact.
   Task<Result<std::vector<std::string>>> savedUntil(uint64_t timeMs, size_t limit);
 
   // The index is a tree of the paths ".by/FIELD/VALUE/NAME" and ".misfits/NAME". Returns the
   // sequence of the document at such a path, or 0.
   Task<Result<uint64_t>> sequenceAt(std::string path);
-  // Some of the names in a directory behind `after`, out of `limit` entries. Empty at the end.
+  // Returns the next names after `after` in the index directory `path`. Reads up to `limit` index
+  // entries, and several entries can give one name. Empty at the end of the directory.
   Task<Result<std::vector<std::string>>> children(std::string path, std::string after,
                                                   size_t limit);
 
   Task<Result<Rules>> loadRules();
-  // Stores the text of one file of the rules, and starts a survey if the change needs one.
+  // Stores the text of the schema file or the settings file, and starts a survey if the change
+  // needs one.
   void changeRules(const std::string& name, std::string_view text, const Rules& rules);
 
  private:

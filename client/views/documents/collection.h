@@ -1,5 +1,5 @@
-// One directory of documents: commits their changes, and keeps the catalog true. A committed file
-// is never written again, so a reader keeps the version that it has opened.
+// One directory of documents: commits their changes, and keeps the catalog up to date. A committed
+// file is never written again, so a reader keeps the version that it has opened.
 //
 // One reactor thread. Call close() before the object is destroyed.
 #pragma once
@@ -12,16 +12,16 @@ namespace cairn::client::views::documents {
 
 inline constexpr size_t kMaxChangesAtOnce = 10'000;
 
-// A new version of a document or of a file of the rules, or its removal.
+// A new version, or the removal, of a document or a rules file (schema or settings).
 struct Change {
   std::string name;
   std::optional<std::string_view> text = {};  // null: a removal
   Metadata metadata = {};
-  std::optional<InodeId> expected = {};  // the file that must have the name; 0: none
-  bool renamed = false;                  // the text is in the collection, so it need not fit
+  std::optional<InodeId> expected = {};  // the name must have this inode; 0: must be absent
+  bool renamed = false;                  // already stored, so it may violate the schema
   std::string label = {};                // precedes the reason of a refusal
-  // An empty unnamed file to use. commit() makes one if there is none, and releases the handle,
-  // unless the text is refused before it is written.
+  // An empty unnamed file for the text. If none is given, commit() makes one. commit() releases the
+  // handle, except if it refuses the text before writing it.
   Filesystem::Opened file = {};
 
   // Set by commit().
@@ -41,15 +41,15 @@ class Collection {
   // Makes all changes or none. Requires: each name occurs once. Errors: kInvalid with the reason;
   // kExists or kStale if `expected` is not met; kNotFound for the removal of an absent document.
   Task<Result<void>> commit(std::span<Change> changes, Caller caller);
-  // A commit of one removal that also works in a full pool.
+  // Commits one removal. Works even if the pool is full.
   Task<Result<void>> remove(std::string name, Caller caller);
-  // Applies a merge patch to the version that is current under the lock. `ifNew`: for a document
-  // that does not exist.
+  // Applies a merge patch to the version that is current under the lock. `ifNew` is the metadata to
+  // use if the document does not exist.
   Task<Result<void>> merge(std::string name, const Json& patch, Metadata ifNew, Caller caller);
 
-  // When it completes, the names show all commits that preceded the call, each of them whole.
-  // Also removes expired documents, and resumes a survey. `reading` sees the state that the result
-  // describes, and may run more than once.
+  // When settle() completes, every earlier commit is fully visible in the directory. It also
+  // removes expired documents, and resumes a survey. The step `reading` sees the same state as the
+  // returned Totals, and may run more than once.
   using Step = std::function<Task<Result<void>>(Catalog&)>;
   Task<Result<Totals>> settle(Step reading = {});
   template <class T>
@@ -64,7 +64,7 @@ class Collection {
   [[nodiscard]] const Rules& rules() const { return *rules_; }
   // The text of .status.json.
   Task<Result<std::string>> status();
-  // Runs work on `bytes` of JSON; on a pool thread if it is long.
+  // Runs `work`, which processes `bytes` of JSON. If `bytes` is large, it runs on a pool thread.
   Task<void> compute(size_t bytes, std::function<void()> work);
 
   kv::Store& store() { return store_; }

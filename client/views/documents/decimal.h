@@ -1,5 +1,5 @@
-// JSON numbers, compared exactly. A double takes 9007199254740993 for its neighbour, and 19.99 for
-// no multiple of 0.01. Pure.
+// JSON numbers, compared exactly. A double is not enough: it cannot tell 9007199254740993 from
+// 9007199254740992, and as a double 19.99 is not a multiple of 0.01. Pure.
 #pragma once
 
 #include <compare>

@@ -1,4 +1,4 @@
-// Whole files in the filesystem below a collection. One reactor thread.
+// Reads and writes whole files in the filesystem that stores a collection. One reactor thread.
 #pragma once
 
 #include <map>
@@ -10,7 +10,8 @@ namespace cairn::client::views::documents {
 // The attributes that a new version of a document gets.
 struct Metadata {
   uint32_t mode = 0, uid = 0, gid = 0, umask = 0;
-  // True: as given. False: as for a new file, with the directory's group and default ACL.
+  // If true, the attributes are set exactly as given. If false, they are derived as for a new file,
+  // with the directory's group and default ACL.
   bool exact = false;
   std::map<std::string, std::string> xattrs = {};
   std::optional<int64_t> mtimeNs = {};
@@ -19,17 +20,18 @@ struct Metadata {
 struct Content {
   Attr attr;
   std::string text;
-  Metadata metadata;  // exact, without a time
+  Metadata metadata;  // `exact` is set, `mtimeNs` is not
 };
 
-// Exact, without a time and without privileges (set-user-ID, capabilities).
+// Returns the file's metadata, with `exact` set. Leaves out the mtime and privileges (set-user-ID,
+// capabilities).
 Task<Result<Metadata>> metadataOf(Filesystem& fs, InodeId ino);
 
 Task<Result<std::string>> readRange(Filesystem& fs, std::shared_ptr<Handle> file, uint64_t offset,
                                     uint64_t length, Reading how = {.quiet = true});
 // Errors: kStale if the file is gone, kTooBig if it is too large for a document.
 Task<Result<Content>> readFile(Filesystem& fs, InodeId ino, Caller caller = {});
-// Null if the name is absent. Errors: kInvalid if it is no regular file, kTooBig.
+// Null if the name is absent. Errors: kInvalid if it is not a regular file; kTooBig.
 Task<Result<std::optional<Content>>> readNamed(Filesystem& fs, InodeId directory, std::string name,
                                                Caller caller = {});
 
@@ -43,8 +45,9 @@ inline bool isShared(const Attr& directory) {
   return (directory.mode & (S_IWGRP | S_IWOTH)) != 0;
 }
 
-// Whether a caller with `right` (R_OK or W_OK) to `directory` has it to `file` too. The engine acts
-// with the rights of the mount, so it asks this where the kernel has checked only the directory.
+// Whether the caller has `right` (R_OK or W_OK) to `file`, given that it has that right to
+// `directory`. The engine acts with the rights of the mount, so it must call this where the kernel
+// has checked only the directory.
 bool mayAccess(const Caller& caller, const Attr& file, const Attr& directory, uint32_t right);
 
 // Runs `job` for 0 to count - 1, several at a time. Stops at the first error, and returns it.

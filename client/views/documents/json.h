@@ -24,8 +24,8 @@ class Json {
   enum class Type : uint8_t { kNull, kBoolean, kNumber, kString, kArray, kObject };
   class Value;
 
-  // Also refuses a byte-order mark, other encodings than UTF-8, a key that occurs twice in one
-  // object, and a text beyond the limits above.
+  // Refuses invalid JSON. Also refuses a byte-order mark, encodings other than UTF-8, a key that
+  // occurs twice in one object, and a text beyond the limits above.
   static std::expected<Json, JsonError> parse(std::string_view text);
 
   // Values are valid until the Json is moved or destroyed.
@@ -39,7 +39,7 @@ class Json {
   struct Node {
     uint32_t type : 3;
     uint32_t size : 29;  // scalar: bytes of text; container: children
-    uint32_t place;      // scalar: offset in texts_; container: index behind its last descendant
+    uint32_t place;      // scalar: offset in texts_; container: index after its last descendant
   };
   std::deque<Node> nodes_;
   std::string texts_;
@@ -53,14 +53,14 @@ class Json::Value {
   [[nodiscard]] bool is(Type wanted) const { return type() == wanted; }
   [[nodiscard]] bool isContainer() const { return type() >= Type::kArray; }
   [[nodiscard]] bool isTrue() const { return is(Type::kBoolean) && text() == "true"; }
-  // The content of a string, the literal of another scalar, nothing for a container.
+  // For a string, its content. For another scalar, its literal. For a container, empty.
   [[nodiscard]] std::string_view text() const;
   // The number of children.
   [[nodiscard]] size_t size() const { return isContainer() ? node().size : 0; }
   // Requires: the value is a child of an object.
   [[nodiscard]] Value keyValue() const { return {*json_, index_ - 1}; }
   [[nodiscard]] std::string_view key() const { return keyValue().text(); }
-  // Linear. Null also if the value is no object.
+  // A linear search. Null if the key is absent or the value is not an object.
   [[nodiscard]] std::optional<Value> find(std::string_view wanted) const;
   // Unique in one Json.
   [[nodiscard]] uint32_t id() const { return index_; }

@@ -18,7 +18,7 @@ std::string quotedExcerpt(std::string_view text);
 // Without white space. Keys keep their order and numbers their digits.
 std::string serialize(Json::Value value);
 
-// The same text for values that JSON Schema calls equal.
+// Returns identical text for values that are equal according to JSON Schema.
 std::string canonical(Json::Value value);
 
 // A valid JSON text without the white space between its tokens, and with a newline at its end.

@@ -10,13 +10,13 @@ namespace cairn::client::views::documents {
 inline constexpr const char* kAllName = ".all.jsonl";
 inline constexpr const char* kBatchName = ".batch";
 
-// A document or a file of the rules.
+// Opens a document or a rules file (schema or settings).
 Task<Result<OpenedItem>> openDocument(Collection& collection, OpenRequest request);
 // .merge/NAME
 std::shared_ptr<OpenItem> openMerge(Collection& collection, const OpenRequest& request);
 std::shared_ptr<OpenItem> openAllLines(Collection& collection, const OpenRequest& request);
 
-// The source, the target or both are documents or files of the rules.
+// Requires: at least one of source and target is a document or a rules file.
 Task<Result<void>> renameDocument(Collection& collection, RenameRequest request);
 // Commits the files in the directory `request.from`, then removes it.
 Task<Result<void>> commitBatch(Collection& collection, RenameRequest request);

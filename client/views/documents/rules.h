@@ -37,12 +37,12 @@ struct Findings {
 };
 
 struct Rules {
-  uint64_t id = 0;  // changes with either file; 0: the collection never had one
+  uint64_t id = 0;  // changes with the schema or settings file; 0: neither has ever existed
   std::optional<Schema> schema;
   Settings settings;
 
-  // Takes the text of kSchemaName or kSettingsName; empty if the file is absent. kInvalid says what
-  // is wrong with it.
+  // Loads the file `name`, which is kSchemaName or kSettingsName. Pass an empty `text` if the file
+  // is absent. Errors: kInvalid, with what is wrong in the text.
   Result<void> load(std::string_view name, std::string_view text);
 
   [[nodiscard]] std::expected<Findings, JsonError> examine(std::string_view text) const;

@@ -1,5 +1,5 @@
-// A JSON Schema of draft 7. cairn-documents(7) lists the parts that are not supported. The time and
-// the stack of a check are bounded for every schema. Immutable, so any thread may use it.
+// A JSON Schema of draft 7. cairn-documents(7) lists the parts that are not supported. With any
+// schema, a check needs only bounded time and stack space. Immutable, so any thread may use it.
 #pragma once
 
 #include <memory>

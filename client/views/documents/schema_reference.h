@@ -12,7 +12,8 @@ namespace cairn::client::views::documents {
 // `reference` relative to `base` (RFC 3986, section 5.2), without an empty fragment.
 std::string resolveUri(std::string_view base, std::string_view reference);
 
-// The value that a pointer in a URI's fragment names (RFC 6901, section 6), such as "/a~1b/0".
+// Returns the value that `fragment` points to. `fragment` is a JSON pointer in URI form (RFC 6901,
+// section 6), such as "/a~1b/0".
 std::optional<Json::Value> followPointer(Json::Value from, std::string_view fragment);
 
 }  // namespace cairn::client::views::documents

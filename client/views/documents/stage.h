@@ -1,7 +1,7 @@
-// Makes the names in a collection follow its log. A turn links its new files into
-// `.cairn/staged`, appends its record with the list of names, and then renames and unlinks. The
-// append is the commit: after a crash, the next holder of the lock completes the listed changes and
-// removes all other staged files. One reactor thread.
+// Applies the changes in a collection's log to the names in its directory. A turn links its new
+// files into `.cairn/staged`, appends its record with the list of names, and then renames and
+// unlinks. The append is the commit: after a crash, the next holder of the lock completes the
+// listed changes and removes all other staged files. One reactor thread.
 #pragma once
 
 #include <set>
@@ -19,15 +19,16 @@ class Stage final : public kv::SideEffects {
         state_(state),
         owner_(std::move(owner)) {}
 
-  // Gives `name` to an unnamed file when the turn commits; inode 0 removes the name. Requires: the
-  // calling step has changed the transaction and succeeds.
+  // When the turn commits, the unnamed `file` gets `name`. If `file` is 0, the name is removed.
+  // Requires: the calling step has changed the transaction, and will succeed.
   void add(const std::string& name, InodeId file, Caller caller);
   [[nodiscard]] bool changes(const std::string& name) const { return added_.contains(name); }
   // The file that has the name after the earlier steps of the turn, or 0.
   Task<Result<InodeId>> current(std::string name);
 
-  // A full pool can refuse the append, so a removal must work without it. An empty staged file with
-  // the document's name then notes that the catalog is behind.
+  // Removes a document without appending to the log, because a full pool can refuse the append.
+  // Leaves a *note*: an empty staged file with the document's name, which says that the catalog
+  // still lists the document.
   Task<Result<void>> removeUnlogged(std::string name, Caller caller, std::shared_ptr<Handle> lock);
   [[nodiscard]] const std::set<std::string>& notes() const { return notes_; }
   Task<Result<void>> dropNote(std::string name, std::shared_ptr<Handle> lock);
