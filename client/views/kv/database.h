@@ -1,7 +1,8 @@
 // The data of one key-value view, for the mount and for the gateway.
 //
 // A key is gone when its expiry is in the log. The first reader or writer whose clock has passed
-// the time stores the expiry, so clocks decide when a key goes, and all mounts see the same keys.
+// the expiry time stores the expiry. So one clock decides when a key expires, and all mounts still
+// see the same keys.
 //
 // One reactor thread. Call close() before the object is destroyed.
 #pragma once
@@ -18,7 +19,7 @@ class Database {
   // `state`: the hidden directory of the view.
   Database(Env& env, Filesystem& fs, InodeId state, Maker owner)
       : store_(env, fs, state, std::move(owner)) {}
-  // `path`: of the view, from the root of a filesystem without views.
+  // `path`: the view's path from the root of `fs`. Requires: `fs` does not show views.
   static Task<Result<std::shared_ptr<Database>>> open(Env& env, Filesystem& fs, std::string path);
 
   // As in Store.

@@ -1,5 +1,5 @@
 // A file of JSON lines that grows at its end, kept in a Store. A line is stored in the transaction
-// that it describes. When the file passes its limit, its older half goes.
+// that it describes. When the file passes its limit, its older half is dropped.
 #pragma once
 
 #include "client/views/engine.h"
@@ -21,10 +21,10 @@ struct Feed {
 inline constexpr Feed kChanges{".changes.jsonl", 'f', 256 * kMiB};
 inline constexpr Feed kRejected{".rejected.jsonl", 'r', 64 * kMiB};
 
-// One of these two, or null.
+// Returns kChanges or kRejected by file name, or null.
 const Feed* feedNamed(std::string_view fileName);
 
-// Lists a refused write in kRejected, or in the mount's log if that fails.
+// Appends a line about a refused write to kRejected. If that fails, writes it to the mount's log.
 Task<void> listRefusal(Env& env, Store& store, std::string name, Error why);
 
 }  // namespace cairn::client::views::kv

@@ -15,10 +15,11 @@ struct KeyPath {
   std::optional<uint64_t> ttlMs;
   std::optional<std::string> key;  // null: the path is a directory
 
-  // kNotFound: the path has another dot file. kInvalid: a wrong name, condition or time.
+  // Errors: kNotFound if the path does not have the form above, or KEY begins with a dot;
+  // kNameTooLong; kInvalid for a wrong name, condition or time.
   static Result<KeyPath> parse(std::string_view path);
 
-  // kStale names a condition that does not hold.
+  // Errors: kStale if a condition does not hold; the message names the condition.
   Task<Result<void>> check(Keys& keys) const;
   // For Keys::put().
   [[nodiscard]] std::optional<uint64_t> expiry(const Keys& keys) const;

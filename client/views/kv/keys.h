@@ -21,7 +21,7 @@ struct KeyPage {
   uint64_t cursor = 0;  // of the next page; 0 after the last page
 };
 
-// kInvalid or kTooBig unless a view can hold the pair.
+// Errors: kInvalid or kTooBig if a view cannot hold this key and value.
 Result<void> checkKeyValue(std::string_view key, std::string_view value);
 
 class Keys {
@@ -33,8 +33,10 @@ class Keys {
   [[nodiscard]] uint64_t count() const { return count_; }
   Task<Result<KeyInfo>> find(std::string key);
   Task<Result<std::optional<std::string>>> value(std::string key);
-  // About `limit` keys. The pages from cursor 0 on have each key once that exists all the time.
-  // kTooBig once the step has listed 200,000 keys, because it can hold the lock of all writers.
+  // Returns about `limit` keys. A key that exists during the whole listing appears on exactly one
+  // page. The listing starts at cursor 0.
+  // Errors: kTooBig after 200,000 keys in one step (a page counts as at least 1,000). A step may
+  // block all writers.
   Task<Result<KeyPage>> page(uint64_t cursor, size_t limit);
 
   // Returns the new version. Without `expiresMs`, the key keeps its expiry.
@@ -43,13 +45,14 @@ class Keys {
   Task<Result<bool>> setExpiry(std::string key, uint64_t expiresMs);
   Task<Result<bool>> remove(std::string key) { return drop(std::move(key), "delete"); }
 
-  // False if no key expires until `timeMs`.
+  // Whether a key may expire at or before `timeMs`. If false, none does.
   [[nodiscard]] bool mayExpire(uint64_t timeMs) const {
     return nextExpiryMs_ != 0 && nextExpiryMs_ <= timeMs;
   }
   // Removes a bounded number of expired keys.
   Task<Result<void>> expire();
-  // For reads while expire() cannot be stored: find() and value() pass over expired keys.
+  // Makes find() and value() skip expired keys. Used for reads when the pool is too full to store
+  // expire().
   void hideExpired() { hiddenUntilMs_ = transaction.nowMs(); }
 
  private:

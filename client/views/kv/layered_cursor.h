@@ -1,5 +1,5 @@
-// Tables and maps in memory as one sorted sequence, each key once with its newest value. Erased
-// keys appear with an empty value. One reactor thread.
+// Reads stored tables and in-memory maps (layers) as one sorted sequence. Each key appears once,
+// with its newest value. Erased keys appear with an empty value. One reactor thread.
 #pragma once
 
 #include "client/views/kv/sorted_map.h"
@@ -8,8 +8,8 @@ namespace cairn::client::views::kv {
 
 class LayeredCursor {
  public:
-  // Both lists have the oldest first, and the layers are newer than the tables. The layers outlive
-  // the cursor and lose no key meanwhile.
+  // Both lists have the oldest first, and the layers are newer than the tables. Requires: the
+  // layers outlive the cursor, and no key is removed from them while the cursor exists.
   LayeredCursor(storage::Tables& tables, std::span<const storage::TableId> ids,
                 const std::vector<const Entries*>& layers)
       : stored_(tables, ids) {

@@ -17,7 +17,8 @@ std::optional<std::string> keyOf(std::string_view fileName);
 std::optional<uint64_t> parseUnsigned(std::string_view text);
 
 inline constexpr uint64_t kMaxTtlMs = 1000ull * 365 * 86'400'000;
-// Seconds, or a number with ms, s, min, h or d. Null unless it is from 1 ms to kMaxTtlMs.
+// Parses seconds, or a number with the unit ms, s, min, h or d. Null if the text is invalid, or the
+// time is not between 1 ms and kMaxTtlMs.
 std::optional<uint64_t> parseTtlMs(std::string_view text);
 
 // Removes the first name from `path`, and returns it.

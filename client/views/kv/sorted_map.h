@@ -14,8 +14,9 @@ namespace cairn::client::views::kv {
 using Entries = std::map<std::string, std::string, std::less<>>;
 
 inline constexpr size_t kMaxAppendBytes = 15 * kMiB;
-// The value of the key "!f" is a key that begins with 'f'. Compaction drops all smaller keys that
-// begin with 'f', so a long range needs no erasure of each key.
+// A key such as "!f" sets a floor for the keys that begin with 'f'. Its value is one of those keys,
+// and compaction drops all of them that are smaller. A long range thus needs no erasure of each
+// key.
 inline constexpr char kFloorPrefix = '!';
 
 // Part of the format; tests use smaller sizes.
@@ -28,14 +29,15 @@ class SortedMap final : private storage::LogFollower {
  public:
   SortedMap(storage::Files& files, LogSizes sizes);
 
-  // Catches up with the other mounts. Errors: kCorrupt if a record is damaged or missing, because
-  // going on would show old values and give out versions twice.
+  // Catches up with the other mounts. Errors: kCorrupt if a record is damaged or missing. Skipping
+  // the record would show old values and give out versions twice.
   Task<Result<void>> refresh();
   // The number of appends that this object has seen. get(), scan() and compact() can advance it.
   [[nodiscard]] uint64_t sequence() const { return sequence_; }
 
   Task<Result<std::string>> get(std::string key);
-  // The first `limit` entries in [from, to). `overlays`, the oldest first, hide the stored entries.
+  // The first `limit` entries in [from, to). Entries in `overlays` override the stored entries. The
+  // oldest overlay comes first.
   Task<Result<Entries>> scan(std::string from, std::string to, size_t limit,
                              std::vector<const Entries*> overlays = {});
 
@@ -44,8 +46,8 @@ class SortedMap final : private storage::LogFollower {
   Task<Result<void>> append(const Entries& changes, std::shared_ptr<Handle> lock);
 
   [[nodiscard]] bool needsCompaction() const;
-  // Merges the sealed logs and the newest tables into one table. Without `wait`, kWouldBlock means
-  // that another compaction runs.
+  // Merges the sealed logs and the newest tables into one table. Errors: kWouldBlock if another
+  // compaction is running and `wait` is null.
   Task<Result<void>> compact(std::shared_ptr<LockWait> wait = {});
   // Compactions fail from now on.
   void stop();
@@ -57,7 +59,8 @@ class SortedMap final : private storage::LogFollower {
   };
   Result<void> onManifest(const storage::ManifestPtr& manifest) override;
   bool onRecord(storage::LogPosition at, const storage::Record& record) override;
-  // Succeeds if a read of the tables in `used` failed because a compaction has replaced them.
+  // Call after a read of the tables in `used` has failed. Succeeds if the cause is that a
+  // compaction has replaced them; the read may then be repeated.
   Task<Result<void>> mayRepeat(Error error, storage::ManifestPtr used);
   Task<Result<Entries>> scanOnce(std::string from, std::string to, size_t limit,
                                  std::vector<const Entries*> layers);

@@ -1,9 +1,9 @@
-// Serializable transactions on a SortedMap, across all mounts. Key-value views keep their data in
-// it, document views their index and their feeds.
+// Serializable transactions on a SortedMap, across all mounts. Key-value views keep their data in a
+// Store. Document views keep their index and their feeds in one.
 //
 // One worker runs all steps of this mount, one at a time. A *turn* takes the view's file lock, runs
-// the writing steps that have gathered, and stores their changes with one append. The lock's handle
-// fences the append, so a mount that has lost the lock changes nothing.
+// the writing steps that have gathered, and stores their changes with one append. The append is
+// made only in the session that holds the lock, so a mount that has lost the lock changes nothing.
 //
 // One reactor thread. Call close() before the object is destroyed.
 #pragma once
@@ -18,10 +18,11 @@ namespace cairn::client::views::kv {
 // under `lock`. No step of any mount runs between an append and its apply() or recover().
 class SideEffects {
  public:
-  // Before the append: puts the intent into `turn`.
+  // Called before the append. Records the intended changes in `turn`.
   virtual Task<Result<void>> prepare(Transaction& turn, std::shared_ptr<Handle> lock) = 0;
   virtual Task<Result<void>> apply(std::shared_ptr<Handle> lock) = 0;
-  // Completes the stored intent, and undoes a prepare() whose append did not follow.
+  // Completes the changes that the last stored turn intended. Also undoes a prepare() that no
+  // append followed.
   virtual Task<Result<void>> recover(Transaction& stored, std::shared_ptr<Handle> lock) = 0;
 
  protected:
@@ -37,7 +38,8 @@ class Store {
   Store(Env& env, Filesystem& fs, InodeId directory, Maker owner, SideEffects* effects = nullptr,
         LogSizes sizes = {});
 
-  // The step sees one state, with every write that has completed on any mount. It can run again.
+  // The step sees one consistent state, which includes every write that has completed on any mount.
+  // The step may run more than once.
   Task<Result<void>> read(Step step) { return submit(reads_, std::move(step)); }
   // The step runs at most once. If it fails, its changes are dropped. Durable when it completes.
   // After kIo or kLeaseLost the outcome is unknown.

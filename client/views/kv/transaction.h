@@ -23,7 +23,7 @@ inline std::string packNumbers(std::initializer_list<uint64_t> numbers) {
   return bytes;
 }
 
-// The value of a key that carries all its information itself.
+// A placeholder value, for entries whose key holds all the information.
 inline constexpr const char* kPresent = "1";
 
 class Transaction {
