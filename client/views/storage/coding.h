@@ -17,7 +17,8 @@ inline Bytes bytesOf(std::string_view text) {
   return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
 }
 
-// Maps 0, -1, 1, -2 to 0, 1, 2, 3. Both sides are two's complement, so differences may wrap.
+// Maps 0, -1, 1, -2 to 0, 1, 2, 3. Signed values are passed in two's complement, so a difference
+// that has wrapped around is valid input.
 constexpr uint64_t zigzag(uint64_t value) {
   return value << 1 ^ (0 - (value >> 63));
 }
@@ -66,7 +67,7 @@ class Decoder {
     reject();
     return 0;
   }
-  // A varint that is an error above `most`.
+  // Reads a varint. A value above `most` is an error.
   uint64_t upTo(uint64_t most) {
     if (const uint64_t value = varint(); value <= most) return value;
     reject();

@@ -1,6 +1,5 @@
 // The files of one directory, as an engine uses them. Open files are shared, and closed after one
-// to two idle seconds: an idle mount then holds neither write leases nor the space of removed
-// files.
+// to two idle seconds. So an idle mount holds neither write leases nor the space of removed files.
 //
 // One reactor thread. Drop every FilePtr and call close() before the object is destroyed.
 #pragma once
@@ -32,27 +31,29 @@ class Files {
   Task<Result<Attr>> findOrCreate(std::string name, uint32_t mode = 0600);
   // A shared open file. Errors: kStale if the file was removed.
   Task<Result<FilePtr>> open(InodeId ino, int flags);
-  // Ends the sharing of a file after an error: its handles may belong to an expired session.
+  // Call after an error, so that the next open() opens the file again. The shared handles may
+  // belong to an expired session.
   void discard(InodeId ino);
 
   // Exactly `length` bytes. Errors: kStale if the file was removed, kCorrupt if it is too short.
   Task<Result<std::string>> read(InodeId ino, uint64_t offset, uint64_t length);
   // Not durable before fsync. `bytes` outlives the call.
   Task<Result<void>> write(FilePtr file, uint64_t offset, std::string_view bytes);
-  // Sets the content of a file in one step. Durable when it completes. `lock` fences the step.
+  // Sets the content of a file in one step. Durable when it completes. If `lock` is given, the
+  // content is replaced only in the session that holds that lock.
   Task<Result<void>> replace(std::string name, std::string bytes,
                              std::shared_ptr<Handle> lock = {});
   // A missing file is no error.
   Task<Result<void>> remove(std::string name, std::shared_ptr<Handle> lock = {});
   Task<Result<std::vector<std::string>>> names();
 
-  // Takes the exclusive lock of a file, which is made if it is missing. Errors: kWouldBlock if the
-  // lock is taken and `wait` is null; kInterrupted.
+  // Takes the exclusive lock of a file. Creates the file if it is missing. Errors: kWouldBlock if
+  // the lock is taken and `wait` is null; kInterrupted.
   Task<Result<FilePtr>> lock(std::string name, std::shared_ptr<LockWait> wait = {});
 
   Task<void> close();
 
-  // Begins the names of the temporary files of replace().
+  // The name prefix of replace()'s temporary files.
   static constexpr std::string_view kTemporaryPrefix = "new.";
 
  private:

@@ -26,7 +26,8 @@ class ManifestFile {
  public:
   explicit ManifestFile(Files& files) : files_(files), reading_(files.env.reactor) {}
 
-  // The manifest at some moment during the call. Errors: kCorrupt if it is damaged or lost.
+  // Returns a manifest that was current at some moment during the call. Errors: kCorrupt if it is
+  // damaged or lost.
   Task<Result<ManifestPtr>> current();
   // Stores `next` as the next generation, then removes the tables and logs that it replaces.
   // Durable when it completes. Requires: the new tables are finished, and all logs before

@@ -21,7 +21,7 @@ struct Record {
 void putRecord(std::string& to, const Record& record);
 
 struct Scanned {
-  size_t bytes = 0;  // consumed; the rest is the start of a record
+  size_t bytes = 0;  // consumed; the remaining bytes are the start of an incomplete record
   size_t damaged = 0;
 };
 

@@ -3,8 +3,9 @@
 // Invariants:
 //   - A log whose size has reached `logBytes` is sealed, and takes no more appends.
 //   - A log takes appends only after the log before it is sealed.
-//   - A log is used only if a manifest that was read after its lookup still needs it. A mount that
-//     was stopped may create a compacted log again, and records in that file would be lost.
+//   - A mount first looks a log up, then reads the manifest. It uses the log only if that manifest
+//     shows the log as not yet compacted. Reason: a mount that was paused may create a compacted
+//     log again, and records in that file would be lost.
 //
 // One reactor thread; one object for each view and Filesystem.
 #pragma once
@@ -22,13 +23,13 @@ struct LogPosition {
 // Part of an engine's format: all mounts must use the same values.
 struct LogLimits {
   uint64_t logBytes = 32 * kMiB;
-  uint64_t maxLogs = 3;  // that are not compacted; bounds the replay
+  uint64_t maxLogs = 3;  // the most logs that may wait for compaction; bounds the replay
 };
 
 class LogFollower {
  public:
-  // Called first, and for each newer manifest. The tables now hold all logs before
-  // `manifest->firstLog`, including records that onRecord() has not seen.
+  // Called before the first record, and again for each newer manifest. The tables now hold all logs
+  // before `manifest->firstLog`, including records that onRecord() has not seen.
   virtual Result<void> onManifest(const ManifestPtr& manifest) = 0;
   // Called once for each record, in order. Returns false if the record is malformed.
   virtual bool onRecord(LogPosition at, const Record& record) = 0;
@@ -41,14 +42,15 @@ class SharedLog {
  public:
   SharedLog(Files& files, ManifestFile& manifest, LogLimits limits = {});
 
-  // Appends records (putRecord) to the open log: all or none, durable when it completes. `lock`
-  // fences the append. `records` outlives the call.
+  // Appends records (putRecord) to the open log: all or none, durable when it completes. If `lock`
+  // is given, the append is made only in the session that holds that lock. `records` outlives the
+  // call.
   // Errors: kBusyTryLater if `maxLogs` logs are sealed (compact, then repeat); kTooBig if no log
   // can hold the records; kStale if the view was removed.
   Task<Result<void>> append(std::string_view records, std::shared_ptr<Handle> lock = {});
 
-  // append() and follow() without reading the records back. Requires: every writer holds `lock`,
-  // and follow() has run under it.
+  // Does the work of append() and follow(), but does not read the records back. Requires: every
+  // writer holds `lock`, and follow() has run under it.
   Task<Result<void>> appendFollowed(std::string_view records, std::shared_ptr<Handle> lock,
                                     LogFollower& follower);
 
@@ -61,7 +63,8 @@ class SharedLog {
   // Seals a log before it is full. Requires: `log` <= position().log.
   Task<Result<void>> seal(uint64_t log);
 
-  // Hands on every record that was durable before the call. Always pass the same follower.
+  // Passes each new record to `follower`, including all that were durable before the call. Always
+  // pass the same follower.
   Task<Result<void>> follow(LogFollower& follower);
   // Where follow() continues. All logs before `position().log` are sealed and can be compacted.
   [[nodiscard]] LogPosition position() const { return position_; }
@@ -72,7 +75,7 @@ class SharedLog {
  private:
   Task<Result<void>> sealFile(InodeId ino);
   Task<Result<Attr>> followedLog();
-  // Moves position_ behind the whole records in `bytes`, and returns their length.
+  // Moves position_ past the whole records in `bytes`, and returns their length.
   size_t handOn(std::string_view bytes, LogFollower& follower);
   Task<Result<void>> replay(Attr log, LogFollower& follower);
 

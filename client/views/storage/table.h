@@ -16,7 +16,7 @@ class Tables {
   Tables(Files& files, size_t cacheBytes) : files_(files), cacheBytes_(cacheBytes) {}
 
   Task<Result<std::optional<std::string>>> get(TableId table, std::string key);
-  // Opens the tables at once, ahead of reading them in turn. Errors are left to those reads.
+  // Opens the tables in parallel, to speed up later reads. Ignores errors; those reads report them.
   Task<void> preload(std::vector<TableId> ids);
   void setCacheBytes(size_t bytes) { cacheBytes_ = bytes; }
 
@@ -47,7 +47,7 @@ class Tables {
   std::map<Key, Lru::iterator> nodes_;
 };
 
-// key() and value() require valid(), and stay until the cursor moves.
+// key() and value() require valid(), and their results are valid until the cursor moves.
 class TableCursor {
  public:
   TableCursor(Tables& tables, TableId table) : tables_(&tables), table_(table) {}
@@ -68,7 +68,8 @@ class TableCursor {
   size_t page_ = 0, entry_ = 0;
 };
 
-// Several tables as one, each key once. `ids`: the oldest table first.
+// Reads several tables as one sorted sequence, in which each key appears once. `ids`: the oldest
+// table first.
 class MergedCursor {
  public:
   MergedCursor(Tables& tables, std::span<const TableId> ids);
