@@ -1,5 +1,5 @@
-// Writes samples and deletions to the log. Batches that arrive during an append go out together
-// with the next one. One reactor thread.
+// Writes samples and deletions to the log. Batches that arrive during an append are written
+// together in the next append. One reactor thread.
 #pragma once
 
 #include <deque>
@@ -13,8 +13,8 @@ class Appender {
  public:
   Appender(Store& store, OwnFiles& own, Maintenance& maintenance);
 
-  // All samples but the refused ones are durable when it completes. After an error some may be
-  // stored; repeating the batch is harmless.
+  // When append() completes, all samples that were not refused are durable. After an error, some
+  // samples may be stored; repeating the batch is harmless.
   Task<Result<Refusals>> append(Batch batch);
   // Durable when it completes.
   Task<Result<void>> remove(SeriesId series, std::vector<Day> days);
@@ -42,7 +42,7 @@ class Appender {
   Task<Result<void>> write(const Turn& turn);
   Task<Result<void>> enterLog(uint64_t log);
   [[nodiscard]] TimeRange acceptedTimes() const;
-  // Empty if a series is not cached or a sample is refused.
+  // Returns an empty string if a series is not cached or a sample is refused.
   [[nodiscard]] std::string encodeFromCache(const Turn& turn);
   Task<Result<bool>> writeWithLookups(uint64_t log, const Turn& turn);
   Task<Result<Encoded>> encodeWithLookups(Reader& reader, const Turn& turn);

@@ -11,8 +11,8 @@
 
 namespace cairn::client::views::timeseries {
 
-// The identity of a series: its metric, then the name and the value of each label in the order of
-// the names, each ended by a zero byte.
+// The identity of a series: its metric, followed by the name and value of each label. The labels
+// are sorted by name. Each of these strings ends with a zero byte.
 using SeriesName = std::string;
 
 struct Point {
@@ -28,8 +28,8 @@ struct Label {
 // Bounds of what is accepted.
 inline constexpr size_t kMaxLabels = 64;
 inline constexpr size_t kMaxSeriesNameBytes = 2048;       // of a SeriesName
-inline constexpr int64_t kMinTimeMs = 100'000'000'000;    // 1973: a smaller number is seconds
-inline constexpr int64_t kMaxTimeMs = 9'999'999'999'999;  // 2286: a greater one is no milliseconds
+inline constexpr int64_t kMinTimeMs = 100'000'000'000;    // 1973; less is probably seconds
+inline constexpr int64_t kMaxTimeMs = 9'999'999'999'999;  // 2286; more is not milliseconds
 
 // Sorts the labels and drops those without a value. kInvalid names what is wrong.
 Result<void> makeSeriesName(std::string_view metric, std::vector<Label>& labels, SeriesName& out);
@@ -40,7 +40,8 @@ Result<void> checkTime(int64_t timeMs);
 bool isText(std::string_view bytes);
 
 // Each sample names its series by a key. A key is a SeriesName, or the labels as a protocol has
-// encoded them: a writer then decodes and checks only the keys that it sees for the first time.
+// encoded them. With encoded keys, a writer decodes and checks only the keys that it sees for the
+// first time.
 class Batch {
  public:
   struct Sample {
@@ -48,7 +49,8 @@ class Batch {
     int64_t timeMs = 0;  // has passed checkTime()
     double value = 0;
   };
-  // The name is not longer than the key. Errors: kInvalid, with the series and the reason.
+  // The decoded name is never longer than the key. Errors: kInvalid, with the series and the
+  // reason.
   using KeyDecoder = Result<SeriesName> (*)(std::string_view key);
 
   Batch() = default;

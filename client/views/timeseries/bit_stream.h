@@ -34,7 +34,7 @@ class BitWriter {
   unsigned used_ = 0;
 };
 
-// Reads zeros behind the end; finish() then fails the decoder.
+// A read past the end returns zeros. finish() then puts the Decoder into its error state.
 class BitReader {
  public:
   explicit BitReader(storage::Decoder& in) : in_(in), bytes_(in.rest()) {}
@@ -48,7 +48,8 @@ class BitReader {
     at_ += count;
     return value;
   }
-  // Skips zeros and the one behind them. Returns the number of zeros, or more than 64.
+  // Skips a run of 0 bits and the 1 bit after it. Returns the number of 0 bits; a result above 64
+  // means that the run is too long.
   unsigned unary() {
     unsigned zeros = 0;
     for (; zeros <= 64; zeros += kPeekBits, at_ += kPeekBits)

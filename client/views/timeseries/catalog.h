@@ -30,7 +30,7 @@ struct StoredDay {
   Run rollups;
   bool rolledUp = false;  // `rollups` covers all samples of `windows`
 
-  // The block of each run in the range at which a reader of the series starts.
+  // For each run that overlaps `range`, returns the first block that may hold the series.
   [[nodiscard]] std::vector<TableId> blocksOf(SeriesId series, TimeRange range) const;
 };
 
@@ -44,8 +44,9 @@ struct Catalog {
   std::vector<uint64_t> indexBytes;
   SeriesId nextSeries = 0;
   SeriesSet live;  // series with samples or roll-ups in `days`
-  // Series that have left `live`, by the first log in which no writer can use their numbers without
-  // a new definition. The index keeps their names until `firstLog` reaches that log.
+  // Series that have left `live`. The key is a log number: from that log on, a writer must define
+  // the series again before using its number. The index keeps the series' names until `firstLog`
+  // reaches that log.
   std::map<uint64_t, SeriesSet> retired;
   uint64_t retirements = 0;  // tells writers when to check their cached numbers
 

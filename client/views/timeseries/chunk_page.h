@@ -1,5 +1,6 @@
 // A page of a block: the chunks of consecutive columns. A column is a series, or one figure of a
-// series' roll-up. Series of one scrape have the same times, which a page stores once.
+// series' roll-up. Series of one scrape have the same timestamps, and a page stores those
+// timestamps once.
 #pragma once
 
 #include <unordered_map>
@@ -13,7 +14,7 @@ inline constexpr size_t kMaxChunkPoints = 8192;
 
 class ChunkPageBuilder {
  public:
-  // Requires: columns do not descend; 1 to kMaxChunkPoints points.
+  // Requires: `column` is at least that of the previous call; 1 to kMaxChunkPoints points.
   void add(Column column, std::span<const Point> points);
   [[nodiscard]] bool empty() const { return chunks_ == 0; }
   [[nodiscard]] bool full() const;

@@ -1,6 +1,6 @@
 // One change of a view's catalog: writes new tables, then publishes them in one step.
 // Requires: the compaction lock is held, and the store was refreshed under it. A job that fails
-// changes nothing; after a failed flushLog(), drop the object. One reactor thread.
+// changes nothing. After a failed flushLog(), drop the object. One reactor thread.
 #pragma once
 
 #include "client/views/timeseries/compaction_plan.h"
@@ -12,7 +12,7 @@ class Compaction {
  public:
   Compaction(Store& store, std::shared_ptr<Handle> lock);
 
-  // With all changes so far.
+  // The catalog with all changes so far, published or not.
   [[nodiscard]] const Catalog& catalog() const { return catalog_; }
   // Turns the first log into blocks and an index table. Requires: that log is sealed.
   Task<Result<void>> flushLog();

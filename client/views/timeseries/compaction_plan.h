@@ -10,7 +10,7 @@ namespace cairn::client::views::timeseries {
 
 struct Job {
   enum Kind : uint8_t {
-    kCloseDays,    // up to this one, for writers
+    kCloseDays,    // writers refuse the days up to `day`
     kDropDay,      // with its roll-ups
     kDropSamples,  // of a day; its roll-ups stay
     kMergeIndex,
@@ -20,7 +20,7 @@ struct Job {
   Kind kind;
   Day day = 0;
   Window window = 0;
-  size_t first = 0;  // merges take the runs or tables from this one to the newest
+  size_t first = 0;  // a merge takes the runs or tables from this index to the newest
 
   bool operator==(const Job&) const = default;
 };

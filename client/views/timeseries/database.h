@@ -21,7 +21,7 @@ class Database {
   Task<Result<Refusals>> append(Batch batch);
   Task<Result<void>> remove(SeriesId series, std::vector<Day> days);
   Task<Result<void>> compact();
-  // Takes part in compaction and retention without having written.
+  // Makes this process take part in compaction and retention, even if it has not written.
   Task<Result<void>> startMaintenance();
 
   // The series that have samples in the range. Errors: kTooBig above `mostBytes` of memory.
@@ -32,7 +32,7 @@ class Database {
   [[nodiscard]] Env& env() { return store_.files.env; }
   [[nodiscard]] Store& store() { return store_; }
   [[nodiscard]] OwnFiles& ownFiles() { return own_; }
-  // Can be repeated.
+  // May be called more than once.
   Task<void> close();
 
  private:

@@ -46,7 +46,7 @@ class LineReader {
     while (n < rest_.size() && !isBlank(rest_[n])) ++n;
     return cut(n);
   }
-  // Behind the opening quote, up to the closing one.
+  // Reads a quoted string, including its closing quote. Requires: the opening quote was taken.
   Result<std::string> text() {
     std::string out;
     while (true) {

@@ -6,7 +6,8 @@
 
 namespace cairn::client::views::timeseries {
 
-// An upper bound of the bytes of a sample and of its series' definition, without the name.
+// An upper bound on the log bytes of one sample plus its series' definition, not counting the
+// series' name.
 inline constexpr size_t kMaxLoggedSampleBytes = 32;
 
 // Each appends one record to `to`.

@@ -11,11 +11,13 @@ class Maintenance {
  public:
   Maintenance(Store& store, OwnFiles& own);
 
-  // Looks for work within 5 seconds, and from then on when the settings change and once an hour.
+  // Makes the background task look for work within 5 seconds. After that, it looks once an hour and
+  // whenever the settings change.
   void schedule();
-  // The same, at once.
+  // Like schedule(), but the task looks for work at once.
   void wake();
-  // SharedLog::openLog(), but waits for compaction if all logs are full. Fails if compaction does.
+  // Like SharedLog::openLog(), but waits for compaction if all logs are full. Fails if that
+  // compaction fails.
   Task<Result<uint64_t>> openLog();
   // Compacts everything that was written before the call, as far as possible.
   Task<Result<void>> compact();

@@ -14,7 +14,7 @@ namespace cairn::client::views::timeseries {
 inline constexpr std::string_view kMetricLabel = "__name__";
 
 struct Matcher {
-  // The numbers are those of remote read.
+  // The values match those of Prometheus' remote read protocol.
   enum Type : uint8_t { kEqual, kNotEqual, kMatches, kMatchesNot };
 
   // Errors: kInvalid if RE2 does not take the pattern.
@@ -27,7 +27,7 @@ struct Matcher {
   std::shared_ptr<const re2::RE2> pattern;
 };
 
-// All of the conditions.
+// A series is selected if it meets all of these conditions.
 using Selector = std::vector<Matcher>;
 
 bool selects(const Selector& selector, std::string_view series);

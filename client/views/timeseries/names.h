@@ -8,17 +8,17 @@
 
 namespace cairn::client::views::timeseries {
 
-// A directory name for any metric: '.', '/', '%' and control characters become %XX. So no metric is
-// named like an ordinary file.
+// A directory name for any metric: '.', '/', '%' and control characters become %XX. A metric's
+// directory thus cannot have the name of an ordinary file, such as settings.json.
 std::string metricDirectory(std::string_view metric);
-// `host=web1,zone=a`, in the order of the labels' names, `{}` without labels. In names and values
-// ',', '=', '/', '%' and control characters become %XX. What is longer than a file name may be is
-// cut, and ends with ~ and a hash of the series.
+// A directory name such as `host=web1,zone=a`, with the labels sorted by name. A series without
+// labels gets `{}`. In names and values ',', '=', '/', '%' and control characters become %XX. A
+// result that is too long for a file name is cut, and then ends with ~ and a hash of the series.
 std::string seriesDirectory(std::string_view series);
 // METRIC/SERIES
 std::string seriesPath(std::string_view series);
 
-// Days since 1970, UTC, and as 2026-12-21.
+// A day is a number of days since 1970 (UTC). Its name has the form 2026-12-21.
 constexpr int32_t dayOf(int64_t timeMs) {
   return static_cast<int32_t>(timeMs / 86'400'000);
 }

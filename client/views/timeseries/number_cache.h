@@ -1,5 +1,6 @@
-// The numbers of the series that a writer has seen, by a 96-bit hash of their keys: 16 bytes a slot
-// and no names. The seed is secret and differs between processes. Not thread-safe.
+// Caches the numbers of the series that a writer has seen. A series is found by a 96-bit hash of
+// its key. A slot takes 16 bytes and stores no name. The seed is secret and differs between
+// processes. Not thread-safe.
 #pragma once
 
 #include "client/views/timeseries/series.h"
@@ -16,7 +17,8 @@ class NumberCache {
 
   explicit NumberCache(uint64_t seed) : seed_(seed) {}
 
-  // Also begins to load the key's slot, so hash many keys before finding them.
+  // Also prefetches the key's slot into the CPU cache. For speed, hash many keys before calling
+  // find() for them.
   // `encoded`: the key is not a SeriesName; see Batch.
   [[nodiscard]] Hash hash(std::string_view key, bool encoded) const;
   [[nodiscard]] SeriesId find(Hash hash) const { return slots_[placeOf(hash)].series; }

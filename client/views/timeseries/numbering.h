@@ -1,6 +1,6 @@
 // Gives series their numbers for one append, and enforces the limits on series.
-// Requires: the lock `.cairn/series-lock` is held from before the reader was made until the
-// definitions are appended. So no two writers give out the same number.
+// Requires: take `.cairn/series-lock` before creating `reader`, and hold it until the definitions
+// are appended. The lock keeps two writers from giving out the same number.
 #pragma once
 
 #include "client/views/timeseries/reader.h"
@@ -12,7 +12,7 @@ class Numbering {
  public:
   Numbering(Reader& reader, Settings settings);
 
-  // Errors: kInvalid if a limit refuses the series; those of Reader.
+  // Errors: kInvalid if a limit refuses the series; also the errors of Reader.
   Task<Result<SeriesId>> numberOf(SeriesName name);
   // The series that the append must define.
   [[nodiscard]] const std::map<SeriesName, SeriesId>& definitions() const { return definitions_; }

@@ -17,8 +17,8 @@ class OwnFiles {
 
   // Makes the files that are missing.
   Task<Result<void>> create();
-  // Reads settings.json. If it is missing, empty or wrong, the last good settings stay in force,
-  // also after a restart. Wrong settings are listed in rejected.jsonl.
+  // Reads settings.json. If the file is missing, empty or invalid, the last good settings stay in
+  // force, also after a restart. Wrong settings are listed in rejected.jsonl.
   Task<Result<void>> reloadSettings();
   [[nodiscard]] const Settings& settings() const { return settings_; }
   // Appends to rejected.jsonl. A failure is logged.

@@ -12,11 +12,11 @@ enum class Reduction : uint8_t { kSum, kAvg, kMin, kMax, kCount, kLast, kIncreas
 struct Query {
   Selector selector;
   std::optional<int64_t> atMs;
-  // Reduces the samples of each series in the `rangeMs` before `atMs`. Without it, a series has the
-  // value of its latest sample.
+  // Reduces each series to one value, from its samples in the `rangeMs` before `atMs`. If
+  // `overTime` is not set, the value is the series' latest sample.
   std::optional<Reduction> overTime;
   int64_t rangeMs = 0;
-  // Reduces the series that agree in the labels `by`.
+  // Combines the series that have the same values for the labels in `by`.
   std::optional<Reduction> overSeries;
   std::vector<std::string> by;
 };

@@ -1,4 +1,5 @@
-// Answers questions from one catalog and the logs behind it. Store::read() makes readers.
+// Reads series and samples from one catalog and from the logs that are newer than it. Store::read()
+// makes readers.
 // Errors of every call: those of storage::Tables and of Pacer. One reactor thread.
 #pragma once
 
@@ -26,7 +27,8 @@ class Reader {
   // Empty if the definition was damaged.
   Task<Result<SeriesName>> nameOf(SeriesId series);
   Task<Result<bool>> hasData(SeriesId series);
-  // The directories of metrics with data, and of up to `most` series with data.
+  // Both return directory names. metrics() lists the metrics with data. seriesOf() lists up to
+  // `most` series of the metric that have data.
   Task<Result<std::set<std::string>>> metrics();
   Task<Result<std::set<std::string>>> seriesOf(std::string metric, size_t most);
   // May include series without data.
@@ -34,7 +36,8 @@ class Reader {
 
   // ---- Samples (reader_samples.cc) ----
 
-  // The days with samples, or before `firstRawDay` with roll-ups.
+  // The days on which the series has samples. Before `firstRawDay`, the days on which it has
+  // roll-ups.
   Task<Result<std::set<Day>>> days(SeriesId series);
   // Normalized points; series without any are left out. Errors: kTooBig above `mostBytes`.
   Task<Result<std::map<SeriesId, Points>>> samples(SeriesSet series, TimeRange range,
@@ -44,7 +47,7 @@ class Reader {
   Task<Result<std::map<SeriesId, Point>>> latest(SeriesSet series, TimeRange range);
   Task<Result<Rollups>> rollups(SeriesId series, Day first, Day last);
 
-  // What a series takes in memory beside its points, with its name.
+  // The memory that a series takes, including its name but not its points.
   static constexpr size_t kSeriesBytes = 256;
 
  private:

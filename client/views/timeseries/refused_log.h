@@ -1,5 +1,5 @@
 // rejected.jsonl of a time series view: the lines of the input that were refused, and why. Shells
-// ignore the errors of close(2), so they are told here too.
+// ignore the errors of close(2), so those errors are listed here too.
 #pragma once
 
 #include <string>
@@ -12,10 +12,11 @@ namespace cairn::client::views::timeseries {
 
 inline constexpr const char* kRefusedName = "rejected.jsonl";
 
-// One JSON object a line: time, line, reason. Of many lines the first ones, and how many more.
+// Returns one JSON object per line, with time, line and reason. If many lines were refused, only
+// the first are listed, and a last object gives the number of the others.
 std::string describeRefused(const Refusals& refusals, WallNs now);
 
-// Appends to the file in `directory`. Above 16 MiB it begins anew.
+// Appends to the file in `directory`. If the file is larger than 16 MiB, it is emptied first.
 Task<Result<void>> noteRefused(Env& env, Filesystem& fs, InodeId directory, std::string text);
 
 }  // namespace cairn::client::views::timeseries

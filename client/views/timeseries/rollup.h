@@ -14,7 +14,8 @@ struct Rollup {
 };
 using Rollups = std::vector<Rollup>;
 
-// Appends the hours of normalized points. NaN is left out: it marks the end of a series.
+// Appends one Rollup for each hour that has points. Requires: the points are normalized. NaN values
+// are skipped, because NaN marks the end of a series.
 void rollUp(std::span<const Point> points, Rollups& to);
 
 Task<Result<void>> writeRollups(RunWriter& run, SeriesId series, const Rollups& rollups);

@@ -40,7 +40,7 @@ class RunReader {
   [[nodiscard]] bool hides(SeriesId series) const { return run_.deleted.contains(series); }
 
  private:
-  // Moves to the next page that ends at or behind the column. Leaves page_ empty at the end.
+  // Moves to the next page that ends at or after the column. Leaves page_ empty at the end.
   Task<Result<void>> advance(Column column);
 
   storage::Tables& tables_;
@@ -50,7 +50,7 @@ class RunReader {
   std::optional<ChunkPageReader> page_;
 };
 
-// The runs of one window as one.
+// Reads all runs of one window as if they were one run.
 class WindowReader {
  public:
   WindowReader(storage::Tables& tables, std::span<const Run> runs);

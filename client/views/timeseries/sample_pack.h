@@ -15,15 +15,16 @@ class SamplePack {
   // Keeps the order of the samples of each series. Reorders `samples`; adds their series to `seen`.
   SamplePack(std::vector<Sample>& samples, SeriesSet& seen);
 
-  // Where a reader of ascending series continues.
+  // The place where a reader continues, if it reads series in ascending order.
   struct Position {
     size_t offset = 0;
     SeriesId series = 0;  // of the group at `offset`
   };
   [[nodiscard]] Position begin() const { return marks_.empty() ? Position{} : marks_.front(); }
-  // A position at most 32 groups before that of the series.
+  // Returns a position at most 32 groups before the series' group. A group holds the points of one
+  // series.
   [[nodiscard]] Position near(SeriesId series) const;
-  // Appends the points of the series, and moves `at` behind them.
+  // Appends the points of the series, and moves `at` past them.
   void read(SeriesId series, Position& at, Points& to) const;
   [[nodiscard]] TimeRange times() const { return times_; }
 

@@ -18,11 +18,12 @@ class Segment {
     if (series >= nextSeries_) nextSeries_ = series + 1;
     if (recent_.size() == kPackSamples) pack();
   }
-  // Hides the samples of that day that were added before, here and in older logs and blocks.
+  // Hides the series' samples of that day that were added before this call. This covers the samples
+  // in this segment, in older logs and in blocks.
   void remove(SeriesId series, Day day);
 
-  // Applies the segment to `points`, which are older: removes deleted days, then appends the
-  // samples in `range` in the order of their arrival.
+  // Applies the segment to `points`, which come from older logs and blocks. Removes the points of
+  // deleted days, then appends the segment's samples in `range` in the order of their arrival.
   void apply(SeriesId series, TimeRange range, Points& points);
   // The series that have samples, deleted ones included.
   const SeriesSet& sampled();
@@ -33,7 +34,8 @@ class Segment {
   [[nodiscard]] bool deletes(SeriesId series, Day day) const { return hidden(series, day, 0); }
   [[nodiscard]] const std::map<SeriesId, SeriesName>& names() const { return names_; }
   [[nodiscard]] const std::map<std::string, SeriesId, std::less<>>& paths() const { return paths_; }
-  // Above every number in the segment, even one whose definition was damaged.
+  // Greater than every series number in the segment, including numbers whose definition was
+  // damaged.
   [[nodiscard]] SeriesId nextSeries() const { return nextSeries_; }
   [[nodiscard]] TimeRange times() const { return times_; }
 
@@ -73,8 +75,9 @@ class Segment {
   std::vector<Packed> packs_;
   uint64_t packedSamples_ = 0;
   std::vector<Sample> recent_;
-  // A list through recent_ for each series, the newest sample first; places count from 1. Readers
-  // extend the lists, so a process that only writes does not pay for them.
+  // For each series, a linked list of its samples in recent_, the newest first. The links are
+  // indexes that count from 1. Readers extend the lists, so a process that only writes does not pay
+  // for them.
   std::unordered_map<SeriesId, uint32_t> newest_;
   std::vector<uint32_t> previous_;
 };

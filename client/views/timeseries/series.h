@@ -45,7 +45,7 @@ struct TimeRange {
 
 using Points = std::vector<Point>;
 
-// Sorts by time. Of several points with one time, the last one stays.
+// Sorts by time. If several points have the same time, only the last one is kept.
 void normalize(Points& points);
 
 }  // namespace cairn::client::views::timeseries

@@ -1,5 +1,5 @@
-// The index of a view, in sorted tables: series by path, number and label, and the series of each
-// day. It may name series that have no samples any more. One reactor thread.
+// The index of a view, in sorted tables. It finds series by path, number and label, and lists the
+// series of each day. It may name series that have no samples any more. One reactor thread.
 #pragma once
 
 #include "client/views/storage/table.h"
@@ -19,7 +19,7 @@ struct SeriesIndex {
   // Empty if the series is unknown.
   Task<Result<SeriesName>> nameOf(SeriesId series) const;
   Task<Result<SeriesSet>> seriesOfDay(Day day) const;
-  // Removes the series that the selector does not select. A series that the index does not know
+  // Keeps in `series` only those that the selector selects. A series that the index does not know
   // counts as one without labels.
   Task<Result<void>> filter(const Selector& selector, SeriesSet& series, Pacer& pacer) const;
   // Up to `most` paths that begin with `prefix` and are not below `from`, in order.
@@ -31,7 +31,8 @@ struct SeriesIndex {
                                Pacer& pacer) const;
 };
 
-// Writes the definitions of a segment, and the new sets of the days that it has changed.
+// Writes the segment's series definitions. Also writes `days`: the new set of series for each day
+// that the segment has changed.
 Task<Result<void>> writeIndex(storage::TableBuilder& table, const Segment& segment,
                               const std::map<Day, SeriesSet>& days, Pacer& pacer);
 

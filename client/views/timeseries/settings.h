@@ -27,7 +27,7 @@ struct Settings {
 
 // A missing key has its default. Errors: kInvalid, with the key and its valid values.
 Result<Settings> parseSettings(std::string_view json);
-// Every key, one a line.
+// Returns the settings as JSON, with every key on its own line.
 std::string formatSettings(const Settings& settings);
 
 // A whole number with one of the units ms, s, m, h, d, w, y.

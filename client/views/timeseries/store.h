@@ -1,4 +1,4 @@
-// The state of a time series view in one process: the catalog, and the logs behind it in memory.
+// The state of a time series view in one process: the catalog, and the newer logs in memory.
 // One reactor thread; close() before it is destroyed.
 #pragma once
 

@@ -1,7 +1,7 @@
-// Prometheus' text format, version 0.0.4: one sample a line, `metric{label="value"} 1.5
-// 1766318400000`. The time may be absent; it is in milliseconds. Also taken: names in quotes inside
-// the braces
-// (`{"disk.used", host="a"} 1`), lines that end with CR LF, and exemplars, which are dropped.
+// Prometheus' text format, version 0.0.4: one sample per line, such as
+// `metric{label="value"} 1.5 1766318400000`. The time is in milliseconds, and may be absent.
+// The parser also accepts quoted names inside the braces (`{"disk.used", host="a"} 1`), lines that
+// end with CR LF, and exemplars. Exemplars are dropped.
 #pragma once
 
 #include "client/views/timeseries/batch.h"
@@ -10,21 +10,22 @@ namespace cairn::client::views::timeseries {
 
 inline constexpr size_t kMaxLineBytes = 64 * 1024;
 
-// Takes one line, without its end. Comments and blank lines add nothing. kInvalid names the reason.
+// Parses one line, given without its line ending. Comments and blank lines add nothing. kInvalid
+// names the reason.
 Result<void> parseLine(std::string_view line, int64_t nowMs, Batch& to);
 
-// Takes every line of `text`, which ends where a line ends. Those that are wrong are put into
-// `refused`, the others into `to`.
+// Parses every line of `text`. Invalid lines go into `refused`, and the samples of the others into
+// `to`. Requires: `text` does not end inside a line.
 void parseText(std::string_view text, int64_t nowMs, Batch& to, Refusals& refused);
 
-// As the format writes them: +Inf, -Inf, NaN, otherwise the shortest text that reads back as the
-// same number. At most 24 bytes.
+// Writes a value in the text format: +Inf, -Inf, NaN, otherwise the shortest text that reads back
+// as the same number. At most 24 bytes.
 size_t writeValue(double value, char* to);
 std::string formatValue(double value);
 
 // `metric{label="value"}`; either part may be missing.
 std::string formatSeries(std::string_view metric, const std::vector<Label>& labels);
-// A line that parseLine() takes, without its end.
+// Returns a line that parseLine() accepts, without a line ending.
 std::string formatSample(std::string_view series, Point point);
 
 }  // namespace cairn::client::views::timeseries

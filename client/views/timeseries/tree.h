@@ -28,7 +28,8 @@ struct TreePath {
   Day firstDay = 0, lastDay = 0;
 };
 
-// One part of a file. All lines have one length, so its size is known without its text.
+// One part of a file. All lines have the same length, so the part's size is known without rendering
+// the text.
 struct Lines {
   Points points;
   Rollups rollups;  // one of the two lists is empty
@@ -46,7 +47,8 @@ struct Deletion {
   SeriesId series = 0;
   std::vector<Day> days;
 };
-// The data that unlink(2) deletes. Errors for a directory: kNotEmpty.
+// The data that unlink(2) or rmdir(2) of the path deletes. Errors: kNotEmpty for a directory that
+// still has entries.
 Task<Result<Deletion>> deletionOf(Reader& reader, const TreePath& path);
 
 }  // namespace cairn::client::views::timeseries
