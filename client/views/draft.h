@@ -1,8 +1,9 @@
 // An open file whose writes stay in memory until a close or an fsync commits them together.
 //
-// close(2) comes several times for one open file: a shell closes a duplicate before the command
-// writes, and each child process closes its copy. So a close commits only after a write, and bytes
-// that are not complete may wait. The last close is final, but cannot return an error.
+// close(2) can be called several times for one open file: a shell closes a duplicate before the
+// command writes, and each child process closes its copy. So a close commits only if there was a
+// write since the last attempt. If the content is incomplete, the commit may be put off until a
+// later close. The last close is final, but cannot return an error.
 //
 // One reactor thread.
 #pragma once
@@ -11,7 +12,7 @@
 
 namespace cairn::client::views {
 
-// kNoSpace if the drafts of a mount must not grow to `totalBytes`.
+// Errors: kNoSpace if `totalBytes` exceeds the limit for all drafts of a mount.
 Result<void> checkDraftBytes(uint64_t totalBytes);
 
 class Draft : public OpenItem {
@@ -37,9 +38,10 @@ class Draft : public OpenItem {
   Draft(Reactor& reactor, const OpenRequest& request, Kind kind, uint64_t limitBytes,
         std::string bytes = {});
 
-  // Returns false, unless `final`, if the bytes are not complete yet.
+  // Returns false if the bytes are not complete yet. With `final`, it never returns false.
   virtual Task<Result<bool>> commit(std::string_view bytes, bool final) = 0;
-  // Shells ignore the errors of close(2), so the engine also lists them.
+  // Called when a commit fails. Shells ignore the errors of close(2), so the engine also lists the
+  // error in a file.
   virtual Task<void> refused(Error why) = 0;
 
   // The number of writes and truncations.

@@ -37,9 +37,9 @@ struct OpenedItem {
   std::shared_ptr<OpenItem> open;
 };
 
-// The source, the target or both are managed paths of the view.
+// A rename in which at least one of source and target is a managed path of the view.
 struct RenameRequest {
-  InodeId fromDirectory;  // 0: `from` is a managed path; otherwise an ordinary name in there
+  InodeId fromDirectory;  // the directory of the ordinary name `from`; 0: `from` is a managed path
   std::string from, to;
   bool noReplace = false;
   Caller caller;
@@ -50,7 +50,8 @@ class Engine {
   virtual ~Engine() = default;
   // Called once, on the mount that has made the view.
   virtual Task<Result<void>> created() { co_return {}; }
-  // Ends background work and gives back open files. Precedes the destructor, and can be repeated.
+  // Ends background work and releases open files. Call it before destruction; it may be called more
+  // than once.
   virtual Task<void> close() = 0;
 
   // kNotFound: the engine shows nothing at this path.
@@ -58,17 +59,17 @@ class Engine {
   virtual Task<Result<std::vector<Listed>>> list(std::string path) = 0;
   // Requires: find() has found a file that is not managed.
   virtual Task<Result<std::shared_ptr<OpenItem>>> open(std::string path) = 0;
-  // unlink(2) and rmdir(2) of an item that is no stored file.
+  // unlink(2) and rmdir(2) of an item that is not a stored file.
   virtual Task<Result<void>> remove(std::string path, bool directory) = 0;
 
-  // True if the hidden directory holds data that would go with the view.
+  // True if the hidden directory holds data that removing the view would delete.
   virtual Task<Result<bool>> holdsData() = 0;
-  // Stored files in the view's directory that go with the view.
+  // The stored files in the view's directory that are deleted when the view is removed.
   [[nodiscard]] virtual std::vector<std::string> ownFiles() const = 0;
   // True if listings leave out this stored file.
   [[nodiscard]] virtual bool hides(std::string_view name) const { return false; }
   [[nodiscard]] virtual bool mayMakeDirectory(std::string_view name) const = 0;
-  // True if a directory of this name is a view of the same kind.
+  // True if a subdirectory with this name is a nested view of the same kind.
   [[nodiscard]] virtual bool nests(std::string_view name) const { return false; }
 
   // ---- Managed paths: only the engine creates, opens, renames and removes their files ----

@@ -1,4 +1,4 @@
-// A Filesystem in front of another one, with the views of that one. See views.h.
+// A Filesystem that wraps another Filesystem and shows the views stored in it. See views.h.
 #pragma once
 
 #include <list>
@@ -90,9 +90,9 @@ class MountedViews final : public Filesystem, private KernelCache {
         : directory(ino), kind(std::move(mark)), releasing(reactor) {}
     const InodeId directory;
     const std::string kind;
-    std::unique_ptr<Engine> engine;  // null: of a kind or version that this release does not know
+    std::unique_ptr<Engine> engine;      // null if this release does not know the kind or version
     std::unordered_set<InodeId> cached;  // derived directories whose attributes the kernel may keep
-    // close(2) does not wait for the release of a draft, so lookups and listings do.
+    // close(2) does not wait for the release of a draft, so lookups and listings wait for it here.
     AsyncMutex releasing;
   };
   using ViewPtr = std::shared_ptr<View>;
@@ -101,7 +101,7 @@ class MountedViews final : public Filesystem, private KernelCache {
     ViewPtr view;
     std::string path;
     Item item = {};
-    bool created = false;  // the inode is that of one open file, and its path may not exist yet
+    bool created = false;  // the inode belongs to one open file; its path may not exist yet
   };
   struct OpenShown {
     InodeId ino;
@@ -110,7 +110,7 @@ class MountedViews final : public Filesystem, private KernelCache {
     bool readOnly = false;
   };
   using OpenPtr = std::shared_ptr<OpenShown>;
-  // The handle of a shown file points to nothing; its deleter has the open file.
+  // The handle of a shown file points to nothing; its deleter holds the open file.
   struct HandleOf {
     OpenPtr open;
     void operator()(Handle*) const {}
@@ -122,8 +122,8 @@ class MountedViews final : public Filesystem, private KernelCache {
   static constexpr uint64_t kDerivedBit = 1ull << 63;
   static bool isDerived(InodeId ino) { return (ino.value & kDerivedBit) != 0; }
   [[nodiscard]] bool isShown(InodeId ino) const { return isDerived(ino) || places_.contains(ino); }
-  // The view that `directory` is, or null. Every directory that the kernel names was looked up
-  // before, and noted.
+  // Returns the view at `directory`, or null. Every directory that the kernel names has passed
+  // through noted() at its lookup.
   [[nodiscard]] ViewPtr viewAt(InodeId directory) const {
     auto at = views_.find(directory);
     return at == views_.end() ? nullptr : at->second;
@@ -143,15 +143,17 @@ class MountedViews final : public Filesystem, private KernelCache {
   Task<Result<void>> removeIfEmpty(InodeId parent, std::string name, Caller caller);
 
   // mounted_views.cc
-  // Without an item. Null outside views.
+  // These two return a Place whose `item` is not filled in. Null outside views.
   [[nodiscard]] std::optional<Place> pathAt(InodeId parent, const std::string& name) const;
   [[nodiscard]] std::optional<Place> managedAt(InodeId parent, const std::string& name) const;
   [[nodiscard]] bool nests(InodeId parent, const std::string& name) const;
-  // Null: the name is that of an ordinary file, if there is one. Requires: inView(parent).
+  // Null if the engine shows nothing under this name; an ordinary file may have the name. Requires:
+  // inView(parent).
   Task<Result<std::optional<Place>>> find(InodeId parent, std::string name);
   Task<Result<Attr>> remember(Place place);
   [[nodiscard]] Result<Place> placeOf(InodeId ino) const;
-  // With the item of now, if the inode follows the changes of its path.
+  // Like placeOf(), but looks the item up again if the inode stands for a path and not for one
+  // version.
   Task<Result<Place>> currentPlace(InodeId ino);
   Task<Result<Attr>> directoryOf(View& view) { return below_->getattr(view.directory); }
   Task<void> forgetDerived(InodeId directory);
@@ -160,8 +162,9 @@ class MountedViews final : public Filesystem, private KernelCache {
   static Attr describe(InodeId ino, const Item& item, const Attr& directory);
   Task<Result<std::vector<DirEntry>>> listing(Place place, InodeId dir);
 
-  // A commit can remove a stored file between the kernel's lookup and its next request, and the
-  // kernel repeats a call only once after ESTALE. So the inode then stands for the next version.
+  // A commit can remove a stored file between the kernel's lookup and its next request. The kernel
+  // repeats a call only once after ESTALE, which may not be enough. So the inode of the removed
+  // file then stands for the file's next version.
   [[nodiscard]] std::optional<Attr> storedFileOf(InodeId ino) const;
   Task<Result<void>> followCommit(InodeId ino, Attr gone);
   template <class T, class Operation>

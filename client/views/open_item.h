@@ -1,5 +1,5 @@
-// An open file of a view. The defaults suit a file that takes each write as it comes; draft.h has
-// the file that commits its writes together. One reactor thread.
+// An open file of a view. The defaults suit a file that applies each write at once. For a file that
+// commits its writes together, see draft.h. One reactor thread.
 #pragma once
 
 #include <optional>
@@ -15,10 +15,11 @@ struct Item {
   bool takesInput = false;  // it can be written
   uint64_t size = 0;        // exact: tools ask for it before they read
   int64_t mtimeNs = 0;
-  // Not 0: the attributes and bytes of this item never change, and the next version of the path
-  // gets another inode number.
+  // If not 0, the attributes and bytes of this item never change. The next version of the path gets
+  // another inode number.
   uint64_t version = 0;
-  // The stored file in the view's directory that is shown here, under its own name and inode.
+  // Set if the item is a stored file in the view's directory. Such a file is shown under its own
+  // name and inode.
   std::optional<Attr> file = {};
   bool permanent = false;  // a derived directory that exists for as long as its view
 };
@@ -35,7 +36,7 @@ class OpenItem {
   }
   virtual Task<Result<void>> resize(uint64_t size) { co_return {}; }
 
-  // An error that write() did not give. It is given once.
+  // Returns an error that write() has not reported. Each error is returned once.
   virtual Result<void> closeError() { return {}; }
   // close(2) of one descriptor.
   virtual Task<Result<void>> flush() { co_return closeError(); }
@@ -44,7 +45,7 @@ class OpenItem {
   // After the last close.
   virtual Task<void> released() { co_return; }
 
-  // The size for this open file, if it is not the item's.
+  // The size that this open file sees, if that differs from the item's size.
   [[nodiscard]] virtual std::optional<uint64_t> ownSize() const { return std::nullopt; }
   // True if released() can change the view.
   [[nodiscard]] virtual bool unsaved() const { return false; }

@@ -23,12 +23,12 @@ inline bool inSnapshot(InodeId ino) {
   return (ino.value >> 48) != 0;
 }
 
-// The owner of what an engine makes in the view's directory.
+// The owner of the files that an engine creates in the view's directory.
 inline Maker ownerOf(const Attr& directory) {
   return {.uid = directory.uid, .gid = directory.gid, .umask = 0};
 }
 
-// The hidden directory of a view, which is made if it is not there.
+// Returns the hidden directory of a view. Creates the hidden directory if it is missing.
 Task<Result<InodeId>> stateDirectory(Filesystem& fs, Attr directory);
 
 Task<Result<Attr>> findOrMakeDirectory(Filesystem& fs, InodeId parent, std::string name,

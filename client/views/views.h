@@ -11,13 +11,15 @@
 namespace cairn::client {
 
 // The attribute that makes an empty directory a view. Its value is the kind and the version of the
-// kind's format: "timeseries 1". Set to "", the view goes with its data. Removed, it goes if it has
-// none; otherwise kNotEmpty.
+// kind's format: "timeseries 2". Setting it to "" removes the view and its data. Removing the
+// attribute fails with kPermission.
 inline constexpr std::string_view kViewMark = "user.cairn.kind";
-// The root directory has one such attribute for each view: this, and the inode's number.
+// The root directory has one attribute for each view. Its name is this prefix, followed by the
+// view's inode number.
 inline constexpr std::string_view kViewRecord = "trusted.cairn.view.";
 
-// `below` with its views. Ordinary files and directories are handed on. One reactor thread.
+// Wraps `below` and shows its views. Calls for ordinary files and directories are passed to
+// `below`. One reactor thread.
 std::unique_ptr<Filesystem> withViews(Env& env, std::unique_ptr<Filesystem> below);
 
 }  // namespace cairn::client
