@@ -1,7 +1,9 @@
-// The directory with the files of the trail. Every call blocks; one call at a time, on any thread.
+// The directory that holds the files of the audit trail. Every call blocks. Any thread may call,
+// but only one at a time.
 //
 // Invariant: bytes are cut from a file only if the database has their records, or after they were
-// copied to NAME.damaged. Damage to archived records stays, for `cairn audit verify` to name.
+// copied to NAME.damaged. Damaged archived records stay in place, so that `cairn audit verify` can
+// report them.
 #pragma once
 
 #include <map>
@@ -17,51 +19,53 @@ struct AuditSearch {
   audit::Query query = {};
   bool oldestFirst = false;
   uint64_t next = 0;            // the next record to look at
-  uint32_t limit = UINT32_MAX;  // of records still to find
-  std::string found = {};       // a run
+  uint32_t limit = UINT32_MAX;  // how many more records to find
+  std::string found = {};       // the matching records, encoded as a run
   std::vector<std::string> problems = {};
-  std::optional<Error> unread = {};  // records were skipped that another try may read
+  std::optional<Error> unread = {};  // set if records were skipped that a retry may be able to read
 
   [[nodiscard]] bool full() const { return limit == 0 || found.size() >= audit::kRunBytes; }
-  // Looks at the records of a run from `next` on, until it is full().
+  // Adds the matching records of `run` to `found`, starting at `next`. Stops when full().
   Result<void> look(std::string_view run);
 };
 
 class AuditArchive {
  public:
-  // A file ends at `fileBytes`, or after a day.
+  // A new file is started when the current one reaches `fileBytes` or spans a day.
   AuditArchive(leveldb::Env& files, std::string directory, uint64_t fileBytes)
       : files_(files), directory_(std::move(directory)), fileBytes_(fileBytes) {}
 
-  // The database has the records after `archived` up to `last`. Gives the newest block that stays.
+  // The database holds the records from `archived` + 1 to `last`. Discards a last block that may be
+  // incomplete, and returns the newest remaining block.
   Result<audit::Summary> open(uint64_t archived, uint64_t last);
   // Durable when it returns. After an error the same run may be appended again.
   Result<void> append(const audit::Digest& before, std::string_view run);
-  // Goes through one file. Records after `last` are left to the database.
+  // Continues the search through one file. The caller reads records after `last` from the database.
   void search(AuditSearch& search, uint64_t last);
   Result<std::string> read(uint64_t file, uint64_t offset, uint64_t length);
 
   struct Listing {
-    std::map<uint64_t, uint64_t> bytes;  // of each file, by its first record
+    std::map<uint64_t, uint64_t> bytes;  // size of each file, by its first record
     uint64_t totalBytes = 0;
     int64_t oldestUs = 0;
   };
   // Reads the directory again.
   Result<Listing> list();
-  // The first record to keep so that at most `bytes` remain, and no file that ends before
-  // `oldestUs`. The newest file always stays. 0: all files stay.
+  // Returns the first record to keep, or 0 if all files stay. The oldest files expire while the
+  // total exceeds `bytes`. Files that end before `oldestUs` expire too. The newest file always
+  // stays.
   uint64_t firstToKeep(uint64_t bytes, int64_t oldestUs);
   Result<void> removeBefore(uint64_t first);
 
  private:
   struct TrailFile {
     uint64_t bytes = 0;
-    bool dated = false;  // the times are known
+    bool dated = false;  // `oldestUs` and `newestUs` are known
     int64_t oldestUs = INT64_MAX, newestUs = INT64_MIN;
   };
   [[nodiscard]] std::string pathOf(uint64_t file) const;
   [[nodiscard]] audit::ReadAt readerOf(uint64_t file);
-  // Also dates the file.
+  // Also records the file's oldest and newest time.
   Result<audit::FileLayout> layoutOf(uint64_t file);
   const TrailFile& dated(uint64_t file);
   Result<void> searchFile(uint64_t file, AuditSearch& search);
@@ -72,8 +76,8 @@ class AuditArchive {
   const uint64_t fileBytes_;
   std::map<uint64_t, TrailFile> all_;  // by first record
   uint64_t current_ = 0;               // the file that takes the next block, or 0
-  uint64_t next_ = 0;                  // the record that continues it
-  bool torn_ = false;                  // it has bytes behind TrailFile::bytes
+  uint64_t next_ = 0;                  // the record that continues `current_`
+  bool torn_ = false;                  // `current_` has extra bytes after TrailFile::bytes
 };
 
 }  // namespace cairn::mds

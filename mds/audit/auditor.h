@@ -16,14 +16,14 @@ class Auditor {
   Auditor(Env& env, StateMachine& state, Proposer& proposer, std::string directory,
           AuditOptions options);
 
-  // After the log was replayed, and before any command that gives a record.
+  // Call after the log is replayed, and before any command that produces a record.
   Task<Result<void>> start();
-  // Ends the background work, then seals and archives the rest.
+  // Ends the background work, then seals and archives the remaining records.
   Task<void> close();
 
   // Seals all records and writes them to files. Durable when it completes.
   Task<Result<void>> sealAll();
-  // Continues a search for a bounded time. True: it has reached the end of the trail.
+  // Continues a search for a bounded time. True if the search has reached the end of the trail.
   Task<Result<bool>> search(AuditSearch& search);
   // The newest seal that is durable in the files, for OSDs to keep. May be empty.
   [[nodiscard]] const std::string& publishedSeal() const { return published_; }
@@ -37,7 +37,7 @@ class Auditor {
   [[nodiscard]] std::vector<std::string> notices() const;
 
  private:
-  // Runs `work` on a pool thread, while no other work uses the files. Gives its result.
+  // Runs `work` on a pool thread, with exclusive use of the files. Returns the result of `work`.
   template <class Work>
   Task<std::invoke_result_t<Work>> onFiles(Work work) {
     auto turn = co_await usingFiles_.lock();
@@ -51,7 +51,7 @@ class Auditor {
   Task<void> run();
   Task<void> fillNames();
   [[nodiscard]] Result<void> nextNamesReadable() const;
-  // Bytes that should be free on the disk and are not.
+  // How many more bytes should be free on the disk.
   Task<uint64_t> shortfall();
   Task<Result<void>> tend(bool sealing);
   Task<Result<void>> archive(bool all);
@@ -75,9 +75,9 @@ class Auditor {
   AuditArchive::Listing listing_;
   std::optional<AuditForwarder> forwarder_;
   std::string published_;
-  std::string problem_;  // of the last attempt to write the files
+  std::string problem_;  // why the last write of the files failed
   std::string fillProblem_;
-  uint64_t expiredBefore_ = 0;  // for the next seal
+  uint64_t expiredBefore_ = 0;  // the first record to keep, as the next seal will state it
   bool started_ = false;
   Event stopped_;
   TaskScope scope_;

@@ -1,4 +1,5 @@
-// From a command to its audit records. Part of the state machine, and as deterministic. One thread.
+// Turns a command into its audit records. Part of the state machine, so it must be deterministic.
+// One thread.
 #pragma once
 
 #include "common/audit/record.h"
@@ -8,11 +9,12 @@ namespace cairn::mds {
 
 struct State;
 
-// Called before the command is executed, while the old names and rights are there. Housekeeping
-// gives no records. Errors are those of the database; a malformed command throws kj::Exception.
+// Call before the command is executed, while the old names and permissions still exist.
+// Housekeeping commands produce no records. Errors are those of the database; a malformed command
+// throws kj::Exception.
 Result<std::vector<audit::Record>> describeCommand(State& state, schema::Command::Reader command);
 
-// Called afterwards: appends them to the trail, unless the outcome asks for another try.
+// Call after the command. Appends the records to the trail, unless `outcome` is retryable.
 void recordOutcome(State& state, std::vector<audit::Record> records, Errc outcome);
 
 }  // namespace cairn::mds

@@ -1,5 +1,5 @@
-// Texts for the details of records. They are hashed: a log that is replayed must give the same
-// bytes, so the text for an existing command never changes. Pure functions.
+// Builds the detail texts of audit records. These texts are hashed, and replaying a log must
+// produce the same bytes. So the text for an existing command must never change. Pure functions.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// Sends every record to mds.audit_forward, in order. The trail itself is the queue: a receiver that
-// is slow or away holds up no change. Records may be sent twice. One reactor thread.
+// Sends every record to mds.audit_forward, in order. The trail itself is the queue: a slow or
+// unreachable receiver delays no change. Records may be sent twice. One reactor thread.
 #pragma once
 
 #include <deque>
@@ -13,10 +13,11 @@ namespace cairn::mds {
 class AuditForwarder {
  public:
   using Search = std::function<Task<Result<bool>>(AuditSearch&)>;  // as Auditor::search
-  // `positionFile` keeps the number of the last record that has arrived.
+  // `positionFile` stores the number of the last record that has reached the receiver.
   AuditForwarder(Env& env, const audit::Destination& to, std::string positionFile, Search search);
 
-  // Until stop(). Records after `last` are new, whatever the file says.
+  // Runs until stop(). Records after `last` count as unsent, even if `positionFile` has a higher
+  // number.
   Task<void> run(uint64_t last);
   void stop();
 
@@ -26,7 +27,7 @@ class AuditForwarder {
  private:
   // True: all records are sent.
   Task<Result<bool>> step();
-  // Records that were sent at least so long ago have arrived.
+  // Counts records that were sent at least `age` ago as arrived, and stores the new position.
   Task<Result<void>> confirm(Duration age);
 
   Env& env_;

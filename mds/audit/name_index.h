@@ -1,8 +1,8 @@
-// From an inode to its path. Part of the state machine: every answer is a function of the database
-// alone, whatever is cached. One thread.
+// Maps an inode to its path. Part of the state machine: every answer depends only on the database,
+// not on what is cached. One thread.
 //
-// The index follows the directories only while the trail is on. After the trail is turned on,
-// fill() brings it up to date in steps; until then each entry is checked against its directory.
+// The index is updated only while the trail is on. After the trail is turned on, fill() brings the
+// index up to date in steps. Until that is done, each entry is checked against its directory.
 #pragma once
 
 #include <optional>
@@ -29,7 +29,7 @@ class NameIndex {
   explicit NameIndex(State& state) : state_(state) {}
   Result<void> load();
 
-  // `child.nlink` counts the name in both cases.
+  // For both calls, `child.nlink` must include the name that is added or removed.
   Result<void> add(const Inode& child, Name name);
   Result<void> remove(const Inode& child, const Name& name);
 
@@ -39,10 +39,10 @@ class NameIndex {
   // Requires: not complete().
   [[nodiscard]] const std::string& cursor() const { return *cursor_; }
 
-  // The oldest first; at most eight.
+  // Returns at most eight names, the oldest first.
   Result<std::vector<Name>> namesOf(InodeId ino);
-  // A path begins with "#INODE" where the way up is unknown or too long. Requires: no command is
-  // half done, because results are cached.
+  // If an ancestor is unknown or the path is too long, the path begins with "#INODE". Requires: no
+  // command is partly executed, because results are cached.
   Result<std::string> pathOf(InodeId ino);
   Result<std::string> pathOf(InodeId directory, std::string_view name);
 

@@ -16,7 +16,7 @@ struct AuditOptions {
   uint64_t reserveBytes = 0;  // mds.reserve: the trail leaves twice as much free on its disk
   Duration sealInterval = 1min;
   std::string forward = {};  // see audit::Destination
-  // For the first sealing key. Empty: Env::random, which is predictable.
+  // The random source for the first sealing key. If empty, the predictable Env::random is used.
   std::function<uint64_t()> secretRandom = {};
 };
 

@@ -1,4 +1,5 @@
-// Where a request came from, on its way into the command that the audit trail records.
+// The caller and peer address of a request. write() copies them into the command for the audit
+// trail.
 #pragma once
 
 #include <string>
@@ -8,7 +9,7 @@
 
 namespace cairn::mds {
 
-// Valid as long as the request. The default is the leader itself.
+// Valid as long as the request exists. A default Origin stands for the leader itself.
 struct Origin {
   // The room that write() needs in a Draft.
   static constexpr size_t kWords = 72;
@@ -20,7 +21,7 @@ struct Origin {
   void write(schema::Command::Builder command) const;
 };
 
-// kInvalid if a text is too long. A malformed one throws kj::Exception.
+// kInvalid if a text is too long. A malformed message throws kj::Exception.
 Result<void> checkCaller(schema::Caller::Reader caller);
 
 }  // namespace cairn::mds

@@ -1,4 +1,5 @@
-// The file with the secret key for the next seal. It is in no log, database or dump. Blocks.
+// The file with the secret key for the next seal. The key is never in a log, database or dump.
+// Calls block.
 #pragma once
 
 #include "common/audit/files.h"
@@ -6,8 +7,8 @@
 
 namespace cairn::mds {
 
-// The secret for the seal after `previous`. It is the only one in the file, durably, when this
-// returns. If the file has no key that leads there, `fresh` takes its place.
+// Returns the secret key for the seal after `previous`. When it returns, the file durably holds
+// this key and no other. If the key cannot be obtained from the file, `fresh` is used instead.
 Result<audit::Digest> advanceSealingKey(leveldb::Env& files, const std::string& path,
                                         const std::optional<audit::Seal>& previous,
                                         const audit::Digest& fresh);

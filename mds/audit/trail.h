@@ -18,7 +18,7 @@ class AuditTrail {
 
   // ---- inside apply() ----
   Result<void> apply(schema::AuditChange::Reader change, int64_t timeNs);
-  // Gives the record its number.
+  // Assigns the next number to the record, and appends it.
   void append(audit::Record record);
   // A directory entry was added, or is about to be removed.
   Result<void> attached(InodeId directory, std::string_view name, const Inode& child);
@@ -30,11 +30,11 @@ class AuditTrail {
   [[nodiscard]] const audit::Digest& head() const { return head_; }
   // Records up to this one have left the database.
   [[nodiscard]] uint64_t archived() const { return archived_; }
-  // Encoded; empty before the first.
+  // The newest seal, encoded; empty if there is none yet.
   [[nodiscard]] const std::string& seal() const { return seal_; }
   [[nodiscard]] NameIndex& names() { return names_; }
   [[nodiscard]] const std::set<InodeId>& watches() const { return watches_; }
-  // Whether reads of the inode are recorded. In doubt they are.
+  // True if reads of the inode are recorded. Also true if that cannot be determined.
   bool watched(const Inode& inode);
 
   struct Run {
@@ -42,7 +42,7 @@ class AuditTrail {
     uint64_t last = 0;
     std::string bytes;
   };
-  // Records from `first` to `last`, or until they exceed `bytes`.
+  // Reads the records from `first` to `last`. Stops early once their size reaches `bytes`.
   // Requires: archived() < first <= last <= last().
   Result<Run> read(uint64_t first, uint64_t last, size_t bytes);
 
