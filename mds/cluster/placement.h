@@ -10,23 +10,24 @@ namespace cairn::mds {
 struct Candidate {
   OsdId id;
   uint32_t weight = 0;
-  uint32_t domain = 0;  // from 0, without gaps
+  uint32_t domain = 0;  // failure domains are numbered from 0, without gaps
 };
 
-// The OSDs that may store the pool's data, by id: those that are `in` (up or not), have its class
-// and a weight above 0. OSDs without a host (or rack) share one unnamed domain.
+// The OSDs that may store the pool's data, sorted by id. They are `in` (up or down), have the
+// pool's class, and have a weight above 0. OSDs without a host (or rack) share one unnamed domain.
 std::vector<Candidate> candidates(const ClusterMap& map, const Pool& pool);
 
-// Number of failure domains with a usable OSD. Full targets need at least pool.width().
+// Number of failure domains with a usable OSD. A complete target needs pool.width() of them.
 size_t usableDomains(const ClusterMap& map, const Pool& pool);
 
 // Host if the pool could be placed over distinct hosts now, otherwise OSD.
 schema::FailureDomain chooseFailureDomain(const ClusterMap& map, const Pool& pool);
 
-// Number of groups for a new pool: a power of two in [128, 8192], about 100 copies per OSD. It is
-// fixed for the pool's life, so small clusters get room to grow to about 40 OSDs with an even
-// spread. The whole map is sent in one message of at most 1 MiB, so a pool may take at most
-// kMaxPoolBytes: 8192 groups of four, 2048 of 16+4.
+// Number of groups for a new pool: a power of two in [128, 8192], chosen so that each OSD holds
+// about 100 groups. The number is fixed for the pool's life. The minimum lets a small cluster grow
+// to about 40 OSDs with an even spread. The whole map is sent in one message of at most 1 MiB, so a
+// pool may take at most kMaxPoolBytes: for example, 8192 groups of four members, or 2048 groups of
+// a 16+4 code.
 uint32_t choosePgCount(const ClusterMap& map, const Pool& pool);
 inline constexpr uint32_t kMinPgCount = 128;
 inline constexpr uint32_t kMaxPgCount = 8192;

@@ -1,17 +1,19 @@
 // Targets: the OSDs that each placement group of a pool should be on. Targets are stored, and
-// corrected as little as possible when OSDs, weights or the pool change. A function of the map
-// alone cannot give both exact shares and few moves: hashing misses the shares by a few percent,
-// and rehashing after each change to fix that doubles the data moved.
+// corrected as little as possible when OSDs, weights or the pool change. Computing them from the
+// map alone cannot give both exact shares and few moves. Hashing misses the shares by a few
+// percent, and rehashing after each change to fix that doubles the data moved.
 //
 // After a correction (tested):
 //   - All members of a group are usable (placement.h) and in distinct failure domains. A group has
 //     Pool.width() members, or one per domain if there are fewer domains.
 //   - Each failure domain, and each OSD in it, has a number of groups proportional to its weight,
-//     rounded down or up. A domain holds at most one copy of everything; the others share the rest
-//     by weight. Each OSD is primary for its share of its groups.
+//     rounded down or up. A domain holds at most one copy of each group; if its weight asks for
+//     more, the other domains share the excess by weight. The primary roles are divided among the
+//     OSDs in proportion to their numbers of groups.
 //   - Barely more data moves than these shares require. A returning OSD gets back nearly all the
 //     groups whose data it still has.
-//   - The other copies of one OSD's groups are spread over all OSDs, so all share a rebuild.
+//   - The groups of one OSD have their other copies spread over all OSDs, so all OSDs take part in
+//     a rebuild.
 //   - A second correction changes nothing.
 // Whether OSDs are up or down does not matter. The result is bit-deterministic and uses only
 // integers, because apply() runs this on every member of an MDS group.
@@ -25,12 +27,12 @@
 
 namespace cairn::mds {
 
-// By group, the primary first.
+// The OSDs of each group, the primary first.
 using Members = std::vector<std::vector<OsdId>>;
 
 // Corrects `targets`, which may be empty, for `pool`. `holders` lists, per group, the OSDs that
 // have all or most of its data, so that moving the group to them is cheap. In an erasure-coded pool
-// that applies only to the shard that they have (PlacementGroup.shards).
+// the move is cheap only for the shard that the OSD already has (PlacementGroup.shards).
 void correct(const ClusterMap& map, const Pool& pool, const Members& holders, Members& targets);
 
 }  // namespace cairn::mds
