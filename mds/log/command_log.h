@@ -1,6 +1,6 @@
-// The command log: a narrow interface that a single member's ring log (the embedded default), a
-// replicated group (C-Raft) and the simulator implement. One reactor thread. Records of the single
-// member's log: mds/log/FORMAT.md.
+// The interface of the command log. It is implemented by a single member's ring log (the embedded
+// default), a replicated group (C-Raft) and the simulator. One reactor thread. Records of the
+// single member's log: mds/log/FORMAT.md.
 #pragma once
 
 #include <functional>
@@ -20,15 +20,16 @@ namespace cairn::mds {
 struct SingleLogOptions {
   std::string path;     // one file
   uint64_t bytes = 0;   // size at creation; a multiple of kBlockSize, at least 1 MiB
-  Uuid identity;        // of the cluster; the log of another one is refused
+  Uuid identity;        // the cluster's UUID; another cluster's log is refused
   LogIndex applied;     // the database holds the effects of every command up to here
-  bool create = false;  // make it if it is missing, provided that `applied` is zero
+  bool create = false;  // create the file if it is missing and `applied` is zero
 };
 
 class CommandLog {
  public:
-  // Called with committed commands in log order, each index once, from the loop; also during
-  // recovery. Those that became durable together come together. An error stops the log.
+  // Called from the event loop with committed commands, also during recovery. Each index is passed
+  // once, in log order. Commands that became durable together are passed in one call. An error
+  // stops the log.
   using OnCommitted = std::function<Result<void>(LogIndex first, std::span<const Bytes> commands)>;
 
   virtual ~CommandLog() = default;  // close() was called
