@@ -26,7 +26,7 @@ class Acl {
   static Result<Acl> parse(std::string_view bytes);
   [[nodiscard]] std::string encode() const;
 
-  // Linux passes an empty list to remove one.
+  // To remove an ACL, Linux passes an empty list.
   [[nodiscard]] bool empty() const { return entries_.empty(); }
   // True if the list is equivalent to its mode().
   [[nodiscard]] bool minimal() const { return entries_.size() == 3; }

@@ -1,12 +1,12 @@
 // The context of one command: the state, the command's own values (time, session), the inodes it
 // has touched and its reply. Lives for one command; one thread.
 //
-// A failed operation has no effect. Records go to the transaction, which is rolled back; all other
-// changes stay here until finish() moves them into the state. So operations may mix checks and
-// changes in any order, and return an error at any point.
+// A failed operation has no effect. Records go to the transaction, which is rolled back on failure.
+// All other changes stay here until finish() moves them into the state. So operations may mix
+// checks and changes in any order, and return an error at any point.
 //
-// Inodes are an identity map: asking twice for one inode gives the same object, which stays valid
-// for the command's life. rename(a, b) relies on this when both have the same parent.
+// Asking twice for one inode returns the same object, which stays valid until the command ends.
+// rename(a, b) relies on this when both have the same parent.
 #pragma once
 
 #include <map>
@@ -36,7 +36,8 @@ class OpContext {
   // ---- inodes ----
   // kStale if the inode is gone, or is unlinked and has no holder.
   Result<Inode*> inode(InodeId ino);
-  // Also returns an inode that only waits to be purged. nullptr if there is no record.
+  // Like inode(), but also returns an inode that only waits to be purged. nullptr if there is no
+  // record.
   Result<Inode*> storedInode(InodeId ino);
   // Like inode(); also kNotDirectory, and kNotFound for a removed directory that is still open.
   Result<Inode*> directory(InodeId ino);
@@ -46,8 +47,8 @@ class OpContext {
   Inode& newInode(uint32_t mode, uint32_t uid, uint32_t gid, PoolId pool);
   // The root directory of a new filesystem.
   Inode& newRoot(PoolId pool);
-  // Stores the record without counting a change of the inode. Do not use it in a command that also
-  // changes the inode.
+  // Stores the record without raising the inode's change version. Do not use it in a command that
+  // also changes the inode.
   void store(Inode& inode) { loaded(inode).dirty = true; }
   // Stores the changed record and raises its change version, once per command. Keeps the old record
   // if a snapshot sees it.
@@ -62,13 +63,15 @@ class OpContext {
   void dropInode(Inode& inode);
 
   // ---- snapshots (mds/state/versions.h) ----
-  // The newest snapshot that sees the inode or its contents as of before this command; 0: none.
+  // The newest snapshot that sees the inode or its contents, as they were before this command.
+  // Returns 0 if there is none.
   uint64_t snapshotOf(InodeId ino);
   // Whether a snapshot holds the chunk: then the chunk must not change.
   bool isFrozen(const Inode& file, ChunkId chunk) {
     return chunk.value < state_.snapshots.bound(snapshotOf(file.ino));
   }
-  // Before a record is changed or deleted it is kept here, if snapshotOf() is above its `since`.
+  // If snapshotOf() is above a record's `since`, save the record here before changing or deleting
+  // it.
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
   void setParentsFilled() { parentsFilled_ = true; }
@@ -101,7 +104,8 @@ class OpContext {
   void countUse(PoolId pool, UseChange change);
   void openSession(SessionInfo session) { opened_ = std::move(session); }
   void endSession(SessionId session) { ended_ = session; }
-  // The cluster as this command sees it, and a copy of it to change.
+  // cluster() returns the cluster as this command sees it. changeCluster() returns a copy that the
+  // command may change.
   [[nodiscard]] const ClusterState& cluster() const {
     return newCluster_ ? *newCluster_ : state_.cluster;
   }
@@ -126,7 +130,7 @@ class OpContext {
     Inode inode;
     bool dirty = false, gone = false;
     bool changed = false;  // more than atime changed
-    bool dated = false;    // its ctime is this command's
+    bool dated = false;    // this command has set its ctime
   };
   Inode& add(InodeId ino, uint32_t mode);
   Loaded& loaded(const Inode& inode);
@@ -145,7 +149,7 @@ class OpContext {
   bool parentsFilled_ = false;
   std::map<InodeId, uint64_t> snapshotOf_;
   KeptVersions versions_{state_};
-  std::optional<Error> failure_;  // of a record that a version depends on
+  std::optional<Error> failure_;  // a read for snapshots or the audit trail failed
   kj::ArrayPtr<capnp::word> scratch_;
   std::optional<capnp::MallocMessageBuilder> message_;
 };

@@ -1,47 +1,52 @@
 // Maintains the membership of placement groups: in-sync members, joining members and their shards.
 //
 // The rule, for a group that has a member list:
-//   1. An OSD that is down leaves `osds`. If all are down the list stays, because other OSDs may
-//      lack acknowledged writes. The exception is `complete`, below.
+//   1. An OSD that is down leaves `osds`. If all members are down, the list stays, because other
+//      OSDs may lack acknowledged writes. The exception is `complete`, below.
 //   2. Once a full-width target is entirely in `osds`, `osds` becomes the target, in its order:
 //      surplus members leave, and the target's first OSD is the primary again. With fewer failure
 //      domains than copies, no in-sync member leaves.
 //   3. Each target OSD that is up and not in `osds` is `joining`.
-// Any change of either list, or of a member's shard, sets the group's epoch to the map's. Nothing
-// else moves.
+// Any change of either list, or of a member's shard, sets the group's epoch to the map's. The rule
+// changes nothing else.
 //
 // While rebalancing is paused, a group's target is its in-sync members (pausedTarget). If these are
-// too few, OSDs that left meanwhile are added unless they are out. Remaining places go to OSDs of
-// the usual target, in unused failure domains. So a full group stays in place, and a short absence
-// moves no data. An OSD that was joining only to rebalance leaves the group and deletes the data
-// that it received, so an interrupted move restarts. Keeping it as a member would mean sending it
-// every write anyway, or comparing all its data at the end.
+// too few, OSDs that are away from the group are added, unless they are out. Any remaining places
+// go to OSDs of the usual target whose failure domain the group does not use yet. So a group with
+// all its members stays in place, and a short absence moves no data. An OSD that was joining only
+// to rebalance leaves the group and deletes the data that it received. An interrupted move
+// therefore restarts from the beginning. Keeping that OSD as a member would mean sending it every
+// write anyway, or comparing all its data at the end.
 //
-// An OSD enters `osds` with the first list, or when the primary reports it as synced
-// (group_report.cc). So every member holds every acknowledged write, or its shard of it.
+// An OSD enters `osds` when the group gets its first member list, or when the primary reports it as
+// synced (group_report.cc). So every member holds every acknowledged write, or its shard of it.
 //
 // `complete`. Suppose three OSDs of a group lose power together and are marked down one by one.
-// Only the last stays in sync; if it never returns, two full copies would be useless. But a group
-// with fewer than minSize in sync acknowledges no mutation (PoolInfo.minSize), so an OSD that went
-// down during that time still holds all acknowledged ones. `complete` lists these OSDs.
-//   - They return to `osds` once they are up, if fewer than Pool::needed() in-sync members are up
-//     (no copy, or too few shards to read). The group is not served then, so it cannot change.
+// Only the last one stays in sync. If it never returns, the full copies on the other two would be
+// useless. But a group with fewer than minSize members in sync acknowledges no mutation
+// (PoolInfo.minSize). So an OSD that went down during that time still holds all acknowledged
+// mutations. `complete` lists these OSDs.
+//   - If fewer than Pool::needed() in-sync members are up, the group has no copy, or too few shards
+//     to read. Such a group is not served, so it cannot change. Its `complete` OSDs return to
+//     `osds` once they are up.
 //   - A member removed by a report lacks a mutation and is never `complete`.
-//   - Returning copies replace the missing ones. Returning shards join the remaining ones, and may
-//     lack a mutation that was started but not acknowledged. So before the primary of an
-//     erasure-coded group finishes such a mutation, it removes them from `complete` by a report.
+//   - In a replicated pool, the returning OSDs replace the missing members. In an erasure-coded
+//     pool they join the remaining members, and may lack a mutation that was started but not
+//     acknowledged. So before the primary finishes such a mutation, it sends a report that removes
+//     these OSDs from `complete`.
 //
 // Shards. In an erasure-coded pool members are not interchangeable, and only distinct shards count
 // as in sync (PlacementGroup::inSync).
-//   - In the first list, member i holds shard i. An OSD then keeps its shard, up or down, while it
-//     is in one of the lists, in the target, or `away`, so it only has to catch up when it returns.
-//     The primary may hold any shard.
+//   - In the first list, member i holds shard i. An OSD keeps its shard while it is in one of the
+//     lists, in the target, or `away`, even when it is down. So it only has to catch up when it
+//     returns. The primary may hold any shard.
 //   - An OSD that enters the target gets a shard that no other target OSD holds. If a surplus
 //     member holds that shard, the shard moves to the new OSD. Both are members until the new one
 //     is in sync and rule 2 applies.
 //   - Target OSDs hold distinct shards; otherwise the whole target could be in sync with a shard
-//     missing. If a target change brings two holders of one shard together, the one that is in sync
-//     keeps it, or else the one that was. The other starts over with a different shard.
+//     missing. If a changed target has two holders of one shard, the holder that is in sync keeps
+//     the shard. If neither is, the one that was in sync earlier keeps it. The other starts over
+//     with a different shard.
 //
 // Away (ClusterState.away): OSDs that left `osds` and have not been in sync since. They keep their
 // data, so they only have to catch up when they return, even if the group has replaced them. An OSD
@@ -54,10 +59,10 @@
 namespace cairn::mds::ops {
 
 // Starts the next epoch of `cluster`: corrects the targets (mds/cluster/targets.h) and applies the
-// rule to all groups. A group without a list gets its target once that has full width, so that
-// clients cannot write to a partial group. A group that was given up as lost needs only enough
-// members for writes. Until the first chunk is allocated, all groups are reset to their targets, so
-// every new OSD gets its share at once.
+// rule to all groups. A group without a list gets its target as the list once the target has full
+// width, so that clients cannot write to a partial group. A group that was given up as lost needs
+// only enough members for writes. Until the first chunk is allocated, all groups are reset to their
+// targets, so every new OSD gets its share at once.
 void newEpoch(ClusterState& cluster, const Counters& counters);
 
 // Applies the rule to one group that has a list; the caller updates the epochs. `placed` is the

@@ -1,4 +1,4 @@
-// OSDs of the map that an operation changes.
+// Helpers for operations that change OSDs in the cluster map.
 #pragma once
 
 #include <algorithm>
@@ -7,7 +7,7 @@
 
 namespace cairn::mds::ops {
 
-// 65536 = 1 TiB. Even the smallest OSD gets weight 1.
+// An OSD of 1 TiB has weight 65536. Even the smallest OSD gets weight 1.
 inline uint32_t weightOf(uint64_t bytesTotal) {
   return static_cast<uint32_t>(
       std::clamp<uint64_t>(bytesTotal >> 24, 1, std::numeric_limits<uint32_t>::max()));

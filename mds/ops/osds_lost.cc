@@ -2,6 +2,9 @@
 // back in automatically once they are up (comeUp). Skips an OSD that is up again, was put out by an
 // administrator, or was removed.
 //
+// This operation only changes the cluster map. groups.cc chooses the replacement OSDs, and
+// osd/service/recovery.cc copies the data.
+//
 // Errors: none.
 #include "mds/ops/groups.h"
 #include "mds/ops/ops.h"

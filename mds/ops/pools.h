@@ -1,4 +1,4 @@
-// Pools of the map that an operation changes.
+// Helpers for operations that change pools in the cluster map.
 #pragma once
 
 #include "mds/ops/context.h"
@@ -17,7 +17,8 @@ inline Result<void> setMinSize(Pool& pool, uint16_t minSize) {
   return {};
 }
 
-// Adds `pool` (checked; without id and groups) with `pgCount` groups in a new epoch.
+// Adds `pool` with `pgCount` groups, in a new epoch. Requires: `pool` is validated, and has no id
+// or groups yet.
 inline PoolId addPool(OpContext& ctx, Pool pool, bool autoDomain, uint32_t pgCount) {
   ClusterState& cluster = ctx.changeCluster();
   const PoolId id(ctx.counters().nextPool++);

@@ -5,8 +5,9 @@
 
 namespace cairn::mds::ops {
 
-// kExists if `there` is in the way of a snapshot `name` of `dir`, or of its `file` if that is not
-// empty. Snapshots of different files may have the same name.
+// kExists if the existing snapshot `there` conflicts with a new snapshot called `name`. The new
+// snapshot is of `dir` or, if `file` is not empty, of that file in `dir`. Snapshots of different
+// files may have the same name.
 Result<void> checkNameFree(const Snapshot& there, InodeId dir, std::string_view file,
                            std::string_view name);
 

@@ -5,14 +5,15 @@
 
 namespace cairn::mds::ops {
 
-// Drops one link (a directory has only one). After the last link, the inode becomes an orphan held
-// by the sessions in the command's openBy and, with `keep`, by the command's own session
-// (Remove.keep in mds.capnp). Without holders it is freed, so `victim` may be gone afterwards.
+// Drops one link (a directory has only one). After the last link, the inode becomes an orphan. Its
+// holders are the sessions in the command's openBy. With `keep`, the command's own session is a
+// holder too (Remove.keep in mds.capnp). An inode without holders is freed, so `victim` may be gone
+// afterwards.
 Result<void> dropName(OpContext& ctx, Inode& victim, bool keep);
 // Frees an unlinked inode without holders: at once if it is small, otherwise in steps by purge.
 Result<void> release(OpContext& ctx, Inode& inode);
-// Frees up to `budget` chunks and xattrs of an unlinked inode without holders, and the inode itself
-// once none is left. Subtracts the work from `budget`.
+// Frees up to `budget` chunks and xattrs of an unlinked inode without holders. Frees the inode
+// itself once it has no chunks or xattrs left. Subtracts the work from `budget`.
 Result<void> freeContents(OpContext& ctx, Inode& inode, size_t& budget);
 
 }  // namespace cairn::mds::ops

@@ -1,5 +1,5 @@
-// Maintains an inode's extended attributes and its count of them. The caller updates times and
-// builds the reply.
+// Maintains an inode's extended attributes and their count. The caller updates times and builds the
+// reply.
 #pragma once
 
 #include <optional>
@@ -19,19 +19,19 @@ Result<bool> hasXattr(OpContext& ctx, const Inode& inode, std::string_view name)
 Result<void> putXattr(OpContext& ctx, Inode& inode, std::string_view name, std::string_view value);
 // Keeps the xattr, if it exists, for snapshots that see it. Call before changing or deleting it.
 Result<void> preserveXattr(OpContext& ctx, const Inode& inode, std::string_view name);
-// False if there was none.
+// Returns false if the xattr did not exist.
 Result<bool> dropXattr(OpContext& ctx, Inode& inode, std::string_view name);
 
 // Removes security.capability (capabilities(7)) when any user changes a file's data or owner.
 Result<void> dropCapability(OpContext& ctx, Inode& inode);
 
-// The list stored under kAccessAcl or kDefaultAcl; nullopt: none.
+// The ACL stored under kAccessAcl or kDefaultAcl; nullopt: none.
 Result<std::optional<Acl>> aclOf(OpContext& ctx, const Inode& inode, std::string_view name);
 // Stores the access list and updates the mode to match.
 Result<void> setAccessAcl(OpContext& ctx, Inode& inode, const Acl& acl);
 // chmod(2): sets the permission bits and updates the access list to match.
 Result<void> setMode(OpContext& ctx, Inode& inode, uint32_t mode);
-// Sets the mode and inherited lists of a new inode in `dir`. `umask` applies only if no list is
+// Sets the mode and the inherited ACLs of a new inode in `dir`. `umask` applies only if no ACL is
 // inherited.
 Result<void> inheritAcl(OpContext& ctx, const Inode& dir, Inode& made, uint32_t umask);
 
