@@ -1,5 +1,6 @@
 // Checks that a peer may send a request and that every field is readable. This happens before the
-// request becomes a command, because a logged command must be applied. Pure; any thread.
+// request becomes a command, because a command cannot be rejected once it is in the log. Pure; any
+// thread.
 #pragma once
 
 #include <string_view>

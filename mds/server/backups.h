@@ -19,7 +19,7 @@ struct BackupOptions {
   std::string directory;       // empty: none are made
   Duration interval = 1h;      // 0: only when asked for
   uint64_t bytes = 10 * kGiB;  // total of all dumps; the newest is always kept
-  uint64_t reserve = 0;        // stays free on the file system
+  uint64_t reserve = 0;        // bytes that dumps must leave free on the file system
 };
 
 struct Backup {
@@ -28,7 +28,8 @@ struct Backup {
 };
 
 // Returns the dumps to delete; `all` is sorted by name. Keeps the newest 24, plus one per day for 7
-// days. Of these, drops the oldest while the total exceeds `bytes`, but never the newest.
+// days. If the kept dumps total more than `bytes`, the oldest of them are deleted too. The newest
+// dump is always kept.
 std::vector<Backup> outdated(std::vector<Backup> all, uint64_t bytes);
 
 class Backups {
@@ -39,10 +40,11 @@ class Backups {
   // Until stop().
   Task<void> run();
   void stop();
-  // Writes a dump of a moment after this call; durable when it completes. Errors: kCorrupt (the
-  // metadata is damaged), kNoSpace, kNotSupported (no dump directory), kCanceled.
+  // Writes a dump that includes all changes applied before this call. Durable when it completes.
+  // Errors: kCorrupt (the metadata is damaged), kNoSpace, kNotSupported (no dump directory),
+  // kCanceled.
   Task<Result<Backup>> make();
-  // Reads part of a dump; empty at its end. Errors: kNotFound.
+  // Reads part of a dump. Returns an empty string at the end of the dump. Errors: kNotFound.
   Task<Result<std::string>> read(std::string name, uint64_t offset);
 
   // Sentences for `cairn status`: damage that the latest dump has found, and why there is no dump.

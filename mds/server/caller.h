@@ -1,9 +1,10 @@
-// Ties a waiting request to its connection, so that closing it ends the wait. One reactor thread.
+// Ties a waiting request to its connection, so that closing the connection ends the wait. One
+// reactor thread.
 //
 // A request may wait for a name or a lease that another client holds. Once its connection closes,
 // the reply cannot be delivered and the wait must end. The client's next connection is accepted
-// only after the old one's requests have ended (common/wire/PROTOCOL.md), and other requests may be
-// waiting for a lease that this client returns over that next connection.
+// only after the old one's requests have ended (common/wire/PROTOCOL.md). Other requests may be
+// waiting for a lease that the client can return only over that next connection.
 #pragma once
 
 #include <coroutine>
@@ -50,7 +51,7 @@ class Wait {
   Wait(const Wait&) = delete;
   Wait& operator=(const Wait&) = delete;
 
-  // Resumes the waiter, if there is one, from the loop.
+  // If a coroutine is waiting, schedules it to resume from the event loop.
   void wake();
 
   [[nodiscard]] bool await_ready() const { return caller_.gone_; }

@@ -14,7 +14,7 @@ class Checkpointer {
   // All outlive it.
   Checkpointer(Env& env, StateMachine& state, CommandLog& log);
 
-  // After commands were applied: wakes it if the log fills up.
+  // Call after commands were applied. Wakes run() if the log is filling up.
   void noteAppended();
   // Runs until stop(); ends with the database's error if there is one.
   Task<Result<void>> run();

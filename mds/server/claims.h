@@ -1,8 +1,8 @@
 // Per-inode FIFO queues of claims, which decide whether a claim proceeds or waits. A plain data
 // structure, used by leases.h. One reactor thread.
 //
-// Changes run concurrently. A claim that acquires (a lease, or the current attributes of a file
-// that another session writes) excludes the claims of other sessions. There is no overtaking: a
+// Changes run concurrently. An acquiring claim excludes the claims of other sessions. It acquires a
+// lease, or the current attributes of a file that another session writes. There is no overtaking: a
 // claim is admitted when it is compatible with all earlier claims on its inode.
 #pragma once
 
@@ -26,7 +26,7 @@ class Claims {
     ClaimKind kind = ClaimKind::kChange;
     bool admitted = false;  // once set, it stays
     Entry *previous = nullptr, *next = nullptr;
-    void* owner = nullptr;  // the caller's
+    void* owner = nullptr;  // for the claimant's own use
   };
 
   Claims() = default;

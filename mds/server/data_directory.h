@@ -1,12 +1,14 @@
-// The data directory of cairn-mds on the host's file system. Records its cluster and format, and
-// admits one daemon at a time. Calls block, so use it before serving. Not durable until commit().
+// The data directory of cairn-mds on the host's file system. The directory records its cluster and
+// format, and admits one daemon at a time. Calls block, so use it before serving. Not durable until
+// commit().
 //
-//   version   the format's number; any other is refused (kVersion)
+//   version   the format's number; other formats are refused (kVersion)
 //   cluster   the cluster's UUID
 //   lock      locked (flock) while a daemon uses the directory; holds its process id
 //   making    exists while the directory is being created: the other files are not valid yet
-//   backup/   dumps, unless mds.backup is set; kept whatever happens to the rest
+//   backup/   dumps, unless mds.backup is set; kept even if the other files are cleared
 //   restoring/, replaced-TIME/   the new and the old metadata of a restore
+//   audit/    the files of the audit trail, see mds/audit/README.md
 //   meta/     LevelDB, see mds/FORMAT.md
 //   log       the command log, see mds/log/FORMAT.md
 #pragma once
@@ -24,8 +26,9 @@ inline constexpr int kDirectoryFormat = 1;
 
 class DataDirectory {
  public:
-  // Inspects `path` and locks it if it exists; creates nothing yet. Errors: kBusy (names the
-  // process that uses it), kVersion, kCorrupt, kInvalid (it contains unrelated files).
+  // Inspects `path` and locks it if it exists; creates nothing yet. Errors: kBusy (the message
+  // names the process that uses the directory), kVersion, kCorrupt, kInvalid (the directory
+  // contains unrelated files).
   static Result<DataDirectory> open(const std::string& path);
   DataDirectory(DataDirectory&& o) noexcept;
   DataDirectory& operator=(DataDirectory&&) = delete;
@@ -36,7 +39,7 @@ class DataDirectory {
   // changes nothing else. Errors: kNotFound, kCorrupt.
   [[nodiscard]] Result<bool> completeFiles() const;
 
-  // True if it holds no cluster yet; prepare() and commit() create one.
+  // True if the directory holds no cluster yet; prepare() and commit() create one.
   [[nodiscard]] bool fresh() const { return fresh_; }
   [[nodiscard]] const std::string& path() const { return path_; }
   [[nodiscard]] Uuid cluster() const { return cluster_; }
@@ -44,14 +47,14 @@ class DataDirectory {
   // Requires: fresh(). Creates and locks the directory, clears the remains of an interrupted start,
   // and picks the cluster's UUID.
   Result<void> prepare();
-  // ---- Replacing the metadata, in any state (mds/server/restore.h) ----
+  // ---- Replacing the metadata, even if it is damaged (mds/server/restore.h) ----
   // Locks the directory; creates it if it is missing. Errors: kBusy, kInvalid (it contains
   // unrelated files), kWrongCluster.
   static Result<DataDirectory> openToRestore(const std::string& path, Uuid cluster);
   // Creates an empty subdirectory for the new `meta` and `log`.
   Result<std::string> prepareRestore();
   // Durably installs the new `meta` and `log`. Moves the old ones to a subdirectory and returns its
-  // path; empty if there were none.
+  // path. The path is empty if there was no old metadata.
   Result<std::string> replaceMetadata(WallNs now);
 
   // Durably marks the directory as complete.

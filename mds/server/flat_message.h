@@ -1,5 +1,5 @@
-// Cap'n Proto messages as one bare segment, the form in which commands lie in the log and replies
-// come from the state machine. Any thread.
+// Cap'n Proto messages as one bare segment. The log stores commands in this form, and the state
+// machine returns replies in it. Any thread.
 #pragma once
 
 #include "common/schema/kj_fix.h"
@@ -21,7 +21,7 @@ namespace cairn::mds {
 // damaged message.
 class FlatReader {
  public:
-  // `bytes` must outlive the reader, unless they are unaligned: then they are copied.
+  // Aligned `bytes` must outlive the reader. Unaligned `bytes` are copied.
   explicit FlatReader(Bytes bytes)
       : segment_(aligned(bytes)),
         reader_(kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>>(&segment_, 1), limits()) {}
@@ -66,7 +66,7 @@ class FlatBuilder {
   typename T::Builder root() {
     return builder_->getRoot<T>();
   }
-  // kTooBig if it outgrew its bound.
+  // kTooBig if the message grew beyond `words`.
   Result<Buffer> finish(BufferPool& buffers) {
     auto segments = builder_->getSegmentsForOutput();
     if (segments.size() != 1) return fail(Errc::kTooBig, "the message outgrew one segment");

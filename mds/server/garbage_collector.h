@@ -2,9 +2,9 @@
 // the chunks, and records the removals. Chunks of a group that accepts no mutations stay queued
 // without blocking the others. One reactor thread.
 //
-// Durability: a chunk leaves the queue only after the primary acknowledges its removal, which is
-// then durable on every in-sync member. Other members learn of it when they join. remove is
-// idempotent, so repeating it after a crash is harmless.
+// Durability: a chunk leaves the queue only after the primary acknowledges its removal. The removal
+// is then durable on every in-sync member. Other members learn of the removal when they join.
+// Removing a chunk is idempotent, so repeating it after a crash is harmless.
 #pragma once
 
 #include <map>
@@ -34,7 +34,7 @@ class GarbageCollector {
     PgIndex pg;
     std::vector<Garbage> chunks;
   };
-  // Once through the queue.
+  // Goes through the queue once.
   Task<void> pass();
   Task<bool> collect(std::vector<Group> groups);  // whether any chunk left the queue
   Task<void> removeGroup(Group group, std::vector<uint64_t>& done);
@@ -53,7 +53,7 @@ class GarbageCollector {
   };
   std::map<OsdId, Link> links_;
   std::vector<std::unique_ptr<RpcClient>> retired_;  // for former OSD addresses
-  Semaphore slots_;                                  // groups at work
+  Semaphore slots_;                                  // limits concurrent groups
   Event stopped_;
   uint64_t removed_ = 0;
   uint64_t& counter_;

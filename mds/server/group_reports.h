@@ -1,26 +1,28 @@
 // Turns primaries' reports about their members into groupReport commands, and decides whether the
 // reporter or the reported member is at fault. One reactor thread.
 //
-// Accepting a report is always safe. It is valid only from the primary of the epoch that it names,
-// and only while the group has that epoch. Each valid report changes the epoch, so the first of two
-// conflicting reports wins. A primary acknowledges a write that a member lacks only after that
-// member has left `osds`. So the remaining members hold every acknowledged write, whether the
-// primary stays or leaves. The next primary serves only after all OSDs have adopted the epoch that
-// appointed it (OsdMonitor::adopted). The decision thus affects only availability, not the data.
+// Accepting a report is always safe. A report names an epoch. It is valid only while the group has
+// that epoch, and only if it comes from the primary of that epoch. Each valid report changes the
+// epoch, so the first of two conflicting reports wins. A primary acknowledges a write that a member
+// lacks only after that member has left `osds`. So the remaining members hold every acknowledged
+// write, whether the primary stays or leaves. The next primary serves only after all OSDs have
+// adopted the epoch that made it primary (OsdMonitor::adopted). The decision thus affects only
+// availability, not the data.
 //
 // A false accusation is harmless while Pool.minSize members remain: the accused OSD rejoins. But
 // suppose the primary reaches no other member, while they reach each other and the MDS reaches all.
-// The group would stop for the whole partition, so it is better to remove the primary.
-//   - The primary cannot tell a partition from two machines dying together. If they are dead, it
-//     may be the only member left and must not be removed. So such a report waits for a *hearing*:
-//     the reporter and each accused OSD must send two more heartbeats, which proves that they are
-//     alive. A dead OSD is marked down instead, which changes the epoch and ends the hearing; so a
-//     dying reporter removes no other member. Writes wait meanwhile, as they would without the
-//     report.
-//   - If all are alive, the reporter is removed if, in the last few seconds, it has accused every
-//     other member that is up (in sync or joining), and there are at least two of them. With only
-//     one other member, either may be cut off. The primary then stays, because it at least serves
-//     reads and nothing has to move.
+// The group would stop for as long as the network partition lasts, so it is better to remove the
+// primary.
+//   - The primary cannot tell a partition from two machines dying together. If they are dead, the
+//     primary may be the only member left and must not be removed. So such a report waits for a
+//     *hearing*: the reporter and each accused OSD must send two more heartbeats, which proves that
+//     they are alive. A dead OSD is marked down instead, which changes the epoch and ends the
+//     hearing. So the report of a dying primary removes no other member. Writes wait meanwhile, as
+//     they would without the report.
+//   - If all are alive, the reporter is removed on two conditions. First, at least two other
+//     members are up (in sync or joining). Second, the reporter has accused all of them in the last
+//     few seconds. With only one other member, either of the two may be the one that is cut off.
+//     The primary then stays, because it at least serves reads and nothing has to move.
 // A member is never removed if the group could not be read without it (group_report.cc). Pools of
 // two copies have minSize 1, so the primary's report is accepted.
 //
@@ -60,7 +62,7 @@ class GroupReports {
   struct Hearing {
     MapEpoch epoch;
     OsdId reporter;
-    std::map<OsdId, uint64_t> heardAt;  // heartbeat counts of accused and reporter then
+    std::map<OsdId, uint64_t> heardAt;  // each involved OSD's heartbeat count at the start
   };
   [[nodiscard]] const PlacementGroup* current(const GroupKey& key, MapEpoch epoch) const;
   bool needsHearing(const GroupKey& key, const std::vector<Change>& changes) const;

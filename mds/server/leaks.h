@@ -21,12 +21,13 @@ struct Suspect {
 
 struct Leaked {
   std::vector<Suspect> chunks;  // ascending
-  ChunkId below;                // bound of the ids allocated when the scan began
+  ChunkId below;                // only ids below this were checked; fixed when the scan began
 };
 
-// Returns the `suspects` that no record references. Excludes future ids, ids that this metadata
-// never allocated, and chunks of pools that do not exist. Yields after every `page` records.
-// `state` and `caller` outlive it. Errors: kUnavailable if the caller is gone.
+// Returns the `suspects` that no record references. Excludes ids that were not allocated when the
+// scan began, older ids that this metadata never allocated, and chunks of pools that do not exist.
+// Yields after every `page` records. `state` and `caller` outlive it. Errors: kUnavailable if the
+// caller is gone.
 Task<Result<Leaked>> findLeaked(Reactor& reactor, StateMachine& state,
                                 std::vector<Suspect> suspects, const Caller& caller,
                                 size_t page = 1024);
@@ -37,8 +38,8 @@ class Leaks {
   Leaks(Env& env, StateMachine& state, Proposer& proposer)
       : env_(env), state_(state), proposer_(proposer), turn_(env.reactor, 1) {}
 
-  // Queues the unreferenced `suspects` as garbage and returns their ids. Durable when it completes.
-  // Calls are serialized, so no chunk is queued twice.
+  // Adds the unreferenced `suspects` to the garbage queue, and returns their ids. Durable when it
+  // completes. Calls are serialized, so no chunk is queued twice.
   Task<Result<std::vector<ChunkId>>> remove(std::vector<Suspect> suspects, const Caller& caller);
 
  private:

@@ -6,8 +6,8 @@
 // Callers of grant() must ensure this; the table asserts it.
 //
 // Costs: a query for one session and inode takes constant time, however many holders there are;
-// only recall() and holders() visit each holder. A lease takes 72 bytes, and the first on an inode
-// 40 more.
+// only recall() and holders() visit each holder. A lease takes 72 bytes. The first lease on an
+// inode takes 40 bytes more.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +24,7 @@
 
 namespace cairn::mds {
 
-enum class LeaseMode : uint8_t { kNone, kRead, kWrite };  // a larger one includes the smaller
+enum class LeaseMode : uint8_t { kNone, kRead, kWrite };  // each mode includes the lower ones
 
 struct Recall {
   SessionId session;
@@ -41,7 +41,7 @@ class LeaseTable {
   LeaseTable& operator=(const LeaseTable&) = delete;
 
   [[nodiscard]] LeaseMode held(SessionId session, InodeId ino) const;
-  // Whether a session other than this one holds more than `keep` on the inode.
+  // True if a session other than `session` holds a lease stronger than `keep` on the inode.
   [[nodiscard]] bool othersHoldMore(InodeId ino, SessionId session, LeaseMode keep) const;
   [[nodiscard]] bool anybodyHolds(InodeId ino) const { return byInode_.contains(ino); }
   [[nodiscard]] std::vector<SessionId> holders(InodeId ino) const;
@@ -62,15 +62,16 @@ class LeaseTable {
   std::vector<Recall> recall(InodeId ino, SessionId except, LeaseMode keep, TimePoint now);
 
   struct GivenBack {
-    bool less = false;                    // the session holds less than before
+    bool less = false;                    // the lease was downgraded or dropped
     std::optional<TimePoint> recalledAt;  // send time of the recall, if fully answered
   };
-  // Downgrades the lease to at most `keep` (kNone or kRead). No effect if the session holds none,
-  // or if the lease was granted again under a serial that the session had not seen.
+  // Downgrades the lease to at most `keep` (kNone or kRead). No effect if the session holds no
+  // lease. Also no effect if `serial` is older than the lease's serial: the lease was then granted
+  // again meanwhile.
   GivenBack giveBack(SessionId session, InodeId ino, uint64_t serial, LeaseMode keep,
                      TimePoint now);
-  // Renews a reclaimed lease under `serial`, downgraded to `atMost`. A recall stays unanswered.
-  // True if the lease was downgraded.
+  // Renews a reclaimed lease under `serial`, downgraded to `atMost`. Unlike grant(), it does not
+  // cancel an unanswered recall. True if the lease was downgraded.
   bool renew(SessionId session, InodeId ino, LeaseMode atMost, uint64_t serial, TimePoint now);
   // Drops the session's leases with an older serial and returns their inodes.
   std::vector<InodeId> dropOlder(SessionId session, uint64_t serial);
@@ -101,12 +102,12 @@ class LeaseTable {
     uint64_t serial = 0;
     Lease *previous = nullptr, *next = nullptr;
     LeaseMode mode = LeaseMode::kNone;
-    LeaseMode keep = LeaseMode::kNone;  // less than `mode`: recalled down to this, not answered
+    LeaseMode keep = LeaseMode::kNone;  // if below `mode`: an unanswered recall asks for this mode
   };
   struct Session {
     SessionId id;
     std::unordered_map<InodeId, Lease> leases;
-    std::map<InodeId, TimePoint> owed;  // since when
+    std::map<InodeId, TimePoint> owed;  // when each unanswered recall was sent
   };
 
   [[nodiscard]] const Lease* find(SessionId session, InodeId ino) const;

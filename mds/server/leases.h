@@ -6,12 +6,12 @@
 //   2. its single claim. The claim enters the queues of all its inodes in one step and waits only
 //      for earlier claims, so claims cannot form a cycle, whatever inodes they share.
 //   3. the return of leases on these inodes. A client returns a lease once its operations under
-//      that lease have ended. They need only OSDs and a holder's requests (commitWrite and the
-//      like, leaseReturn, reclaim, keepalive), which never wait for another client. A client that
-//      does not answer is expired, see overdue().
+//      that lease have ended. These operations need only OSDs and the requests of a lease holder
+//      (commitWrite and the like, leaseReturn, reclaim, keepalive). Those requests never wait for
+//      another client. A client that does not answer is expired, see overdue().
 //   4. RemovalGate and the command itself, which wait only for the log.
-// Also, a connection always has room for a holder's requests (Caller::kMaxWaits), and waiting
-// requests do not keep a new connection from replacing it (Caller::leave).
+// Also, a connection always has room for a holder's requests (Caller::kMaxWaits). Waiting requests
+// do not keep a new connection from replacing the old one (Caller::leave).
 #pragma once
 
 #include <array>
@@ -35,20 +35,20 @@ namespace cairn::mds {
 
 class Leases {
  public:
-  // Push sends a recall if the session is connected. Releasing a claim never calls it directly, so
-  // a recall always follows the reply that granted the lease. `env` and `sessions` outlive this.
+  // Push sends a recall if the session is connected. Releasing a claim never calls Push directly,
+  // so a recall always follows the reply that granted the lease. `env` and `sessions` outlive this.
   using Push = std::function<void(const Recall&)>;
   Leases(Env& env, const Sessions& sessions, Push push);
 
-  // Sessions from before the start may hold any lease until they reclaim. `serial` must exceed all
-  // serials of earlier runs.
+  // Sessions from before this server started may hold any lease until they reclaim. `serial` must
+  // exceed all serials of earlier runs.
   void start(TimePoint now, uint64_t serial);
 
   // ---- claims ----
 
-  // A request's intent to change or acquire some inodes. From its construction, no other session is
-  // granted a lease on them; once ready(), none holds a conflicting lease. Lives until the reply is
-  // built and its grants are made.
+  // A request's intent to change or acquire some inodes. While the claim exists, no other session
+  // is granted a lease on them. Once ready() is true, no other session holds a conflicting lease.
+  // Keep the claim until the reply is built and its leases are granted.
   class Claim {
    public:
     static constexpr size_t kMaxInodes = 4;
@@ -86,8 +86,8 @@ class Leases {
 
   // Establishes a moment at which the MDS knows all writes to the files that `covers` selects.
   // First clients write back their buffered data while they keep running; then they stop writing
-  // until the Freeze is destroyed. It waits only for lease returns, and blocks only claims that
-  // acquire a write lease.
+  // until the Freeze is destroyed. A Freeze waits only for lease returns, and blocks only claims
+  // that acquire a write lease.
   class Freeze {
    public:
     using Covers = std::function<bool(InodeId)>;
@@ -99,7 +99,7 @@ class Leases {
     // Recalls the write leases once. When it completes, all earlier writes are committed.
     Task<Result<void>> flush();
     // Blocks new write leases and moves between directories, and recalls the write leases. False if
-    // a session still holds one after `patience`.
+    // a session still holds a write lease after `patience`.
     Task<Result<bool>> close(Duration patience);
     // Waits for `done`, which is checked at every lease return and every look().
     Task<Result<bool>> until(std::function<bool()> done, Duration patience);
@@ -114,8 +114,8 @@ class Leases {
     bool closed_ = false;
   };
   // A move between directories can take an inode into or out of a freeze, so move() waits until no
-  // freeze is closed. Freezes then wait for the move while the returned Moving lives. Its owner may
-  // wait only for the log meanwhile.
+  // freeze is closed. While the returned Moving exists, freezes wait for the move. During that
+  // time, the owner of the Moving may wait only for the log.
   class Moving {
    public:
     Moving() = default;
@@ -142,8 +142,9 @@ class Leases {
 
   // True if another session may be writing the file, so that our attributes may be stale.
   [[nodiscard]] bool behind(SessionId session, const Inode& inode) const;
-  // True if no session is writing the file, and its last writer assumes a clean tail. Extending the
-  // file would then expose any data past its end.
+  // True if no session is writing the file, and the file's last writer is still alive and assumes a
+  // clean tail. That writer would extend the file without zeroing, and so expose any data past its
+  // end.
   [[nodiscard]] bool sealed(const Inode& file) const {
     return !behind({}, file) && !file.tailUnclean && sessions_.alive(file.writer);
   }
@@ -153,7 +154,7 @@ class Leases {
 
   // ---- grants ----
 
-  // Gives Attr.watched. May be empty.
+  // Computes Attr.watched. May be empty.
   std::function<bool(const Inode&)> watched;
 
   // `told` is called whenever any request grants a write lease.
@@ -165,8 +166,8 @@ class Leases {
    public:
     Grants(Leases& leases, SessionId session) : leases_(leases), session_(session) {}
     // Writes the inode's attributes for this session and piggybacks a lease: `wanted`, or a weaker
-    // mode if that conflicts. Never downgrades the session's lease. `claim` must be a ready,
-    // acquiring claim of this session; then at least the acquired mode is granted.
+    // mode if that conflicts. Never downgrades the session's lease. If `claim` is given, it must be
+    // a ready, acquiring claim of this session. At least the acquired mode is then granted.
     void attr(const Inode& inode, schema::Attr::Builder attr, LeaseMode wanted = LeaseMode::kRead,
               const Claim* claim = nullptr);
     // Whether the session now has a read lease on the directory.
@@ -184,20 +185,22 @@ class Leases {
   // ---- returns, reclaims and the end of sessions ----
 
   void giveBack(SessionId session, schema::LeaseReturn::Reader back, TimePoint now);
-  // Handles one part of a reclaim. The first part on a connection (`serial` 0) returns the serial
-  // for the rest. A conflicting lease is recalled at once; a correct client lists none.
+  // Handles one part of a reclaim. For the first part on a connection, pass `serial` 0. Returns the
+  // serial to pass with the other parts. A conflicting lease is recalled at once; a correct client
+  // reclaims no such lease.
   uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial);
-  // Completes a reclaim and drops the leases that the session did not list. Returns its unanswered
-  // recalls, to be resent after the reply.
+  // Completes a reclaim and drops the leases that the session did not list. Returns the session's
+  // unanswered recalls, to be resent after the reply.
   std::vector<Recall> reclaimed(SessionId session, uint64_t serial);
   // The session was ended.
   void drop(SessionId session);
   // The inode is gone.
   void dropInode(InodeId ino);
 
-  // Sessions to expire. They owe an answer to a recall, or a reclaim that a request waits for, and
-  // have been silent for `silence` or have owed it for `patience`. `patience` counts only from
-  // `ableSince`: before that, they may have been unable to write back.
+  // Returns the sessions to expire. A session may owe an answer to a recall, or a reclaim that a
+  // request waits for. Such a session is expired if it has been silent for `silence`, or is late by
+  // more than `patience`. `patience` counts from `ableSince` at the earliest, because the session
+  // may have been unable to write back before then.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence, Duration patience,
                                                TimePoint ableSince) const;
   // The server was paused for `gap`; that time does not count towards timeouts.
@@ -205,11 +208,11 @@ class Leases {
 
   [[nodiscard]] const LeaseTable& table() const { return table_; }
   [[nodiscard]] const Claims& claims() const { return claims_; }
-  // From a recall to its answer.
+  // The time from a recall to its answer.
   [[nodiscard]] const LatencyHistogram& answers() const { return answers_; }
 
-  // Above this, a session gets only explicitly requested leases. Bounds the memory that one client
-  // can use by browsing the namespace.
+  // A session that holds this many leases gets only explicitly requested leases. Bounds the memory
+  // that one client can use by browsing the namespace.
   static constexpr size_t kMaxLeasesPerSession = 500'000;
 
  private:

@@ -1,10 +1,10 @@
 // Before a lock request is refused, asks the conflicting sessions whether they still hold their
-// locks (common/schema/LOCKS.md): their kernel may have seen a close that has not reached the MDS.
-// One reactor thread.
+// locks (common/schema/LOCKS.md). A session's kernel may have seen a close that has not reached the
+// MDS. One reactor thread.
 //
-// At most one probe per session and inode is in flight, however many requests need one. Its reply
-// serves the requests that arrived before it was sent. Later requests need the next probe, which is
-// sent as soon as that reply arrives.
+// At most one probe per session and inode is in flight, however many requests need one. A probe's
+// reply counts only for the requests that arrived before the probe was sent. Later requests need
+// the next probe, which is sent as soon as that reply arrives.
 //
 // If a session does not reply in time, requests stop waiting for it until it replies.
 #pragma once
@@ -29,7 +29,7 @@ struct LockProbe {
 
 class LockProbes {
  public:
-  // Tells the session, if it is connected.
+  // Sends the probe to its session, if the session is connected.
   using Push = std::function<void(const LockProbe&)>;
   LockProbes(Reactor& reactor, Push push) : reactor_(reactor), push_(std::move(push)) {}
 
@@ -58,7 +58,7 @@ class LockProbes {
   // Resends unanswered probes over a new connection.
   void resend(SessionId session);
   void drop(SessionId session);
-  // Whether an answer of the session is waited for.
+  // True if the server is waiting for this session to answer a probe.
   [[nodiscard]] bool awaits(SessionId session) const;
   // Stops waiting for probes sent before `sentBefore`, except those to the `ending` sessions.
   void giveUp(TimePoint sentBefore, const std::vector<SessionId>& ending);
@@ -68,8 +68,8 @@ class LockProbes {
  private:
   using Key = std::pair<SessionId, InodeId>;
   struct State {
-    uint64_t serial = 0;  // of the one under way
-    uint64_t next = 0;    // to be sent when that is answered; 0: none
+    uint64_t serial = 0;  // of the probe in flight
+    uint64_t next = 0;    // the probe to send after that one is answered; 0: none
     TimePoint sentAt;
     bool late = false;
   };

@@ -2,11 +2,12 @@
 // structure: it grants locks as Linux does on one machine, and never waits itself (locks.h does).
 // Volatile: sessions reclaim their locks after a restart. One reactor thread.
 //
-// Invariant: if an owner has a write lock on a byte, no other owner locks it in the same space.
+// Invariant: if an owner has a write lock on a byte, no other owner locks that byte in the same
+// LockSpace.
 //
-// Costs: one owner's pieces are found in logarithmic time. A request is compared with every other
-// owner in that space of the inode, unless it is for reading and there is no write lock. Dropping a
-// session or an inode takes time proportional to its locks.
+// Costs: one owner's locked ranges (pieces) are found in logarithmic time. A request is compared
+// with every other owner in that space of the inode. A read request skips this comparison if there
+// is no write lock. Dropping a session or an inode takes time proportional to its locks.
 #pragma once
 
 #include <list>
@@ -25,7 +26,7 @@ namespace cairn::mds {
 struct LockOwner {
   SessionId session;
   LockSpace space = LockSpace::kRange;
-  uint64_t id = 0;  // the kernel's
+  uint64_t id = 0;  // the lock owner id from the client's kernel
   auto operator<=>(const LockOwner&) const = default;
 };
 
@@ -51,9 +52,9 @@ class LockTable {
   LockTable(const LockTable&) = delete;
   LockTable& operator=(const LockTable&) = delete;
 
-  // Locks or unlocks. With `wait`, an id unique among the session's waits, a conflicting request is
-  // queued: kWaiting. kTooMany: a limit is reached and nothing changed, except that the owner's
-  // flock of the other type is released.
+  // Locks or unlocks. If `wait` is given, a conflicting request is queued and the result is
+  // kWaiting. `wait` is an id, unique among the session's waits. kTooMany means that a limit is
+  // reached. Nothing changes then, except that the owner's flock of the other type is released.
   LockOutcome set(const FileLock& lock, std::optional<uint64_t> wait, TimePoint now = {});
   // The conflicting lock with the lowest offset.
   [[nodiscard]] std::optional<FileLock> test(const FileLock& lock) const;
@@ -72,7 +73,7 @@ class LockTable {
 
   // The grants to waiters since the last call, in order.
   std::vector<LockGrant> takeGrants() { return std::exchange(grants_, {}); }
-  // Of the last change.
+  // The serial of the last change.
   [[nodiscard]] uint64_t serial() const { return serial_; }
 
   // A holder that blocks waiters on the inode, and when the first of them started waiting.
@@ -132,7 +133,7 @@ class LockTable {
 
   std::map<Key, File> files_;
   std::map<SessionId, Session> sessions_;
-  std::map<LockOwner, std::set<const Wait*>> waitsOf_;  // in the space of ranges
+  std::map<LockOwner, std::set<const Wait*>> waitsOf_;  // only for LockSpace::kRange
   std::vector<LockGrant> grants_;
   uint64_t serial_ = 0;
   size_t size_ = 0, waiting_ = 0;

@@ -3,9 +3,9 @@
 // thread.
 //
 // A request does not block on a conflicting lock: the reply says that it is queued, and the grant
-// is pushed later. A request waits only for reclaims after a restart and, before it is refused, for
-// probes of the conflicting sessions. Both waits are short (overdue()), and end early if the caller
-// leaves.
+// is pushed later. A request waits in only two cases. After a restart, it waits for other sessions
+// to reclaim. Before it is refused, it waits for the conflicting sessions to answer probes. Both
+// waits are short (overdue()), and end early if the caller leaves.
 #pragma once
 
 #include <functional>
@@ -34,18 +34,18 @@ class Locks {
         push_(std::move(push)),
         probes_(reactor, std::move(probe)) {}
 
-  // Sessions from before the start may hold any lock until they reclaim.
+  // Sessions from before this server started may hold any lock until they reclaim.
   void start(TimePoint now) { started_ = now; }
 
   struct Done {
     LockOutcome outcome = LockOutcome::kGranted;
     uint64_t serial = 0;
   };
-  // kUnavailable, kBusyTryLater: see Caller. kInvalid: the session has not reclaimed, or waits
-  // under that number already.
+  // kUnavailable, kBusyTryLater: see Caller. kInvalid: the session has not reclaimed, or already
+  // has a wait with the id `wait`.
   Task<Result<Done>> set(Caller& caller, FileLock lock, std::optional<uint64_t> wait);
-  // Refuses the pending requests of a departed owner on this inode, whatever they wait for.
-  // Otherwise a lock without a live owner could block later requests.
+  // Refuses the pending requests that `lock.owner` has on this inode, whatever they wait for. Call
+  // it when that owner is gone. Otherwise a lock without a live owner could block later requests.
   void abandon(const FileLock& lock);
   Task<Result<std::optional<FileLock>>> test(Caller& caller, FileLock lock);
   void cancel(SessionId session, uint64_t wait) { table_.cancel(session, wait); }
@@ -53,18 +53,19 @@ class Locks {
   // the probe was sent.
   void probed(const LockProbe& probe) { probes_.answered(probe); }
 
-  // Replaces all locks of the session and cancels its waits. False if it claims a lock that another
-  // session holds, which a correct client never does.
+  // Replaces all locks of the session and cancels its waits. False if the session claims a lock
+  // that another session holds, which a correct client never does.
   bool reclaimed(SessionId session, const std::vector<FileLock>& locks);
   // Call after the reply to the session's reclaim.
   void resendProbes(SessionId session) { probes_.resend(session); }
-  // The session was ended; it is fenced, if it was expired.
+  // Call when the session has ended. An expired session is already fenced by then.
   void drop(SessionId session);
   void dropInode(InodeId ino);
 
-  // Sessions to expire: silent for `silence` while other sessions wait for their locks, their
-  // reclaim or their probe reply, or were just refused because of their locks. Probes to all other
-  // sessions time out after `silence` too.
+  // Returns the sessions to expire: those that have been silent for `silence` and block another
+  // session. Blocking means that the other session waits for a lock, a reclaim or a probe reply of
+  // the silent one, or was just refused because of its lock. Probes to sessions that are not
+  // expired time out after `silence`.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence);
   // The server was paused for `gap`; that time does not count towards timeouts.
   void forgive(Duration gap) {
@@ -100,7 +101,8 @@ class Locks {
   LockProbes probes_;
   std::list<Unsettled> unsettled_;
   std::list<Asking> asking_;
-  std::set<SessionId> refusedFor_;  // since the last overdue()
+  // Sessions whose locks caused a refusal since the last overdue().
+  std::set<SessionId> refusedFor_;
   TimePoint started_;
 };
 

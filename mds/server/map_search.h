@@ -1,13 +1,14 @@
-// Restored metadata has stale in-sync lists: an OSD that has left a group since could become its
-// primary and serve old data. Each OSD stores the newest cluster map that it has acted on. The
+// Restored metadata has stale in-sync lists: an OSD that left a group after the dump could become
+// its primary and serve old data. Each OSD stores the newest cluster map that it has acted on. The
 // search asks all OSDs for their maps and adopts the newest. One reactor thread.
 //
 // During the search (StateMachine::mapLost()):
 //   - no OSD holds a lease, so nothing is read or written, and requests wait;
 //   - registrations and heartbeats of OSDs change nothing; each OSD keeps its id.
-// The search ends when every OSD that is up in the newest map so far has sent its map, except those
-// that an administrator has put out. An OSD that is down in that map need not answer: it has held
-// no lease since, and so has acted on no newer map.
+// The search waits for the map of every OSD that is up in the newest map found so far, or that has
+// sent a heartbeat. It does not wait for OSDs that an administrator has put out. Other OSDs that
+// are down in that map need not answer: they have held no lease since they went down, and so have
+// acted on no newer map.
 //
 // An OSD of an older release stores no map. It counts as having answered.
 #pragma once
@@ -32,7 +33,7 @@ class MapSearch {
   // The id for an OSD that registers. `known` is the id in its hello, if any. Errors: kUnavailable
   // if the OSD is new; it must retry later.
   Task<Result<OsdId>> idFor(OsdId known, Uuid store);
-  // Fills the answer. When it completes, the search may be over.
+  // Handles a heartbeat and fills in `reply`. When it completes, the search may be over.
   Task<Result<void>> heartbeat(schema::Heartbeat::Reader beat, schema::MapReply::Builder reply);
   // Stops waiting for this OSD, until the next start of this server.
   void skip(OsdId id) { told_.insert(id); }

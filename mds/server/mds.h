@@ -1,7 +1,7 @@
 // A complete metadata server: database, log and service. cairn-mds runs one per process; the
 // simulator runs one on a node.
 //
-//   auto mds = co_await Mds::start(env, options);   // recovered, and served
+//   auto mds = co_await Mds::start(env, options);   // recovered and serving
 //   ...
 //   co_await mds->stop();
 //
@@ -22,15 +22,15 @@ namespace cairn::mds {
 
 struct MdsOptions {
   std::string directory;  // holds `meta/` (LevelDB) and the file `log`
-  Uuid cluster;           // owner of the directory
+  Uuid cluster;           // the cluster that the directory belongs to
   bool create = false;    // create missing files
   uint64_t logBytes = 256 * kMiB;
   uint64_t cacheBytes = 256 * kMiB;
   Endpoint listen;
-  // All sessions, and room for OSDs and tools.
+  // Enough connections for all sessions, plus OSDs and tools.
   RpcLimits limits{.maxConnections = Sessions::kMaxSessions + 8192};
-  ServerOptions server;  // `cluster`, `directory`, `advertise` and `onFatal` are set here
-  // Where others reach us, given the port; empty: at the host of `listen`.
+  ServerOptions server;  // Mds itself sets `cluster`, `directory`, `advertise` and `onFatal`
+  // Returns the address to advertise for the bound port. If empty, the host of `listen` is used.
   std::function<Result<Endpoint>(uint16_t port)> addr;
   // Called once a new database and log are complete, before the first reply. May be empty.
   std::function<Result<void>()> onMade;
@@ -48,7 +48,7 @@ class Mds {
   // Refuses new requests, ends running ones, and closes the log and the database. Call it once.
   Task<void> stop();
 
-  // Set when nothing can be changed any more (log or database failed): see failure().
+  // Set when the log or the database has failed, so that no change is possible. See failure().
   [[nodiscard]] Event& failed() { return failed_; }
   [[nodiscard]] const Error& failure() const { return failure_; }
   // For /healthz.

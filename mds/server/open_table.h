@@ -21,11 +21,11 @@ class OpenTable {
   [[nodiscard]] bool holds(SessionId session, InodeId ino) const;
   [[nodiscard]] std::vector<SessionId> holders(InodeId ino) const;
   [[nodiscard]] size_t opensOf(SessionId session) const;
-  [[nodiscard]] size_t size() const;  // pairs
+  [[nodiscard]] size_t size() const;  // number of (session, inode) pairs
 
  private:
   std::unordered_map<SessionId, std::unordered_set<InodeId>> bySession_;
-  std::unordered_map<InodeId, std::vector<SessionId>> byInode_;  // few each
+  std::unordered_map<InodeId, std::vector<SessionId>> byInode_;  // few sessions per inode
 };
 
 }  // namespace cairn::mds

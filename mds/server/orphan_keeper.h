@@ -1,5 +1,6 @@
-// Cleans up orphans. Releases stale holders in the state machine, and purges in steps: orphans
-// without holders entirely, and the condemned chunks of the others. One reactor thread.
+// Cleans up orphans. Releases stale holders in the state machine. Purges orphans without holders
+// completely; of other orphans, it purges only the condemned chunks. Purging is done in steps. One
+// reactor thread.
 //
 // It compares the state machine's orphans with the open table instead of tracking single releases,
 // so the next pass finds any release that was missed or lost in a crash.
@@ -17,9 +18,9 @@ class OrphanKeeper {
   // All outlive it.
   OrphanKeeper(Env& env, StateMachine& state, Proposer& proposer, const Sessions& sessions);
 
-  // Something may have become an orphan, or an orphan may have lost a holder.
+  // Call when an inode may have become an orphan, or an orphan may have lost a holder.
   void kick() { work_.set(); }
-  // Whether it may be about to free something.
+  // True if the keeper may be about to free something.
   [[nodiscard]] bool busy() const { return passing_ || work_.isSet(); }
   // Runs until stop().
   Task<void> run();

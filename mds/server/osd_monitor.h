@@ -1,18 +1,19 @@
 // Tracks the liveness of OSDs: heartbeats, leases, and the commands that mark an OSD down, up or
 // lost. Heartbeat data is kept in memory only. One reactor thread.
 //
-// Why marking an OSD down is safe: its lease starts when it sends a heartbeat, while our timeout
-// starts when that arrives, and is longer. Between the decision and the applied command, its
-// heartbeats wait and then find it down. So none of them gets a lease on a map in which it is still
-// up. Hence an OSD that is down in the map holds no lease.
+// Why marking an OSD down is safe: the OSD's lease starts when it sends a heartbeat. Our timeout
+// starts when that heartbeat arrives, and is longer than the lease. After we decide to mark the OSD
+// down, its heartbeats wait until that command is applied. So no heartbeat gets a lease on a map in
+// which the OSD is still up. Hence an OSD that is down in the map holds no lease.
 //
-// adopted(). An OSD that replaces another must not serve while the old one still may. An OSD acts
-// on its current map, under a lease. It has at least the epoch that it reported in a heartbeat, and
-// its process never goes back to an older one. A new process has no lease before its first
-// heartbeat reply. So `actsOn`, the oldest map that an OSD may still act on, is
-//   - unknown (0) if it was up when this server started;
-//   - unset from when it is marked down, or registers after a restart, until its next reply;
-//   - then the epoch of that reply, and later the newest epoch that it has reported.
+// adopted(). An OSD that replaces another must not serve while the old one may still serve. An OSD
+// acts on its current map, under a lease. That map has at least the epoch that the OSD reported in
+// a heartbeat, because an OSD process never goes back to an older map. A new process has no lease
+// before its first heartbeat reply. So `actsOn`, the oldest map that an OSD may still act on, is
+//   - unknown (0) if the OSD was up when this server started;
+//   - unset after the OSD is marked down or registers after a restart, until its next heartbeat
+//     reply;
+//   - then the epoch of that reply, and later the newest epoch that the OSD has reported.
 // adopted() is the minimum over all OSDs: no OSD acts on an older map, now or later.
 #pragma once
 
@@ -34,7 +35,8 @@ struct RecoveryProgress {
   uint64_t chunksLeft = 0, bytesLeft = 0, bytesPerSec = 0;
 };
 
-// Totals over all OSDs, and the time of the least recently scrubbed group (Unix time; 0: never).
+// Totals over all OSDs. `oldestNs` is when the least recently scrubbed group was scrubbed (Unix
+// time; 0: never).
 struct ScrubProgress {
   uint64_t groupsLeft = 0, errorsFound = 0, errorsRepaired = 0, unrepairable = 0;
   WallNs oldestNs = 0;
@@ -62,9 +64,10 @@ class OsdMonitor {
   // Marks the OSD up if the map has it down. The caller must reply with the map and a lease without
   // suspending first. Errors: kNotFound if the OSD must register (again).
   Task<Result<void>> heartbeat(schema::Heartbeat::Reader beat);
-  // An OSD that is to rest (unfit_osds.h) has given up its lease. The next check() marks it down.
+  // Call when an OSD has given up its lease in order to rest (unfit_osds.h). The next check() marks
+  // it down.
   void resigned(OsdId id);
-  // Marks OSDs down that were silent for too long, and marks those lost that were down for too
+  // Marks an OSD down if it has been silent for too long. Marks it lost if it has been down for too
   // long.
   Task<void> check();
   // The server was paused for `gap`, ending at `now`. That time does not count as silence.
@@ -73,24 +76,26 @@ class OsdMonitor {
   [[nodiscard]] Duration lease() const { return options_.lease; }
   // Every OSD that may serve has this epoch or a newer one; 0 while that is not known.
   [[nodiscard]] MapEpoch adopted() const;
-  // Heartbeats received since the start. Two more than at some moment prove that the OSD was alive
-  // after it, because the OSD sends the second only after the reply to the first.
+  // The number of the OSD's heartbeats since this server started. If it grows by two after some
+  // moment, the OSD was alive after that moment: an OSD sends a heartbeat only after the reply to
+  // the previous one.
   [[nodiscard]] uint64_t beats(OsdId id) const;
   // The state machine's map, with the latest heartbeat data.
   [[nodiscard]] ClusterMap currentMap() const;
   // The pools that use a nearly full OSD, in ascending order.
   [[nodiscard]] std::vector<PoolId> nearlyFull() const;
-  // Why OSDs that were down for too long are not put out, and what to do; empty if they are.
+  // Explains why OSDs that have been down for too long are not put out, and what to do. Empty if
+  // nothing prevents putting them out.
   [[nodiscard]] std::string whyNotOut() const;
   // How long the OSD has been down, as far as this process knows.
   [[nodiscard]] Duration downFor(OsdId id) const;
   [[nodiscard]] size_t upCount() const;
-  // Since when every group that has a list takes writes, as of the last check(): now, if one does
-  // not.
+  // The time since which all groups with a member list have accepted writes. If the last check()
+  // found a group that accepts none, this is the time of that check.
   [[nodiscard]] TimePoint writableSince() const { return writableSince_; }
   // The activity reported by the OSDs that are up.
   [[nodiscard]] std::map<OsdId, Activity> activities() const;
-  // Of all OSDs together.
+  // Totals over all OSDs.
   [[nodiscard]] RecoveryProgress recovery() const;
   [[nodiscard]] ScrubProgress scrub() const;
   // The disks for which bad blocks were reported.
@@ -131,7 +136,7 @@ class OsdMonitor {
   AsyncMutex judging_;  // held while a command that marks OSDs down is in flight
   RateMeter recovered_;
   TimePoint writableSince_{};
-  MapEpoch writableAt_;  // for which `writable_` is known
+  MapEpoch writableAt_;  // the epoch for which `writable_` was computed
   bool writable_ = false;
 };
 

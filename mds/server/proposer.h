@@ -1,8 +1,8 @@
 // The path of a change: command -> log -> state machine -> reply. Stamps commands with the leader's
 // time and a random number, and returns each reply to the command's proposer. One reactor thread.
 //
-// A command in flight is identified by its random number: its index is known only after the commit,
-// and a follower's commands are answered elsewhere.
+// A command in flight is identified by its random number. Its log index would not do: the index is
+// known only after the commit, and a follower's commands are answered elsewhere.
 #pragma once
 
 #include <functional>
@@ -31,15 +31,15 @@ class Draft {
 
 class Proposer {
  public:
-  // Called for every command that was applied, in order, before its proposer goes on; also for
-  // those replayed at the start.
+  // Called for every applied command, in order, before the command's propose() returns. Also called
+  // for the commands that are replayed at the start.
   using Observer = std::function<void(schema::Command::Reader, const Applied&)>;
-  // After a group of commands was applied.
+  // Called after a group of commands was applied.
   using AfterGroup = std::function<void()>;
 
   // `env` and `state` outlive it.
   Proposer(Env& env, StateMachine& state, Observer observer, AfterGroup afterGroup);
-  // The log that commands go to from now on; outlives every propose().
+  // Sets the log for all later commands. `log` must outlive every propose().
   void attach(CommandLog& log) { log_ = &log; }
 
   // For CommandLog: applies the commands.

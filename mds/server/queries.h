@@ -18,8 +18,8 @@ class Queries {
   Result<OutMessage> lookup(InodeId parent, const Result<Inode>& found, bool leases,
                             Grants& grants);
   OutMessage attr(const Inode& inode, Grants& grants);
-  // As many entries as were asked for, but never more than the limits of admission.h. Sessions that
-  // take leases get no attributes of files that they would have to wait for.
+  // Returns as many entries as were asked for, but never more than the limits of admission.h. For a
+  // session that takes leases, omits the attributes of files that another session may be writing.
   Result<OutMessage> readdir(schema::Readdir::Reader args, SessionId session, bool leases,
                              Grants& grants);
   Result<OutMessage> readlink(const Inode& inode);
@@ -27,7 +27,7 @@ class Queries {
   Result<OutMessage> listxattr(InodeId ino);
   Result<OutMessage> chunks(schema::Chunks::Reader args);
   Result<OutMessage> chunkList(schema::ChunkListPlace::Reader after);
-  // kNotDirectory where the path goes through something else, symbolic links included.
+  // kNotDirectory if the path goes through a non-directory. Symbolic links are not followed.
   Result<Inode> resolve(std::string_view path);
   // The reply to an open or lease request: the attributes and the first chunks.
   Result<OutMessage> entry(const Inode& inode, Grants& grants, LeaseMode wanted = LeaseMode::kRead,

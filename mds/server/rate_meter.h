@@ -1,4 +1,5 @@
-// Bytes per second over the last seconds: counts go into buckets of a second each. Any one thread.
+// Measures bytes per second over the last few seconds, in buckets of one second. Use it from one
+// thread.
 #pragma once
 
 #include <array>
@@ -15,7 +16,7 @@ class RateMeter {
     if (b.second != secondOf(now)) b = {secondOf(now), 0};
     b.bytes += bytes;
   }
-  // Over the whole seconds before this one.
+  // The average over the last kSeconds complete seconds.
   [[nodiscard]] uint64_t perSecond(TimePoint now) const {
     uint64_t sum = 0;
     for (const Bucket& b : buckets_)

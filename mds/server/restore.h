@@ -9,20 +9,19 @@
 namespace cairn::mds {
 
 struct RestoreOptions {
-  std::string directory;  // of the metadata; made if it is missing
+  std::string directory;  // the metadata directory; created if it is missing
   std::string dump;
   uint64_t logBytes = 0;
 };
 
 struct Restored {
   DumpInfo dump;
-  std::string
-      replaced;  // the directory to which the earlier metadata was moved; empty: there was none
+  std::string replaced;  // where the earlier metadata was moved; empty: there was none
 };
 
 // Durable when it completes. The new database is made beside the old one: an error, or a crash,
 // leaves the old one in place. Errors: kBusy (a daemon uses the directory), kWrongCluster,
-// kCorrupt (the dump), those of the file system.
+// kCorrupt (the dump is damaged), those of the file system.
 Task<Result<Restored>> restoreMetadata(Env& env, RestoreOptions options);
 
 }  // namespace cairn::mds

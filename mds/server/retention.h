@@ -1,6 +1,7 @@
-// Which scheduled snapshots are kept. "24h7d4w" keeps the newest of each of the last 24 hours, 7
-// days and 4 weeks in which there is one; a snapshot that any part keeps stays. Units: m minutes, h
-// hours, d days, w weeks (from Monday), M months, y years, all in UTC. Pure functions.
+// Decides which scheduled snapshots are kept. In "24h7d4w", "24h" keeps the newest snapshot of each
+// of the last 24 hours that have a snapshot. "7d" and "4w" do the same for days and weeks. A
+// snapshot stays if any part keeps it. Units: m minutes, h hours, d days, w weeks (from Monday), M
+// months, y years, all in UTC. Pure functions.
 #pragma once
 
 #include <string_view>

@@ -53,9 +53,9 @@ struct ServerOptions {
   Duration sessionTimeout = 60s;
   Duration recallTimeout = 60s;  // limit for a live session to answer a recall
   Duration gcInterval = 1s;
-  std::string directory;          // of the metadata; empty: its space is not watched
-  uint64_t reserve = 128 * kMiB;  // with less free there, nothing new is made
-  BackupOptions backup;           // `reserve` is set here
+  std::string directory;          // holds the metadata; empty: free space is not watched
+  uint64_t reserve = 128 * kMiB;  // with less free space there, nothing new is created
+  BackupOptions backup;           // the Server itself sets `backup.reserve`
   uint32_t id = 1;                // of this member
   std::string advertise;          // HOST:PORT, for status
   std::string host;               // this machine's name
@@ -81,9 +81,9 @@ class Server final : public RpcHandler {
   // sessions, and starts the background work. `log` outlives close(). Errors: kWrongCluster if the
   // database belongs to another cluster.
   Task<Result<void>> start(CommandLog& log);
-  // Ends a dump that is being made: it may take minutes, and requests wait for it.
+  // Cancels a running dump. A dump may take minutes, and some requests wait for it.
   void endDump() { backups_.stop(); }
-  // After the RpcServer was closed: ends the background work and makes a last checkpoint.
+  // Call after the RpcServer is closed. Ends the background work and makes a last checkpoint.
   Task<void> close();
 
   Identity identity() override;
@@ -104,10 +104,10 @@ class Server final : public RpcHandler {
     Connection(RpcPeer& p, SessionId s) : peer(&p), session(s) {}
     RpcPeer* peer;
     SessionId session;
-    OsdId osd;  // of an OSD, once it has one
+    OsdId osd;  // set if the peer is an OSD that has its id
     Caller caller;
     uint64_t reclaimSerial = 0;   // serial of the reclaim in progress
-    std::vector<FileLock> locks;  // locks that it has listed so far
+    std::vector<FileLock> locks;  // locks that this reclaim has listed so far
   };
   using Answer = Result<OutMessage>;
   Task<Answer> dispatch(schema::MdsRequest::Reader request, RpcPeer& peer);
@@ -157,7 +157,7 @@ class Server final : public RpcHandler {
   // one.
   struct Wanted {
     InodeId dir;
-    std::string name;  // empty: the time
+    std::string name;  // empty: named after the current time
     bool scheduled = false;
     Origin origin = {};
     std::string file = {};  // not empty: only this file of `dir`
@@ -223,8 +223,8 @@ class Server final : public RpcHandler {
   Backups backups_;
   MapSearch search_;
   std::unique_ptr<Auditor> auditor_;
-  // The newest epoch before this start. If an OSD's first heartbeat shows a newer map, the OSD has
-  // served newer metadata, and ours is an old copy.
+  // The newest map epoch before this server started. If an OSD's first heartbeat shows a newer map,
+  // the OSD got it from newer metadata. Our metadata is then an old copy.
   MapEpoch before_;
   std::set<OsdId> met_;
   CommandLog* log_ = nullptr;
@@ -236,12 +236,12 @@ class Server final : public RpcHandler {
   std::unordered_map<SessionId, RpcPeer*> peerOf_;            // the newest of each session
   std::unordered_map<std::string_view, OpMetrics*> metrics_;  // by operationName()
   MapEpoch pushed_;                                           // peers know of this map
-  std::set<PoolId> placed_;  // pools all of whose groups have lists
+  std::set<PoolId> placed_;  // pools in which every group has a member list
   bool serving_ = false;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // for gauges: they outlive us
   Event stopped_, snapshotRemoved_;
   Caller scheduler_;
-  std::map<InodeId, TimePoint> notBefore_;  // schedules that have failed
+  std::map<InodeId, TimePoint> notBefore_;  // earliest retry of each failed schedule
   TaskScope scope_;
 };
 

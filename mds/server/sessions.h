@@ -3,11 +3,12 @@
 //
 // After a restart no open files or leases are known. Until a session has reclaimed, it counts as a
 // holder of every inode, so a removed file stays as an orphan. Once the session has reclaimed or
-// ended, the orphans that it does not hold are released. Requests that could conflict with its
-// leases wait (leases.h).
+// ended, it is removed as a holder of the orphans that it does not have open. Requests that could
+// conflict with its leases wait (leases.h).
 //
-// A session cannot reclaim a file that it created and opened without receiving the reply; it will
-// retry that request. So it counts as the file's holder until it acknowledges the reply.
+// A session may have created and opened a file without receiving the reply. It cannot reclaim that
+// file, and will retry the request. So the session counts as the file's holder until it
+// acknowledges the reply.
 #pragma once
 
 #include <map>
@@ -27,15 +28,16 @@ class Sessions {
  public:
   struct State {
     TimePoint heard;
-    bool leases = false;     // answers recalls, so it may be granted leases
-    bool snapshots = false;  // replaces frozen chunks before it changes them
-    bool refused = false;    // see refuse()
+    bool leases = false;                    // answers recalls, so it may be granted leases
+    bool snapshots = false;                 // replaces frozen chunks before it changes them
+    bool refused = false;                   // see refuse()
     std::optional<Activity> activity = {};  // none: not heard since this MDS was started
   };
 
   explicit Sessions(Duration timeout) : timeout_(timeout) {}
 
-  // A session of before the restart, or a new one (which holds nothing).
+  // addKnown() adds a session from before the restart. addNew() adds a new session, which holds
+  // nothing.
   void addKnown(SessionId id, TimePoint now) {
     sessions_[id] = {.heard = now};
     unreclaimed_.insert(id);
@@ -45,7 +47,7 @@ class Sessions {
   }
   void remove(SessionId id);
 
-  // The session was heard. kSessionExpired if there is none, or if it is refused.
+  // Records that the session was heard. kSessionExpired if the session is unknown or refused.
   Result<void> touch(SessionId id, TimePoint now);
   // Stores the activity that a live session reports.
   void noteActivity(SessionId id, Activity activity);
@@ -62,8 +64,8 @@ class Sessions {
     const State* s = find(id);
     return s != nullptr && s->snapshots;
   }
-  // Refuses all further requests of a session that is about to be ended. This freezes `heard`, and
-  // thus the time until which its client may trust its leases.
+  // Refuses all further requests of a session that is about to be ended. `heard` then stops
+  // advancing, and so does the time until which the client may trust its leases.
   void refuse(SessionId id);
   // Refused sessions that have been silent for more than `longerThan`.
   [[nodiscard]] std::vector<SessionId> refused(TimePoint now, Duration longerThan) const;
@@ -104,13 +106,13 @@ class Sessions {
   [[nodiscard]] const OpenTable& opens() const { return opens_; }
 
   static constexpr size_t kMaxSessions = 65536;
-  // This many fit in one reclaim message.
+  // This many open inodes fit in one reclaim message.
   static constexpr size_t kMaxOpensPerSession = 100'000;
 
  private:
   const Duration timeout_;
   std::map<SessionId, State> sessions_;
-  std::set<SessionId> unreclaimed_;                         // a subset of them
+  std::set<SessionId> unreclaimed_;                         // a subset of `sessions_`
   std::map<std::pair<SessionId, uint64_t>, InodeId> made_;  // soon empty: see noteMade()
   OpenTable opens_;
 };

@@ -1,5 +1,6 @@
-// Keeps a reserve on the metadata's own file system. Below it nothing new is created, so that
-// removals and database compactions still have the room that they need. One reactor thread.
+// Keeps a reserve on the metadata's own file system. When free space is below the reserve, nothing
+// new is created, so that removals and database compactions still have the room that they need. One
+// reactor thread.
 #pragma once
 
 #include <string>
@@ -24,7 +25,7 @@ class SpaceWatch {
   Task<void> look();
   // kNoSpace: the change would add to the metadata, and there is no room.
   [[nodiscard]] Result<void> admits(schema::Mutation::Reader change) const;
-  // A sentence for `cairn status` while there is too little; otherwise empty.
+  // A sentence for `cairn status` while free space is below the reserve; otherwise empty.
   [[nodiscard]] const std::string& problem() const { return problem_; }
 
  private:

@@ -24,8 +24,8 @@ Health judge(const ClusterMap& map, const std::function<Duration(OsdId)>& downFo
 std::vector<std::string> judgeDisks(const ClusterMap& map, const std::map<OsdId, DiskDamage>& disks,
                                     WallNs now);
 
-// Estimated bytes per pool. OSDs report only their total use, which is divided among the pools by
-// chunk count.
+// Estimated bytes per pool. OSDs report only their total use. This function divides it among the
+// pools by chunk count.
 std::map<PoolId, uint64_t> poolBytes(const ClusterMap& map,
                                      const std::map<PoolId, uint64_t>& chunks);
 

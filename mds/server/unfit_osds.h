@@ -2,9 +2,9 @@
 // of its groups keeps enough members to accept writes. Otherwise it keeps serving, because slow
 // service is better than none.
 //
-// An OSD that is to rest gets no lease. Once it reports that it holds none, it is marked down
-// (OsdMonitor::resigned). It keeps sending heartbeats, and returns with the first reply that grants
-// a lease: when its disk is fit again, or when it is needed.
+// An OSD that should rest gets no new lease. Once it reports that it holds no lease, it is marked
+// down (OsdMonitor::resigned). It keeps sending heartbeats. When its disk is fit again, or a group
+// needs it, a heartbeat reply grants it a lease and it serves again.
 //
 // In memory only, because heartbeats repeat the reports. One reactor thread.
 #pragma once
@@ -26,8 +26,8 @@ class UnfitOsds {
     std::string why;
     bool rests = false;
     TimePoint last;  // latest report
-    // The map and the other resting OSDs for which `rests` was computed. Cached because that scans
-    // all groups, and heartbeats are frequent.
+    // The map epoch and the other resting OSDs for which `rests` was computed. The result is cached
+    // because computing it scans all groups, and heartbeats are frequent.
     MapEpoch epoch;
     std::vector<OsdId> beside;
   };
@@ -35,7 +35,8 @@ class UnfitOsds {
   using GroupsOf = std::function<std::vector<std::pair<PoolId, PgIndex>>(OsdId)>;
   explicit UnfitOsds(GroupsOf groupsOf) : groupsOf_(std::move(groupsOf)) {}
 
-  // Records the disk report of an OSD in the map; empty `why`: fit. True if the OSD is to rest.
+  // Records the disk report of an OSD that is in `map`. An empty `why` means that the disk is fit.
+  // True if the OSD should rest.
   bool heard(const ClusterMap& map, OsdId id, std::string why, TimePoint now);
 
   // OSDs that have reported an unfit disk since `then`. Dead OSDs stop reporting and drop out.

@@ -1,12 +1,14 @@
 // Keeps a removal's victim and its holders stable until the command is applied. One reactor thread.
 //
 // A remove or rename lists the sessions that have its victim open when it is proposed, and is
-// applied a little later. Two things must not change in between: the inode that the name refers to
-// (NameLocks serializes commands that bind or unbind one name), and the sessions that may hold it
-// (RemovalGate blocks opens). Names and inodes that are not being removed cause no waiting.
+// applied a little later. Two things must not change in between. The first is the inode that the
+// name refers to: NameLocks serializes commands that bind or unbind one name. The second is the set
+// of sessions that may hold the inode: RemovalGate blocks opens. Names and inodes that are not
+// being removed cause no waiting.
 //
-// Name locks are held while other clients return leases, so a wait for one ends if its caller
-// leaves. A removal inside the gate waits only for the log, so waits at the gate are short.
+// A name lock may be held for long, while other clients return leases. So a wait for a name lock
+// ends if the caller's connection closes. A removal inside the gate waits only for the log, so
+// waits at the gate are short.
 #pragma once
 
 #include <deque>
@@ -49,16 +51,16 @@ class NameLocks {
     std::string key_;
   };
 
-  // Locks are granted in order of arrival. Take two locks in the order of their keys. Errors:
-  // kUnavailable, kBusyTryLater (see Caller).
+  // The key for lock(). When taking two locks, take them in the order of their keys.
   static std::string key(InodeId parent, std::string_view name);
+  // Locks are granted in order of arrival. Errors: kUnavailable, kBusyTryLater (see Caller).
   Task<Result<Guard>> lock(std::string key, Caller& caller);
   [[nodiscard]] size_t held() const { return held_.size(); }
 
  private:
   struct Waiter {
     Wait wait;
-    bool holds = false;  // the name was handed to it
+    bool holds = false;  // the lock was handed to this waiter
   };
   void release(const std::string& key);
   Reactor& reactor_;
@@ -69,7 +71,7 @@ class RemovalGate {
  public:
   explicit RemovalGate(Reactor& reactor) : done_(reactor) {}
 
-  // Blocks opens of the inode while it lives.
+  // Blocks opens of the inode while the Guard exists.
   class Guard {
    public:
     Guard() = default;
