@@ -1,4 +1,4 @@
-// The byte forms that records are made of: see mds/FORMAT.md. Fixed integers are little-endian in
+// The encodings of the fields in records: see mds/FORMAT.md. Fixed integers are little-endian in
 // values; keys use big-endian so that they sort (keys.h). Pure functions, no ownership.
 #pragma once
 

@@ -20,8 +20,9 @@ struct DumpInfo {
 };
 
 struct DumpLimits {
-  const std::atomic<bool>* stop = nullptr;  // may be set by another thread: ends it with kCanceled
-  uint64_t bytes = UINT64_MAX;              // a larger file gives kNoSpace
+  // Another thread may set it to end the dump with kCanceled.
+  const std::atomic<bool>* stop = nullptr;
+  uint64_t bytes = UINT64_MAX;  // a larger file gives kNoSpace
 };
 
 // Writes `records` to `path`, decoding each one. Errors: kCorrupt (names the damage and the number
@@ -30,11 +31,11 @@ struct DumpLimits {
 Result<DumpInfo> writeDump(leveldb::Env& files, const std::string& path, KvIterator& records,
                            WallNs now, DumpLimits limits);
 
-// Reads the first and the last record. kCorrupt: no dump, or cut short.
+// Reads the first and the last record. kCorrupt if the file is not a dump, or is truncated.
 Result<DumpInfo> readDumpInfo(leveldb::Env& files, const std::string& path);
 
-// Writes all records of the dump into the empty database `into`, durably. Everything in it is
-// compared with its checksums first.
+// Writes all records of the dump into the empty database `into`, durably. Verifies all checksums of
+// the dump first.
 //
 // The dump is older than the state of OSDs and mounts. So sessions and their replies are omitted:
 // mounts open new sessions with empty caches. Inode numbers that may have been allocated between

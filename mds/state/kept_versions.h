@@ -1,5 +1,5 @@
-// The versions of records that one command keeps for snapshots (versions.h), and their end when a
-// snapshot is purged. Every change goes to the transaction. Lives for one command; one thread.
+// Saves old versions of records for snapshots (versions.h), and disposes of them when a snapshot is
+// purged. Every change goes to the transaction. Lives for one command; one thread.
 #pragma once
 
 #include "mds/state/state.h"
@@ -11,7 +11,7 @@ class KeptVersions {
   // `state` outlives it.
   explicit KeptVersions(State& state) : state_(state) {}
 
-  // Each keeps the record as it is stored. `last` is the newest snapshot that sees it.
+  // Each saves the stored record as a version. `last` is the newest snapshot that sees the record.
   void keepInode(InodeId ino, uint64_t last);
   void keepDentry(InodeId dir, std::string_view name, uint64_t last);
   void keepXattr(InodeId ino, std::string_view name, uint64_t last);
@@ -22,11 +22,12 @@ class KeptVersions {
     std::vector<ChunkRecord> freed;  // no snapshot sees them
     bool all = false;                // the snapshot has no versions left
   };
-  // Up to `budget` of its versions go to the next older snapshot that sees them, or are
-  // deleted.
+  // Handles up to `budget` versions of snapshot `number`. Each version passes to the next older
+  // snapshot that sees it. If there is no such snapshot, the version is deleted.
   Result<Purged> purge(uint64_t number, size_t budget);
 
-  // Writes the lists by which purge() finds the versions. Once, when the command has succeeded.
+  // Writes the lists by which purge() finds the versions. Call it once, after the command has
+  // succeeded.
   void finish();
 
  private:

@@ -10,8 +10,9 @@
 
 namespace cairn::mds {
 
-// A name's position in its directory, 3 .. 2^63-1: the top 63 bits of its XXH3-64 (the readdir
-// offset of FUSE is a signed 64-bit number; 0, 1 and 2 are the start, "." and "..").
+// A name's position in its directory, 3 .. 2^63-1: the top 63 bits of the name's XXH3-64 hash. Only
+// 63 bits are used because the readdir offset of FUSE is a signed 64-bit number. 0, 1 and 2 stand
+// for the start, "." and "..".
 uint64_t nameCookie(std::string_view name);
 inline constexpr uint64_t kCookieDot = 1, kCookieDotDot = 2, kLastCookie = (1ull << 63) - 1;
 
@@ -62,11 +63,12 @@ std::string versions(std::string_view key);  // prefix; of an inode, dentry, xat
 std::string version(std::string_view key, uint64_t last);
 std::string versionsKept(uint64_t last);  // prefix
 std::string versionsKept(uint64_t last, LogIndex by);
-// The key of the record of which this is a version, and the last snapshot that sees it.
+// Both take the key of a version. versioned() returns the key of the original record. lastOf()
+// returns the newest snapshot that sees the version.
 std::string versioned(std::string_view version);
 uint64_t lastOf(std::string_view version);
 
-// Fields of a key at a byte offset; 0 if the key is too short (verify() names such keys).
+// Fields of a key at a byte offset; 0 if the key is too short (verify() reports such keys).
 uint64_t be64(std::string_view key, size_t offset);
 uint32_t be32(std::string_view key, size_t offset);
 

@@ -1,5 +1,5 @@
-// The StateMachine on a Kv: one transaction per group, one context per command (mds/ops/context.h).
-// Private to mds/state.
+// The StateMachine on a Kv: one transaction per group of commands, one context per command
+// (mds/ops/context.h). Private to mds/state.
 #pragma once
 
 #include "mds/state/state.h"
@@ -59,7 +59,7 @@ class Machine final : public StateMachine {
   [[nodiscard]] ChunkId nextChunk() const override { return ChunkId{state_.counters.nextChunk}; }
 
  private:
-  // views.cc: inodes whose number has a view.
+  // views.cc: inodes inside snapshots, whose numbers include a view (versions.h).
   Result<const Snapshot*> snapshotIn(InodeId ino) const;
   Result<bool> shows(const Snapshot& snapshot, InodeId dir);
   Result<Inode> viewed(InodeId ino);

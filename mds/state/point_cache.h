@@ -1,6 +1,6 @@
 // An LRU cache of encoded inodes and dentries. A hit takes a tenth of the 7 us that the database's
-// own cache needs. It is never stale: all writes pass through its owner (Txn), which updates it
-// when a batch is written. One thread.
+// own cache needs. The cache is never stale: all writes pass through its owner (Txn), which updates
+// the cache when a batch is written. One thread.
 #pragma once
 
 #include <list>
@@ -14,7 +14,8 @@ class PointCache {
  public:
   explicit PointCache(size_t limitBytes) : limitBytes_(limitBytes) {}
 
-  // The value, until the next put or erase; nullptr if it is not here (the database may have it).
+  // Returns the value, which is valid until the next put() or erase(). Returns nullptr if the key
+  // is not cached; the database may still have it.
   const std::string* find(std::string_view key) {
     auto it = index_.find(key);
     if (it == index_.end()) return nullptr;

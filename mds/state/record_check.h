@@ -1,4 +1,4 @@
-// Whether a record of the MDS database can be read. Pure.
+// Checks whether a record of the MDS database can be read. Pure.
 #pragma once
 
 #include <string_view>
@@ -7,8 +7,8 @@
 
 namespace cairn::mds {
 
-// Decodes it by the letter of its key. kCorrupt or kVersion, naming the key. Kinds of records that
-// this program does not know pass.
+// Decodes the record according to the first letter of its key. Errors: kCorrupt or kVersion; the
+// message names the key. A record of an unknown kind is accepted.
 Result<void> checkRecord(std::string_view key, std::string_view value);
 
 }  // namespace cairn::mds

@@ -1,4 +1,4 @@
-// Records of the MDS database for people (cairn-mds --inspect). A pure function.
+// Formats records of the MDS database as readable text (cairn-mds --inspect). A pure function.
 #pragma once
 
 #include <string>

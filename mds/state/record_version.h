@@ -10,7 +10,7 @@ namespace cairn::mds {
 
 inline constexpr uint8_t kRecordVersion = 1;
 
-// A decoder for the bytes behind the version.
+// A decoder for the bytes after the version byte.
 inline Decoder open(std::string_view value, uint8_t& version) {
   Decoder in(value);
   version = in.u8();

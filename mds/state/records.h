@@ -1,6 +1,6 @@
-// Values of the MDS database: mds/FORMAT.md. Every record opens with a version byte. Decoding gives
-// kVersion for a version that is newer than ours and kCorrupt, naming the key, for bytes that make
-// no sense: a reader stops there, it never guesses. Pure functions.
+// Values of the MDS database: mds/FORMAT.md. Every record begins with a version byte. Decoding
+// returns kVersion if that version is newer than ours. It returns kCorrupt, naming the key, if the
+// bytes are invalid; it never guesses. Pure functions.
 #pragma once
 
 #include <string>
@@ -29,7 +29,7 @@ struct Counters {
 struct DentryRecord {
   InodeId ino;
   uint8_t type = 0;    // DT_*
-  uint64_t since = 0;  // the last snapshot when the record was written
+  uint64_t since = 0;  // the number of the newest snapshot when this record was written
 };
 
 struct XattrRecord {
@@ -47,8 +47,8 @@ struct ChunkRecord {
   [[nodiscard]] ChunkId birth() const { return first ? first : id; }
 };
 
-// A stored reply. A session's ackedBelow is the highest of its replies, and its acknowledged ranges
-// above that are the union of theirs.
+// A stored reply, with the session's acknowledgements at that time. Loading takes the highest
+// `ackedBelow` of the session's replies and the union of their `answered`.
 struct ReplyRecord {
   uint64_t ackedBelow = 0;
   IntervalSet answered;
@@ -58,7 +58,7 @@ struct ReplyRecord {
 // References to a pool.
 struct PoolUse {
   uint64_t chunks = 0;   // in chunk maps
-  uint64_t inodes = 0;   // whose new chunks, or new files, go there
+  uint64_t inodes = 0;   // inodes whose new chunks or new files go to this pool
   uint64_t garbage = 0;  // chunks whose space was not given back yet
   bool operator==(const PoolUse&) const = default;
 };
@@ -69,7 +69,7 @@ struct MapHeader {
 };
 
 struct FenceRecord {
-  MapEpoch epoch;  // in which it changed last
+  MapEpoch epoch;  // the epoch of the fence's last change
   Fence fence;
 };
 
@@ -82,7 +82,7 @@ struct PoolRecord {
 
 std::string encodeInode(const Inode& inode);
 std::string encodeDentry(const DentryRecord& dentry);
-std::string encodeChunk(const ChunkRecord& chunk);  // also of garbage
+std::string encodeChunk(const ChunkRecord& chunk);  // also for entries of the garbage queue
 std::string encodeXattr(std::string_view value, uint64_t since);
 std::string encodeSnapshot(const Snapshot& snapshot);
 std::string encodeSchedule(const Schedule& schedule);
@@ -97,7 +97,7 @@ std::string encodeCounters(const Counters& counters);
 std::string encodePoolUse(const PoolUse& use);
 std::string encodeMapHeader(const MapHeader& header);
 std::string encodeFence(const FenceRecord& fence);
-std::string encodePause();  // a marker: rebalancing is paused, or the map is lost
+std::string encodePause();  // a marker: rebalancing or tiering is paused, or the map is lost
 std::string encodeForeign(uint64_t end);
 std::string encodeAway(const std::vector<OsdId>& away);
 std::string encodeTargets(const Members& targets);
@@ -107,7 +107,7 @@ std::string encodeGroup(const PlacementGroup& group);
 
 Result<Inode> decodeInode(std::string_view key, std::string_view value);
 Result<DentryRecord> decodeDentry(std::string_view key, std::string_view value);
-// `old`: of a database of format 3.
+// `old`: the record comes from a database of format 3.
 Result<ChunkRecord> decodeChunk(std::string_view key, std::string_view value, bool old = false);
 Result<XattrRecord> decodeXattr(std::string_view key, std::string_view value);
 Result<Snapshot> decodeSnapshot(std::string_view key, std::string_view value);

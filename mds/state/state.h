@@ -20,15 +20,16 @@ namespace cairn::mds {
 struct Session {
   SessionInfo info;
   uint64_t ackedBelow = 1;        // all lower sequence numbers are acknowledged
-  IntervalSet answered;           // acknowledged numbers above it
+  IntervalSet answered;           // acknowledged numbers above `ackedBelow`
   std::set<uint64_t> remembered;  // unacknowledged numbers with a stored reply
 };
 
 struct ClusterState {
   ClusterMap map;
-  std::set<PoolId> autoDomain;  // pools whose failure domain is not chosen for good yet
-  MapEpoch fenceEpoch;          // in which map.fence changed last
-  // The map came with an old copy of the metadata: OSDs hold newer ones (mds/server/map_search.h).
+  std::set<PoolId> autoDomain;  // pools whose failure domain is not final yet
+  MapEpoch fenceEpoch;          // the epoch of the last change of map.fence
+  // The map comes from an old copy of the metadata, and OSDs hold newer maps
+  // (mds/server/map_search.h).
   bool mapLost = false;
   // The targets of each pool's groups (mds/cluster/targets.h), even of groups without a list yet.
   std::map<PoolId, Members> targets;
@@ -38,7 +39,7 @@ struct ClusterState {
 
 // All snapshots that are not purged yet.
 struct Snapshots {
-  uint64_t last = 0;  // number of the last that was taken
+  uint64_t last = 0;  // number of the last snapshot taken
   std::map<uint64_t, Snapshot> all;
   std::set<std::pair<InodeId, uint64_t>> bySource, byHome;
 
@@ -54,10 +55,11 @@ struct Snapshots {
   }
   // True if the directory, or a single file in it, has a snapshot that is not removed.
   [[nodiscard]] bool shownOf(InodeId dir) const;
-  // The newest below `below`, of all or of one source; 0: none.
+  // The newest snapshot with a number below `below`; 0: none. newestOf() considers only the
+  // snapshots of `source`.
   [[nodiscard]] uint64_t newest(uint64_t below = UINT64_MAX) const;
   [[nodiscard]] uint64_t newestOf(InodeId source, uint64_t below = UINT64_MAX) const;
-  // Chunks with ids below it are held by the snapshot `number`; 0 for none.
+  // Snapshot `number` holds only chunks with ids below this bound. Returns 0 if `number` is 0.
   [[nodiscard]] uint64_t bound(uint64_t number) const {
     return number == 0 ? 0 : all.at(number).bound;
   }
@@ -75,7 +77,7 @@ struct State {
   std::map<PoolId, PoolUse> poolUse;
   // Also kept in memory, because the leader lists them often and LevelDB scans tombstones slowly.
   std::map<InodeId, std::vector<SessionId>> orphans;
-  std::set<InodeId> condemned;  // those among them that have condemned chunks
+  std::set<InodeId> condemned;  // the orphans that have condemned chunks
   AuditTrail trail{*this};
   Snapshots snapshots;
   bool parentsFilled = false;             // see StateMachine
@@ -92,14 +94,14 @@ struct State {
   Result<std::optional<ChunkRecord>> chunk(InodeId ino, uint32_t index);
   Result<std::optional<XattrRecord>> xattr(InodeId ino, std::string_view name);
   Result<std::optional<ChunkRecord>> garbage(uint64_t position);
-  // The entries of all directories after position (dir, cookie), each with its directory. At most
-  // `limit`, but names that share a cookie come together.
+  // The entries of all directories after position (dir, cookie), each with its directory. Returns
+  // at most `limit` entries, unless that would separate names that share a cookie.
   Result<std::vector<std::pair<InodeId, Dentry>>> dentriesBehind(InodeId dir, uint64_t cookie,
                                                                  size_t limit);
   // Chunk records of `ino` with an index in [from, to), at most `limit`, condemned ones included.
   Result<std::vector<Chunk>> chunkRecords(InodeId ino, uint32_t from, uint32_t to, size_t limit);
-  // Chunk ids below the next id that this metadata never allocated. If it is an old copy, newer
-  // metadata may have allocated them (mds/ops/started.cc).
+  // Chunk ids below Counters::nextChunk that this metadata never allocated. If this metadata is an
+  // old copy, newer metadata may have allocated them (mds/ops/started.cc).
   Result<IntervalSet> foreignChunks();
   Result<std::vector<std::string>> xattrNames(InodeId ino, size_t limit);
 
@@ -114,7 +116,7 @@ struct State {
   void putGarbage(uint64_t position, ChunkId id, PoolId pool);
   void eraseGarbage(uint64_t position);
   void putForeignChunks(uint64_t from, uint64_t to);
-  // These change memory too, which cannot be taken back: for OpContext::finish() alone.
+  // These also change memory, which cannot be rolled back. Only OpContext::finish() may call them.
   void setInode(const Inode& record);
   void dropInode(InodeId ino);
   void setOrphan(InodeId ino, std::vector<SessionId> holders);
@@ -135,12 +137,13 @@ struct State {
   Result<std::optional<std::string>> recordAt(std::string_view key, uint64_t number);
   Result<std::optional<Inode>> inodeAt(InodeId ino, uint64_t number);
   Result<std::optional<DentryRecord>> dentryAt(InodeId dir, std::string_view name, uint64_t number);
-  // The entries after `cookie`. At most `limit`, but names that share a cookie come together.
+  // The entries after `cookie`. Returns at most `limit` entries, unless that would separate names
+  // that share a cookie.
   Result<std::vector<Dentry>> dentriesAt(InodeId dir, uint64_t number, uint64_t cookie,
                                          size_t limit);
   Result<std::vector<std::string>> xattrNamesAt(InodeId ino, uint64_t number);
   Result<std::vector<Chunk>> chunksAt(InodeId ino, uint64_t number, uint32_t from, uint32_t to);
-  // The newest snapshot that sees the inode, as it is stored now, or its contents; 0: none.
+  // The newest snapshot that sees the inode's current record or its contents; 0: none.
   Result<uint64_t> newestOf(InodeId ino);
   // The newest snapshot older than `number` that sees the same contents of the inode.
   Result<uint64_t> newestBefore(InodeId ino, uint64_t number);

@@ -9,13 +9,14 @@
 //   - Every inode but the root has a dentry or is an orphan. Every dentry refers to an inode.
 //   - Every chunk id is in at most one of: an inode's chunk map, the chunks kept by snapshots, the
 //     garbage queue. It starts in a chunk map and moves only in this order. It also enters the
-//     queue if the leader finds it in none (mds/ops/chunks_leaked.cc). No id is reused. The target
-//     of a move between pools is lent before it enters any of these (mds/tiering).
+//     queue if the leader finds it in none (mds/ops/chunks_leaked.cc). No id is reused. The new
+//     chunk of a move between pools is first *lent*, and is in none of these until the move ends
+//     (mds/tiering).
 //   - applied() grows by one for each command, in the same atomic batch as the command's effects.
 //     Replaying an index at or below it changes nothing.
-//   - A (session, seq) is executed at most once while the session does not acknowledge it.
+//   - Until a session acknowledges its mutation `seq`, that mutation is executed at most once.
 //   - The map's fence covers every expired session and no live one. fenceEpoch() is the epoch of
-//     its last change.
+//     the fence's last change.
 #pragma once
 
 #include <functional>
@@ -39,8 +40,9 @@ namespace cairn::mds {
 
 class AuditTrail;
 
-// Chunks that a large truncation left to be freed in steps: those at or after index `from` whose id
-// is below `below`. Ids grow, so chunks allocated later are not affected.
+// Chunks that a large truncation left to be freed in steps. A chunk is condemned if its index is at
+// least `from` and its id is less than `below`. Ids grow, so chunks allocated later are not
+// affected.
 struct Condemned {
   uint32_t from = 0;
   uint64_t below = 0;
@@ -54,20 +56,21 @@ struct Inode {
   int64_t atimeNs = 0, mtimeNs = 0, ctimeNs = 0, btimeNs = 0;
   PoolId pool;
   uint32_t chunkCount = 0;  // records in the chunk map, condemned ones included
-  // Regular files: there may be nonzero bytes past the end, in its chunk or in later ones.
+  // Regular files: there may be nonzero bytes past the end of the file, in the chunk that contains
+  // the end or in later chunks.
   bool tailUnclean = false;
-  // Regular files: the only session that may have uncommitted data past the end. It wrote there,
-  // found the tail clean, or cleaned it. 0: none since the file was created, or the record predates
-  // this field.
+  // Regular files: the only session that may have uncommitted data past the end. That session wrote
+  // there, found the tail clean, or cleaned it. 0: there was no such session since the file was
+  // created, or the record predates this field.
   SessionId writer;
   // The parent directory. For a non-directory, set only if it has one name and the parent is known.
   InodeId parent;
   uint64_t changeVersion = 0, dataVersion = 0;
   std::string target;  // symlinks
   uint32_t xattrCount = 0, xattrListBytes = 0;
-  std::vector<Condemned> condemned;  // regular files; both fields ascend
-  // Snapshots (mds/state/versions.h): the last one when the record was written; and the newest that
-  // had seen the inode by then.
+  std::vector<Condemned> condemned;  // regular files; ascending in both `from` and `below`
+  // Snapshot numbers (mds/state/versions.h). `since` is the newest snapshot when this record was
+  // written. `seen` is the newest snapshot that had seen the inode by then.
   uint64_t since = 0, seen = 0;
   bool linkable = false;  // made without a name (O_TMPFILE), and never got one
   bool sparse = false;    // regular files: see types.capnp
@@ -85,7 +88,7 @@ struct Inode {
   [[nodiscard]] bool tailUncleanFor(SessionId session) const {
     return tailUnclean || (writer != session && chunkCount != 0);
   }
-  // The size of its chunks without holes, in blocks of 4 KiB.
+  // The size that the file's chunks would have if they had no holes, in blocks of 4 KiB.
   [[nodiscard]] uint64_t denseBlocks() const;
   void write(schema::Attr::Builder attr) const;
 };
@@ -101,11 +104,11 @@ struct Chunk {
   uint32_t index = 0;
   ChunkId id;
   PoolId pool;
-  // The chunk holds data, so it is lost if no OSD has it. Chunks are allocated ahead of the writer,
-  // so an unmarked one may never have reached an OSD.
+  // True if the chunk holds data. If no OSD has such a chunk, data is lost. Chunks are allocated
+  // ahead of the writer, so a chunk without this mark may never have reached an OSD.
   bool written = false;
   bool frozen = false;  // a snapshot holds it
-  ChunkId spare = {};   // will take its place (mds/ops/commit_write.cc)
+  ChunkId spare = {};   // the copy that will replace it (mds/ops/commit_write.cc)
   ChunkId first = {};   // its id before it first moved to another pool; none: it never moved
 
   // A snapshot holds the chunk if this is below the snapshot's bound.
@@ -116,7 +119,8 @@ struct Chunk {
 struct FileChunk {
   InodeId ino;
   Chunk chunk;
-  uint32_t view = 0;  // of the newest snapshot that holds it, if only snapshots do (versions.h)
+  // If only snapshots hold the chunk: the view of the newest of them (versions.h).
+  uint32_t view = 0;
 };
 
 struct Garbage {
@@ -125,24 +129,24 @@ struct Garbage {
   PoolId pool;
 };
 
-// A directory with all below it, or one file, as it was at one moment. Numbers begin at 1.
+// A directory tree, or one file, as it was at one moment. Numbers begin at 1.
 struct Snapshot {
   uint64_t number = 0;
   InodeId source;
   uint32_t view = 0;  // the upper bits of the inode numbers in it (mds/state/versions.h)
   int64_t timeNs = 0;
-  uint64_t bound = 0;      // chunk ids that were given out before are below it
+  uint64_t bound = 0;      // all chunk ids allocated before the snapshot are below this
   bool removed = false;    // only its versions are left, to be purged
-  bool scheduled = false;  // taken by the directory's schedule, which removes it in time
+  bool scheduled = false;  // taken by the directory's schedule, which also removes it later
   std::string name;
-  // Of one file: its directory and its name at that moment.
+  // For a snapshot of one file: the file's directory and name when the snapshot was taken.
   InodeId fileDir = {};
   std::string file = {};
 
   [[nodiscard]] bool isOfFile() const { return !file.empty(); }
-  // The directory in whose `.snap` it is made and removed.
+  // The directory in whose `.snap` the snapshot is created and removed.
   [[nodiscard]] InodeId home() const { return isOfFile() ? fileDir : source; }
-  // Whether it is, or is a part of, DIR/.snap/NAME.
+  // True if the snapshot is shown as `dir`/.snap/`as`, or as a file in that directory.
   [[nodiscard]] bool isAt(InodeId dir, std::string_view as) const {
     return !removed && home() == dir && name == as;
   }
@@ -152,7 +156,7 @@ struct Snapshot {
 struct Schedule {
   uint32_t everySec = 0;
   std::string keep;
-  int64_t lastNs = 0;  // when the last was taken
+  int64_t lastNs = 0;  // when the last snapshot was taken
   bool operator==(const Schedule&) const = default;
 };
 
@@ -162,9 +166,9 @@ struct SessionInfo {
   uint32_t pid = 0;
 };
 
-// An inode with work left for `purge`: unlinked, or (nlink > 0, no holders) truncated by more
-// chunks than one command frees. An unlinked inode is purged once it has no holders; condemned
-// chunks are purged at any time.
+// An inode with work left for `purge`. Either it is unlinked, or a truncation removed more chunks
+// than one command frees. A truncated inode that is still linked has no holders. An unlinked inode
+// is purged once it has no holders; condemned chunks are purged at any time.
 struct Orphan {
   InodeId ino;
   std::vector<SessionId> holders;  // empty: purge it
@@ -185,8 +189,8 @@ struct Counts {
 
 struct StateOptions {
   size_t cacheBytes = 64u << 20;  // of inodes and dentries, in front of the database
-  // Position of a name in its directory; tests give a poor one so that names collide. Fixed for the
-  // database's life. nullptr: nameCookie (mds/state/keys.h).
+  // Position of a name in its directory; tests supply a weak hash so that names collide. Fixed for
+  // the database's life. nullptr: nameCookie (mds/state/keys.h).
   uint64_t (*cookieOf)(std::string_view name) = nullptr;
 };
 
@@ -205,7 +209,7 @@ class StateMachine {
 
   // Converts format 3 to 4; returns false if no conversion is needed. Call only after the whole log
   // is applied. apply() refuses commands until the conversion, because replaying them could give
-  // other results than in the program that logged them. Durable when it returns; after an
+  // other results than they gave in the program that logged them. Durable when it returns; after an
   // interruption, the next call resumes.
   virtual Result<bool> upgrade() = 0;
 
@@ -220,27 +224,29 @@ class StateMachine {
   // Makes all applied commands durable. The log may then be trimmed up to applied() as of the call.
   virtual Task<Result<void>> sync() = 0;
 
-  // Queries, of the state after the last apply(). An inode that is gone is kStale; an absent name
-  // or a removed directory kNotFound; kIo and kCorrupt are the database's.
+  // Queries see the state after the last apply(). Errors: kStale if the inode is gone; kNotFound if
+  // the name is absent or the directory is removed; kIo and kCorrupt from the database.
   virtual Result<Inode> inode(InodeId ino) = 0;
   virtual Result<Inode> lookup(InodeId parent, std::string_view name) = 0;  // "." and ".." too
-  // Entries after `cookie` (0 = first, "." and ".." included, cookies 1 and 2), at most `limit`
-  // (more only where two names share a cookie); ends when it returns none.
+  // Returns the entries after `cookie`; pass 0 to start. "." and ".." have the cookies 1 and 2.
+  // Returns at most `limit` entries, unless that would separate names that share a cookie. An empty
+  // result marks the end of the directory.
   virtual Result<std::vector<Dentry>> readdir(InodeId dir, uint64_t cookie, size_t limit) = 0;
   virtual Result<std::string> getxattr(InodeId ino, std::string_view name) = 0;
   virtual Result<std::vector<std::string>> listxattr(InodeId ino) = 0;
   virtual Result<std::vector<Chunk>> chunks(InodeId ino, uint32_t first, uint32_t count) = 0;
-  // In order of id, those above `after`. Ids grow and are not reused.
+  // The entries with ids above `after`, ascending. Ids grow and are not reused.
   virtual Result<std::vector<Garbage>> garbage(uint64_t after, size_t limit) = 0;
   virtual Result<std::vector<Orphan>> orphans(InodeId after, size_t limit) = 0;
   virtual std::vector<SessionInfo> sessions() = 0;
-  // In order of their numbers; removed ones that are not purged yet included.
+  // In order of their numbers. Includes removed snapshots that are not purged yet.
   [[nodiscard]] virtual std::vector<Snapshot> snapshots() const = 0;
   [[nodiscard]] virtual const std::map<InodeId, Schedule>& schedules() const = 0;
-  // True once the files that predate Inode::parent have had it filled in.
+  // True once Inode::parent has been filled in for all files that predate this field.
   [[nodiscard]] virtual bool parentsFilled() const = 0;
-  // Chunks that removing the snapshot would free, paged by the command that added them. Lists the
-  // commands after `after`, and sets it to the last one examined, or to zero if none is left.
+  // Returns one page of the chunks that removing the snapshot would free. Chunks are ordered by the
+  // command that handed them to the snapshot, and the page starts after command `after`. Sets
+  // `after` to the last command examined, or to zero if no command is left.
   virtual Result<std::vector<Chunk>> onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) = 0;
   // How many versions of records the snapshot keeps. Stops counting when it reaches `limit`.
   virtual Result<uint64_t> versionsKept(uint64_t number, uint64_t limit) = 0;
@@ -249,8 +255,8 @@ class StateMachine {
   // True if the inode is `dir` or lies below it. Also true if its parent is unknown: the file has
   // several names, or predates Inode::parent.
   virtual Result<bool> maybeBelow(InodeId ino, InodeId dir) = 0;
-  // Whether a snapshot holds data of the file, so that only mounts that replace frozen chunks may
-  // write it.
+  // True if a snapshot holds data of the file. A mount may then write the file only if it can
+  // replace frozen chunks with spares.
   virtual Result<bool> holdsFrozen(InodeId file) = 0;
   // True if the mutation was applied and its reply is stored, so that a retry gets that reply.
   [[nodiscard]] virtual bool remembers(SessionId session, uint64_t seq) const = 0;
@@ -258,11 +264,11 @@ class StateMachine {
   using VisitAnswer = std::function<void(SessionId session, uint64_t seq, const Applied& answer)>;
   virtual Result<void> answers(const VisitAnswer& visit) = 0;
   [[nodiscard]] virtual const ClusterMap& map() const = 0;
-  // The groups that the OSD is in, may return to, or is a target of. A change of its state affects
-  // only these. Scans all groups. Constant within an epoch.
+  // The groups that the OSD is in, may return to, or is a target of. A change of the OSD's state
+  // affects only these groups. Scans all groups. The result is constant within an epoch.
   [[nodiscard]] virtual std::vector<std::pair<PoolId, PgIndex>> groupsOf(OsdId osd) const = 0;
-  // The epoch of the map that fenced a session last; 0 before the first. OSDs with an older map may
-  // still serve that session (MdsReply.barrier).
+  // The map epoch in which a session was last fenced; 0 if no session was ever fenced. OSDs with an
+  // older map may still serve that session (MdsReply.barrier).
   [[nodiscard]] virtual MapEpoch fenceEpoch() const = 0;
   [[nodiscard]] virtual Counts counts() const = 0;
   // Per pool: chunks in chunk maps.
@@ -274,19 +280,22 @@ class StateMachine {
   // For queries only (mds/audit/trail.h).
   virtual AuditTrail& trail() = 0;
 
-  // Walks everything and names each broken invariant; for tests.
+  // Reads all records and reports each broken invariant; for tests.
   virtual std::vector<std::string> verify() = 0;
 
-  // For fsck. The chunks of all files after position (inode, index), in that order. Includes
-  // spares, which can exceed `limit`, and the hidden chunks of orphans and condemned files.
+  // For fsck. The chunks of all files after position (inode, index), in that order. Includes the
+  // hidden chunks of orphans, and condemned chunks. Also includes spares, so the result can exceed
+  // `limit`.
   virtual Result<std::vector<FileChunk>> fileChunks(InodeId ino, uint32_t index, size_t limit) = 0;
   // The same for the chunks that only snapshots hold.
   virtual Result<std::vector<FileChunk>> keptChunks(InodeId ino, uint32_t index, size_t limit) = 0;
-  // All chunk ids that were given out are below it.
+  // All allocated chunk ids are below this one.
   [[nodiscard]] virtual ChunkId nextChunk() const = 0;
-  // The cluster map is that of an old copy, and no OSD may act on it (mds/server/map_search.h).
+  // True if the cluster map comes from an old copy of the metadata. No OSD may act on such a map
+  // (mds/server/map_search.h).
   [[nodiscard]] virtual bool mapLost() const = 0;
-  // All records as they are now; later changes do not show. For any one thread (mds/state/dump.h).
+  // All records as they are now; later changes do not show. Any thread may use the iterator, but
+  // only one (mds/state/dump.h).
   virtual std::unique_ptr<KvIterator> records() = 0;
   // Ids below nextChunk() that this metadata never allocated. Chunks with such ids belong to newer
   // metadata, of which this is an older copy (mds/ops/started.cc).

@@ -1,8 +1,8 @@
-// The changes of one group of commands, over the database: reads see them, commit() writes them as
-// one atomic batch, and those of a command that fails are taken back by rollback(). One thread;
-// owned by the state machine, alive as long as it.
+// Buffers the database changes of one group of commands. Reads see these changes. commit() writes
+// them as one atomic batch, and rollback() undoes the changes of a failed command. One thread. The
+// state machine owns one Txn for its whole life.
 //
-// Durable: nothing before Kv::sync().
+// Nothing is durable before Kv::sync().
 #pragma once
 
 #include <functional>
@@ -26,8 +26,8 @@ class Txn {
   Result<std::optional<std::string>> get(std::string_view key);
   void put(std::string key, std::string value);
   void del(std::string key);
-  // Calls `visit` for each pair from `from` on whose key starts with `prefix`, in order, until it
-  // returns false. `visit` must not change the transaction: collect, then change.
+  // Calls `visit` for each key that starts with `prefix`, in order, beginning at `from`. Stops when
+  // `visit` returns false. `visit` must not change the transaction: collect, then change.
   using Visit = std::function<bool(std::string_view key, std::string_view value)>;
   Result<void> scan(std::string_view prefix, std::string_view from, const Visit& visit);
 

@@ -1,15 +1,15 @@
-// Inode numbers within snapshots, which let queries treat these inodes like live ones. The upper 16
-// bits select the view; the rest is the live inode's number. Pure functions.
+// Inodes in snapshots have numbers of their own, so that queries can treat them like live inodes.
+// The upper 16 bits select the view; the rest is the live inode's number. Pure functions.
 //
 // Visibility of records. Snapshots are numbered in creation order across the whole filesystem.
-// Taking one changes no live record. The first change of a record that a snapshot sees saves the
-// old record as a version, under the number of the newest such snapshot (OpContext::snapshotOf). So
-// snapshot s sees the first version numbered s or higher, or else the live record. If that was
-// written after s was taken (`since`), the record does not exist in s.
+// Taking one changes no live record. When a record that snapshots see is first changed, the old
+// record is saved as a version. The version gets the number of the newest snapshot that sees it
+// (OpContext::snapshotOf). So snapshot s sees the first version numbered s or higher, or else the
+// live record. If the record found was written after s was taken (`since`), it does not exist in s.
 //
 // An inode is seen by its own snapshots and by those of the directories above it (State::newestOf).
-// When its record is written after a snapshot, it stores the newest snapshot that has seen it
-// (`seen`), which stays valid wherever the inode moves.
+// When the inode's record is written after a snapshot, the record stores the newest snapshot that
+// has seen the inode (`seen`). That value stays valid wherever the inode moves.
 #pragma once
 
 #include "common/base/ids.h"
@@ -17,7 +17,8 @@
 namespace cairn::mds {
 
 inline constexpr uint32_t kViewShift = 48;
-// Snapshots use views from 1. This view holds the `.snap` directory of every directory.
+// Snapshots use view numbers from 1 upwards. kListView holds the `.snap` directory of every
+// directory.
 inline constexpr uint32_t kListView = 0x7fff;
 inline constexpr const char* kSnapshotsName = ".snap";
 
@@ -31,9 +32,9 @@ inline InodeId liveOf(InodeId ino) {
   return InodeId(ino.value & ((uint64_t{1} << kViewShift) - 1));
 }
 
-// Snapshots of single files of DIR that have the same name appear together in DIR/.snap/NAME. That
-// directory changes, as `.snap` does, so it lies in kListView too: under this bit and the number of
-// the oldest of these snapshots.
+// If several files of DIR each have a snapshot called NAME, the files appear together in
+// DIR/.snap/NAME. Like `.snap`, that directory can change, so it also lies in kListView. Its inode
+// number combines this bit with the number of the oldest of these snapshots.
 inline constexpr uint64_t kFilesBit = uint64_t{1} << (kViewShift - 1);
 inline InodeId filesDirectory(uint64_t number) {
   return inView(kListView, InodeId(kFilesBit | number));
