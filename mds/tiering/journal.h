@@ -1,6 +1,7 @@
-// The switches of chunks, in files beside the dumps of the metadata (mds/FORMAT.md). A dump names
-// the sources of later moves, which are removed. Without these files a restore would lose every
-// file that was moved since the dump. One reactor thread; the files are used on pool threads.
+// Records each *switch*, in which a moved copy replaces its source chunk. The journal files lie
+// beside the metadata dumps (mds/FORMAT.md). A dump still refers to source chunks that later moves
+// remove. Without these files a restore would lose every file that was moved since the dump. One
+// reactor thread; the files are used on pool threads.
 #pragma once
 
 #include <functional>
@@ -17,7 +18,8 @@ class MoveJournal {
  public:
   using Entry = Switched;
 
-  // `directory`: of the dumps; empty: nothing is kept. The references outlive the journal.
+  // `directory` holds the dumps. If it is the empty string, no journal is kept. The references
+  // outlive the journal.
   MoveJournal(Env& env, const StateMachine& state, std::string directory)
       : env_(env), state_(state), directory_(std::move(directory)), turn_(env.reactor) {}
 
@@ -43,7 +45,8 @@ class MoveJournal {
 };
 
 // For a restore: copies the journal that lies beside `dump` into `directory`, where the MDS reads
-// it. Of two files of one day the longer one stays. Blocks; durable when it returns.
+// it. If both places have a file for the same day, the longer file is kept. Blocks; durable when it
+// returns.
 Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& directory);
 
 }  // namespace cairn::mds

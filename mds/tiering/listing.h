@@ -1,5 +1,6 @@
-// Directory listings with all that decides where a file belongs. They take and recall no lease, so
-// times and sizes of files that are being written may be behind. One reactor thread.
+// Directory listings with all facts that decide which pool a file belongs in. A listing neither
+// takes nor recalls leases, so the times and sizes of files that are being written may be stale.
+// One reactor thread.
 #pragma once
 
 #include "common/schema/tiering.capnp.h"
@@ -10,7 +11,7 @@ namespace cairn::mds {
 Result<void> listForTiering(StateMachine& state, schema::TierRequest::Listing::Reader args,
                             schema::TierReply::Listing::Builder out);
 
-// All but name, chunks and policy.
+// Writes all fields except name, chunks and policy.
 void writeTierEntry(const Inode& inode, schema::TierEntry::Builder out);
 void writeChunkRef(const Chunk& chunk, schema::ChunkRef::Builder out);
 

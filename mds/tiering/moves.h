@@ -1,8 +1,8 @@
 // Moves that are under way (README.md, "One move"). They live in memory only: a restart of the MDS
 // ends them all. One reactor thread.
 //
-// Invariant: a copy replaces its source only if no session had the file's write lease at any moment
-// since the move began, and only while no session has any lease on the file.
+// Invariant: a copy replaces its source only on two conditions. First, no session has had the
+// file's write lease since the move began. Second, no session has any lease on the file now.
 #pragma once
 
 #include <map>
@@ -19,13 +19,13 @@ namespace cairn::mds {
 
 class Moves {
  public:
-  // All references outlive it. A session that was not heard for `silence` gets no recall for a
-  // move.
+  // All references outlive it. A move sends no recall to a session that has been silent for
+  // `silence`.
   Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, const Sessions& sessions,
         RemovalGate& opens, MoveJournal& journal, Duration silence);
 
-  // Before the first request. Redoes the journal in restored metadata, and releases all lent
-  // chunks.
+  // Call before the first request. If the metadata was restored, redoes the switches in the
+  // journal. Releases all lent chunks.
   Task<Result<void>> recover();
 
   // Errors: kStale, kInvalid, kBusy (the message says what is in the way), kWouldBlock (another
@@ -49,7 +49,7 @@ class Moves {
     InodeId ino;
     PoolId pool;
     bool pausable = false;
-    bool inRequest = true;  // begin() or finish() runs, and it alone may end the move
+    bool inRequest = true;  // begin() or finish() is running; only that call may end the move
     bool spoiled = false;   // a session has got the write lease
     uint64_t dataVersion = 0;
     MapEpoch epoch;  // in which the chunks were lent
@@ -78,7 +78,7 @@ class Moves {
   RemovalGate& opens_;
   MoveJournal& journal_;
   const Duration silence_;
-  Caller holder_;  // of holds, which outlive their requests
+  Caller holder_;  // the Caller of each Move::hold, because a hold outlives its request
   std::map<InodeId, Move> moves_;
   std::vector<ChunkId> unjournaled_, toRelease_;
 };

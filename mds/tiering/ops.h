@@ -10,7 +10,8 @@ Result<void> tier(OpContext& ctx, schema::TierCommand::Reader command);
 
 // Errors: kStale, kNotDirectory, kInvalid, kNotFound (no such pool; nothing to remove).
 Result<void> setPolicy(OpContext& ctx, schema::TierSet::Reader args);
-// Whether setPolicy() may change the inode itself, so that the leases on it must be recalled first.
+// True if setPolicy() may change the inode itself. The leases on the inode must then be recalled
+// first.
 bool changesLayout(schema::TierSet::Reader args);
 // Removes the policy of an inode that is freed.
 Result<void> dropPolicy(OpContext& ctx, InodeId ino);

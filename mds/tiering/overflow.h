@@ -1,6 +1,6 @@
-// Chooses another pool for new chunks while their own is full, under rules that allow it. The
-// choice goes into the command, because the fill of OSDs is not part of the state machine. One
-// thread.
+// If a file's pool is full and its rule allows overflow, chooses another pool for its new chunks.
+// The choice is stored in the command, because the state machine does not know how full the OSDs
+// are. One thread.
 #pragma once
 
 #include <set>
@@ -16,9 +16,10 @@ class Overflow {
   Overflow(Reactor& reactor, StateMachine& state, const OsdMonitor& osds)
       : reactor_(reactor), state_(state), osds_(osds) {}
 
-  // A rule allows overflow. Before the first call poolFor() costs nothing.
+  // Call when some rule allows overflow. Until then, poolFor() costs nothing.
   void enable() { enabled_ = true; }
-  // None: the chunks that the mutation makes go to the pool of their file.
+  // The pool for the chunks that the mutation allocates. Returns no pool if they go to their file's
+  // own pool.
   PoolId poolFor(schema::Mutation::Reader mutation);
 
  private:
@@ -28,7 +29,7 @@ class Overflow {
   StateMachine& state_;
   const OsdMonitor& osds_;
   bool enabled_ = false;
-  std::set<PoolId> full_;  // or without OSDs that take writes
+  std::set<PoolId> full_;  // pools that are full or accept no writes
   TimePoint validUntil_{};
 };
 

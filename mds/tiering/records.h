@@ -37,20 +37,22 @@ class TierRecords {
  public:
   explicit TierRecords(State& state) : state_(state) {}
 
-  // Without rule and pin if the inode has none of its own.
+  // The inode's own policy. If it has none, the result has neither a rule nor a pin.
   Result<tiering::Policy> policy(InodeId ino);
-  // The policies of the inode and of the directories above it, the outermost first. A file that
-  // does not know its directory counts as lying in `directory`, if that is given.
+  // The policies of the inode and of the directories above it, the outermost first. If a file's
+  // parent is unknown, `directory` is used as its parent, if given.
   Result<std::vector<tiering::Policy>> inherited(InodeId ino, InodeId directory = {});
-  // Visits the policies of inodes above `after`, ascending, until `visit` returns false.
+  // Visits the policies of inodes with numbers above `after`, ascending, until `visit` returns
+  // false.
   Result<void> eachPolicy(InodeId after, const std::function<bool(tiering::Policy)>& visit);
   Result<bool> paused();
   // Ascending.
   Result<std::vector<ChunkId>> lent();
   // Switches that the journal may lack (journal.h), the oldest first.
   Result<std::vector<Switched>> unjournaled();
-  // No chunk with an id below this one can still enter a chunk map. A search for leaked chunks must
-  // ignore all others: a lent chunk may enter a map that the search has passed.
+  // Chunks with lower ids than this can no longer enter a chunk map. A search for leaked chunks
+  // must ignore this id and all higher ones, because a lent chunk may enter a chunk map that the
+  // search has already scanned.
   Result<ChunkId> settledBelow();
 
  private:

@@ -15,14 +15,14 @@ class TierService {
     std::string backupDirectory;
     Duration clientLease;
     std::function<Result<std::string>(InodeId)> pathOf;
-    std::function<uint64_t()> clientUs;  // how long this MDS has served requests of clients
+    std::function<uint64_t()> clientUs;  // total time that this MDS has spent on client requests
   };
   // All references outlive it.
   TierService(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
               const Sessions& sessions, RemovalGate& opens, const OsdMonitor& osds,
               Options options);
 
-  // Before the first request.
+  // Call before the first request.
   Task<Result<void>> start();
   Task<void> run(Event& stopped);
   // Changes are durable when it completes.
