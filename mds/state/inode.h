@@ -1,0 +1,73 @@
+// An inode as the MDS stores it.
+//
+// A new field must also go into:
+//   - encodeInode() and decodeInode() in records.cc. Records of earlier releases must still decode.
+//   - mds/FORMAT.md, which describes the record.
+//   - Attr in common/schema/types.capnp and Inode::write() in machine.cc, if clients need it.
+//   - record_text.cc, if `cairn-mds --inspect` should show it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/base/ids.h"
+#include "common/schema/types.capnp.h"
+
+namespace cairn::mds {
+
+// Chunks that a large truncation left to be freed in steps. A chunk is condemned if its index is at
+// least `from` and its id is less than `below`. Ids grow, so chunks allocated later are not
+// affected.
+struct Condemned {
+  uint32_t from = 0;
+  uint64_t below = 0;
+  bool operator==(const Condemned&) const = default;
+};
+
+struct Inode {
+  InodeId ino;
+  uint32_t generation = 0, mode = 0, nlink = 0, uid = 0, gid = 0;
+  uint64_t rdev = 0, size = 0;
+  int64_t atimeNs = 0, mtimeNs = 0, ctimeNs = 0, btimeNs = 0;
+  PoolId pool;
+  uint32_t chunkCount = 0;  // records in the chunk map, condemned ones included
+  // Regular files: there may be nonzero bytes past the end of the file, in the chunk that contains
+  // the end or in later chunks.
+  bool tailUnclean = false;
+  // Regular files: the only session that may have uncommitted data past the end. That session wrote
+  // there, found the tail clean, or cleaned it. 0: there was no such session since the file was
+  // created, or the record predates this field.
+  SessionId writer;
+  // The parent directory. For a non-directory, set only if it has one name and the parent is known.
+  InodeId parent;
+  uint64_t changeVersion = 0, dataVersion = 0;
+  std::string target;  // symlinks
+  uint32_t xattrCount = 0, xattrListBytes = 0;
+  std::vector<Condemned> condemned;  // regular files; ascending in both `from` and `below`
+  // Snapshot numbers (mds/state/versions.h). `since` is the newest snapshot when this record was
+  // written. `seen` is the newest snapshot that had seen the inode by then.
+  uint64_t since = 0, seen = 0;
+  bool linkable = false;  // made without a name (O_TMPFILE), and never got one
+  bool sparse = false;    // regular files: see types.capnp
+  std::optional<uint64_t> blocks;
+  bool view = false;  // directories: they have the attribute kViewMark
+
+  // True if the chunk only waits to be freed. Queries hide such chunks.
+  [[nodiscard]] bool condemns(uint32_t index, ChunkId id) const;
+  [[nodiscard]] bool isDirectory() const;
+  [[nodiscard]] bool isRegular() const;
+  [[nodiscard]] bool isSymlink() const;
+  // True if this session must zero the tail (Attr.tailUnclean) before it extends the file: an
+  // expired writer may have left uncommitted data there. A file without chunks has no such data,
+  // because OSDs hold only chunks that are in the chunk map.
+  [[nodiscard]] bool tailUncleanFor(SessionId session) const {
+    return tailUnclean || (writer != session && chunkCount != 0);
+  }
+  // The size that the file's chunks would have if they had no holes, in blocks of 4 KiB.
+  [[nodiscard]] uint64_t denseBlocks() const;
+  void write(schema::Attr::Builder attr) const;
+};
+
+}  // namespace cairn::mds
