@@ -43,8 +43,8 @@ class ErasurePool final : public PoolKind {
   Task<Result<Mended>> mend(GroupRef group, ChunkId chunk) override;
 
  private:
-  // Read blocks whose rows are locked. readBlocks() returns kCorrupt on damage. readHealed()
-  // repairs it, and needs the exclusive lock.
+  // Both functions read blocks, and require that the rows are locked. readBlocks() returns kCorrupt
+  // on damage. readHealed() repairs the damage, and needs the exclusive lock.
   Task<Result<ReadData>> readBlocks(GroupRef group, ChunkId chunk, BlockRange blocks);
   Task<Result<ReadData>> readHealed(GroupRef group, ChunkId chunk, BlockRange blocks);
   ReadData joined(const ShardLayout& layout, BlockRange blocks, const ShardRows& shards,
@@ -53,10 +53,11 @@ class ErasurePool final : public PoolKind {
   Task<Result<std::shared_ptr<RowLock>>> lockRows(const Context& ctx, ChunkId chunk,
                                                   BlockRange blocks, bool exclusive,
                                                   Served& served);
-  // The same, exclusively, for a change. kStale: the chunk was removed, or is lost.
+  // Like lockRows(), but locks exclusively, for a change. kStale: the chunk was removed, or is
+  // lost.
   Task<Result<std::shared_ptr<RowLock>>> lockRowsToChange(const Context& ctx, ChunkId chunk,
                                                           BlockRange blocks, Served& served);
-  // For a chunk that was written: kStale unless some shard of it exists.
+  // Call for a chunk that is known to have been written. kStale if no shard of it exists.
   Task<Result<void>> checkShards(const Served& served, ChunkId chunk);
   Task<Result<OutMessage>> changeAll(Context ctx, Served served, ChunkId chunk,
                                      std::vector<StripeWriter::Change> changes, Held lock);

@@ -4,8 +4,9 @@
 // store the shard number is part of both chunk and group ids. So if an OSD once held another shard
 // of the same group, that data forms a separate group and is never mistaken for the new shard.
 //
-// Beside each chunk there may be a staged one (staged_op.h), with the top bit of the id set, in the
-// same group. Replicated pools have shard 0 and nothing staged: all names are the same everywhere.
+// Each chunk may have a staged chunk (staged_op.h) in the same group. Its id is the chunk's id with
+// the top bit set. Replicated pools have only shard 0 and no staged chunks, so their ids are the
+// same on the wire and in the store.
 #pragma once
 
 #include "common/base/ids.h"

@@ -1,8 +1,9 @@
 // How a chunk of an erasure-coded pool lies on its shards.
 //
-// A stripe is `data` units of consecutive blocks, one for each data shard, and `parity` units made
-// from them. Stripe s of a chunk takes the rows [s * unit, (s + 1) * unit) of every shard: row r of
-// the parity shards is made from row r of the data shards and nothing else. All in blocks of 4 KiB.
+// A stripe has `data` units of consecutive blocks, one for each data shard. It also has `parity`
+// units that are computed from them. Stripe s of a chunk takes the rows [s * unit, (s + 1) * unit)
+// of every shard. Row r of the parity shards is computed only from row r of the data shards. All
+// sizes are in blocks of 4 KiB.
 //
 //   blocks  | 0 .. u-1 | u .. 2u-1 | ...            rows 0 .. u-1 of shard 0, of shard 1, ...
 //
@@ -17,7 +18,7 @@
 
 namespace cairn::osd {
 
-// The set of one shard.
+// The set that contains only `shard`.
 constexpr ShardSet bit(uint8_t shard) {
   return ShardSet{1} << shard;
 }
@@ -52,8 +53,8 @@ struct ShardLayout {
   // The data shards that hold blocks of the range.
   [[nodiscard]] ShardSet shardsOf(BlockRange blocks) const;
 
-  // Cuts the range where a partial stripe ends or begins, and runs of whole stripes into pieces of
-  // at most `most` blocks, or of one stripe if that is more.
+  // Cuts the range into pieces. A partially covered stripe is a piece of its own. The other pieces
+  // are whole stripes: as many as fit into `most` blocks, but at least one.
   [[nodiscard]] std::vector<BlockRange> pieces(BlockRange blocks, uint32_t most) const;
   [[nodiscard]] bool wholeStripes(BlockRange blocks) const;
 };

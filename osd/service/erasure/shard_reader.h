@@ -1,8 +1,8 @@
 // Reads rows of a chunk's shards from their holders. If no in-sync member can supply a shard,
 // decodes it from the others.
 //
-// For the primary, with the rows locked at least shared. At most 4 MiB of one shard at a time.
-// Everything returned is verified. One reactor thread.
+// Runs on the primary. Requires: the rows are locked, shared or exclusively. One call may read no
+// more than 4 MiB of each shard. Everything returned is verified. One reactor thread.
 #pragma once
 
 #include <map>
@@ -15,7 +15,7 @@
 
 namespace cairn::osd {
 
-// The same rows of several shards, as a store would answer for each.
+// The same rows of several shards, each in the form that Store::read returns.
 using ShardRows = std::map<uint8_t, ReadData>;
 
 class ShardReader {

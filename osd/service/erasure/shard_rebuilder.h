@@ -31,9 +31,9 @@ class ShardRebuilder {
         reader_(reader),
         probe_(probe) {}
 
-  // Brings another member's shard up to date, if only `rows` and the version can differ. If no
-  // in-sync member has the chunk, removes it on `member`. Each stretch waits for its turn. Returns
-  // the bytes sent.
+  // Brings another member's shard up to date. Requires: only `rows` and the version can differ. If
+  // no in-sync member has the chunk, removes it on `member`. Each stretch waits for its turn.
+  // Returns the bytes sent.
   Task<Result<uint64_t>> rows(GroupRef group, ChunkId chunk, Holder member, BlockSet rows,
                               Throttle& throttle);
   // True if any in-sync member has the chunk.

@@ -1,5 +1,5 @@
-// Removes a staged chunk with its used slots (staged_slots.h) from every member, once the chunk has
-// not changed for a second. Runs on the primary.
+// When a chunk has not changed for a second, removes its staged chunk from every member. This frees
+// the used slots (staged_slots.h). Runs on the primary.
 //
 // One reactor thread.
 #pragma once
@@ -26,7 +26,7 @@ class SlotSweeper {
   // Call when a change leaves a slot. Sweeps every second until no slots remain.
   void begin();
   // Waits for these chunks' changes in flight, then removes their slots. After an error a member
-  // may still have them, and the sweep is retried later.
+  // may still have the slots, and the sweep is retried later.
   Task<Result<void>> sweep(GroupRef group, std::vector<ChunkId> chunks);
 
   // Returns soon after the primaryships end. Requires: no change is in flight.

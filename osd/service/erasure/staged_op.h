@@ -12,14 +12,14 @@
 // Slots stay until they are overwritten or removed (staged_slots.h). Fills are remembered until
 // they are committed. A new primary resolves both by these rules:
 //  1. Changes up to the greatest committed number of any in-sync member are ignored.
-//  2. A change that reads or writes an older change's rows, or writes its source, began after the
-//     older one was applied everywhere. If any member has the newer one, the older is not
-//     reapplied.
+//  2. A newer change may read or write an older change's rows, or write the older change's source.
+//     It then began after the older one was applied everywhere. So if any member has the newer
+//     change, the older one is not applied again.
 //  3. The remaining changes do not overlap. If every affected in-sync member has a change, it was
-//     decided and is applied (again). Otherwise its slot is ignored, or its fill rolled back.
+//     decided and is applied (again). Otherwise its slot is ignored, or its fill is rolled back.
 // Before the group serves, all members are told that these changes are committed.
 // Invariants for a decided change:
-//  - The record that removes its slot from an in-sync member also marks it as committed.
+//  - The record that removes its slot from an in-sync member also marks the change as committed.
 //  - Before a joiner becomes in-sync, it gets a committed number that covers all changes it missed.
 #pragma once
 
@@ -37,10 +37,10 @@ struct StagedOp {
   ChunkVersion number;  // of the change, in the group
   BlockRange rows;      // of every shard in `shards`
   ShardSet shards = 0;
-  bool zero = false;  // the rows become holes; the slot holds none
+  bool zero = false;  // the rows become holes; the slot holds no rows
   uint32_t slot = 0;  // where it begins in the staged chunk, in blocks
-  // If set, each member clones the rows from this chunk of the group, and the slot holds none. The
-  // source stays locked until the change is applied, so any primary gets the same result.
+  // If set, each member clones the rows from this chunk of the group, and the slot holds no rows.
+  // The source stays locked until the change is applied, so any primary gets the same result.
   ChunkId source = {};
   bool fill = false;    // there is no slot: the rows were holes
   bool unread = false;  // the slot's head is damaged, so only `slot` is known
@@ -49,13 +49,13 @@ struct StagedOp {
   bool operator==(const StagedOp&) const = default;
 };
 
-// The first block of the slot: fills `block`, which has kBlockSize bytes.
+// Encodes the slot's head into `block`, which has kBlockSize bytes.
 void encodeStaged(const StagedOp& op, ChunkId chunk, MutBytes block);
 // kCorrupt unless `block` is a valid head for this chunk and `slot`.
 Result<StagedOp> decodeStaged(Bytes block, ChunkId chunk, uint32_t slot);
 
-// The changes of `chunk` in a store that holds `shard`: complete and unreadable slots, in order of
-// position, and fills, which affect all shards.
+// Lists the changes of `chunk` in a store that holds `shard`. The result has the slots that are
+// complete or unreadable, in order of position. It also has the fills; a fill affects all shards.
 Task<Result<std::vector<StagedOp>>> stagedIn(Store& store, GroupId group, uint8_t shard,
                                              ChunkId chunk);
 

@@ -5,8 +5,8 @@
 //
 // A slot stays on disk after its change is applied everywhere. Usually a later change overwrites
 // it, at no extra cost. The mutation that overwrites or removes a slot also tells the member that
-// the slot's change is committed. So if a member lacks a change's slot, and no member knows the
-// change as committed, it was certainly never decided.
+// the slot's change is committed. Suppose that a member lacks the slot of a change, and no member
+// knows that change as committed. Then the change was certainly never decided.
 //
 // One reactor thread; nothing here suspends.
 #pragma once
@@ -44,9 +44,9 @@ class StagedSlots {
   };
   // The chunks that have no slot in use and have taken none since `before`.
   [[nodiscard]] std::vector<Idle> idleSince(TimePoint before) const;
-  // Forgets the slots of ended primaryships; the next primaryship cleans them up.
+  // Forgets the slots of ended primaryships. The next primaryship removes them from the members.
   void forgetOthers();
-  // Whether something is staged for the chunk, or was lately, in this primaryship.
+  // True if this primaryship has a change staged for the chunk, or had one recently.
   [[nodiscard]] bool knows(const GroupRef& group, ChunkId chunk) const {
     auto it = chunks_.find(chunk);
     return it != chunks_.end() && it->second.group == group;
@@ -57,7 +57,7 @@ class StagedSlots {
   // Blocks take() for the chunk until removed() or reopen().
   void close(const GroupRef& group, ChunkId chunk) { of(group, chunk).closed = true; }
   [[nodiscard]] bool closed(ChunkId chunk) const;
-  // The greatest number among the chunk's slots; nullopt while one is in use.
+  // The greatest number of any change in the chunk's slots; nullopt while a slot is in use.
   [[nodiscard]] std::optional<ChunkVersion> settled(ChunkId chunk) const;
   void removed(ChunkId chunk) { chunks_.erase(chunk); }
   void reopen(ChunkId chunk) { chunks_.at(chunk).closed = false; }

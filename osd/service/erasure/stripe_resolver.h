@@ -32,13 +32,13 @@ class StripeResolver {
     ChunkVersion committed;  // the greatest; all members have applied the changes up to it
     ChunkVersion least;      // the smallest committed number of any member
     ChunkVersion last;       // the greatest number that any has seen
-    // The changes after `least`. Removals continue with few members in sync, so a returning member
-    // may have missed some.
+    // The changes after `least`. Removals are allowed even while too few members are in sync, so a
+    // returning member may have missed some removals.
     std::vector<Changed> changed;
   };
-  // Calls `alone` before resolving any change. It must ensure that no OSD, which may lack the
-  // change, can return without recovery. If a member causes an error, `failed` names it. The call
-  // is safe to retry.
+  // Calls `alone` before resolving any change. `alone` must ensure that no absent OSD can return
+  // without recovery, because such an OSD may lack the change. If a member causes an error,
+  // `failed` names it. The call is safe to retry.
   using Alone = std::function<Task<Result<void>>()>;
   Task<Result<void>> resolve(GroupRef group, Known known, const Alone& alone,
                              std::optional<OsdId>& failed);

@@ -1,9 +1,9 @@
 // Changes stripes, on the primary of an erasure-coded group. staged_op.h describes the method.
 //
 // Invariants
-//  - A change takes two rounds: every affected member stores its slot, then each applies it. A
-//    round is durable everywhere before the next step. The change is acknowledged after the first
-//    round, because from then on it can only complete.
+//  - A change takes two rounds: every affected member stores its slot, then each applies the
+//    change. A round is durable everywhere before the next step. The change is acknowledged after
+//    the first round, because from then on it can only complete.
 //  - Whole stripes written into holes, the common case, take one round that stores the rows.
 //  - The rows stay locked exclusively until the last round ends. So a read returns only data that
 //    every in-sync member holds, and a change builds only on applied changes.
@@ -11,7 +11,8 @@
 //  - A member that does not confirm a round is excluded before the next begins (Membership). If
 //    that fails, the outcome is unknown, and the group is not served until a primary has resolved
 //    the staged changes (StripeResolver).
-//  - Joiners that are `following` take part in all rounds. Others get the chunk in their backlog.
+//  - Joiners that are `following` take part in all rounds. For other joiners, the chunk is added to
+//    their backlog.
 //
 // One reactor thread.
 #pragma once
@@ -49,8 +50,9 @@ class StripeWriter {
         sweeper_(sweeper),
         scope_(env.reactor) {}
 
-  // A change of whole blocks. Without `data` they become zeros or, if `source` is set, a clone of
-  // the same blocks there. A clone covers whole stripes, and its source must be locked shared.
+  // A change of whole blocks. If `source` is set, the blocks become a clone of the same blocks of
+  // that chunk. If neither `data` nor `source` is set, they become zeros. A clone covers whole
+  // stripes, and its source must be locked shared.
   struct Change {
     BlockRange blocks;
     Buffer data;
@@ -67,7 +69,7 @@ class StripeWriter {
   // leave a partial reservation.
   Task<Result<void>> allocate(GroupRef group, ChunkId chunk, BlockRange blocks);
 
-  // Waits for the last rounds, which end soon once the groups do.
+  // Waits for the rounds that are still running. They end soon after the primaryships end.
   Task<void> close() { return scope_.join(); }
 
  private:
