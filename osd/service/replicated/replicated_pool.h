@@ -41,7 +41,8 @@ class ReplicatedPool final : public PoolKind {
 
  private:
   // ---- requests.cc ----
-  // Restores a written chunk that is missing here from another member. kStale if none has it.
+  // For a chunk that was written but is missing here: restores it from another member. kStale if no
+  // member has it.
   Task<Result<void>> recall(GroupRef group, ChunkId chunk);
   // Admits a client's mutation and locks its blocks, after restoring missing chunks. kStale: a
   // chunk was removed or is lost.
