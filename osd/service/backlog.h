@@ -1,4 +1,5 @@
-// The data that a member may lack: for each chunk, specific blocks, or all if they are unknown.
+// The data that a member may lack. For each chunk the backlog lists the blocks that may differ, or
+// the whole chunk if these blocks are not known.
 #pragma once
 
 #include <map>
@@ -12,7 +13,7 @@ namespace cairn::osd {
 // Blocks of one chunk: some ranges, or the whole chunk.
 class BlockSet {
  public:
-  // Beyond this many ranges, comparing the whole chunk costs little more.
+  // A set with more ranges becomes the whole chunk, which then costs little more to compare.
   static constexpr size_t kMostRanges = 1024;
 
   static BlockSet all() {
@@ -29,7 +30,7 @@ class BlockSet {
   [[nodiscard]] const std::vector<BlockRange>& ranges() const { return ranges_; }
   // Splits the set into batches of at most `blocks` blocks in at most `ranges` ranges.
   [[nodiscard]] std::vector<BlockSet> parts(uint32_t blocks, size_t ranges) const;
-  [[nodiscard]] uint64_t count() const;  // unless isAll()
+  [[nodiscard]] uint64_t count() const;  // of blocks; requires: not isAll()
 
  private:
   bool all_ = false;

@@ -26,17 +26,18 @@ struct ChunkPlaces {
   }
 };
 
-// `stored` is the chunk's name in the store.
+// `stored` is the chunk's id in the store (erasure/shard_ids.h).
 Result<ChunkPlaces> placesHere(Store& store, ChunkId stored,
                                BlockRange blocks = {0, kBlocksPerChunk});
 
-// From places to blocks. Of several blocks at one place it keeps the one that was added last, so
-// its size follows the stored data, not the number of snapshots.
+// Maps places to blocks. If several blocks have the same place, the index keeps only the block that
+// was added last. So its size depends on the stored data, not on the number of snapshots.
 class PlaceIndex {
  public:
   void add(ChunkId chunk, const std::vector<PlacedRun>& runs);
 
-  // `blocks` of the run have the places of the blocks of `chunk` that begin at `first`.
+  // Called for each match. `blocks` is a part of the run. It has the same places as the blocks of
+  // `chunk` that begin at `first`.
   using Visit = std::function<void(BlockRange blocks, ChunkId chunk, uint32_t first)>;
   void find(const PlacedRun& run, const Visit& visit) const;
 

@@ -1,7 +1,7 @@
 // The chunks in use, and their range locks. An unused chunk has no entry.
 //
-// Lock order: a coroutine holds one lock of one chunk, or (remove, clone) one of each of several
-// chunks, in ascending id.
+// Lock order: a coroutine holds at most one lock per chunk. Only remove and clone lock several
+// chunks, and they do so in ascending order of id.
 // One reactor thread.
 #pragma once
 

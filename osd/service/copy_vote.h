@@ -33,7 +33,7 @@ class CopyVote {
     uint64_t taken = 0;      // blocks that the primary replaced because it was outvoted
     std::set<OsdId> differ;  // members that must be made equal to the primary
   };
-  // Holds the vote among the in-sync members, on the primary. A difference is not an error.
+  // Runs the vote among the in-sync members. Call it on the primary. A difference is not an error.
   Task<Result<Outcome>> hold(GroupRef group, ChunkId chunk, std::vector<OsdId> members);
 
  private:

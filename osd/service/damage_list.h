@@ -1,13 +1,14 @@
 // Tracks chunks with lost blocks for as long as the loss lasts. `cairn fsck` lists them, and the
 // cluster's health counts them.
 //
-// An OSD *suspects* a chunk if it cannot read one of its own blocks or, as primary, finds no valid
-// copy. Suspects are kept in the store. A new primary deep-scrubs the suspects of all members;
-// blocks that it cannot repair are *lost*. So the list survives restarts and changes of primary. A
-// chunk is checked again when it changes, and when another member becomes in-sync, because that
-// member may have the lost blocks.
+// An OSD *suspects* a chunk if it cannot read one of its own blocks of that chunk. A primary also
+// suspects a chunk if it finds no valid copy of a block. Suspects are kept in the store. A new
+// primary deep-scrubs the suspects of all members; blocks that it cannot repair are *lost*. So the
+// list survives restarts and changes of primary. A chunk is checked again when it changes, and when
+// another member becomes in-sync, because that member may have the lost blocks.
 //
-// Other members check only their own blocks. Usually the primary has already repaired them.
+// A member that is not the primary checks only its own blocks. Usually the primary has already
+// repaired these blocks.
 //
 // One reactor thread. The constructor's arguments must outlive the object.
 #pragma once
@@ -53,7 +54,8 @@ class DamageList {
   void suspect(GroupId group, ChunkId chunk, BlockRange blocks);
   // Reports that the chunk was written, zeroed or removed.
   void changed(ChunkId chunk);
-  // Records the result of the primary's check of the whole chunk. True if it is newly lost.
+  // Records the result of the primary's check of the whole chunk. True if the chunk has lost blocks
+  // now and was not listed as lost before.
   bool looked(GroupId group, ChunkId chunk, std::vector<BlockRange> lost);
   // Forgets the group's chunks for which `exists` returns false.
   void forgetOthers(GroupId group, const std::function<bool(ChunkId)>& exists);
@@ -87,7 +89,7 @@ class DamageList {
   Throttle& throttle_;
   std::map<ChunkId, Suspect> suspects_;
   std::map<ChunkId, Lost> lost_;
-  // The primaryship in which the members were last asked for their suspects, and those members.
+  // The members that were last asked for their suspects, and the primaryship that asked them.
   struct Asked {
     std::weak_ptr<Group> group;
     std::vector<OsdId> members;

@@ -1,5 +1,6 @@
-// Decides whether the OSD's disk is fit to serve, from its behaviour over the last seconds. Each
-// repeated failure lengthens its probation. One reactor thread.
+// Decides whether the OSD's disk is fit to serve, from its behaviour over the last seconds. After
+// each repeated failure, the disk must work well for longer before it counts as fit again. One
+// reactor thread.
 #pragma once
 
 #include <functional>
@@ -13,8 +14,8 @@ namespace cairn::osd {
 struct DiskHealthOptions {
   // The disk is unfit if it has recently lost more time than this (WatchedDisk::lost).
   Duration mostLost = 1500ms;
-  // An unfit disk must then run for `proof` without a slow operation. If it fails again within ten
-  // times that period, the period doubles, up to `longestProof`.
+  // An unfit disk becomes fit after it has run for the period `proof` without a slow operation. If
+  // it fails again within ten such periods, the period doubles, up to `longestProof`.
   Duration proof = 10s, longestProof = 10min;
 };
 
@@ -23,7 +24,7 @@ class DiskHealth {
   // `env` and `disk` outlive it. `changed` is called when the result of fit() changes.
   DiskHealth(Env& env, WatchedDisk& disk, DiskHealthOptions options, std::function<void()> changed);
 
-  // Until stop(). All files of the disk stay open for as long as it runs.
+  // Runs until stop(). All files of the disk must stay open until run() returns.
   Task<void> run();
   void stop() { stopped_.set(); }
 

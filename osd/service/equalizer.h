@@ -3,7 +3,7 @@
 //
 // Blocks are compared by hash, and those that differ are sent as ordinary mutations. Each stretch
 // is locked shared while it is compared, so reads continue and writes wait. A write to another
-// stretch either reaches the member by replication or is added to its backlog.
+// stretch is either replicated to the member or added to the member's backlog.
 //
 // A damaged local block is repaired first. If that is impossible, the result may be kCorrupt,
 // depending on the member's copy: see lose().
@@ -30,17 +30,18 @@ class Equalizer {
             Healer& healer)
       : env_(env), store_(store), chunks_(chunks), map_(map), members_(members), healer_(healer) {}
 
-  // Makes the whole chunk equal; if we lack it, removes it on the member. With a throttle, each
-  // stretch waits for its turn. Returns the bytes sent.
+  // Makes the whole chunk equal. If we lack the chunk, removes it on the member. With a throttle,
+  // each stretch waits for its turn. Returns the bytes sent.
   Task<Result<uint64_t>> chunk(GroupRef group, ChunkId chunk, OsdId member, Throttle* throttle);
-  // Like chunk(), if only these blocks and the version can differ.
+  // Like chunk(), for the case that only these blocks and the chunk's version can differ.
   Task<Result<uint64_t>> blocks(GroupRef group, ChunkId chunk, OsdId member, BlockSet blocks,
                                 Throttle* throttle);
   // Like chunk(), for a range that the caller has locked exclusively.
   Task<Result<uint64_t>> range(GroupRef group, ChunkId chunk, OsdId member, BlockRange range);
 
-  // Copies the chunk from the member if its version is later than any that we know. Our store has
-  // then lost acknowledged changes (it was reverted, or a disk lied). Returns the bytes replaced.
+  // Copies the chunk from the member if the member's version is later than any that we know. In
+  // that case our store has lost acknowledged changes: it was reverted, or a disk dropped writes.
+  // Returns the bytes replaced.
   Task<Result<uint64_t>> takeNewer(GroupRef group, ChunkId chunk, OsdId member, Throttle& throttle);
   // Restores a missing or incomplete chunk from the first member that has it. Returns whether we
   // have the chunk afterwards.
@@ -64,9 +65,10 @@ class Equalizer {
   // Makes a locked stretch of the member's chunk equal to `ours`.
   Task<Result<Progress>> level(const GroupRef& group, ChunkId chunk, Holder member,
                                BlockRange range, const ReadData& ours, ChunkVersion version);
-  // Marks a locked block as lost on the member, because no in-sync member has a valid copy (`why`).
-  // A `complete` member keeps its copy. Fails with `why` if another member has data there, which
-  // may be stale.
+  // Marks a locked block as lost on `member`. Call it if no in-sync member has a valid copy; `why`
+  // is the read error. A member in PlacementGroup::complete keeps its copy. For any other member
+  // that has readable data in the block, the call fails with `why`: that data may be stale, or may
+  // be the last valid copy.
   Task<Result<Progress>> lose(const GroupRef& group, ChunkId chunk, Holder member, uint32_t block,
                               ChunkVersion version, Error why);
   // Gives the member's chunk our version without changing data. Requires: the first block is

@@ -2,9 +2,9 @@
 // mutations, and the progress of their joiners.
 //
 // One Group object is one primaryship. It begins when a map makes this OSD the primary. It ends
-// when a map says otherwise, or when the lease expires, because another OSD may then have been
-// primary without our knowledge. A task that works for a group holds a reference, and checks `over`
-// after every wait.
+// when a map no longer does so. It also ends when the lease expires, because another OSD may then
+// become primary without our knowledge. A task that works for a group holds a reference, and checks
+// `over` after every wait.
 //
 // One reactor thread; nothing here suspends.
 #pragma once
@@ -25,13 +25,13 @@
 
 namespace cairn::osd {
 
-// The smallest number of a mutation whose primary begins to lead in this epoch.
+// The smallest mutation number that an OSD may use if it becomes primary in this epoch.
 constexpr ChunkVersion firstNumber(MapEpoch epoch) {
   return ChunkVersion{epoch.value << 32};
 }
 
-// True if the store's data of the group (`stored`: its id there) was declared lost
-// (PlacementGroup::emptied). Such data must not be used, and Recovery removes it.
+// True if the store's data of the group was declared lost (PlacementGroup::emptied). Such data must
+// not be used, and Recovery removes it. `stored` is the group's id in the store.
 Result<bool> isGivenUp(Store& store, const PlacementGroup& group, GroupId stored);
 
 class PoolKind;
@@ -48,13 +48,13 @@ struct Joiner {
   // The blocks in which it may differ from us. Complete once `listed` is set.
   Backlog behind;
   std::multiset<ChunkId> working;  // taken from `behind`, being made equal
-  std::set<ChunkId> cloned;        // sources of clones that it was not sent
+  std::set<ChunkId> cloned;        // source chunks of the clones that were not sent to it
   std::shared_ptr<Sharing> sharing;
-  size_t fills = 0;  // fills that it received and does not know to be committed (Store::fill)
-  // It may have missed mutations in flight with numbers below this.
+  size_t fills = 0;  // fills sent to it that it still treats as uncommitted (Store::fill)
+  // The joiner may have missed mutations that are still in flight and have numbers below this one.
   ChunkVersion followsFrom;
-  // The MDS may already count it as in sync. So a mutation is acknowledged only if it is durable on
-  // the joiner, or the MDS has confirmed the joiner's exclusion.
+  // The MDS may already count the joiner as in sync. So a mutation is acknowledged only if it is
+  // durable on the joiner, or if the MDS has confirmed the joiner's exclusion.
   bool announced = false;
   TimePoint failedAt{};  // when its recovery last failed
   bool over = false;     // it left the group, or is in sync
@@ -71,7 +71,7 @@ struct UnderWay {
   Pulse ended;
 };
 
-// Counts one mutation in UnderWay for its own lifetime.
+// Counts one mutation in UnderWay for as long as this object lives.
 class Counted {
  public:
   explicit Counted(std::shared_ptr<UnderWay> underWay) : underWay_(std::move(underWay)) {
@@ -95,8 +95,9 @@ class Group {
   const GroupId id;
   // All in-sync members hold the same data, and no other OSD serves the group.
   bool active = false;
-  // Their data is committed: at some time since activation, enough members were in sync. (Before
-  // that, an unacknowledged change that reached only this OSD could be lost with it.)
+  // The members' data counts as committed, because enough members have been in sync at some time
+  // since activation. Until then, an unacknowledged change may exist only on this OSD, and would be
+  // lost if this OSD failed.
   bool committable = false;
   // No absent OSD can become in-sync again without first being compared.
   bool alone = false;
@@ -108,29 +109,31 @@ class Group {
   Pulse changed;         // fires when a field above, the map or the committed number changes
 
   // ---- Numbers of mutations ----
-  // No two primaries of a group use the same number, even one that was never recorded. Nor do two
-  // processes in one epoch: the first one's mutations may have reached only other members.
+  // No two primaries of a group use the same number, even if that number was never recorded. This
+  // also holds if the primary restarts within one epoch: the mutations of its earlier process may
+  // have reached only other members.
   void begin(ChunkVersion last, MapEpoch epoch) {
     constexpr uint64_t kMostUnderWay = 1 << 20;
     next_ = first_ = std::max(last.value + kMostUnderWay, firstNumber(epoch).value);
   }
   // No mutation of this primaryship has a smaller number.
   [[nodiscard]] ChunkVersion first() const { return ChunkVersion{first_}; }
-  // The first of `count` numbers. Each is open until it is settled.
+  // Takes `count` consecutive numbers and returns the first. Each stays open until settle().
   ChunkVersion take(uint64_t count);
   // Call when the mutation is durable on all in-sync members, or on none.
   void settle(ChunkVersion first, uint64_t count);
   // All mutations up to this number are durable on all in-sync members.
   [[nodiscard]] ChunkVersion committed() const;
-  // The committed number to send to members. Changes below it are never rechecked, so it is 0 until
-  // `alone`: an OSD with more or fewer changes could still become in-sync.
+  // The committed number to send to members. Changes below it are never rechecked. So it is 0 until
+  // `alone` is set: before that, an OSD with more or fewer changes could still become in-sync.
   [[nodiscard]] ChunkVersion told() const { return alone ? committed() : ChunkVersion{}; }
 
-  // True if `member` may lack committed changes, as a joiner may. Otherwise each mutation must
-  // bring it the committed number, because the mutation may replace a recently committed slot.
+  // True if `member` may lack committed changes, as a joiner may. If false, each mutation sent to
+  // `member` must carry the committed number, because the mutation may replace a recently committed
+  // slot.
   [[nodiscard]] bool lacksCommitted(OsdId member) const;
-  // kUnavailable if `member` is not in sync: it may then lack acknowledged writes, whatever its
-  // version. Requires: the chunk is locked.
+  // kUnavailable if `member` is not in sync. Such a member may lack acknowledged writes, whatever
+  // version its chunk has. Requires: the chunk is locked.
   [[nodiscard]] Result<void> counts(OsdId member) const;
   // `joiner` is sent every mutation that begins from now on.
   void follow(Joiner& joiner) const;
@@ -160,8 +163,8 @@ class GroupTable {
   void follow();
   // Null when we are not its primary.
   [[nodiscard]] GroupRef find(GroupId id) const;
-  // The members have been made equal in `epoch` of the group; `last` is the greatest number that
-  // any of them has seen.
+  // Call when the members have been made equal. `epoch` is the group's epoch at that time. `last`
+  // is the greatest number that any member has seen.
   void activate(const GroupRef& group, ChunkVersion last, MapEpoch epoch);
   // Call when a mutation's outcome is unknown: the members must be made equal before the group
   // serves again. Begins a new primaryship if we are still the primary.
@@ -173,7 +176,7 @@ class GroupTable {
   // The group's entry in the current map, or null.
   [[nodiscard]] const PlacementGroup* lists(GroupId id) const;
   [[nodiscard]] const Pool* pool(GroupId id) const;
-  // For a pool that is not in the map: the replicated kind, whose checks then refuse the group.
+  // If the pool is not in the map, returns the replicated kind. Its checks then refuse the group.
   [[nodiscard]] PoolKind& kind(GroupId id) const;
   // False if too few members are in sync to read all of the group's data. The primaryship then
   // restarts, because other OSDs that are equally up to date may return to the in-sync list.

@@ -29,7 +29,7 @@ class Healer {
   // Requires: the range is locked exclusively. Durable when it completes; returns the number of
   // blocks written. Errors:
   //  - kCorrupt: no member has a valid copy of some block. The other blocks are repaired.
-  //  - kBusyTryLater: a member did not reply. Eventually it replies or leaves the group.
+  //  - kBusyTryLater: a member did not reply. It will eventually reply or leave the group.
   //  - kUnavailable: the store has failed, and another OSD must take over.
   Task<Result<uint64_t>> heal(GroupRef group, ChunkId chunk, BlockRange range);
   // Replaces our block, damaged or not, with the copy of `member`. Locking and durability as for

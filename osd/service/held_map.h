@@ -1,5 +1,5 @@
 // The newest cluster map that this OSD has acted on, kept in its store. After a metadata restore,
-// the MDS takes the groups' members from the newest map of all OSDs. One reactor thread.
+// the MDS takes the groups' members from the newest map that any OSD has kept. One reactor thread.
 #pragma once
 
 #include "common/base/result.h"
@@ -18,7 +18,7 @@ class HeldMap {
   [[nodiscard]] MapEpoch epoch();
   // Durable when it completes. A map that is not newer changes nothing.
   Task<Result<void>> keep(const ClusterMap& map);
-  // Copies the kept map; nothing if there is none.
+  // Copies the kept map into `out`. Does nothing if no map is kept.
   Result<void> write(schema::ClusterMap::Builder out);
 
  private:

@@ -1,5 +1,5 @@
-// Seals of the audit trail, kept in the store as evidence against a trail that is cut or rewritten
-// later (mds/audit/README.md). One reactor thread.
+// Keeps seals of the audit trail in the store. If the trail is later cut or rewritten, the seals
+// prove that (mds/audit/README.md). One reactor thread.
 #pragma once
 
 #include "common/reactor/sync.h"
@@ -7,10 +7,11 @@
 
 namespace cairn::osd {
 
-// The note with the seals, one after the other, the oldest first.
+// The name of the store's note that holds the seals, concatenated, the oldest first.
 inline constexpr const char* kSealsNote = "seals";
 
-// A seal takes the place of the newest kept one only if it names that one as its predecessor.
+// Returns `kept` with `seal` appended. If `seal` names the newest kept seal as its predecessor, it
+// replaces that seal.
 std::string withSeal(std::string kept, std::string_view seal);
 
 class KeptSeals {
@@ -20,7 +21,7 @@ class KeptSeals {
 
   // Stores a new seal in the background: the next heartbeat must not wait for the disk.
   void offer(std::string seal);
-  // After the last offer().
+  // Call after the last offer().
   Task<void> close() { return scope_.join(); }
 
  private:

@@ -1,9 +1,10 @@
 // This OSD's copy of the cluster map, and the lease that lets it act on the map.
 //
-// Invariant: no data request is served past the lease's end. The lease counts from when the request
-// to the MDS was SENT, and the MDS counts it from when it arrived, which is later; so the MDS
-// promotes others only after this OSD has stopped, whatever the two clocks read. A twentieth of the
-// lease is left unused, so that a clock may also run slow by five per cent.
+// Invariant: no data request is served past the lease's end. This OSD counts the lease from when it
+// SENT its request to the MDS. The MDS counts it from when the request arrived, which is later. So
+// the MDS promotes another OSD only after this OSD has stopped serving, even if the two clocks show
+// different times. This OSD leaves a twentieth of the lease unused, so its clock may also run five
+// per cent slow.
 //
 // One reactor thread. The map is immutable and shared: a coroutine that keeps a Placement keeps the
 // map that it came from.
@@ -41,15 +42,16 @@ class MapState {
  public:
   explicit MapState(Clock& clock) : clock_(clock) {}
 
-  // Takes over a newer map; an older or equal one changes nothing.
+  // Switches to a newer map; an older or equal one changes nothing.
   void adopt(ClusterMap map);
-  // The MDS confirmed `epoch` in answer to a request sent at `sentAt`. Counts only for the map that
-  // we hold. `adopted`: see MapReply.adopted.
+  // Call when the MDS has confirmed `epoch` in its reply to a request sent at `sentAt`. Does
+  // nothing unless our map has that epoch. `adopted`: see MapReply.adopted.
   void renew(MapEpoch epoch, TimePoint sentAt, Duration lease, MapEpoch adopted);
   // Gives the lease up.
   void surrender() { leaseUntil_ = std::min(leaseUntil_, clock_.now()); }
   void setSelf(OsdId self) { self_ = self; }
-  // The listener runs after each adopt() or renew() that changed more than the lease's end.
+  // The listener runs after each adopt() or renew() that changed something, unless the only change
+  // was to extend a running lease.
   void onChange(std::function<void()> listener) { onChange_ = std::move(listener); }
 
   [[nodiscard]] OsdId self() const { return self_; }
@@ -57,8 +59,8 @@ class MapState {
   [[nodiscard]] const std::shared_ptr<const ClusterMap>& map() const { return map_; }
   [[nodiscard]] bool leased() const { return map_ && clock_.now() < leaseUntil_; }
   [[nodiscard]] Duration leaseLeft() const;
-  // Counts the gaps in our lease. While the count is unchanged, another OSD can have taken over
-  // only through a map that we have seen.
+  // Counts the gaps in our lease. If the count is unchanged, no other OSD has taken over one of our
+  // groups, unless a map that we have seen says so.
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
   // Every OSD that may serve has this epoch or a newer one.
   [[nodiscard]] MapEpoch adopted() const { return adopted_; }
@@ -70,7 +72,7 @@ class MapState {
 
   // Checks that we may serve the request. kUnavailable without a lease. kStaleEpoch, with our epoch
   // in the text, if the sender's map is old or we lack the role `need`. If `target.epoch` is newer
-  // than epoch(), the caller refreshes the map first.
+  // than epoch(), the caller must refresh the map first.
   [[nodiscard]] Result<Placement> check(const Target& target, Need need) const;
   // kInvalid unless `chunk` lives in the target's group.
   static Result<void> checkChunk(const Placement& at, const Target& target, ChunkId chunk);

@@ -1,8 +1,8 @@
-// The OSD's side of the cluster map: registers the store, sends heartbeats, takes over new maps and
-// renews the lease on them. One reactor thread.
+// The OSD's side of the cluster map: registers the store, sends heartbeats, adopts new maps and
+// renews the map lease. One reactor thread.
 //
-// A heartbeat is due five times a lease, so that four may get lost. An OSD that hears nothing keeps
-// trying, asking each of the metadata servers in turn, and serves until its lease is over.
+// A heartbeat is due five times a lease, so that four may get lost. An OSD that gets no reply keeps
+// asking the metadata servers in turn. It serves until its lease expires.
 #pragma once
 
 #include <functional>
@@ -46,15 +46,16 @@ struct ScrubProgress {
   uint64_t errorsFound = 0, errorsRepaired = 0;  // since the start
   uint64_t unrepairable = 0;                     // chunks
   WallNs oldestNs = 0;        // last scrub of the least recently scrubbed group; 0: no groups
-  std::set<GroupId> damaged;  // with unrepairable chunks, or chunks not looked at yet
+  std::set<GroupId> damaged;  // groups with unrepairable chunks or unchecked suspects
   static constexpr size_t kMaxDamaged = 4096;
 };
 
-// The MDS, as the service needs it.
+// The service's interface to the MDS.
 class MapSource {
  public:
   virtual ~MapSource() = default;
-  // Returns once the map is at `atLeast`, or an attempt that was begun after this call has ended.
+  // Returns once our map has at least epoch `atLeast`. Also returns when an attempt to fetch the
+  // map has ended, if that attempt began after this call.
   virtual Task<Result<void>> refresh(MapEpoch atLeast) = 0;
   // Sends a heartbeat at once, to learn which epoch the other OSDs have adopted.
   virtual void poke() = 0;
@@ -71,12 +72,12 @@ struct MdsLinkOptions {
   uint64_t incarnation = 0;
   Duration callTimeout = 1s;
   Duration retryEvery = 200ms;     // while no MDS replies
-  Duration refusalPatience = 15s;  // while the MDS refuses to register this OSD as it is
+  Duration refusalPatience = 15s;  // how long to retry while the MDS refuses the registration
   // Called once, after registration: when the first lease is held, or when an MDS with restored
   // metadata is waiting for other OSDs.
   std::function<void()> onJoined;
-  // Called before each heartbeat. An error is reported to the MDS, which may let this OSD rest: it
-  // gives up its lease, and others take over.
+  // Called before each heartbeat. An error is reported to the MDS, which may let this OSD rest. A
+  // resting OSD gives up its lease, and other OSDs take over.
   std::function<Result<void>()> fit = [] { return Result<void>(); };
 };
 
@@ -88,7 +89,8 @@ class MdsLink final : public MapSource {
   MdsLink& operator=(const MdsLink&) = delete;
 
   // Sets our candidate addresses, as HOST:PORT, the likeliest first. Call before run(). The first
-  // that the MDS can reach is registered. A new OSD that it cannot reach is not registered.
+  // address that the MDS can reach is registered. A new OSD is not registered if the MDS can reach
+  // none of its addresses.
   void setAddresses(std::vector<std::string> addrs) { candidates_ = std::move(addrs); }
   // The registered address; empty until then.
   [[nodiscard]] const std::string& address() const { return addr_; }
@@ -105,7 +107,8 @@ class MdsLink final : public MapSource {
     recovery_ = std::move(recovery);
     scrub_ = std::move(scrub);
   }
-  // Ends run() and every refresh; when it completes, no refresh runs. The owner joins run().
+  // Ends run() and every refresh. When close() completes, no refresh is running. The owner must
+  // wait for run() itself.
   Task<void> close();
 
   // The result of the latest attempt.
@@ -144,8 +147,8 @@ class MdsLink final : public MapSource {
   std::function<Activity()> activity_;
 };
 
-// Asks the metadata servers in turn for the map of their cluster, until one answers, `stop` is set
-// (kCanceled) or `patience` is over (the last error).
+// Asks the metadata servers in turn for the cluster map, until one replies. Returns kCanceled if
+// `stop` is set, and the last error if `patience` runs out.
 Task<Result<ClusterMap>> askMap(Env& env, std::vector<Endpoint> mds, Duration patience,
                                 Event& stop);
 

@@ -58,15 +58,17 @@ class MemberCalls {
   MemberCalls(Env& env, Duration timeout, const GroupTable& groups, Peers& peers, Probe& probe)
       : env_(env), timeout_(timeout), groups_(groups), peers_(peers), probe_(probe) {}
 
-  // Durable at the member when it completes. `mutation` outlives the call. Also kStaleEpoch if the
-  // map has given the member another shard, under which it would store these rows.
+  // Durable at the member when it completes. `mutation` outlives the call. Also returns kStaleEpoch
+  // if the map has given the member another shard, because the member would store these rows under
+  // the wrong shard.
   Task<Result<void>> replicate(Holder to, GroupId group, const Mutation* mutation,
                                ChunkVersion number, ChunkVersion committed);
   Task<Result<MemberChanges>> changes(OsdId to, GroupId group, Changed after, bool sizes = false);
   // At most 4 MiB. A block that the member cannot read has kDamagedHash.
   Task<Result<MemberDigest>> digest(OsdId to, GroupId group, ChunkId chunk, uint32_t offset,
                                     uint32_t length);
-  // Verified. At most 4 MiB. kCorrupt, kIo: the member cannot read them.
+  // Reads at most 4 MiB from the member and verifies the data. kCorrupt, kIo: the member cannot
+  // read the blocks.
   Task<Result<ReadData>> fetch(OsdId to, GroupId group, ChunkId chunk, uint32_t offset,
                                uint32_t length);
   // For erasure-coded pools: the written ranges of the member's shard, as merged (offset, length).
@@ -75,15 +77,16 @@ class MemberCalls {
   // The result of placesHere() on the member, without PlacedRun::shared. kStaleEpoch as with
   // replicate(); kNotSupported: the member runs an older release.
   Task<Result<ChunkPlaces>> places(Holder to, GroupId group, ChunkId chunk, BlockRange blocks);
-  // The chunks of the group that share blocks there. Chunks that change meanwhile may be missing.
+  // The chunks of the group that share blocks on the member. Chunks that change meanwhile may be
+  // missing.
   Task<Result<std::set<ChunkId>>> sharing(OsdId to, GroupId group);
   // The result of stagedIn() on the member.
   Task<Result<std::vector<StagedOp>>> staged(OsdId to, GroupId group, ChunkId chunk);
   // The group's chunks in which the member found unreadable blocks.
   Task<Result<std::vector<ChunkId>>> suspects(OsdId to, GroupId group);
 
-  // The members with an outstanding reply, and since when. A member that timed out stays listed
-  // until it replies to any request.
+  // The members whose reply we are waiting for, each with the time when the wait began. A member
+  // that timed out stays listed until it replies to any request.
   [[nodiscard]] std::map<OsdId, TimePoint> awaited(GroupId group) const;
 
  private:

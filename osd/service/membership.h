@@ -1,7 +1,8 @@
-// A primary's requests to the MDS, which alone decides a group's membership: to exclude a member
-// that missed a mutation, and to count a recovered joiner as in sync.
+// Only the MDS decides a group's membership. With this class a primary asks the MDS to exclude a
+// member that missed a mutation, or to count a recovered joiner as in sync.
 //
-// One reactor thread. Reports of all groups travel together, one message at a time.
+// One reactor thread. The reports of all groups are batched into one message. Only one message is
+// in flight at a time.
 #pragma once
 
 #include <map>
@@ -25,7 +26,7 @@ class Membership {
   Task<Result<void>> exclude(GroupRef group, OsdId member);
   // Excludes all OSDs that could return without recovery (PlacementGroup::complete).
   Task<Result<void>> excludeComplete(GroupRef group);
-  // Reports `joiner` as in sync and sets its `announced`. Requires: it lacks nothing.
+  // Reports `joiner` as in sync and sets its `announced`. Requires: the joiner lacks no data.
   void announce(const GroupRef& group, Joiner& joiner);
 
   // Sends the reports, until stop().

@@ -35,15 +35,16 @@ struct Mutation {
   uint32_t offset = 0, length = 0;  // multiples of kBlockSize
   Buffer data;                      // kWrite: `length` bytes, at most kMaxIoBytes
   std::vector<uint32_t> crcs;       // kWrite, kFill: one per block
-  ChunkId source = {};              // kClone: each member's own copy of it is cloned
+  ChunkId source = {};              // kClone: each member clones from its own copy of this chunk
   uint32_t sourceOffset = 0;
   std::vector<ChunkId> removed = {};  // kRemove: ascending
   // kFill: the data, in slices of whole blocks that may point into the client's message.
   std::vector<Buffer> parts = {};
 
-  // How many of the group's numbers it takes.
+  // How many of the group's mutation numbers this mutation uses.
   [[nodiscard]] uint64_t numbers() const { return kind == Kind::kRemove ? removed.size() : 1; }
-  // kAllocate changes no byte that can be read; kZero and kRemove need no room.
+  // True if the mutation may need free space. kAllocate does, although it changes no readable byte.
+  // kZero and kRemove do not.
   [[nodiscard]] bool takesRoom() const {
     return kind == Kind::kWrite || kind == Kind::kFill || kind == Kind::kAllocate ||
            kind == Kind::kClone || kind == Kind::kLose;
@@ -51,8 +52,8 @@ struct Mutation {
 };
 
 void describe(schema::Replicate::Builder out, const Mutation& m);
-// Ranges are checked (kInvalid), and the payload against its checksums (kCorrupt). kNotSupported: a
-// kind that this release does not know.
+// Returns kInvalid if a range is invalid, kCorrupt if the payload does not match its checksums, and
+// kNotSupported if this release does not know the kind of mutation.
 Result<Mutation> parseMutation(schema::Replicate::Reader in, const Buffer& payload);
 Mutation cloneOf(schema::Clone::Reader clone);  // checked by checkClone()
 Result<std::vector<ChunkId>> chunksOf(schema::RemoveChunks::Reader remove);  // ascending, each once

@@ -1,5 +1,6 @@
 // Decides from the cluster map, before anything is written, whether an OSD without a store may
-// create one. Its disk may simply not be mounted, or another OSD may have its address.
+// create one. Creating one would be wrong if the OSD's disk is just not mounted, or if another OSD
+// has the same address.
 #pragma once
 
 #include <string>
@@ -14,12 +15,12 @@ namespace cairn::osd {
 // When to create a new store if an OSD in the map had the same address.
 enum class Replace : uint8_t {
   kNever,   // not before an administrator has removed that OSD
-  kSpared,  // if the other OSDs have all of its data
+  kSpared,  // if other OSDs have all the data of that OSD
   kAlways,
 };
 
-// kBusy: an OSD that is up has one of the addresses. kExists: an OSD that is down had it, and
-// `replace` forbids replacing it. The message names `directory` and the remedy.
+// kBusy: an OSD that is up has one of the addresses. kExists: an OSD that is down had one of them,
+// and `replace` forbids replacing that OSD. The message names `directory` and the remedy.
 Result<void> mayMakeStore(const ClusterMap& map, const std::vector<Endpoint>& addresses,
                           Replace replace, const std::string& directory);
 

@@ -6,8 +6,8 @@
 //   ...
 //   co_await osd->stop();
 //
-// It serves data from when the MDS has registered it and while it holds a lease on the map. One
-// reactor thread.
+// The OSD serves data only after the MDS has registered it, and only while it holds a map lease.
+// One reactor thread.
 #pragma once
 
 #include <memory>
@@ -43,9 +43,9 @@ class Osd {
  public:
   // Opens the store, or creates one for the MDS's cluster; then listens, and joins in the
   // background. `stopping` cancels the wait for an MDS (kCanceled). A store is created only after
-  // the port was found free, and a failure leaves no partial store. `addresses` maps the port to
-  // our candidate addresses, the likeliest first; if empty, the host of options.listen is used.
-  // `env` outlives the Osd.
+  // the port was found free, and a failure leaves no partial store. `addresses` returns our
+  // candidate addresses for a port, the likeliest first. If `addresses` is not set, the host of
+  // options.listen is used. `env` outlives the Osd.
   using Addresses = std::function<Result<std::vector<Endpoint>>(uint16_t port)>;
   static Task<Result<std::unique_ptr<Osd>>> start(Env& env, OsdOptions options, Event& stopping,
                                                   Addresses addresses = {});
@@ -56,12 +56,12 @@ class Osd {
   // Refuses new requests, ends running ones, and closes the store. Call once.
   Task<void> stop();
 
-  // Set when it has joined the cluster, or cannot go on: see failure().
+  // Set when the OSD has joined the cluster or has failed: see failure().
   [[nodiscard]] Event& settled() { return settled_; }
   // Set on a fatal error: the store failed, or the cluster rejects this OSD.
   [[nodiscard]] Event& failed() { return failed_; }
   [[nodiscard]] const Error& failure() const { return failure_; }
-  // For /healthz: ok while it would serve.
+  // For /healthz: succeeds if the OSD has not failed, its disk is fit, and it holds a lease.
   [[nodiscard]] Result<void> health() const;
 
   [[nodiscard]] OsdId id() const { return map_.self(); }

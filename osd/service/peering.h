@@ -1,15 +1,16 @@
-// Prepares a group for serving. The primary waits until no other OSD can serve it, and makes all
-// in-sync members equal: a failed primary's last mutations may have reached only some.
+// Prepares a group for serving. The primary waits until no other OSD can serve the group. It then
+// makes all in-sync members equal, because a failed primary's last mutations may have reached only
+// some of them.
 //
 // All members already have every acknowledged mutation. For other mutations this OSD's state wins;
 // either outcome is correct if all members agree.
 //
 // Each member, including this one, finishes its mutations in flight before it lists its changes.
 //
-// Little data is compared. Members can differ only in chunks whose version, on either side, is
-// above the greatest committed number of any member. For recent changes even the blocks are known
-// (recent_changes.h). PacificA (Lin, Yang, Zhang, Zhou, Microsoft Research 2008) calls this
-// reconciliation.
+// Little data is compared. Let C be the greatest committed number of any member. Two members can
+// differ in a chunk only if its version on one of them is above C. For recent changes even the
+// blocks are known (recent_changes.h). PacificA (Lin, Yang, Zhang, Zhou, Microsoft Research 2008)
+// calls this reconciliation.
 //
 // One reactor thread.
 #pragma once
@@ -49,7 +50,8 @@ class Peering {
   Semaphore groupsAtOnce_;
 };
 
-// The local store's changes after `after`. Takes the group's store id; returns wire ids of chunks.
+// The local store's changes after `after`. `group` is the id in the store. The returned chunk ids
+// are those used on the wire (erasure/shard_ids.h).
 Result<std::vector<Changed>> changesHere(Store& store, GroupId group, ChunkVersion after);
 
 }  // namespace cairn::osd

@@ -1,8 +1,8 @@
-// Connections to the other OSDs, one each, at the address that the map says.
+// One connection to each other OSD, at its address in the map.
 //
 // Replication relies on request order. A request that timed out may still run at the peer. So a
-// timeout drops the connection, and the peer drains it before it accepts the next (PROTOCOL.md). No
-// later request can overtake the old one.
+// timeout drops the connection, and the peer finishes that connection's requests before it accepts
+// a new one (PROTOCOL.md). No later request can overtake the old one.
 //
 // A peer that could not be reached is suspect until it answers again. One reactor thread; owns the
 // clients.
@@ -28,12 +28,13 @@ class Peers {
   // Returns an error reply as its Error. kUnavailable: the peer is unreachable or timed out, and
   // the outcome is unknown.
   Task<Result<InMessage>> call(OsdId to, OutMessage message, Duration timeout);
-  // Pings a suspect. If it serves, clears the suspicion and returns true.
+  // Pings a suspect peer. If the ping succeeds, clears the suspicion and returns true.
   Task<bool> probe(OsdId peer, Duration timeout);
 
   [[nodiscard]] bool isSuspect(OsdId peer) const { return suspects_.contains(peer); }
   [[nodiscard]] const std::set<OsdId>& suspects() const { return suspects_; }
-  // Records the nearlyFull flag of the peer's last reply to a mutation. It expires after seconds.
+  // Records the nearlyFull flag of the peer's last reply to a mutation. The flag expires after a
+  // few seconds.
   void noteSpace(OsdId peer, bool nearlyFull);
   [[nodiscard]] bool isNearlyFull(OsdId peer) const;
   // Call after a map change. Fails the pending calls to OSDs that are down.

@@ -17,7 +17,7 @@ class Membership;
 class Replicator;
 class Throttle;
 
-// The parts of the service that both kinds work with. All outlive them.
+// The parts of the service that both kinds use. All parts outlive the PoolKind objects.
 struct PoolParts {
   Env& env;
   Store& store;
@@ -34,7 +34,7 @@ struct PoolParts {
   Probe& probe;
 };
 
-// The answers of the members in sync to a new primary.
+// The histories that the in-sync members report to a new primary.
 struct Histories {
   ChunkVersion committed;  // the greatest
   ChunkVersion from;       // the lists hold the changes after this number
@@ -77,13 +77,15 @@ class PoolKind {
   virtual Task<Result<OutMessage>> allocate(Context ctx, ChunkId chunk, uint32_t offset,
                                             uint32_t length) = 0;
   virtual Task<Result<OutMessage>> clone(Context ctx, Mutation what, bool sourceWritten) = 0;
-  // The chunks, and the others that are removed with them. Ascending, if `chunks` is.
+  // Returns `chunks` plus the staged chunks that must be removed with them. The result is ascending
+  // if `chunks` is ascending.
   [[nodiscard]] virtual std::vector<ChunkId> removedWith(std::vector<ChunkId> chunks) const = 0;
 
   // ---- Members ----
   // True if every change goes to every member, so that one member's history is the group's.
   [[nodiscard]] virtual bool changesReachAll() const = 0;
-  // Whether the data of an active group is committed with these members in sync.
+  // True if `lists` has enough in-sync members for the data of an active group to count as
+  // committed.
   [[nodiscard]] virtual bool commits(const Pool& pool, const PlacementGroup& lists) const = 0;
   // Absent members that the MDS may add to those in sync without a recovery (mds/ops/groups.h).
   [[nodiscard]] virtual std::span<const OsdId> mayReturn(const PlacementGroup& lists) const = 0;
@@ -100,8 +102,8 @@ class PoolKind {
   // ---- Scrub ----
   [[nodiscard]] virtual Agreement agreement(const Pool& pool, const PlacementGroup& lists,
                                             const ChunkCopies& copies) const = 0;
-  // Reads all of the chunk on all members in sync, and repairs it. Damage is no error.
-  // Requires: no other call of it runs.
+  // Reads the whole chunk on all in-sync members, and repairs it. Damage is not returned as an
+  // error. Requires: no other call of mend() is running.
   virtual Task<Result<Mended>> mend(GroupRef group, ChunkId chunk) = 0;
 };
 

@@ -1,22 +1,25 @@
-// A bounded in-memory log of the blocks that each group's latest mutations changed, by number.
-// After a member's short absence, only these blocks are compared. (The store's history is
+// A bounded in-memory log of each group's latest mutations: their numbers, and the blocks that they
+// changed. After a member's short absence, only these blocks are compared. (The store's history is
 // permanent, but records only chunks.)
 //
 // Recovery and peering rely on this invariant: each mutation above `since` that affected our store
-// is listed, with all blocks that it may have changed. To maintain it, `since` advances when:
-//  - The process starts, or the group is new: to the greatest number in the store.
+// is listed, with all blocks that it may have changed. To keep this true, `since` advances in these
+// cases:
+//  - The process starts, or the group is new. `since` becomes the greatest number in the store.
 //  - Old entries are evicted.
-//  - We are joining the group. Recovery writes stand for mutations that we never received, and omit
-//    blocks that happen to be equal. They carry the chunk's version or a greater number.
+//  - We are joining the group. The writes of recovery replace mutations that we never received, and
+//    omit blocks that happen to be equal. These writes carry the chunk's version or a greater
+//    number.
 //  - A primaryship of an erasure-coded group begins. A change affects only some shards, so only the
 //    primary that made the changes knows them all. In such groups, blocks mean rows.
 //
 // A member that was in sync up to number K (GroupState::committed) can differ from us only in:
 //  1. blocks listed after K;
 //  2. blocks of mutations after K that reached the member but not us;
-//  3. blocks that it changed while joining, which are among the above.
-// Mutations of the second kind have numbers that are not listed here. So if a chunk has version N
-// on the member, its changed blocks are known if all of K+1 to N are listed.
+//  3. blocks that it changed while joining; 1 and 2 already include these.
+// Mutations of the second kind have numbers that are not listed here. Suppose that a chunk has
+// version N on the member. If all numbers from K+1 to N are listed, we know which of its blocks
+// changed.
 //
 // One reactor thread.
 #pragma once

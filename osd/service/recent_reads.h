@@ -1,5 +1,5 @@
-// The chunks that clients have read last from this OSD. cairn-tierd collects them to find hot files
-// (tools/tierd/heat.h). In memory only; one reactor thread.
+// The chunks that clients have most recently read from this OSD. cairn-tierd collects them to find
+// hot files (tools/tierd/heat.h). In memory only; one reactor thread.
 #pragma once
 
 #include <list>
@@ -13,7 +13,7 @@ namespace cairn::osd {
 
 class RecentReads {
  public:
-  // This many fit into one reply. Beyond that, the least recently read chunk is forgotten.
+  // This many chunks fit into one reply. Beyond that, the least recently read chunk is forgotten.
   static constexpr size_t kMaxChunks = 32768;
 
   void note(ChunkId chunk, InodeId file, TimePoint now);

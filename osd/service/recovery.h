@@ -2,14 +2,14 @@
 // mutation. Also frees the local data of groups that have moved away.
 //
 // From the start of its recovery, a joiner receives every new mutation. Its backlog is then built
-// once: all chunks that changed, on either side, after its committed number; for recent changes,
-// only the changed blocks (recent_changes.h). Only removals are ever trimmed from the history. If
-// the joiner may have missed trimmed removals, all its chunks are listed, and those that exist
-// nowhere else are removed. When the whole backlog has been made equal, the MDS is told to count
-// the joiner as in sync.
+// once. The backlog holds all chunks that changed, here or on the joiner, after the joiner's
+// committed number. For recent changes it holds only the changed blocks (recent_changes.h). Only
+// removals are ever trimmed from the history. If the joiner may have missed trimmed removals, all
+// its chunks are listed, and those that exist nowhere else are removed. When the whole backlog has
+// been made equal, the MDS is told to count the joiner as in sync.
 //
 // The groups closest to losing data always come first. Moves, and joiners that keep failing, get a
-// small share. One reactor thread.
+// small share of the recovery work. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -87,7 +87,8 @@ class Recovery {
   // For each staged chunk, by store id: its version, and when that version was first seen.
   std::map<ChunkId, std::pair<ChunkVersion, TimePoint>> staged_;
   std::map<GroupId, TimePoint> left_;  // by store id: when we saw that we had left the group
-  // By store id: a committed number seen while the group had full redundancy, and when.
+  // For each group, by store id: a committed number that we saw while the group had full
+  // redundancy, and the time when we saw it.
   std::map<GroupId, std::pair<ChunkVersion, TimePoint>> settled_;
   uint64_t bytesDone_ = 0;
   bool stopped_ = false, tidying_ = false;

@@ -3,12 +3,13 @@
 // Invariants
 //  - A mutation succeeds only if it is durable on every member that is in sync at the time of the
 //    reply. A member that did not confirm it is excluded first (Membership).
-//  - Its blocks are locked exclusively from before it is sent until it has the same outcome on all
-//    in-sync members. So members see the mutations of a block in the primary's order, and a read
-//    returns only data that all of them hold.
-//  - A failed mutation is on no in-sync member: if only some had space, they roll it back.
-//  - If the primaryship or the lease ends first, the outcome is unknown. The group is then not
-//    served until a primary has made its members equal (Peering).
+//  - A mutation's blocks are locked exclusively before it is sent. They stay locked until it has
+//    the same outcome on all in-sync members. So members see the mutations of a block in the
+//    primary's order, and a read returns only data that all of them hold.
+//  - No in-sync member keeps a failed mutation. If only some members had space for it, they roll it
+//    back.
+//  - If the primaryship or the lease ends during a mutation, the outcome is unknown. The group is
+//    then not served until a primary has made its members equal (Peering).
 #pragma once
 
 #include <functional>
@@ -45,8 +46,9 @@ class Replicator {
   Task<Result<ChunkVersion>> mutate(Placement at, GroupRef group, Mutation mutation);
   // Applies the mutation only to the local store, which holds `shard`. Requires: the lock is held.
   Task<Result<void>> apply(Mutation mutation, Stamp stamp, uint8_t shard);
-  // Applies the mutation on one member, possibly this OSD, that holds `shard`. The caller handles
-  // the outcome. `mutation` outlives the call. Retries while the member only reports a newer map.
+  // Applies the mutation on `member`, which holds `shard` and may be this OSD. The caller handles
+  // the outcome. `mutation` outlives the call. If the member has a newer map, fetches that map and
+  // retries, provided that the member still holds `shard`.
   Task<Result<void>> send(GroupRef group, OsdId member, uint8_t shard, const Mutation& mutation,
                           ChunkVersion number, ChunkVersion committed);
   // Waits for all earlier apply() calls of the group, so that the store's history includes them.

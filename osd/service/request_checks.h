@@ -13,15 +13,16 @@
 
 namespace cairn::osd {
 
-// kInvalid unless [offset, offset + length) is not empty and lies within a chunk. With
+// kInvalid if [offset, offset + length) is empty or does not lie within a chunk. With
 // `wholeBlocks`, offset and length must also be multiples of kBlockSize.
 Result<void> checkRange(uint64_t offset, uint64_t length, bool wholeBlocks);
 
-// kInvalid unless the payload has the length that the request names, at most kMaxIoBytes; kCorrupt
-// unless `crcs` are its block checksums.
+// kInvalid if the payload's size differs from `length` or exceeds kMaxIoBytes. kCorrupt if `crcs`
+// are not the payload's block checksums.
 Result<void> checkPayload(uint32_t offset, uint32_t length, const Buffer& payload, Bytes crcs);
 
-// kInvalid unless source and target are whole blocks within their chunks and do not overlap.
+// Source and target must be whole blocks within their chunks, and must not overlap. Otherwise
+// returns kInvalid.
 Result<void> checkClone(schema::Clone::Reader clone);
 
 // Requires: checkPayload() has checked `wire`.

@@ -1,5 +1,5 @@
 // The steps that every data request takes, in any kind of pool: the checks of map, lease and fence
-// (service.h), the locks, and the frame of the answer. One reactor thread.
+// (service.h), the locks, and the common fields of the reply. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -31,12 +31,13 @@ struct Served {
 // The blocks of one or more chunks that a mutation reads and changes.
 struct Locked {
   std::vector<ChunkTable::Ref> chunks;
-  std::vector<RangeLock::Guard> guards;  // after the chunks: released first
+  std::vector<RangeLock::Guard> guards;  // declared after `chunks`, so released first
 };
 
 class RequestGate {
  public:
-  // All outlive it. `dropping`: whether the group, by its name in the store, is being removed.
+  // The references must outlive this object. `dropping` takes a group's id in the store, and
+  // returns true if that group's data is being removed.
   RequestGate(Env& env, Store& store, ChunkTable& chunks, MapState& map, MapSource& source,
               GroupTable& groups, Peers& peers, Probe& probe, std::function<bool(GroupId)> dropping)
       : env_(env),
@@ -49,13 +50,15 @@ class RequestGate {
         probe_(probe),
         dropping_(std::move(dropping)) {}
 
-  // Checks map, lease and fence, first refreshing the map if the sender's is newer (one MDS call at
-  // most). The primary also waits for the group to become active, until the sender's deadline and
-  // for a second at most. Without `chunk`, only the group is checked.
+  // Checks map, lease and fence. If the sender's map is newer, first refreshes ours, with at most
+  // one MDS call. The primary also waits until the group can serve (Group::committable). This wait
+  // ends at the sender's deadline or after one second, whichever is earlier. Without `chunk`, only
+  // the group is checked.
   Task<Result<Served>> admit(const Context& ctx, Need need, std::optional<ChunkId> chunk);
   // The same checks without waiting. Call once the lock is held.
   Result<Served> recheck(const Context& ctx, Need need, std::optional<ChunkId> chunk);
-  // The first step of admit(): whether the sender's map is newer, and the fetch of it.
+  // The first step of admit(). isBehind() is true if the sender's map is newer than ours, and
+  // catchUp() fetches the newer map.
   [[nodiscard]] bool isBehind(const Context& ctx) const;
   Task<Result<void>> catchUp(const Context& ctx);
   Task<Locked> lock(const Mutation& m);
@@ -83,7 +86,7 @@ inline constexpr size_t kMaxExtents = 1024;  // of an answer
 
 // Makes `out` the answer to a read.
 void fillRead(OutMessage& out, ReadData data);
-// Makes `out` the answer to extents, from this store alone.
+// Makes `out` the answer to an `extents` request, using only the local store.
 Result<OutMessage> answerExtents(OutMessage out, Store& store, ChunkId stored, uint32_t offset);
 
 }  // namespace cairn::osd

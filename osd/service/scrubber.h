@@ -5,7 +5,7 @@
 //    differ get a deep scrub.
 //  - Deep: reads, verifies and compares every block of every member. The primary's damaged blocks
 //    are fetched from a member, and members are made equal to the primary. If intact copies differ,
-//    they vote (copy_vote.h).
+//    a vote decides (copy_vote.h).
 //
 // Equal copies may have different block counts: one member stores zeros or reserves space where
 // another has a hole. Such a chunk is compared once, and again after it changes.
@@ -28,8 +28,8 @@ namespace cairn::osd {
 
 struct ScrubOptions {
   Duration light = 24h, deep = 7 * 24h;  // 0: only when asked
-  // How many chunks are remembered as equal despite different block counts. Any others are compared
-  // at each scrub.
+  // How many chunks are remembered as equal despite different block counts. Such chunks beyond this
+  // limit are compared at each scrub.
   size_t remembered = 65536;
 };
 

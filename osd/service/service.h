@@ -1,21 +1,21 @@
 // The OSD's request handler: serves osd.capnp to clients, other OSDs, the MDS and tools.
 //
-// Every data request is served only under a lease on the cluster map, by the right OSD of the
-// group, for a sender whose map agrees with ours on that group (map_state.h). That is checked again
-// once the blocks are locked, because both may have changed while the request waited.
+// A data request is served only if this OSD holds a map lease, has the required role in the group,
+// and agrees with the sender's map on that group. These checks (map_state.h) are repeated once the
+// blocks are locked, because the map or the lease may have changed while the request waited.
 //
-// All requests of a fenced session are refused. A client that may access the same data sends the
-// fence's epoch (OsdRequest.mapEpoch), and its request waits until our map is that new. Invariant:
-// once such a request is admitted, no mutation of the fenced session is ordered. Mutations ordered
-// earlier still hold their block locks.
+// All requests of a fenced session are refused. A client that takes over a fenced session's data
+// sends the fence's epoch (OsdRequest.mapEpoch). Its request waits until our map has that epoch.
+// Invariant: once such a request is admitted, no further mutation of the fenced session gets a
+// number. Mutations that were numbered earlier still hold their block locks.
 //
 // A read locks its blocks shared. A mutation locks them exclusively until every replica has it
 // (replicator.h). So a read returns only data that is durable on every in-sync replica. A clone is
 // a read of its source and a mutation of its target.
 //
 // Errors: kUnavailable and kBusyTryLater: try again; kStaleEpoch: fetch the map (the text says our
-// epoch); kSessionExpired: fenced; kStale: the chunk was removed; kCorrupt, kIo: of the stored
-// data; kNoSpace; kInvalid: the request makes no sense. One reactor thread.
+// epoch); kSessionExpired: fenced; kStale: the chunk was removed; kCorrupt, kIo: the stored data is
+// damaged or unreadable; kNoSpace; kInvalid: the request makes no sense. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -47,7 +47,7 @@ struct ServiceOptions {
   ScrubOptions scrub;
   uint64_t incarnation = 0;  // of this run of the daemon
   // Limits for all clients together. Replication between OSDs is limited per connection instead, so
-  // that one OSD's clients cannot starve another's writes.
+  // that the clients of one OSD cannot starve the writes of another OSD.
   size_t maxOps = 4096;
   size_t maxBytes = 256 * kMiB;
 };
@@ -60,7 +60,8 @@ class Service final : public RpcHandler {
           std::function<void(const Error&)> onStoreError);
   ~Service() override;
 
-  // Activates groups, brings members up to date, until close().
+  // Starts the background work, such as activating groups and recovering members. It runs until
+  // close().
   void start();
   // Refuses new requests, waits briefly for running ones, then cancels their replication. Close the
   // RpcServer afterwards.
@@ -88,7 +89,7 @@ class Service final : public RpcHandler {
 
   Task<Result<OutMessage>> dispatch(const InMessage& request, RpcPeer& peer);
 
-  // ---- Clients, at the primary (service_client.cc) ----
+  // ---- Requests from clients to the primary (service_client.cc) ----
   [[nodiscard]] PoolKind& kindOf(const Context& ctx) const;
   Task<Result<OutMessage>> read(Context ctx, ChunkId chunk, uint32_t offset, uint32_t length);
   Task<Result<OutMessage>> write(Context ctx, ChunkId chunk, uint32_t offset, uint32_t length,
@@ -99,7 +100,7 @@ class Service final : public RpcHandler {
   Task<Result<OutMessage>> extents(Context ctx, ChunkId chunk, uint32_t offset);
   Task<Result<OutMessage>> remove(Context ctx, std::vector<ChunkId> chunks);  // the MDS
 
-  // ---- The primary, at another member (service_member.cc) ----
+  // ---- Requests from the primary to another member (service_member.cc) ----
   Task<Result<OutMessage>> replicate(Context ctx, schema::Replicate::Reader request, Buffer payload,
                                      Identity sender);
   Task<Result<OutMessage>> changes(Context ctx, schema::Changes::Reader request, Identity sender);
@@ -120,10 +121,10 @@ class Service final : public RpcHandler {
   // The sender must be the group's primary or, with `admins`, an administrator.
   Task<Result<MemberRange>> lockForRead(const Context& ctx, ChunkId chunk, uint32_t offset,
                                         uint32_t length, Identity sender, bool admins);
-  // kStaleEpoch unless the sender is the group's primary and is not this OSD.
+  // kStaleEpoch if the sender is not the group's primary, or if it is this OSD itself.
   Result<void> checkPrimary(const Placement& at, const Identity& sender) const;
 
-  // ---- Any sender ----
+  // ---- Requests from any sender ----
   Task<Result<OutMessage>> stat(Context ctx, schema::Stat::Reader of);
   Result<OutMessage> list(schema::Inventory::Reader what);
   Result<OutMessage> damaged(schema::Inventory::Reader what);

@@ -2,8 +2,9 @@
 // chunk, it is told to clone the block, and no data is read or sent. osd/README.md has the method.
 //
 // Invariants
-//   - A clone is sent only with source and target locked, and if the joiner's source is proven
-//     under these locks to hold the bytes that its target needs. The index only proposes sources.
+//   - A clone is sent only while source and target are locked. Under these locks, the joiner's
+//     source must be proven to hold the bytes that the target needs. The index of places
+//     (PlaceIndex) only proposes sources.
 //   - A clone goes only into holes of the joiner, so it destroys no copy.
 //
 // One reactor thread. Errors: those of MemberCalls and of `copy`.
@@ -34,8 +35,9 @@ class Sharer {
 
   // Makes these blocks of the joiner's chunk equal by sending data. Returns the bytes sent.
   using Copy = std::function<Task<Result<uint64_t>>(BlockSet blocks)>;
-  // Brings `blocks` of the joiner's chunk up to date: by clones where it can, by `copy` elsewhere.
-  // Requires: the chunk is in `joiner.working`; `joiner` outlives the call. Returns the bytes sent.
+  // Brings `blocks` of the joiner's chunk up to date. Uses clones where possible, and `copy` for
+  // the other blocks. Requires: the chunk is in `joiner.working`; `joiner` outlives the call.
+  // Returns the bytes sent.
   Task<Result<uint64_t>> bring(GroupRef group, Joiner& joiner, ChunkId chunk, BlockSet blocks,
                                Copy copy);
 

@@ -1,8 +1,9 @@
-// Throttles background work (recovery, scrub). Without client load, many turns run at once. While
-// clients are served, one turn runs at a time, followed by a pause of a multiple of its duration.
-// Clients then keep more than three fifths of their throughput, even with few CPUs
-// (test/bench/failures.py). A small turn mostly waits for disks and hardly disturbs clients, so its
-// pause is only about as long as the turn.
+// Throttles background work (recovery, scrub). The work is done in *turns* of about one stretch
+// each. Without client load, many turns run at once. While clients are served, one turn runs at a
+// time. A pause follows each turn, and lasts a multiple of the turn's duration. Clients then keep
+// more than three fifths of their throughput, even with few CPUs (test/bench/failures.py). A small
+// turn mostly waits for disks and hardly disturbs clients, so its pause is only about as long as
+// the turn.
 //
 // Work for the most endangered data goes first. One turn in eight goes to the oldest waiter, to
 // prevent starvation. One reactor thread.
@@ -16,7 +17,7 @@
 
 namespace cairn::osd {
 
-// Blocks of a chunk (of a shard: rows) that are worked on at a time: 1 MiB.
+// A *stretch* is the part of a chunk or shard that is worked on at a time: 1 MiB, in blocks.
 inline constexpr uint32_t kStretch = 256;
 
 class Throttle {
@@ -53,8 +54,8 @@ class Throttle {
     uint64_t blocks_ = kStretch;
     TimePoint began_;
   };
-  // `weight`: how many other OSDs work for this turn without pausing themselves. `spare`: the
-  // group's MapState::spare.
+  // `weight`: how many other OSDs work for this turn. These OSDs do not pause themselves, so our
+  // pause is multiplied by `weight`. `spare`: the group's MapState::spare.
   Task<Turn> turn(int weight = 1, size_t spare = MapState::kWhole);
 
  private:

@@ -22,8 +22,9 @@ struct WholeBlocks {
 // Reads one block of the chunk, at an offset.
 using BlockReader = std::function<Task<Result<ReadData>>(uint32_t offset)>;
 
-// `wireCrcs` are the verified block checksums of `payload` at `offset` (osd.capnp), which is not
-// empty. An aligned payload is taken as it is, without a copy. Errors: those of `read`.
+// `payload` is the data to write at `offset`, and must not be empty. `wireCrcs` are its verified
+// block checksums (osd.capnp). An aligned payload is taken as it is, without a copy. Errors: those
+// of `read`.
 Task<Result<WholeBlocks>> completeBlocks(Env& env, const BlockReader& read, uint32_t offset,
                                          Buffer payload, Bytes wireCrcs);
 
