@@ -7,7 +7,8 @@
 //  - Every 4 KiB block has a CRC32C, kept with its extent. read() verifies it and returns kCorrupt
 //    rather than wrong bytes.
 //  - An operation that fails with kNoSpace has changed nothing. Overwrites, remove(), zero() and
-//    clone() work on a full store, but overwriting blocks shared with a clone needs new space.
+//    clone() work on a full store. Exception: an overwrite of blocks that are shared with a clone
+//    needs new space.
 //  - A mutation must not run concurrently with an overlapping read or mutation of the same chunk:
 //    the caller locks (see osd/service). All other operations may run concurrently.
 //  - kIo or kCorrupt from the store's own metadata or log stops the store: every later mutation
@@ -35,11 +36,12 @@ namespace cairn::osd {
 struct StoreOptions {
   std::string directory;              // holds `block`, `log`, `meta/`, `ballast` (osd/FORMAT.md)
   std::optional<std::string> device;  // raw block device for log and data instead of `block` and
-                                      // `log`; open() finds it by itself when it has not moved
+                                      // `log`; optional for open() unless the device has moved
   uint64_t sizeBytes = 0;             // of `block` and `log` together when they are created
   uint64_t walBytes = 256 * kMiB;     // when it is created; at least 4 MiB
   uint64_t cacheBytes = 256 * kMiB;   // of chunk maps kept in memory
-  // Free space that growth may not use, at most an eighth of the store.
+  // Free space that is kept for overwrites; new data may not use it. Limited to an eighth of the
+  // store.
   uint64_t reserveBytes = 64 * kMiB;
   // Describes a device's existing contents. create() refuses the device unless the result is empty.
   std::function<Result<std::string>(const std::string& device)> signatureOf = {};
@@ -50,8 +52,8 @@ struct Space {
   uint64_t reservedBytes = 0;  // of totalBytes: new data may not take it
   uint64_t usedBytes = 0;      // shared blocks count once
   uint64_t chunks = 0;
-  // Warns writers that free space is below a fiftieth of the store, or below 1 GiB if that is more
-  // (in a small store, below a quarter).
+  // Warns writers that free space, not counting the reserve, is low. The limit is a fiftieth of the
+  // store or 1 GiB, whichever is more, but never more than a quarter of the store.
   bool nearlyFull = false;
 };
 
@@ -61,7 +63,8 @@ inline uint32_t lostBlockCrc() {
   return ~crc32cZeroBlock();
 }
 
-// Blocks that the disk did not return as stored, over the life of the store.
+// Counts the blocks that the disk could not read or returned with wrong contents, since the store
+// was created.
 struct DiskDamage {
   uint64_t badBlocks = 0;
   WallNs lastNs = 0;  // when the last one was found; 0: never
@@ -74,13 +77,14 @@ struct GroupId {
   constexpr auto operator<=>(const GroupId&) const = default;
 };
 
-// The position of a mutation in its group's history. Its number becomes the chunk's version, unless
-// the chunk already has a greater one.
+// The position of a mutation in its group's history. `version` is the mutation's number. It becomes
+// the chunk's version, unless the chunk already has a greater one.
 struct Stamp {
   GroupId group;
   ChunkVersion version;
-  // Every mutation of the group up to this number is durable on every in-sync OSD. The store
-  // records the maximum, durably with the mutation. 0: no information.
+  // Every mutation of the group up to this number is durable on every in-sync OSD. The store keeps
+  // the greatest value that it has seen, and makes it durable together with the mutation. 0: no
+  // information.
   ChunkVersion committed;
 };
 
@@ -111,7 +115,7 @@ struct Changed {
 struct ChunkInfo {
   GroupId group;
   ChunkVersion version;
-  uint32_t blocks = 0;  // that have a place: written or reserved
+  uint32_t blocks = 0;  // the number of written or reserved blocks
 };
 
 struct ReadData {
@@ -137,8 +141,8 @@ class Store {
  public:
   virtual ~Store() = default;  // requires: close() was called
 
-  // Makes a new store for `cluster`, and its directory; on failure nothing is left behind. kExists
-  // if the directory or the device holds one.
+  // Creates a store for `cluster`, including its directory. A failure leaves nothing behind.
+  // kExists if the directory or the device already holds a store.
   static Task<Result<void>> create(Env& env, StoreOptions options, Uuid cluster);
   // Recovers and opens. kNotFound: no store here; kVersion: newer or older format; kBusy: in use by
   // a live daemon; kCorrupt.
@@ -152,9 +156,10 @@ class Store {
   [[nodiscard]] virtual OsdId osdId() const = 0;
   virtual Task<Result<void>> recordOsdId(OsdId id) = 0;
 
-  // Overwrites above 512 KiB without free space: kIfNeeded writes in place, in steps of which a
-  // crash may leave only the first. kNever returns kNoSpace, also if blocks shared with a clone
-  // would need space from the reserve.
+  // How to handle an overwrite of more than 512 KiB if there is no free space. kIfNeeded writes in
+  // place, in several steps; a crash may leave the later steps undone. kNever returns kNoSpace.
+  // kNever also returns kNoSpace if overwriting blocks that are shared with a clone would need
+  // space from the reserve.
   enum class InParts : uint8_t { kIfNeeded, kNever };
   // Stores whole blocks: `offset` and `data.size()` are multiples of 4 KiB, with one CRC per block,
   // verified by the caller. Creates the chunk if it does not exist, even after a removal. All
@@ -163,9 +168,9 @@ class Store {
                                    std::vector<uint32_t> crcs, Stamp stamp,
                                    InParts inParts = InParts::kIfNeeded) = 0;
   // Like write(), but only into holes: if any block holds data, returns kExists and changes
-  // nothing. The fill is listed in GroupState::fills and can be rolled back until the group's
-  // `committed` reaches it. The caller must keep that list short, because each change of the group
-  // rewrites it.
+  // nothing. The fill is listed in GroupState::fills. It can be rolled back until the group's
+  // `committed` reaches its number. The caller must keep that list short, because each change of
+  // the group rewrites the list.
   virtual Task<Result<void>> fill(ChunkId chunk, uint32_t offset, Buffer data,
                                   std::vector<uint32_t> crcs, Stamp stamp) = 0;
   // Rolls back the fill with number `stamp.version`: its blocks become holes again. Does nothing if
@@ -185,19 +190,20 @@ class Store {
   virtual Task<Result<void>> remove(std::vector<ChunkId> chunks, Stamp stamp) = 0;
   // Whole blocks. Gives the target range the contents of the source range without copying data:
   // both reference the same places until one is changed. Creates the target. Reservations are not
-  // cloned. For locking, this is a read of the source and a mutation of the target. Both may be in
-  // one chunk. Errors: kInvalid if they overlap; kNotFound if the source chunk does not exist.
+  // cloned. For locking, this is a read of the source and a mutation of the target. Both ranges may
+  // be in one chunk. Errors: kInvalid if the ranges overlap; kNotFound if the source chunk does not
+  // exist.
   virtual Task<Result<void>> clone(ChunkId source, uint32_t sourceOffset, ChunkId target,
                                    uint32_t targetOffset, uint32_t length, Stamp stamp) = 0;
 
-  // Whole blocks. A chunk that does not exist is all hole.
+  // Whole blocks. A chunk that does not exist reads as a hole.
   virtual Task<Result<ReadData>> read(ChunkId chunk, uint32_t offset, uint32_t length) = 0;
   // The written ranges from `offset` on: merged (offset, length) pairs, at most `limit`. Reserved
   // but unwritten blocks count as holes.
   virtual Result<std::vector<std::pair<uint32_t, uint32_t>>> extents(ChunkId chunk, uint32_t offset,
                                                                      size_t limit) = 0;
-  // Whole blocks. True if the range holds no data; it may be reserved. The cost depends on the
-  // range, not on the whole chunk.
+  // Whole blocks. True if the range holds no data. Reserved blocks count as holes. The cost depends
+  // on the range, not on the whole chunk.
   virtual Result<bool> isHole(ChunkId chunk, uint32_t offset, uint32_t length) = 0;
   // Whole blocks. The parts of the range that are neither written nor reserved, as merged (offset,
   // length) pairs.
@@ -205,14 +211,14 @@ class Store {
                                                                           uint32_t offset,
                                                                           uint32_t length) = 0;
   virtual Result<std::optional<ChunkInfo>> stat(ChunkId chunk) = 0;
-  // Counts the blocks with an unshared place, which removing the chunk would free.
+  // Counts the blocks whose place is not shared. Removing the chunk would free these places.
   virtual Result<uint32_t> ownBlocks(ChunkId chunk) = 0;
   // The places of the written blocks in [first, first + count), in block order. A block keeps its
   // place until it is changed.
   virtual Result<std::vector<PlacedRun>> places(ChunkId chunk, uint32_t first, uint32_t count) = 0;
   virtual Result<std::vector<ListedChunk>> list(ChunkId after, size_t limit) = 0;
 
-  // ---- The history of a placement group: one entry for each of its chunks, its last change ----
+  // ---- The history of a placement group: the last change of each of its chunks ----
 
   // All zero for an unknown group.
   virtual Result<GroupState> groupState(GroupId group) = 0;
@@ -243,9 +249,10 @@ class Store {
   virtual Result<std::string> note(std::string_view name) = 0;
 };
 
-// The offline checker: reads the whole store of a stopped OSD and verifies superblock, log,
-// metadata, every block's checksum, that no block is used twice (but where it is shared) or leaked,
-// and that each group's history agrees with its chunks. Changes nothing.
+// The offline checker. It reads the whole store of a stopped OSD and changes nothing. It verifies
+// the superblock, the log, the metadata and every block's checksum. It also checks that no block is
+// leaked, that only shared blocks are used twice, and that each group's history agrees with its
+// chunks.
 // Progress and findings go to `report`, one line each.
 struct CheckResult {
   uint64_t chunks = 0, blocks = 0, badBlocks = 0, otherErrors = 0;

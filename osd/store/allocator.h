@@ -1,5 +1,5 @@
-// Which data blocks are free. Kept in memory only: open() rebuilds it from the chunk maps, so it
-// can neither leak nor disagree with them. One reactor thread.
+// Tracks the free data blocks. Kept in memory only: open() rebuilds the list from the chunk maps,
+// so it cannot leak blocks or disagree with the maps. One reactor thread.
 #pragma once
 
 #include <map>

@@ -1,5 +1,6 @@
-// Counts the places that the disk did not return as stored, over the life of the store. This
-// reveals a dying disk even if every block is repaired from other copies. One reactor thread.
+// Counts the places that the disk could not read or returned with wrong contents, since the store
+// was created. The count reveals a dying disk even if every block is repaired from other copies.
+// One reactor thread.
 #pragma once
 
 #include <set>
@@ -13,7 +14,7 @@ namespace cairn::osd {
 
 class BadBlocks {
  public:
-  // The name of the store's note that keeps text().
+  // The output of text() is kept in the store as a note with this name.
   static constexpr std::string_view kNote = "bad-blocks";
   // Parses the output of text(); ignores anything else.
   void load(std::string_view text);

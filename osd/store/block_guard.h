@@ -1,6 +1,6 @@
-// Delays the reuse of freed blocks until all operations in flight at the time have ended. Otherwise
-// a read could return another chunk's bytes, or a deferred write could overwrite them. One reactor
-// thread.
+// A freed block is reused only after all operations that were in flight when it was freed have
+// ended. Otherwise a read could return another chunk's bytes, or a deferred write could overwrite
+// those bytes. One reactor thread.
 #pragma once
 
 #include <deque>

@@ -1,6 +1,6 @@
-// The chunk maps: an LRU cache that loads them from the metadata group by group and writes changes
-// behind. Each change also updates the placement group's history. One reactor thread; nothing here
-// suspends.
+// An LRU cache of the chunk maps. It loads them from the metadata, one group of 64 blocks at a
+// time, and writes changes back later. Each change also updates the placement group's history. One
+// reactor thread; nothing here suspends.
 //
 // Errors: kIo from the database; kCorrupt, naming the chunk, when an entry does not match its
 // checksum.
@@ -20,19 +20,20 @@
 
 namespace cairn::osd {
 
-// One chunk's header and those of its groups that were needed so far.
+// One chunk's header, and the extent groups of the chunk that have been loaded so far.
 class ChunkMap {
  public:
   explicit ChunkMap(ChunkId id) : id_(id) {}
   [[nodiscard]] ChunkId id() const { return id_; }
   [[nodiscard]] bool exists() const { return state_ == State::kExists; }
-  // All zero for an absent chunk, except that a remembered removal keeps group and version.
+  // All zero if the chunk does not exist. Exception: while the chunk's removal is remembered, the
+  // header keeps its group and version.
   [[nodiscard]] const ChunkHeader& header() const { return header_; }
   [[nodiscard]] std::optional<Changed> lastChange() const {
     if (state_ == State::kUnknown) return std::nullopt;
     return Changed{header_.version, id_, state_ == State::kRemoved};
   }
-  // True if the chunk belongs to this group or is unknown.
+  // True if the chunk belongs to this placement group, or if the store does not know the chunk.
   [[nodiscard]] bool mayBeOf(GroupId group) const {
     return state_ == State::kUnknown || header_.group == group;
   }
@@ -45,7 +46,7 @@ class ChunkMap {
     PhysBlock phys = 0;
     uint32_t crc = 0;
     bool mapped = false;   // it has a place
-    bool written = false;  // and data
+    bool written = false;  // it has a place and data
   };
   // Calls visit(run, its first block in the chunk, its group) for each run in [first, first+count),
   // clipped to that range.
@@ -94,8 +95,9 @@ class ChunkMaps {
   ChunkMaps(Metadata& metadata, History& history, uint64_t dataBlocks, uint64_t cacheBytes)
       : metadata_(metadata), history_(history), dataBlocks_(dataBlocks), cacheBytes_(cacheBytes) {}
 
-  // The chunk, which may not exist, with the groups of [first, first+count) loaded. It stays cached
-  // for as long as the reference is held: apply() then cannot fail.
+  // Returns the chunk's map, with the groups of [first, first+count) loaded. The chunk need not
+  // exist. The map stays cached while the reference is held, so that apply() cannot fail to load
+  // it.
   Result<ChunkRef> open(ChunkId chunk, uint32_t first, uint32_t count);
   Result<ChunkRef> openHeader(ChunkId chunk) { return open(chunk, 0, 0); }
   Result<ChunkRef> openAll(ChunkId chunk) { return open(chunk, 0, kChunkBlocks); }

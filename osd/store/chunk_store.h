@@ -5,10 +5,10 @@
 //    reference counts of shared blocks.
 //  - RingLog: makes changes durable. DeferredWrites: data that is so far durable only in the log.
 //
-// A mutation allocates places, makes large data durable in fresh ones, and appends one record. Once
-// the record is durable, it is applied to the maps in one step, in log order. Only then is it
-// visible. A checkpoint runs in the background: it brings places and LevelDB up to date, and trims
-// the log.
+// A mutation allocates places and appends one record to the log. Large data is first made durable
+// in fresh places. Once the record is durable, it is applied to the maps in one step, in log order.
+// Only then is the mutation visible. A checkpoint runs in the background: it brings places and
+// LevelDB up to date, and trims the log.
 #pragma once
 
 #include <functional>
@@ -35,7 +35,7 @@ namespace cairn::osd {
 
 // The opened files of a store; see store_files.cc.
 struct StoreFiles {
-  std::unique_ptr<File> record;  // `block`, when it only names a device; held for its lock
+  std::unique_ptr<File> record;  // the file `block` if it only names a device; open for its lock
   std::unique_ptr<File> file;    // superblocks and data; on a device the log too
   std::unique_ptr<File> log;     // the log, when it is a file of its own
   std::string path;              // of `file`
@@ -131,13 +131,14 @@ class ChunkStore final : public Store {
   std::unexpected<Error> stop(const Error& error, const std::string& what);
   Task<Result<void>> writeDirect(Record record, Buffer data, std::vector<PhysRun> fresh);
   Task<Result<void>> writeInline(Record record, Buffer data);
-  // Allocates `blocks` places, preferably after that of block `first` - 1. Of these, `overwriting`
-  // replace written blocks and may come from the reserve. Errors: kNoSpace.
+  // Allocates `blocks` places, preferably right after the place of block `first` - 1. `overwriting`
+  // says how many of them replace written blocks; that many may come from the reserve. Errors:
+  // kNoSpace.
   Task<Result<std::vector<PhysRun>>> takeBlocks(const ChunkMap& chunk, uint32_t first,
                                                 uint64_t blocks, uint64_t overwriting);
   Task<Result<void>> writeData(const std::vector<Piece>& pieces, Buffer data);
   Task<Result<void>> writePiece(Buffer data, uint64_t offset);
-  // Appends and, when durable, applies.
+  // Appends the record to the log, and applies it once it is durable.
   Task<Result<void>> commit(Record record, Buffer data);
   void forgetNames(const std::vector<PhysRun>& lost);
   void applyData(const Record& record, Lsn lsn, Buffer data);
@@ -209,8 +210,8 @@ class Replayer {
   Lsn applied_;
 };
 
-// Scans all chunk entries. Checks headers against maps, and that a place has several references
-// only if all are flagged as shared.
+// Scans all chunk entries. Checks that each header agrees with its map. If a place has several
+// references, checks that all of them are flagged as shared.
 class MapScanner {
  public:
   // Called for each problem; false ends the scan with kCorrupt.

@@ -4,8 +4,10 @@
 //
 // Invariants
 //  - A place that has an entry here is read from here, never from the file.
-//  - At most one write per place is in flight: one flush at a time, and each visits a place once.
-//  - An entry is removed only when that very entry has been written, or its place is freed.
+//  - At most one write per place is in flight: only one flush runs at a time, and it visits each
+//    place once.
+//  - An entry is removed only when it has been written, or when its place is freed. Writing an
+//    older entry of the same place does not count.
 #pragma once
 
 #include <map>

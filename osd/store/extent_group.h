@@ -49,7 +49,7 @@ class ExtentGroup {
 
   // The LevelDB value. It ends in a CRC over key and value, to detect a value under a wrong key.
   [[nodiscard]] std::string encode(std::string_view key) const;
-  // Nothing if damaged, or impossible in a store of `dataBlocks`.
+  // nullopt if the value is damaged, or is impossible in a store with `dataBlocks` blocks.
   static std::optional<ExtentGroup> decode(std::string_view key, std::string_view value,
                                            uint64_t dataBlocks);
 
@@ -67,7 +67,7 @@ class ExtentGroup {
   std::array<uint32_t, kGroupBlocks> crcs_{};
 };
 
-// Appends to `runs`, merging with the last if they touch.
+// Appends a run to `runs`. Merges it with the last run if the two are adjacent.
 void appendRun(std::vector<PhysRun>& runs, PhysBlock start, uint64_t count);
 
 }  // namespace cairn::osd

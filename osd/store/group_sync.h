@@ -11,8 +11,8 @@ class GroupSync {
  public:
   GroupSync(Reactor& reactor, File& file) : file_(file), done_(reactor) {}
 
-  // Everything that completed before the call is durable when it completes. One failure fails every
-  // later call: after a failed fsync the kernel may have dropped the pages.
+  // When sync() completes, all writes that completed before the call are durable. After one failure
+  // every later call fails, because the kernel may have dropped the pages of the failed fsync.
   Task<Result<void>> sync() {
     const uint64_t mine = started_ + 1;
     while (finished_ < mine && !failed_) {

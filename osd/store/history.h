@@ -1,11 +1,12 @@
 // The history of each placement group: its state, cached in memory, and the index of its chunks'
-// last changes, kept only in the metadata. ChunkMaps reports every change to it. One reactor
-// thread; nothing here suspends.
+// last changes, kept only in the metadata. ChunkMaps reports every change to this class. One
+// reactor thread; nothing here suspends.
 //
 // Invariants
-//   - A chunk that exists, or that was removed and is remembered, has exactly one entry, in the
-//     index of its group, under its version.
-//   - A group that has an entry has a state, whose `last` is not below any entry's version.
+//   - Each existing chunk and each remembered removal has exactly one entry. The entry is in the
+//     index of the chunk's group, under the chunk's version.
+//   - A group that has an entry also has a state. The state's `last` is at least the version of
+//     every entry.
 //   - No removal up to `trimmed` is remembered, and no fill up to `committed`.
 //
 // Errors: kIo from the database; kCorrupt, naming the group, when an entry does not match its
@@ -28,7 +29,8 @@ class History {
  public:
   explicit History(Metadata& metadata) : metadata_(metadata) {}
 
-  // Loads the states of all groups; call it first. Skips damaged states and reports the first.
+  // Loads the states of all groups; call it first. Skips damaged states, and returns the error of
+  // the first damaged one.
   Result<void> load();
 
   // All zero when nothing is known.
@@ -41,7 +43,8 @@ class History {
 
   // Records that the mutation with this stamp has been applied.
   void note(const Stamp& stamp);
-  // Record a fill, after note(), and its rollback. Both are idempotent.
+  // filled() records a fill; call it after note(). unfilled() records the rollback of a fill. Both
+  // are idempotent.
   void filled(GroupId group, const Fill& fill);
   void unfilled(GroupId group, ChunkVersion version);
   // The fill with that number, or null if it cannot be rolled back.

@@ -14,14 +14,14 @@ namespace cairn::osd {
 class HistoryCheck {
  public:
   using Problem = std::function<void(const std::string&)>;
-  // `history` is loaded, and the log applied.
+  // Requires: `history` is loaded, and the log has been applied.
   HistoryCheck(Metadata& metadata, const History& history, Problem problem)
       : metadata_(metadata), history_(history), problem_(std::move(problem)) {}
 
   // Call for each existing chunk.
   void header(ChunkId chunk, const ChunkHeader& header) { lookUp(chunk, header, false); }
-  // Checks the metadata other than headers and maps. kIo or kCorrupt from the database leaves the
-  // later keys unchecked.
+  // Checks the metadata other than headers and maps. If the database returns kIo or kCorrupt, the
+  // remaining keys are not checked.
   Result<void> rest();
 
  private:

@@ -1,5 +1,5 @@
-// Where things lie in the store's file or device, and the little-endian coding of its structures.
-// See osd/FORMAT.md.
+// The layout of the store's file or device, and the little-endian coding of its structures. See
+// osd/FORMAT.md.
 #pragma once
 
 #include <bit>
@@ -17,7 +17,7 @@ namespace cairn::osd {
 static_assert(std::endian::native == std::endian::little, "the format is little-endian");
 
 inline constexpr uint64_t kSuperblockCopies = 2;    // at 0 and at 4 KiB
-inline constexpr uint64_t kHeadBytes = kMiB;        // superblocks, and room; zeroed
+inline constexpr uint64_t kHeadBytes = kMiB;        // superblocks, then unused zeros
 inline constexpr uint64_t kMinWalBytes = 4 * kMiB;  // a quarter must hold the largest record
 inline constexpr uint64_t kMinDataBlocks = 256;
 inline constexpr uint32_t kGroupBlocks = 64;  // blocks of a chunk described by one LevelDB entry
@@ -41,7 +41,7 @@ class Encoder {
   void put(T value) {
     out_.append(reinterpret_cast<const char*>(&value), sizeof value);
   }
-  // Sorts as the number does.
+  // The encoded bytes sort in the same order as the numbers.
   template <class T>
     requires std::is_unsigned_v<T>
   void putBigEndian(T value) {

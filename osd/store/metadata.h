@@ -1,5 +1,5 @@
 // The store's LevelDB: keys, values, and a write-behind buffer. Changes may wait in the buffer
-// because the write-ahead log makes them durable; a key that changes often is then written once.
+// because the write-ahead log makes them durable. A key that changes often is then written once.
 // Reads include the buffer. One reactor thread. Errors: kIo and kCorrupt from the database. After a
 // failed write every later call fails, because the database lacks those changes.
 #pragma once
@@ -52,7 +52,7 @@ struct StoreIdentity {
 
 namespace keys {
 inline constexpr std::string_view kIdentity = "!identity";
-inline constexpr std::string_view kApplied = "!applied";  // Lsn of the newest record in here
+inline constexpr std::string_view kApplied = "!applied";  // Lsn of the newest applied record
 inline constexpr std::string_view kOsdId = "!osd";
 inline std::string note(std::string_view name) {
   return "!note:" + std::string(name);
@@ -95,11 +95,12 @@ class Metadata {
 
   Result<std::optional<std::string>> get(std::string_view key);
   void put(std::string key, std::string value);
-  // Like put(), for a key that is in neither buffer nor database. A del() before the next flush
-  // cancels it, so that neither is written.
+  // Like put(), for a key that is in neither buffer nor database. If del() follows before the next
+  // flush, neither the put nor the deletion is written to the database.
   void putNew(std::string key, std::string value);
   void del(std::string key);
-  // Visits keys in order from `from`, until `visit` returns false. `visit` must not modify them.
+  // Visits keys in order from `from`, until `visit` returns false. `visit` must not modify the
+  // metadata.
   using Visit = std::function<bool(std::string_view key, std::string_view value)>;
   Result<void> scan(std::string_view from, const Visit& visit);
 

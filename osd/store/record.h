@@ -1,5 +1,5 @@
-// The records of the store's write-ahead log: physical changes, so that replaying one twice changes
-// nothing. See osd/FORMAT.md.
+// The records of the store's write-ahead log. They describe physical changes, so replaying a record
+// a second time changes nothing. See osd/FORMAT.md.
 #pragma once
 
 #include <optional>
@@ -32,8 +32,8 @@ enum class RecordKind : uint8_t {
   kNote = 11,    // carries only the stamp
 };
 
-// For n < `count`, block `first` + n of the record's chunk shares the place of block `sourceFirst`
-// + n of `source`.
+// The `count` blocks of the record's chunk that begin at `first` share their places with the blocks
+// of `source` that begin at `sourceFirst`.
 struct CloneRange {
   ChunkId source;
   uint32_t sourceFirst = 0;
@@ -52,14 +52,15 @@ struct Record {
   CloneRange clone = {};        // kClone: blocks of the range outside the pieces become holes
 
   [[nodiscard]] uint32_t blocks() const;
-  // The blocks become holes.
+  // True if the record turns its blocks into holes.
   [[nodiscard]] bool clears() const {
     return kind == RecordKind::kZero || kind == RecordKind::kUnfill;
   }
   // Everything but the data of kInline, which the caller appends.
   [[nodiscard]] std::string encode() const;
-  // nullopt if malformed, or impossible in a store of `dataBlocks`. Sets `data` to the payload of a
-  // kInline record, whose size is checked; otherwise to empty.
+  // nullopt if the record is malformed, or is impossible in a store with `dataBlocks` blocks. For a
+  // kInline record, checks the size of the payload and sets `data` to it. For other records `data`
+  // becomes empty.
   static std::optional<Record> decode(Bytes bytes, uint64_t dataBlocks, Bytes& data);
 };
 

@@ -20,7 +20,7 @@ struct Superblock {
   uint64_t walBytes = 0;
   uint64_t dataOffset = 0;
   uint64_t dataBlocks = 0;
-  bool old = false;  // read as version 2; always written as the current version
+  bool old = false;  // it was read as version 2; writes always use the current version
 
   [[nodiscard]] bool ownLogFile() const { return walOffset == 0; }
   [[nodiscard]] RingLog::Region wal() const { return {walOffset, walBytes}; }
@@ -28,18 +28,18 @@ struct Superblock {
   bool operator==(const Superblock&) const = default;
 };
 
-// Sizes for a store of `sizeBytes` in all with a log of `walBytes`, in a file of its own or
-// (`onDevice`) between superblocks and data; kInvalid if they leave no room for data. The uuids are
-// the caller's to fill in.
+// Plans a store with a total size of `sizeBytes`, of which the log takes `walBytes`. With
+// `onDevice` the log lies between the superblocks and the data; otherwise it is a separate file.
+// The caller must fill in the uuids. kInvalid if no room is left for data.
 Result<Superblock> planLayout(uint64_t sizeBytes, uint64_t walBytes, bool onDevice);
 
-// One block; fills in the CRC.
+// Encodes the superblock into one block, including the CRC.
 void encodeSuperblock(const Superblock& superblock, MutBytes block);
 // kNotFound: no superblock here; kCorrupt: a damaged one; kVersion: of another format. `where`
 // names the copy in messages.
 Result<Superblock> decodeSuperblock(Bytes block, const std::string& where);
 
-// Both copies, durable when it completes.
+// Writes both copies. Durable when it completes.
 Task<Result<void>> writeSuperblocks(Env& env, File& file, const Superblock& superblock);
 // Writes one of the two copies.
 Task<Result<void>> writeSuperblock(Env& env, File& file, const Superblock& superblock,
@@ -52,9 +52,10 @@ struct DamagedSuperblock {
 Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string& path,
                                         std::optional<DamagedSuperblock>* damage);
 
-// When the data is on a raw device, `block` is one block that names it.
+// If the data is on a raw device, the store's file `block` holds only this record. The record is
+// one block long and names the device.
 void encodeDeviceRecord(const std::string& device, MutBytes block);
-// Nothing if `block` is no device record.
+// nullopt if `block` is not a device record.
 std::optional<std::string> decodeDeviceRecord(Bytes block);
 
 }  // namespace cairn::osd
