@@ -6,7 +6,7 @@
 
 namespace cairn::tools {
 
-// A path on a mount also chooses the cluster, unless `arguments.target` names one.
+// If `arguments.target` names no cluster and the path is on a mount, selects that mount's cluster.
 // Errors: kInvalid.
 Result<audit::Query> auditQueryOf(AuditArguments& arguments);
 

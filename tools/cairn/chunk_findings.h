@@ -21,8 +21,8 @@ struct KnownChunk {
   uint32_t index = 0;
   PoolId pool;
   bool written = false;  // data was stored in it, so some OSD must have it
-  // The number of its blocks that belong to the file; no data may lie past them. kOpen: currently
-  // unknown.
+  // How many of the chunk's blocks belong to the file. No data may lie past them. kOpen: the number
+  // is currently unknown.
   static constexpr uint32_t kOpen = UINT32_MAX;
   uint32_t blocks = kOpen;
 };
@@ -44,8 +44,9 @@ enum class Trouble : uint8_t {
   kLength,      // data lies past the end of the file, and extending the file would expose it;
                 // reserved space does not count
   kLeaked,      // in-sync members hold it, but neither a file nor the garbage queue refers to it
-  kDiffers,     // only some in-sync members hold it, and it is not all zeros. Erasure-coded:
-                // all members were asked, and at most as many hold it as there are parity shards
+  kDiffers,     // Some in-sync members hold it and others do not. Erasure-coded: only if all
+                // members were asked and at most `ecParity` hold it. A chunk of only zeros does
+                // not count (findAgain() in stored_chunks.h).
   kStray,       // stored by an OSD outside its group, although the group is clean
   kWrongGroup,  // stored under a placement group that does not match its id and pool
   kDamaged,     // the last scrub found unrepairable bytes; reading them fails with EIO
@@ -74,8 +75,8 @@ struct Finding {
   }
 };
 
-// `asked`: the OSDs whose chunks were listed; others are not checked. `known` is null if the MDS
-// does not know the chunk and has not allocated it since it was queried; `stored` is then not
+// `asked`: the OSDs whose chunks were listed; other OSDs are not checked. `known` is null if the
+// MDS did not list the chunk and has not allocated it since. In that case `stored` must not be
 // empty. Versions are not compared.
 std::vector<Finding> judgeChunk(const ClusterMap& map, const std::set<OsdId>& asked, ChunkId chunk,
                                 const KnownChunk* known, const std::vector<StoredChunk>& stored);

@@ -66,7 +66,7 @@ struct ClusterView {
     int64_t lastBadNs = 0;  // Unix time; 0: never
   };
   std::map<OsdId, Disk> disks;            // only OSDs with bad blocks
-  std::map<OsdId, uint64_t> downMs;       // how long each down OSD has been down, per the MDS
+  std::map<OsdId, uint64_t> downMs;       // how long the MDS has seen each OSD as down
   std::map<OsdId, Activity> osdActivity;  // only OSDs that are up
 
   static ClusterView read(schema::StatusReply::Reader reply);
@@ -79,7 +79,7 @@ struct ClusterView {
 int withClusterView(const Target& target,
                     const std::function<Result<void>(const ClusterView&)>& use);
 
-// Left-aligned columns, the first row being the heading.
+// Prints left-aligned columns. The first row is the heading.
 void printTable(const std::vector<std::vector<std::string>>& rows);
 
 }  // namespace cairn::tools

@@ -23,14 +23,16 @@ namespace cairn::tools {
 // The options that every command takes.
 struct Target {
   std::string data;     // --data DIR: an embedded cluster
-  std::string cluster;  // --cluster ADDR[,ADDR...]: any other
-  // The directory of the selected embedded cluster: --data, or the default data directory if it
-  // holds a cluster and no other is named. Empty if the target is not an embedded cluster.
+  std::string cluster;  // --cluster ADDR[,ADDR...]: any other cluster
+  // The directory of the selected embedded cluster. This is --data if given. If no cluster is named
+  // at all, it is the default data directory, provided that a cluster exists there. Empty if the
+  // target is not an embedded cluster.
   [[nodiscard]] std::string embedded() const;
   // The MDS addresses, from --cluster, embedded() or findCluster().
   [[nodiscard]] Result<std::vector<Endpoint>> endpoints() const;
   std::string key;  // --key FILE: a copy of the cluster's key
-  // --key, or the key of the embedded cluster in --data; empty: the file that the servers name.
+  // The file from --key, or else the key of the embedded cluster in --data. If the result is empty,
+  // the key file that the servers name is used.
   [[nodiscard]] std::string keyFile() const;
 };
 std::string defaultDataDirectory();  // ~/.local/share/cairn
@@ -49,14 +51,15 @@ std::string timeText(int64_t ns);
 // Prints one line, in the same format for all commands.
 void printError(const Error& error);
 
-// For the audit trail.
+// Identifies this process as the caller of a request, for the audit trail.
 void nameThisProcess(schema::Caller::Builder caller);
 
 // A connection for requests to the metadata servers. Call close() before destroying it.
 class MdsConnection {
  public:
   MdsConnection(Env& env, std::vector<Endpoint> servers);
-  // Tries the servers in turn. The message of kUnavailable lists them all and suggests a check.
+  // Tries the servers in turn. The message of kUnavailable lists all servers and suggests what to
+  // check.
   Task<Result<InMessage>> ask(std::function<void(schema::MdsRequest::Builder)> fill,
                               Duration timeout = 5s);
   Task<void> close();

@@ -43,7 +43,7 @@ class Embedded {
   std::string cluster;    // its UUID; "" before the metadata server has started once
   uint64_t osdBytes = 0;  // size of each OSD's store
 
-  // The UUID that the metadata in the directory names; "" if there is none.
+  // The cluster UUID that is stored in the directory's metadata; "" if there is none.
   [[nodiscard]] std::string storedCluster() const;
   // Checks that this cluster's metadata exists. A new cluster needs none yet.
   // Errors: kNotFound if it is missing, kWrongCluster if it belongs to another cluster.
@@ -55,9 +55,10 @@ class Embedded {
   [[nodiscard]] std::string keyFile() const;
 };
 
-// A command that changes an embedded cluster holds this lock from before it loads the plan until it
-// has saved it, so that concurrent commands do not undo each other's changes. The lock is on the
-// directory itself, because a new cluster's directory must be empty. Daemons do not inherit it.
+// A command that changes an embedded cluster takes this lock before it loads the plan, and holds it
+// until it has saved the plan. So concurrent commands do not undo each other's changes. The lock is
+// on the directory itself, because a new cluster's directory must be empty. Daemons do not inherit
+// the lock.
 class EmbeddedLock {
  public:
   // If the lock is held, prints a message and waits. kNotFound: there is no such directory.

@@ -1,4 +1,4 @@
-// Finds the cluster for a command that names none, from the environment, the mounts and the
+// Finds the cluster if a command does not name one. Looks at the environment, the mounts and the
 // settings of this machine.
 #pragma once
 

@@ -1,11 +1,12 @@
-// Repairs the findings of `cairn fsck` whose correct state is certain, through requests to the
-// responsible daemons. This program never decides to remove data: the MDS verifies that a chunk is
-// leaked, and the primary's scrub makes the members equal.
+// Repairs a finding of `cairn fsck` if the correct state is certain. The repairs are requests to
+// the responsible daemons. This program never decides to remove data: the MDS verifies that a chunk
+// is leaked, and the primary's scrub makes the members equal.
 //
 //   leaked       goes to the garbage queue of the metadata server, which removes it from the OSDs
 //   wrong length the MDS marks the tail unclean, so that it is zeroed before it becomes visible
 //   differs      the primary scrubs all its groups and makes the other members equal; skipped if
-//                it lacks a chunk that they hold, because its scrub would remove their copies
+//                the primary lacks a chunk that other members hold, because the scrub would remove
+//                their copies
 //   stray        its OSD removes it; the repair waits for that
 //   wrong group  stays: reads never find it there, and its origin is unknown
 //   damaged      stays: no valid copy exists
@@ -27,7 +28,8 @@ struct Repair {
 
 // Waits for the repairs and returns one outcome per finding. If an OSD cannot be asked to scrub,
 // its repairs are not `done`. Fails if an MDS request or a query of the current state fails.
-// `all`: `findings` is complete. Otherwise no scrub starts: a primary may lack an unlisted chunk.
+// `all` says that `findings` is complete. If it is false, no scrub starts, because a primary may
+// lack a chunk that is not in `findings`.
 Task<Result<std::vector<Repair>>> repairAll(Env& env, MdsConnection& connection, OsdCalls& calls,
                                             const std::vector<Finding>& findings, bool all);
 

@@ -14,7 +14,8 @@ class OsdCalls {
  public:
   explicit OsdCalls(Env& env) : env_(env) {}
 
-  // Returns a reply or an error within `timeout`. `to` is read only before the first suspension.
+  // Returns a reply or an error within `timeout`. `to` need not stay valid after the first
+  // suspension.
   Task<Result<InMessage>> ask(const OsdEntry& to, OutMessage request, Duration timeout);
   Task<void> close();
 

@@ -1,7 +1,7 @@
 // Rechecks suspect chunks. The daemons are queried at different times, so on a busy cluster many
-// chunks look wrong only because they are being deleted or moved. A finding is confirmed if it
-// lasts longer than a mutation or a removal may take, and its group did not change during the
-// recheck.
+// chunks look wrong only because they are being deleted or moved. A finding is confirmed if two
+// conditions hold: it lasts longer than a mutation or a removal may take, and its group did not
+// change during the recheck.
 #pragma once
 
 #include <vector>

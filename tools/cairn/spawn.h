@@ -5,6 +5,6 @@
 #include <vector>
 
 namespace cairn::tools {
-// The exit code, or 127 if it could not be started.
+// Returns the exit code, or 127 if the program could not be started or was killed by a signal.
 int runAndWait(const std::vector<std::string>& argv);
 }  // namespace cairn::tools

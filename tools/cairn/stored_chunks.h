@@ -56,17 +56,17 @@ std::pair<ChunkId, std::vector<StoredChunk>> takeNext(std::vector<StoredWalk>& w
 Task<Result<std::vector<StoredChunk>>> storedOf(Env& env, OsdCalls& calls, const ClusterMap& map,
                                                 ChunkId chunk);
 
-// Checks the chunk of `earlier` again, and returns the findings of the same kind. A chunk that some
-// members lack counts only if others hold nonzero data, because a rebuild copies neither zeros nor
-// reserved space.
+// Checks the chunk of `earlier` again, and returns the findings of the same kind. If some members
+// lack the chunk, this is a finding only if other members hold nonzero data, because a rebuild
+// copies neither zeros nor reserved space.
 Task<Result<std::vector<Finding>>> findAgain(Env& env, OsdCalls& calls, const ClusterMap& map,
                                              const Finding& earlier);
 
 // True if the chunk still belongs to its file.
 Task<Result<bool>> hasChunk(MdsConnection& connection, const KnownChunk& chunk);
 
-// True if the chunk has data past the end of its file, is unchanged since the finding, and the file
-// has no writer. Such data is not part of a write in progress.
+// True if all of this holds: the chunk has data past the end of its file, the chunk is unchanged
+// since the finding, and the file has no writer. Such data is not part of a write in progress.
 Task<Result<bool>> isBehindEnd(Env& env, MdsConnection& connection, OsdCalls& calls,
                                const ClusterMap& map, const Finding& finding);
 

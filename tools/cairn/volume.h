@@ -12,7 +12,7 @@ namespace cairn::tools::volume {
 
 inline constexpr std::string_view kDirectory = ".volumes";
 
-// kInvalid unless `name` is valid for a file, an export and a service.
+// kInvalid unless `name` is valid as the name of a file, of an NBD export and of a service.
 Result<void> checkName(const std::string& name);
 
 void addExportCommands(CLI::App& volume, int& exitCode);
