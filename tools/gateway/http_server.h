@@ -43,7 +43,8 @@ struct HttpAnswer {
 class HttpServer {
  public:
   struct Hooks {
-    // Called before the body is read. Status 0 admits the request.
+    // Called before the body is read. Returns status 0 to admit the request, or the refusal to
+    // send.
     std::function<HttpAnswer(const HttpHead&)> admit;
     std::function<Task<HttpAnswer>(HttpHead, std::string body)> answer;
   };

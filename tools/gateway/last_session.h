@@ -1,9 +1,10 @@
-// A local file that names the gateway's session, so that a gateway that starts after a crash need
-// not wait for that session to expire. A gateway locks the file for as long as it lives. So the
-// holder of the lock knows that the process named in the file is dead.
+// A local file that records the gateway's session. With it, a gateway that starts after a crash
+// need not wait for the old session to expire. A gateway locks the file for as long as it lives. So
+// the holder of the lock knows that the process named in the file is dead.
 //
-// A copy of the file could name a live process. So the content counts only in the inode and during
-// the boot in which it was written. For the same reason it is not synced.
+// A copy of the file could name a live process. So the content is valid only in the inode to which
+// it was written, and only until the machine reboots. Because a reboot invalidates it, the file is
+// not synced.
 #pragma once
 
 #include <memory>
@@ -15,7 +16,8 @@ namespace cairn::gateway {
 
 class LastSession {
  public:
-  // Creates the file if it is missing. Errors: kBusy if another process has it; those of open(2).
+  // Creates the file if it is missing. Errors: kBusy if another process has locked the file; those
+  // of open(2).
   static Result<std::unique_ptr<LastSession>> open(const std::string& path);
   ~LastSession();
   LastSession(const LastSession&) = delete;
@@ -23,7 +25,7 @@ class LastSession {
 
   // Session 0 if the file names none.
   [[nodiscard]] client::Options::Predecessor predecessor() const;
-  // If this fails, the next start is only slower.
+  // A failure is ignored: it only makes the next start slower.
   void record(SessionId session, uint32_t pid);
 
  private:

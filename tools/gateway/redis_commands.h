@@ -10,8 +10,8 @@ struct RedisCommand {
   std::string_view name;
   size_t minWords, maxWords;
   bool writes;
-  // kInvalid and kTooBig refuse the command before it has changed anything. Any other error ends
-  // the transaction.
+  // kInvalid and kTooBig mean that the command was refused and has changed nothing. Any other error
+  // ends the transaction.
   Task<Result<void>> (*run)(client::views::kv::Keys&, const RedisWords&, RedisReplies&);
 };
 

@@ -12,7 +12,8 @@ class RedisSession {
   RedisSession(RedisViews& views, std::string_view token) : views_(views), token_(token) {}
 
   // Removes complete requests from the front of `in`, up to a limit, and returns their replies.
-  // Their changes are durable by then. Requests that arrive together share one transaction.
+  // Their changes are durable when the call completes. Requests that arrive together share one
+  // transaction.
   Task<std::string> answer(std::string_view& in);
 
   [[nodiscard]] bool authenticated() const { return authenticated_; }
@@ -34,7 +35,7 @@ class RedisSession {
   Task<void> runPending();
   Task<Result<void>> runCalls(std::span<const Call> calls, bool exec);
   Task<Result<void>> step(Keys& keys, std::span<const Call> calls, bool exec, RedisReplies& out);
-  // These return the text of an error reply, or nothing if they have replied.
+  // These functions return the text of an error reply, or "" if they have already replied.
   Task<std::string> control(RedisWords words);
   Task<std::string> inMulti(RedisWords words);
   std::string authenticate(std::string_view user, const std::string& password);

@@ -14,7 +14,8 @@ class RedisViews {
   // `paths`: "PATH[,PATH...]", from the root of the filesystem.
   Task<Result<void>> open(std::string paths);
   [[nodiscard]] size_t size() const { return views_.size(); }
-  // After kStale the next call finds a view that was removed and made again.
+  // After kStale, the next call opens the view again. So a view that was removed and recreated is
+  // found.
   Task<Result<void>> run(size_t number, bool writes, client::views::kv::Database::Step step);
   Task<void> close();
 

@@ -1,5 +1,5 @@
-// Prometheus remote read: a Snappy block with a protobuf message ReadRequest, answered with
-// samples. https://prometheus.io/docs/prometheus/latest/querying/remote_read_api/
+// Prometheus remote read: the request is a Snappy block with a protobuf message ReadRequest, and
+// the reply holds samples. https://prometheus.io/docs/prometheus/latest/querying/remote_read_api/
 #pragma once
 
 #include <string>

@@ -11,7 +11,7 @@ namespace cairn::gateway {
 namespace timeseries = client::views::timeseries;
 
 // Sets `to` to the samples of a request; Batch::name() checks their labels. Returns the samples
-// that are left out. Errors: kInvalid if the body is no such message; `to` is then unchanged.
+// that are left out. Errors: kInvalid if the body is not a WriteRequest; `to` is then unchanged.
 Result<timeseries::Refusals> readWriteRequest(std::string_view body, timeseries::Batch& to);
 
 }  // namespace cairn::gateway

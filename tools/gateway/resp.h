@@ -15,11 +15,12 @@ using RedisWords = std::vector<std::string>;
 
 inline constexpr size_t kMaxRedisWords = 10'001;
 
-// Removes one request from the front of `in`: an array of bulk strings, or a line of words. Null if
-// it is not complete. A blank request has no words. After kInvalid the connection must end.
+// Removes one request from the front of `in`: an array of bulk strings, or a line of words. nullopt
+// if the request is not complete. A blank request has no words. After kInvalid the connection must
+// end.
 Result<std::optional<RedisWords>> takeRedisRequest(std::string_view& in, size_t maxBytes);
 
-// Only the form that Redis prints: no plus sign, no leading zeros.
+// Accepts only the form that Redis prints: no plus sign, no leading zeros.
 std::optional<int64_t> parseRedisInteger(std::string_view text);
 std::string upperCase(std::string_view text);
 
@@ -32,7 +33,7 @@ struct RedisReplies {
   void error(std::string_view text);
   void integer(int64_t number) { line(':', std::to_string(number)); }
   void bulk(std::optional<std::string_view> value);
-  // The elements follow.
+  // These write only the header; the caller adds the elements.
   void array(size_t count) { line('*', std::to_string(count)); }
   void map(size_t pairs) { resp3 ? line('%', std::to_string(pairs)) : array(2 * pairs); }
   void nullArray() { resp3 ? line('_', "") : line('*', "-1"); }

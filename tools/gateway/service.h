@@ -16,7 +16,7 @@ namespace cairn::gateway {
 // view's path in the filesystem.
 Result<std::map<std::string, std::string>> parseViews(const std::string& text);
 
-// The address of gateway.listen. kInvalid: other machines could connect to it.
+// Parses the address in gateway.listen. kInvalid if other machines could connect to it.
 Result<Endpoint> parseLoopback(const std::string& text);
 
 class Service {
@@ -27,7 +27,7 @@ class Service {
 
   // Opens the views, so that a wrong path is reported at startup.
   Task<Result<void>> open();
-  // Status 0 admits the request.
+  // Returns status 0 if the request is admitted, and otherwise the refusal to send.
   [[nodiscard]] HttpAnswer admit(const HttpHead& head) const;
   Task<HttpAnswer> answer(HttpHead head, std::string body);
   Task<void> close();
