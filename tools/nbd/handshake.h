@@ -1,5 +1,5 @@
-// The server's half of the NBD negotiation, without the socket: bytes in, bytes out. One export is
-// offered, under its name and as the default one.
+// The server's half of the NBD negotiation, without the socket: bytes in, bytes out. The server
+// offers one export, both under its name and as the default export.
 //
 //   Handshake h(export);  send(h.greeting());
 //   while (h.state() == kNegotiating) { read h.wants() bytes; send(h.take(bytes)); }

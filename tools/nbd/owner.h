@@ -8,7 +8,7 @@
 namespace cairn::nbd {
 
 // Locks the whole file for this session. With `shared`, takes a read lock on its first byte
-// instead. The session of a dead owner must expire first, which takes a few seconds.
+// instead. If the previous owner died, its session must expire first, which takes a few seconds.
 // Errors: kBusy if another session holds the lock; the message names its host and process.
 Task<Result<void>> own(Env& env, client::Filesystem& fs, const std::vector<Endpoint>& mds,
                        InodeId ino, std::shared_ptr<client::Handle> handle, bool shared);

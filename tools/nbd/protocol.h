@@ -123,7 +123,7 @@ class Reader {
     const Bytes raw = bytes(n);
     return {raw.begin(), raw.end()};
   }
-  // True if exactly all bytes were read.
+  // True if all bytes were read, and no read went past the end.
   [[nodiscard]] bool complete() const { return ok && rest_.empty(); }
   bool ok = true;
 

@@ -20,7 +20,7 @@ class Server {
   Server& operator=(const Server&) = delete;
 
   // Serves until `stopping` is set, then replies to the started requests. Calls `onReady` when the
-  // volume is first attached, and fails if it cannot be attached. `stopping` is set on return.
+  // volume is first attached. Fails if the volume cannot be attached. `stopping` is set on return.
   Task<Result<void>> run(std::function<void()> onReady);
 
  private:

@@ -4,8 +4,9 @@
 // Durability: a write is on every in-sync copy when it completes. So flush() has nothing to write,
 // and a killed daemon loses no acknowledged write.
 //
-// Order: the caller runs requests that change data under order(), and takes that lock in the order
-// in which it read them. A request that a client resends then waits for the original.
+// Order: the caller must hold the lock order() while it runs a request that changes data. It must
+// take the locks in the order in which it read the requests. A request that a client resends then
+// waits for the original.
 #pragma once
 
 #include <functional>
