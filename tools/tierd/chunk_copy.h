@@ -1,7 +1,8 @@
-// Copies one chunk into an empty one, and reads the copy back. The checksums that the source has
-// stored travel with the data, so the target also detects an error in the mover's memory.
+// Copies one chunk into an empty one, and reads the copy back. The source's stored checksums are
+// sent with the data, so the target also detects an error in the mover's memory.
 //
-// All of the chunk is copied, also behind the end of its file: a snapshot may see a longer file.
+// The whole chunk is copied, even data past the end of its file, because the file may be longer in
+// a snapshot.
 #pragma once
 
 #include "common/base/interval_set.h"
@@ -21,10 +22,10 @@ class ChunkCopy {
 
   ChunkCopy(Link& link, schema::TierCopy::Reader copy, uint64_t fileSize);
 
-  // First: finds where the source has data, and gives the number of these bytes.
+  // Call this first. Finds where the source has data, and returns the size of that data in bytes.
   Task<Result<uint64_t>> measure();
-  // The copy is durable and equal to the source when it succeeds. kCorrupt: the source is damaged,
-  // or the copy differs. kStale: one of the two is gone. After any error the copy must be dropped.
+  // On success the copy is durable and equal to the source. kCorrupt: the source is damaged, or the
+  // copy differs. kStale: the source or the copy is gone. After any error the copy must be dropped.
   Task<Result<void>> run(uint32_t pieceBytes, Step step);
   [[nodiscard]] const Place& target() const { return to_; }
 

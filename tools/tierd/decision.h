@@ -1,4 +1,4 @@
-// Where one file belongs by its rule and its pin, whatever the room. Pure.
+// Decides from a file's rule and pin in which pool the file belongs. Ignores free space. Pure.
 #pragma once
 
 #include <string>
@@ -17,7 +17,7 @@ struct FileChunk {
   uint32_t index = 0;
   ChunkId id;
   PoolId pool;
-  uint64_t bytes = 0;  // of a sparse file an estimate
+  uint64_t bytes = 0;  // an estimate if the file is sparse
 };
 
 struct FileInfo {
@@ -26,9 +26,9 @@ struct FileInfo {
   uint32_t nlink = 1;
   uint64_t size = 0;
   WallNs atimeNs = 0, mtimeNs = 0, ctimeNs = 0;
-  std::vector<FileChunk> chunks;  // none of an empty file
+  std::vector<FileChunk> chunks;  // empty if the file is empty
 
-  // Without path and chunks.
+  // Does not set `path` and `chunks`.
   static FileInfo read(schema::TierEntry::Reader entry);
   // The time from which its age counts.
   [[nodiscard]] WallNs usedNs(bool byMtime) const;
@@ -38,10 +38,10 @@ struct FileInfo {
 // In the order in which moves are made.
 enum class Reason : uint8_t {
   kPin,
-  kRoom,  // its pool is above the high mark
+  kRoom,  // the file's pool is above the high mark
   kHeat,
   kAge,
-  kStray,  // it belongs into the first stage, and lies in a pool that the rule does not name
+  kStray,  // the file belongs in the first stage, but is in a pool that the rule does not name
 };
 
 struct Move {
@@ -52,9 +52,10 @@ struct Move {
   bool urgent = false;     // it relieves a pool that is above its high mark
 };
 
-// The last stage whose age and size the file has at `now`.
+// The last stage whose conditions on age and size the file meets at `now`.
 size_t stageByAge(const Rule& rule, const FileInfo& file, WallNs now);
-// Without chunks if the file stays. Age moves no chunk up.
+// If the file stays where it is, the result has no chunks. Age never moves a chunk to an earlier
+// stage.
 Move decide(const Policy& policy, const FileInfo& file, WallNs now);
 // The first time after `now` at which decide() may change its answer for the unchanged file.
 WallNs nextChange(const Policy& policy, const FileInfo& file, WallNs now);

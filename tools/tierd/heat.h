@@ -1,5 +1,6 @@
 // Finds hot files and pins them to their first stage for a while; the next pass moves them. Only
-// reads that reach an OSD count: the others do not load the slow disks. In memory only; one thread.
+// reads that reach an OSD count: reads from a cache do not load the slow disks. In memory only; one
+// thread.
 #pragma once
 
 #include <unordered_map>
@@ -8,12 +9,14 @@
 
 namespace cairn::tiering {
 
-// For each chunk, in which of the last kHeatPeriods periods it was read. Pure.
+// Records for each chunk in which of the last kHeatPeriods periods it was read. Pure.
 class ReadHistory {
  public:
-  // The number of these periods if this is the first read of its period, otherwise 0.
+  // Records a read. If it is the chunk's first read in `period`, returns the number of recorded
+  // periods in which the chunk was read. Otherwise returns 0.
   unsigned note(ChunkId chunk, int64_t period);
-  // Forgets chunks without a read in the window; if too many are left, those with the oldest reads.
+  // Forgets the chunks that were not read in the last kHeatPeriods periods. If more than `limit`
+  // chunks remain, also forgets those whose last read is oldest.
   void trim(int64_t period, size_t limit = 1u << 20);
 
  private:
@@ -26,13 +29,13 @@ class ReadHistory {
 
 class Heat {
  public:
-  // `link` and `stop` outlive it. `mine`: whether this daemon looks after the file.
+  // `link` and `stop` outlive it. `mine`: whether this daemon is responsible for the file.
   Heat(Link& link, Event& stop, std::function<bool(InodeId)> mine)
       : link_(link), stop_(stop), mine_(std::move(mine)) {}
 
   // Takes the periods and thresholds from the rules.
   void follow(const std::vector<PlacedPolicy>& policies);
-  // Until `stop`.
+  // Runs until `stop` is set.
   Task<void> run();
 
  private:
@@ -40,7 +43,7 @@ class Heat {
     unsigned fewestReads = kHeatPeriods;  // of the rules with this period
     ReadHistory history;
   };
-  using Counts = std::map<Duration, unsigned>;  // periods with reads, by their length
+  using Counts = std::map<Duration, unsigned>;  // period length -> number of periods with reads
   Task<void> collect(std::string address, Duration within, std::map<InodeId, Counts>& warm);
   Task<Result<void>> pinIfHot(InodeId ino, Counts counts);
 

@@ -1,6 +1,6 @@
 // The connections of a mover to the MDS and the OSDs, and the cluster as the MDS last described it.
-// There is no session: no client ever waits for a mover. One reactor thread; close() before it
-// dies.
+// A mover has no session, so clients never wait for it to return a lease. One reactor thread. Call
+// close() before the object is destroyed.
 #pragma once
 
 #include <functional>
@@ -16,7 +16,7 @@
 
 namespace cairn::tiering {
 
-// A policy with the place where it is set.
+// A policy, and the file or directory on which it is set.
 struct PlacedPolicy {
   Policy policy;
   bool directory = false;
@@ -36,23 +36,23 @@ class Link {
     bool paused = false;
     uint64_t version = 0;           // of the rules and pins
     std::vector<uint64_t> daemons;  // ascending
-    double load = 0;                // requests of clients in service, on average
+    double load = 0;                // average number of client requests being served
   };
   using Fill = std::function<void(schema::TierRequest::Builder)>;
   using FillOsd = std::function<void(schema::OsdRequest::Builder)>;
 
   Link(Env& env, const std::vector<Endpoint>& servers);
-  // Ends all calls with kCanceled, also later ones.
+  // Makes all running and later calls fail with kCanceled.
   Task<void> close();
 
   [[nodiscard]] Env& env() { return env_; }
   [[nodiscard]] const Cluster& cluster() const { return cluster_; }
-  [[nodiscard]] const ClusterMap& map() const { return *cluster_.map; }  // until the next wait
-  // By the clock of the MDS.
+  [[nodiscard]] const ClusterMap& map() const { return *cluster_.map; }  // valid until a co_await
+  // The current time by the clock of the MDS.
   [[nodiscard]] WallNs now() const { return clockNs_ + (env_.reactor.now() - heard_).count(); }
   // Asks for the cluster's state, unless the last answer is younger than `fresh`.
   Task<Result<void>> refresh(Duration fresh = 500ms);
-  // Always asks. `fill` adds a report, or asks for the map.
+  // Like refresh(), but always asks the MDS. `fill` adds a report, or asks for the map.
   Task<Result<InMessage>> state(std::function<void(schema::TierRequest::State::Builder)> fill);
 
   Task<Result<InMessage>> askMds(std::function<void(schema::MdsRequest::Builder)> fill);
@@ -65,8 +65,9 @@ class Link {
 
   Task<Result<InMessage>> askOsd(std::string address, OutMessage request);
   // Asks the primary of the chunk's group. A request is sent again only after the OSD has refused
-  // it. A write whose fate is unknown could arrive after the switch and undo a client's write, so
-  // the caller must drop its copy after any error.
+  // it. The caller must drop its copy of the chunk after any error. Otherwise a write with an
+  // unknown outcome could arrive after the file has switched to the copy, and undo a client's
+  // write.
   Task<Result<InMessage>> askPrimary(PoolId pool, ChunkId chunk, FillOsd fill, Buffer payload = {});
 
  private:

@@ -1,5 +1,5 @@
-// Makes the moves of a plan, several files at once (mds/tiering/README.md, "One move"). It stores
-// nothing: after a crash the next plan names what is left. One reactor thread.
+// Carries out the moves of a plan, several files at once (mds/tiering/README.md, "One move"). It
+// stores nothing: after a crash, the next plan contains the remaining moves. One reactor thread.
 #pragma once
 
 #include <deque>
@@ -14,13 +14,14 @@ class Mover {
  public:
   struct Options {
     unsigned sharePercent = 10;  // see Pacer
-    // For cairn-tierd: obeys the pause, and leaves to the next pass what a command waits for.
+    // Set by cairn-tierd. The mover then stops while tiering is paused. After a temporary error it
+    // leaves the file to the next pass, whereas a command waits and retries.
     bool daemon = false;
-    // Asked before each file and each batch of chunks. May be empty.
+    // Called before each file and each batch of chunks; false stops the moves. May be empty.
     std::function<bool()> wanted = {};
-    // Told of each file that was begun. Errors: kStale (the file is gone), kInterrupted (it was
-    // used since the plan), kLeaseLost (during the copy), kNoSpace, kCanceled, and those of the
-    // daemons.
+    // Called with the outcome of each move that was started. Errors: kStale (the file is gone),
+    // kInterrupted (the file was used after the plan was made), kLeaseLost (it was changed during
+    // the copy), kNoSpace, kCanceled, and errors from the MDS and the OSDs.
     std::function<void(const Move&, const Result<void>&)> done = {};
   };
 
@@ -30,7 +31,7 @@ class Mover {
   Task<void> run(std::span<const Move> moves);
 
  private:
-  // Chunks of one file that are switched together.
+  // Chunks of one file that are replaced by their copies in one step.
   struct Batch {
     const Move& move;
     std::span<const FileChunk> chunks;
@@ -56,7 +57,8 @@ class Mover {
   size_t moving_ = 0;
   Event oneDone_;
   TimePoint progressed_;
-  // Bytes that the map may not show yet, and when it will show those of finished batches.
+  // `reserved_`: for each OSD, the bytes of our copies that the map may not show as used yet.
+  // `showing_`: those bytes for each finished batch, with the time by which the map will show them.
   std::map<OsdId, uint64_t> reserved_;
   std::deque<std::pair<TimePoint, std::map<OsdId, uint64_t>>> showing_;
 };

@@ -1,5 +1,6 @@
-// Keeps moves out of the clients' way. In an idle cluster moves run at full speed. Beside clients,
-// the movers together work on one file for each host of OSDs, and only for a share of the time.
+// Slows moves down so that they do not disturb clients. In an idle cluster moves run at full speed.
+// While clients are active, all movers together move one file at a time per OSD host, and work only
+// for a share of the time.
 #pragma once
 
 #include "tools/tierd/link.h"
@@ -22,7 +23,7 @@ class Pacer {
   Task<Result<void>> rest(Duration worked, size_t moving, bool urgent);
 
  private:
-  // Hosts of OSDs for each daemon.
+  // The number of OSD hosts, divided by the number of cairn-tierd daemons.
   [[nodiscard]] double lanes() const;
 
   Link& link_;

@@ -1,5 +1,6 @@
-// Makes the moves of one pass from the files that a walk meets: settles hard links, and rules
-// against room (README.md). A dry run and a run use the same plan. Pure.
+// Plans the moves of one pass from the files that a walk finds. Resolves conflicts between the
+// names of a hard-linked file, and between the rules and the free space (README.md). A dry run and
+// a real run use the same plan. Pure.
 #pragma once
 
 #include <map>
@@ -19,9 +20,9 @@ struct Amount {
 
 struct Plan {
   std::vector<Move> moves;       // in the order in which they are to be made
-  std::map<PoolId, Amount> due;  // by target; also files that have to wait
+  std::map<PoolId, Amount> due;  // by target pool; includes files that have to wait
   uint64_t files = 0;            // that were looked at
-  uint64_t linkedFiles = 0;      // stay, because not all their names want the same pool
+  uint64_t linkedFiles = 0;      // files that stay because their names do not agree on a pool
   uint64_t waiting = 0;          // files that are due and cannot move now
   std::set<std::string> problems;
 };
@@ -32,8 +33,9 @@ class Planner {
   Planner(ClusterMap map, WallNs now, size_t limit = SIZE_MAX)
       : room_(std::move(map)), now_(now), limit_(limit) {}
 
-  // For each name of a file. `pinnedItself`: the pin is the file's own, and so holds for all names.
-  // Gives the time from which the unchanged file may have to move.
+  // Call for each name of a file. `pinnedItself`: the pin is set on the file itself, so it applies
+  // to all names. Returns the earliest time at which the file may have to move, assuming that the
+  // file is not changed.
   WallNs consider(const Policy& policy, const FileInfo& file, bool pinnedItself = false);
   Plan finish() &&;
 
@@ -55,7 +57,7 @@ class Planner {
   std::map<std::pair<Reason, PoolId>, std::vector<Move>> wanted_;
   std::multimap<WallNs, Move> evictable_;  // by last use
   std::map<InodeId, Linked> linked_;
-  std::map<PoolId, uint8_t> crowded_;  // with the high mark that they are above
+  std::map<PoolId, uint8_t> crowded_;  // pools above their high mark, and that mark
   std::map<std::pair<PoolId, bool>, std::string> obstacles_;
 };
 

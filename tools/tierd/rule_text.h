@@ -1,4 +1,4 @@
-// Rules, ages and reasons as people write and read them. Pure.
+// Parses and prints rules, ages and reasons. Pure.
 #pragma once
 
 #include "common/cluster/cluster_map.h"
@@ -19,11 +19,11 @@ Result<Duration> parseAge(std::string_view text);
 Result<WallNs> parseUtc(const std::string& text);
 
 std::string poolText(const ClusterMap& map, PoolId pool);
-// These two are exact, and in the form that is parsed.
+// These two functions do not round, and print the form that parseAge() and parseStage() accept.
 std::string ageText(Duration age);
 std::string stageText(const ClusterMap& map, const Stage& stage);
 
-// One word for programs, and a phrase for people.
+// reasonName() returns one word, for programs. reasonText() returns a phrase, for people.
 const char* reasonName(Reason reason);
 std::string reasonText(const Move& move, WallNs now);
 

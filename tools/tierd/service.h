@@ -1,5 +1,5 @@
-// The work of cairn-tierd: passes over the files below all rules, and a report to the MDS each
-// second. Without rules only the report is sent. One reactor thread.
+// The work of cairn-tierd: it makes passes over all files that a rule covers, and reports to the
+// MDS each second. Without rules only the report is sent. One reactor thread.
 #pragma once
 
 #include "tools/tierd/heat.h"
@@ -21,13 +21,13 @@ class Service {
 
   // `env` and `stop` outlive it.
   Service(Env& env, Event& stop, Options options);
-  // Until `stop`. Waits out all failures of other daemons.
+  // Runs until `stop` is set. If other daemons fail, waits until they are back.
   Task<void> run();
   // The outcome of the last report.
   [[nodiscard]] const Result<void>& health() const { return health_; }
 
  private:
-  // A file that could not be moved is left alone for longer each time.
+  // A file that could not be moved is skipped for a while. The pause grows with each failure.
   struct Setback {
     Duration pause{};
     TimePoint until;
@@ -56,7 +56,7 @@ class Service {
   Event reported_;
   bool crowded_ = false;  // a pool is above its high mark
 
-  // The last pass, and what it was planned for.
+  // The last plan, and the policies and cluster state on which it was based.
   Plan plan_;
   std::vector<PlacedPolicy> policies_;
   Link::Cluster plannedFor_;

@@ -1,5 +1,7 @@
-// Walks the trees below rules and pins, and shows each file with the policy that applies to it.
-// It remembers directories: a later walk lists only those that have changed or hold a due file.
+// Walks the trees below rules and pins, and passes each file to a callback, with the policy that
+// applies to it.
+// It remembers directories: a later walk lists only those that have changed or hold a file that is
+// due to move.
 // One reactor thread; one walk at a time.
 #pragma once
 
@@ -24,9 +26,11 @@ class Walker {
   // `link` and `stop` outlive it.
   Walker(Link& link, Event& stop) : link_(link), stop_(stop) {}
 
-  // The next walk lists every directory. A file whose times or size changed shows only then.
+  // Makes the next walk list every directory. Only such a walk is sure to notice that a file's
+  // times or size have changed.
   void forget() { known_.clear(); }
-  // These give the earliest time that `visit` has returned, also in directories that they skip.
+  // Both return the earliest time that `visit` has returned. For a skipped directory they use the
+  // time from the walk that last listed it.
   Task<Result<WallNs>> walk(Root root, WallNs now, Visit visit);
   Task<Result<WallNs>> walkAll(std::vector<PlacedPolicy> policies, WallNs now, Visit visit);
 
@@ -38,7 +42,7 @@ class Walker {
   };
   struct Directory {
     uint64_t version = 0;
-    InodeId ruledBy;  // it may be renamed to below another rule
+    InodeId ruledBy;  // a rename may move the directory under another rule
     Pin pin;
     WallNs dueNs = kNever;
     std::vector<Subdirectory> subdirectories;
