@@ -1,4 +1,4 @@
-// The files of the trail: blocks of compressed records, each with a header and a filter
+// The files of the audit trail: blocks of compressed records, each with a header and a filter
 // (FORMAT.md). Any thread.
 #pragma once
 
@@ -9,32 +9,32 @@
 
 namespace cairn::audit {
 
-// A block ends with the record that takes its run beyond this size.
+// A block ends as soon as its encoded records (its run, see record.h) exceed this size.
 inline constexpr size_t kRunBytes = 256u << 10;
 
-// The name of the file that begins with record `first`, and the reverse.
+// Convert between the number of a file's first record and the file's name.
 std::string fileName(uint64_t first);
 std::optional<uint64_t> firstInFile(std::string_view name);
 
-// Values derived from the records of a block and the head before them.
+// Values derived from the records of a block and from the preceding head of the hash chain.
 struct Summary {
   uint64_t first = 0, last = 0;
   int64_t oldestUs = 0, newestUs = 0;
-  Digest before{}, after{};  // heads
+  Digest before{}, after{};  // the heads before the first record and after the last
   bool operator==(const Summary&) const = default;
 };
 
 struct Contents {
   Summary summary;
   std::vector<Record> records;
-  std::vector<Digest> heads;  // after each record
+  std::vector<Digest> heads;  // the head after each record
   std::string filter;
 };
 // Errors: kCorrupt if the run is empty or unreadable, or its numbers have a gap.
 Result<Contents> analyze(const Digest& before, std::string_view run);
 std::string encodeBlock(const Contents& contents, std::string_view run);
 
-// Gives bytes of one file; fewer than `length` only at its end.
+// Reads from one file. Returns fewer than `length` bytes only at the end of the file.
 using ReadAt = std::function<Result<std::string>(uint64_t offset, uint64_t length)>;
 
 // A block of a file, as its header describes it.
@@ -53,7 +53,7 @@ struct FileLayout {
   std::vector<Block> blocks;
   std::vector<std::string> damage;  // one message for each range that is not an intact block
 };
-// Reads the headers of a file. After damage it goes on at the next intact header.
+// Reads the block headers of a file. After a damaged range, continues at the next intact header.
 Result<FileLayout> readLayout(const ReadAt& read, uint64_t fileBytes);
 
 // "record 7" or "records 7 to 9".

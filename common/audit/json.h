@@ -7,10 +7,11 @@ namespace cairn::audit {
 
 // 2026-01-31T23:59:59.123456Z
 std::string timestamp(int64_t us);
-// Record::detail; of a seal, its name.
+// Returns Record::detail, or Seal::name() if the record is a seal.
 std::string detailText(const Record& record);
 
-// One JSON object without a line feed: with the names of the Elastic Common Schema, or flat.
+// Both return one JSON object without a line feed. ecsJson() uses the field names of the Elastic
+// Common Schema; flatJson() has no nested objects.
 std::string ecsJson(const Record& record);
 std::string flatJson(const Record& record, std::string_view userName);
 

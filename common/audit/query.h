@@ -1,4 +1,4 @@
-// The conditions of a search, and the Bloom filter by which a search skips a block. Any thread.
+// The conditions of a search, and the Bloom filter that lets a search skip blocks. Any thread.
 #pragma once
 
 #include <span>
@@ -7,19 +7,19 @@
 
 namespace cairn::audit {
 
-// A condition with its default value holds for every record.
+// A field that keeps its default value matches every record.
 struct Query {
-  // A pattern of fnmatch(3) for the path, the new path, or a directory above one of them. "*" also
-  // matches slashes.
+  // An fnmatch(3) pattern. It must match the record's path, its new path, or a directory above
+  // either. "*" also matches slashes.
   std::string path = {};
-  uint32_t uid = kUnknownId;  // or the login uid
-  std::string host = {};      // or the address
+  uint32_t uid = kUnknownId;  // matches Record::uid or Record::loginUid
+  std::string host = {};      // matches Record::host or Record::address
   std::vector<std::string> ops = {};
   uint64_t ino = 0;
   int64_t sinceUs = INT64_MIN, untilUs = INT64_MAX;
 
   [[nodiscard]] bool matches(const Record& record) const;
-  // False: no record covered by the filter matches.
+  // Returns false only if the filter proves that none of its records matches.
   [[nodiscard]] bool mayMatch(std::string_view filter) const;
   [[nodiscard]] bool overlaps(int64_t oldestUs, int64_t newestUs) const {
     return newestUs >= sinceUs && oldestUs <= untilUs;

@@ -1,4 +1,5 @@
-// One record of the audit trail, its bytes (FORMAT.md), and the hash chain over them. Any thread.
+// One record of the audit trail, its encoding (FORMAT.md), and the hash chain over all records. Any
+// thread.
 #pragma once
 
 #include <array>
@@ -21,7 +22,7 @@ struct Record {
   std::string op;
   Errc outcome = Errc::kOk;
   uint64_t session = 0;
-  std::string host, mount;  // as the client names them
+  std::string host, mount;  // as reported by the client
   std::string address;      // as the MDS sees it, without the port
   uint32_t uid = kUnknownId, gid = kUnknownId, loginUid = kUnknownId, pid = 0;
   std::string process;
@@ -31,7 +32,7 @@ struct Record {
   bool operator==(const Record&) const = default;
 
   [[nodiscard]] std::string encode() const;
-  // Reuses the memory of this record. False if the bytes are no record.
+  // Reuses the memory of this record. Returns false if `bytes` is not a valid record.
   [[nodiscard]] bool decode(std::string_view bytes);
 };
 
@@ -44,10 +45,11 @@ Result<std::vector<Record>> decodeRun(std::string_view run);
 // A SHA-256 value, or an Ed25519 key.
 using Digest = std::array<uint8_t, 32>;
 Digest sha256(std::string_view bytes);
-// The head after an encoded record. The head before record 1 is all zeros.
+// Extends the hash chain by one encoded record and returns the new head, the chain's latest hash.
+// The head before record 1 is all zeros.
 Digest chain(const Digest& head, std::string_view record);
 std::string_view rawOf(const Digest& digest);
-// The first 32 bytes, filled up with zeros.
+// Returns the first 32 bytes of `bytes`. Shorter input is padded with zeros.
 Digest digestIn(std::string_view bytes);
 std::string hexOf(const Digest& digest);
 

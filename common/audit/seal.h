@@ -1,5 +1,6 @@
-// A signed statement of the trail's head (FORMAT.md). Each key signs one seal and is then replaced
-// by its hash, so a key that is stolen cannot sign earlier seals. Any thread.
+// A seal is a signature over the head of the audit trail's hash chain (FORMAT.md). Each secret key
+// signs one seal. The hash of that key then becomes the next key, so a stolen key cannot sign
+// earlier seals. Any thread.
 #pragma once
 
 #include <optional>
@@ -13,12 +14,12 @@ struct Seal {
   static constexpr size_t kBytes = 232;
 
   Uuid cluster;
-  uint64_t first = 1;   // older records have expired
+  uint64_t first = 1;   // the records before this one have expired
   uint64_t number = 0;  // the newest record that `head` covers
   int64_t timeUs = 0;
   Digest head{};
-  Digest previous{};        // SHA-256 of the seal before; zeros for the first
-  Digest key{}, nextKey{};  // public: of this seal, and of the next
+  Digest previous{};        // SHA-256 of the previous seal; zeros in the first seal
+  Digest key{}, nextKey{};  // the public keys of this seal and of the next seal
   std::array<uint8_t, 64> signature{};
 
   // Sets both keys and the signature.

@@ -1,5 +1,5 @@
-// A receiver of records as JSON lines: a syslog server over TCP, or a file. One reactor thread, one
-// send() at a time.
+// Sends audit records as JSON lines to a syslog server over TCP, or to a file. One reactor thread,
+// one send() at a time.
 #pragma once
 
 #include <optional>
@@ -12,21 +12,23 @@ namespace cairn::audit {
 
 struct Destination {
   std::string text;                // "syslog://HOST:PORT", or the path of a file
-  std::optional<Endpoint> syslog;  // of the first form
+  std::optional<Endpoint> syslog;  // set if `text` is a syslog address
   static Result<Destination> parse(std::string text);
 };
 
 class Sink {
  public:
-  // `env` outlives it.
+  // `env` must outlive the sink.
   Sink(Env& env, Destination to) : env_(env), to_(std::move(to)) {}
 
-  // For a file, the records are durable on completion. Syslog acknowledges nothing: after an error,
-  // earlier records may be lost too. The next call reconnects. An empty run tests the connection.
+  // For a file, the records are durable on completion. A syslog server acknowledges nothing, so
+  // after an error the records of earlier calls may be lost too. The next call reconnects. An empty
+  // run tests the connection.
   Task<Result<void>> send(std::string run);
   // Ends a send() that waits for a slow server.
   void stop();
-  // True if the last send() failed because the server closed after reading all data it received.
+  // True if the last send() failed because the server had closed the connection, and the server
+  // left no received data unread.
   [[nodiscard]] bool closedInOrder() const { return closedInOrder_; }
 
  private:

@@ -1,5 +1,5 @@
-// Checks the files of a trail: checksums, the chain, the filters that searches rely on, the seals,
-// and that the trail contains the seals that are kept elsewhere. One thread.
+// Checks the files of an audit trail: the checksums, the hash chain, the search filters and the
+// seals. Also checks that each seal kept outside the trail appears in the trail. One thread.
 #pragma once
 
 #include <deque>
@@ -11,7 +11,7 @@
 namespace cairn::audit {
 
 struct Verdict {
-  std::vector<std::string> problems;  // empty: the trail is whole
+  std::vector<std::string> problems;  // empty: the trail is intact
   uint64_t first = 0, last = 0, records = 0, seals = 0;
   uint64_t unsealed = 0;  // records not covered by the newest seal
   int64_t oldestUs = 0, newestUs = 0;
@@ -21,10 +21,11 @@ struct Verdict {
 
 class Verifier {
  public:
-  // Records before `from` need not be there, and are not checked.
+  // Records before `from` are not checked and may be missing.
   explicit Verifier(uint64_t from = 1) : from_(from), next_(from) {}
 
-  // Call before the first file. `holder` has a seal with this number and Seal::name().
+  // Declares that the trail must contain the seal with this number and Seal::name(). `holder` says
+  // where a copy of the seal is kept. Call this before the first addFile().
   void expect(const std::string& holder, uint64_t number, const std::string& name);
   // Add files in the order of their first records.
   void addFile(uint64_t first, std::string_view bytes);
@@ -33,7 +34,7 @@ class Verifier {
  private:
   Result<void> addBlock(const Block& block, const ReadAt& read);
   void addSeal(const Record& record);
-  // The next record cannot be tied to the ones before.
+  // Called after a gap or damage: the next record cannot be checked against earlier records.
   void interrupt();
 
   const uint64_t from_;

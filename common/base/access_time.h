@@ -6,8 +6,9 @@
 
 namespace cairn {
 
-// True if a read at `accessNs` updates the atime: the atime is no later than the last change, or is
-// a day old. `always` selects strictatime. The atime never moves backwards.
+// True if a read at `accessNs` updates the atime. It does so if the atime is not later than the
+// mtime or the ctime, or is at least a day old. `always` selects strictatime. The atime never moves
+// backwards.
 constexpr bool accessDue(int64_t atimeNs, int64_t mtimeNs, int64_t ctimeNs, int64_t accessNs,
                          bool always) {
   if (accessNs <= atimeNs) return false;

@@ -1,5 +1,5 @@
-// Broken invariants stop the process, in every build: a filesystem that continues past one loses
-// data.
+// A broken invariant stops the process in every build, because a filesystem that continues would
+// lose data.
 #pragma once
 
 namespace cairn {

@@ -2,11 +2,12 @@
 // without a copy.
 //
 // BufferPool keeps freed blocks in power-of-two classes from 4 KiB to 4 MiB, because the first
-// touch of memory costs more than the copy it replaces. It may own an arena: one contiguous region
-// that can be registered with io_uring. Blocks come from the arena until it is exhausted.
+// access to fresh memory costs more than copying the data would. The pool may own an arena: one
+// contiguous region that can be registered with io_uring. Blocks come from the arena until it is
+// exhausted.
 //
-// Thread: a pool and its buffers may be used on any thread, a single Buffer object by one at a
-// time. Ownership: the memory lives until the pool and the last Buffer are gone.
+// Thread: a pool and its buffers may be used on any thread. Only one thread at a time may use a
+// given Buffer object. Ownership: the memory lives until the pool and the last Buffer are gone.
 #pragma once
 
 #include <sys/uio.h>
@@ -29,7 +30,7 @@ namespace detail {
 struct BufferBlock {
   std::atomic<uint32_t> references{0};
   uint8_t sizeClass = 0;  // log2 of its size; 0: larger than any class
-  uint32_t slab = 0;      // of the arena, from 1; 0: from the heap
+  uint32_t slab = 0;      // its slab in the arena, counted from 1; 0: heap memory
   uint8_t* memory = nullptr;
   class BufferStore* store = nullptr;
 };
@@ -54,7 +55,8 @@ class Buffer {
     return *this;
   }
   ~Buffer() {
-    // The release orders this owner's use before the last one's free; see shared_ptr.
+    // As in shared_ptr, the memory order ensures that this owner's accesses happen before the last
+    // owner frees the block.
     if (block_ && block_->references.fetch_sub(1, std::memory_order_acq_rel) == 1)
       detail::freeBlock(block_);
   }
@@ -63,7 +65,7 @@ class Buffer {
   [[nodiscard]] size_t size() const { return size_; }
   [[nodiscard]] bool empty() const { return size_ == 0; }
   [[nodiscard]] MutBytes bytes() const { return {data_, size_}; }
-  // A slice that keeps the whole block alive. `offset + length <= size()`.
+  // A slice that keeps the whole block alive. Requires: `offset + length <= size()`.
   [[nodiscard]] Buffer slice(size_t offset, size_t length) const;
   [[nodiscard]] iovec iov() const { return {data_, size_}; }
 
@@ -77,15 +79,15 @@ class Buffer {
 class BufferPool {
  public:
   // `limitBytes` bounds the memory cached for reuse; the callers' queues bound the memory in use.
-  // The arena takes another `arenaBytes` of address space, rounded up to 4 MiB, and is backed by
-  // memory once it is touched or registered.
+  // The arena takes another `arenaBytes` of address space, rounded up to 4 MiB. It uses physical
+  // memory only once it is touched or registered.
   explicit BufferPool(size_t limitBytes = 256u << 20, size_t arenaBytes = 0);
   ~BufferPool();
   BufferPool(const BufferPool&) = delete;
   BufferPool& operator=(const BufferPool&) = delete;
 
-  // `size` bytes, 4 KiB aligned, not cleared. The memory behind it extends to the size class, so a
-  // caller may round `size` up to the block size.
+  // Returns `size` uninitialized bytes, aligned to 4 KiB. The allocation is as large as its size
+  // class, so a caller may round `size` up to the block size.
   [[nodiscard]] Buffer get(size_t size);
   // The same, zeroed.
   [[nodiscard]] Buffer zeroed(size_t size);

@@ -26,7 +26,7 @@ class Encoder {
     out_.push_back(static_cast<char>(v));
     return *this;
   }
-  // A difference that is usually small, of either sign (zigzag).
+  // Stores `value - base` as a zigzag varint, so a small difference of either sign is short.
   Encoder& delta(int64_t value, int64_t base) {
     auto d = static_cast<uint64_t>(value) - static_cast<uint64_t>(base);
     return varint((d << 1) ^ (0 - (d >> 63)));

@@ -1,5 +1,5 @@
-// The world a daemon runs in, wired up once in main() (or by the simulator, one per simulated
-// process) and handed down. Nothing here is owned; everything outlives the daemon.
+// The services that a daemon uses. main() creates one Env and passes it down; the simulator creates
+// one for each simulated process. An Env owns nothing, and all these objects outlive the daemon.
 #pragma once
 
 namespace cairn {
@@ -23,7 +23,7 @@ struct Env {
   BufferPool& buffers;
   Log& log;
   MetricsRegistry& metrics;
-  ClusterKeys* keys = nullptr;  // null: this end neither gives nor requires a proof of the key
+  ClusterKeys* keys = nullptr;  // null: the cluster key is neither proved nor required
 };
 
 }  // namespace cairn

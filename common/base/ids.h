@@ -1,5 +1,5 @@
-// Identifiers, each a type of its own so that the compiler catches a swap. Zero is "none" for every
-// id but PgIndex, whose numbering starts at zero inside its pool.
+// Identifiers. Each has its own type, so the compiler catches swapped arguments. Zero means "none",
+// except for PgIndex: the groups of a pool are numbered from zero.
 #pragma once
 
 #include <compare>
@@ -36,7 +36,7 @@ inline constexpr InodeId kRootInode{1};
 template <class Tag, class Rep>
 struct std::hash<cairn::Id<Tag, Rep>> {
   size_t operator()(const cairn::Id<Tag, Rep>& id) const noexcept {
-    // Ids are dense counters; spread them (splitmix64's finaliser) so that table growth stays even.
+    // Ids are consecutive numbers. splitmix64's finaliser spreads them evenly over a hash table.
     uint64_t x = static_cast<uint64_t>(id.value) + 0x9e3779b97f4a7c15ull;
     x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9ull;
     x = (x ^ (x >> 27)) * 0x94d049bb133111ebull;

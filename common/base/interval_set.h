@@ -12,7 +12,7 @@ class IntervalSet {
   void add(uint64_t from, uint64_t to);
   void remove(uint64_t from, uint64_t to);
   [[nodiscard]] bool contains(uint64_t value) const;
-  // The end of the interval that holds `value`, or `value`.
+  // Returns the end of the interval that contains `value`. If there is none, returns `value`.
   [[nodiscard]] uint64_t endOf(uint64_t value) const;
   void clear() { intervals_.clear(); }
   [[nodiscard]] bool empty() const { return intervals_.empty(); }

@@ -10,9 +10,9 @@
 
 namespace cairn {
 
-// The numbers travel in `RpcHeader.status`: append, never renumber. Codes from kNotFound to
-// kTooManyFiles map to one errno each at the FUSE edge (client/fuse/errno_map.cc); the rest control
-// Cairn's own error handling.
+// The numbers are sent in `RpcHeader.status`, so add new codes but never renumber old ones. Codes
+// from kNotFound to kTooManyFiles map to one errno each in the FUSE layer
+// (client/fuse/errno_map.cc); the rest control Cairn's own error handling.
 enum class Errc : uint16_t {
   kOk = 0,
   // Namespace errors.
@@ -40,14 +40,14 @@ enum class Errc : uint16_t {
   kLoop = 22,          // ELOOP / EINVAL of a rename below itself
   kWouldBlock = 23,    // EAGAIN: another owner holds the lock
   kInterrupted = 24,   // EINTR: the caller gave up waiting
-  kNoLocks = 25,       // ENOLCK: too many
-  kTooManyFiles = 26,  // ENFILE: open at once
+  kNoLocks = 25,       // ENOLCK: too many locks
+  kTooManyFiles = 26,  // ENFILE: too many files are open
   // Data and devices.
   kIo = 40,       // EIO from a device
-  kCorrupt = 41,  // stored bytes do not match their checksum: never served
+  kCorrupt = 41,  // stored bytes do not match their checksum, and are not returned
   // Communication errors. All of these are retryable.
-  kUnavailable = 60,   // not now: no connection, starting, no lease, replica down. Try again.
-  kTimeout = 61,       // the deadline passed; whether it happened is unknown
+  kUnavailable = 60,   // no connection, still starting, no lease, or a replica is down
+  kTimeout = 61,       // the deadline passed; the request may or may not have been executed
   kStaleEpoch = 62,    // the sender's map is older than ours: fetch the map, try again
   kNotLeader = 63,     // ask another member
   kBusyTryLater = 64,  // a limit was reached (queue, bytes in flight)
@@ -55,9 +55,9 @@ enum class Errc : uint16_t {
   kCanceled = 80,        // this end is shutting down
   kBadMessage = 81,      // a peer violated the protocol
   kWrongCluster = 82,    // the peer or the directory belongs to another cluster
-  kVersion = 83,         // the peer or the directory speaks a format we do not know
+  kVersion = 83,         // the peer or the directory uses an unknown format
   kSessionExpired = 84,  // the session was fenced; its unflushed data is lost
-  kLeaseLost = 85,       // the session does not hold the lease that this needs (LEASES.md)
+  kLeaseLost = 85,       // the session does not hold the required lease (LEASES.md)
 };
 
 std::string_view errcName(Errc code);
@@ -71,7 +71,7 @@ struct Error {
   explicit Error(Errc c, std::string m = {}) : code(c), message(std::move(m)) {}
   // "message (code)", or the code's name alone.
   [[nodiscard]] std::string text() const;
-  // True for the codes a retry may cure.
+  // True if a retry may succeed.
   [[nodiscard]] bool retryable() const {
     return static_cast<uint16_t>(code) >= 60 && static_cast<uint16_t>(code) < 80;
   }

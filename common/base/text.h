@@ -16,11 +16,11 @@ size_t printableUtf8(std::string_view text);
 // may contain names.
 std::string printable(std::string_view text);
 
-// A file name as ls(1) shows it on a terminal: as it is, or quoted so that a shell reads the same
-// bytes.
+// Formats a file name as ls(1) does on a terminal. If necessary, the name is quoted so that a shell
+// reads back the same bytes.
 std::string quotedName(std::string_view name);
 
-// The closest UTF-8: U+FFFD stands for each byte that belongs to no character.
+// Converts `bytes` to valid UTF-8. U+FFFD replaces each byte that is not part of a valid character.
 std::string closestUtf8(std::string_view bytes);
 
 std::string toBase64(std::string_view bytes);

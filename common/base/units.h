@@ -1,4 +1,4 @@
-// Sizes that are part of formats and of the wire, and the time types.
+// Time types, and the sizes that the disk formats and the wire protocol depend on.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// Universally unique ids: of clusters and stores.
+// Universally unique ids for clusters and stores.
 #pragma once
 
 #include <cstdint>

@@ -12,7 +12,7 @@ namespace cairn {
 
 struct Activity {
   std::string version;   // empty: not reported
-  uint64_t clockMs = 0;  // of the sender
+  uint64_t clockMs = 0;  // the sender's monotonic clock
   uint64_t ops = 0, opsUs = 0;
   uint64_t readBytes = 0, writtenBytes = 0;
 

@@ -14,12 +14,14 @@ uint64_t dataBytes(uint64_t raw, const Pool& pool);
 
 // Room for new data on an OSD.
 uint64_t roomOn(const OsdEntry& osd);
-// True if new data that belongs on the OSD may be refused (ENOSPC): less than a hundredth is left.
+// True if new data for the OSD may be refused (ENOSPC), because less than 1 % of its usable space
+// is free.
 bool isFull(const OsdEntry& osd);
 
 // The space on the pool's eligible OSDs, divided by its redundancy. Data is spread evenly over the
-// placement groups, so the pool is full when its first OSD is. Each OSD therefore limits the free
-// space to its own room divided by its share of the groups.
+// placement groups, so the pool is full as soon as one OSD is full. The free space is therefore at
+// most an OSD's room divided by its share of the pool's data. This limit applies only to OSDs that
+// are over 80 % full or have too many groups for their size.
 Capacity capacity(const ClusterMap& map, const Pool& pool);
 
 }  // namespace cairn

@@ -26,27 +26,27 @@ struct OsdEntry {
   uint32_t weight = 0;  // 65536 = 1 TiB
   bool up = false, in = false;
   uint64_t bytesUsed = 0, bytesTotal = 0;  // as last reported; changes create no new epoch
-  // Part of bytesTotal not for new data; as last reported, never stored.
+  // The part of bytesTotal that new data cannot use. As last reported; never stored on disk.
   uint64_t bytesReserved = 0;
   uint32_t pid = 0;
   uint64_t incarnation = 0;
-  bool autoOut = false;      // out because it was down for too long: in again when it is up
-  bool fixedWeight = false;  // set by an administrator, not derived from the size
+  bool autoOut = false;      // marked out after a long downtime; marked in when it is up again
+  bool fixedWeight = false;  // an administrator set `weight`; it is not derived from the size
 };
 
 struct PlacementGroup {
-  MapEpoch epoch;              // of the last change of osds and joining
+  MapEpoch epoch;              // the epoch in which `osds` or `joining` last changed
   std::vector<OsdId> osds;     // in sync: each holds every acknowledged write; first = primary
   std::vector<OsdId> joining;  // up, and being brought up to date; disjoint from `osds`
-  // OSDs that left `osds` because they were down, if the group has had too few members to
-  // acknowledge a write ever since. They too still hold every acknowledged write.
+  // OSDs that left `osds` because they were down, but still hold every acknowledged write: since
+  // they left, the group has had too few members to acknowledge a write.
   std::vector<OsdId> complete;
   // Erasure-coded pools: the shard of each member. The MDS also lists non-members that are known to
   // hold a shard, so that a returning OSD can reuse its data. Empty in a replicated pool, whose
   // members all hold shard 0.
   std::map<OsdId, uint8_t> shards = {};
-  // The epoch in which the group's data was declared lost and it restarted empty; 0: never. Data
-  // with mutation numbers of earlier epochs does not belong to the group.
+  // The epoch in which the group's data was declared lost and the group restarted empty; 0: never.
+  // Data with mutation numbers of earlier epochs does not belong to the group.
   MapEpoch emptied = {};
 
   [[nodiscard]] uint8_t shardOf(OsdId id) const;
@@ -64,7 +64,7 @@ struct Pool {
   bool anyClass = true;
   schema::FailureDomain failureDomain = schema::FailureDomain::OSD;
   uint32_t stripeUnit = 0;
-  uint16_t minSize = 1;  // with fewer in sync a group takes no mutations
+  uint16_t minSize = 1;  // a group with fewer in-sync members accepts no mutations
   std::vector<PlacementGroup> pgs;
 
   // Copies (or shards) that a placement group has.
@@ -72,15 +72,16 @@ struct Pool {
     return replicas != 0 ? replicas : size_t{ecData} + ecParity;
   }
   [[nodiscard]] bool erasureCoded() const { return replicas == 0; }
-  // Members in sync that are needed to read anything.
+  // The number of in-sync members that a read needs.
   [[nodiscard]] size_t needed() const { return erasureCoded() ? ecData : 1; }
   // The default minSize. Replicated pools: half of the copies, rounded up. Erasure-coded
   // pools: K+1 shards, so that acknowledged data survives one more loss. With a single parity shard
-  // it is K, because the first failure would otherwise stop all writes.
+  // the default is K, because the first failure would otherwise stop all writes.
   [[nodiscard]] uint16_t usualMinSize() const;
   // "3x" or "4+2".
   [[nodiscard]] std::string redundancy() const;
-  // The placement group of a chunk: jump-free modulo of a mixed id, fixed for the pool's life.
+  // The placement group of a chunk: mix64(chunk) modulo the number of groups. The result never
+  // changes during the pool's life.
   [[nodiscard]] PgIndex pgOf(ChunkId chunk) const;
 };
 
@@ -88,7 +89,7 @@ struct Pool {
 // and are never reused, so this covers all ended sessions without listing them.
 struct Fence {
   SessionId below;
-  std::set<SessionId> alive;  // all of them below `below`
+  std::set<SessionId> alive;  // only ids that are less than `below`
   bool operator==(const Fence&) const = default;
 };
 
@@ -99,9 +100,10 @@ struct ClusterMap {
   std::map<PoolId, Pool> pools;
   Fence fence;
   bool rebalancePaused = false;  // data moves only where copies or shards are missing
-  PoolId poolsEnd;               // above every pool id ever used
+  PoolId poolsEnd;               // greater than every pool id ever used
 
-  // True if data requests of this session are refused. Never for session 0 (daemons and tools).
+  // True if data requests of this session are refused. Always false for session 0 (daemons and
+  // tools).
   [[nodiscard]] bool fenced(SessionId session) const;
 
   [[nodiscard]] const OsdEntry* osd(OsdId id) const;

@@ -11,10 +11,10 @@ bool serves(const OsdEntry& osd, const Pool& pool);
 
 // Ordered from good to bad. A group has the worst state that applies.
 enum class PgState : uint8_t {
-  kClean,        // as many copies (or shards) as the pool promises, where they belong
-  kRecovering,   // as many, while data moves to joining OSDs
-  kDegraded,     // fewer in sync; reads and writes go on
-  kUnavailable,  // no list yet, the primary is down, or too few in sync: writes wait
+  kClean,        // all copies (or shards) are in sync, and no OSD is joining
+  kRecovering,   // all copies are in sync, and data is moving to joining OSDs
+  kDegraded,     // some copies are not in sync; reads and writes continue
+  kUnavailable,  // writes wait: no members yet, the primary is down, or too few are in sync
 };
 
 PgState pgState(const ClusterMap& map, const Pool& pool, const PlacementGroup& pg);

@@ -1,6 +1,6 @@
-// The 64-bit mixer behind chunk-to-group hashing and placement: splitmix64 (Steele, Lea, Flood,
-// "Fast splittable pseudorandom number generators", OOPSLA 2014). Its values are part of the
-// format: where a chunk lies follows from them, so it never changes.
+// The 64-bit hash that maps chunks to groups and groups to OSDs: splitmix64 (Steele, Lea, Flood,
+// "Fast splittable pseudorandom number generators", OOPSLA 2014). Its values determine where each
+// chunk is stored, so the function must never change.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,8 @@
-// Settings of a daemon: a table with description, unit, bounds and default for each; values from a
-// TOML file and from flags. The table also produces the man page cairn.conf(5).
+// The settings of a daemon. A table gives the description, unit, bounds and default of each
+// setting. The values come from a TOML file and from flags. The table also produces the man page
+// cairn.conf(5).
 //
-// Loaded once, in main() before the reactor runs (reading the file blocks); a Config is a value and
+// main() loads the Config once, before the reactor runs, because reading the file blocks. A Config
 // never changes afterwards, so any thread may read it.
 #pragma once
 
@@ -34,8 +35,7 @@ struct Setting {
   std::string_view name;         // "section.key", as in the TOML file
   std::string_view description;  // one sentence
   Unit unit;
-  std::string_view
-      defaultValue;  // as written in a file; empty = none, must be given where it is needed
+  std::string_view defaultValue;     // in file syntax; empty: no default, see Config::require()
   int64_t min = 0, max = INT64_MAX;  // kCount; kBytes in bytes; kDuration in ns
   std::string_view choices = {};     // kChoice: "a|b|c"
   bool needsRestart = true;
@@ -43,14 +43,14 @@ struct Setting {
 
 class Config {
  public:
-  // Reads `file` (if given) and then `overrides` ("section.key" -> text); an empty text unsets. An
-  // unknown key, a bad unit, a value out of bounds or a TOML error gives kInvalid with the file,
-  // line, key, reason and the allowed values. One file may serve several programs: keys of the
-  // other tables are validated and then ignored.
+  // Reads `file` (if given) and then `overrides` ("section.key" -> text). An empty text unsets the
+  // key. An unknown key, a bad unit, a value out of bounds or a TOML error gives kInvalid with the
+  // file, line, key, reason and the allowed values. One file may serve several programs: keys that
+  // belong to another program are validated and then ignored.
   static Result<Config> load(std::span<const Setting> table, std::optional<std::string> file,
                              const std::map<std::string, std::string>& overrides = {});
 
-  // For keys of the table only (asserted).
+  // Requires (asserted): `name` is in the table that was passed to load().
   [[nodiscard]] int64_t integer(std::string_view name) const;  // kCount
   [[nodiscard]] uint64_t bytes(std::string_view name) const;
   [[nodiscard]] Duration duration(std::string_view name) const;
@@ -58,7 +58,8 @@ class Config {
   [[nodiscard]] const std::string& text(
       std::string_view name) const;  // kText, kChoice, kPath, kEndpoint(s); "" if unset
   [[nodiscard]] bool isSet(std::string_view name) const;  // given, or has a default
-  // For settings without a default. Unless isSet(), returns kInvalid and explains how to set it.
+  // For settings without a default. If the setting has no value, returns kInvalid with a message
+  // that explains how to set it.
   [[nodiscard]] Result<void> require(std::string_view name) const;
 
  private:
@@ -71,12 +72,12 @@ class Config {
   std::map<std::string, Value, std::less<>> values_;
 };
 
-// "64MiB" and "250ms" as numbers; the error says which forms are understood.
+// Parse texts such as "64MiB" and "250ms". An error lists the accepted forms.
 Result<uint64_t> parseBytes(std::string_view text);
 Result<Duration> parseDuration(std::string_view text);
 std::string formatBytes(uint64_t bytes);           // "1.5 GiB"
 std::string formatDuration(Duration duration);     // "250ms", exact
-std::string formatBounds(const Setting& setting);  // "1 to 7", "ssd, hdd"; "" where all is allowed
+std::string formatBounds(const Setting& setting);  // "1 to 7", "ssd, hdd"; "" if unbounded
 
 // The settings of each program; each list is defined beside the table in common/config/tables.cc.
 std::span<const Setting> mdsSettings();

@@ -10,7 +10,7 @@
 namespace cairn {
 
 uint32_t crc32c(Bytes bytes);
-// crc32c of a followed by b, given crc = crc32c(a).
+// Given `crc` = crc32c(a), returns the CRC of the bytes `a` followed by the bytes `b`.
 uint32_t crc32cExtend(uint32_t crc, Bytes b);
 // The CRC of one block of zeros.
 uint32_t crc32cZeroBlock();
@@ -18,9 +18,9 @@ uint32_t crc32cZeroBlock();
 // One CRC for each 4 KiB block of a chunk that [offset, offset + bytes.size()) touches. The CRC of
 // a partial block covers only the given bytes. Messages carry checksums in this form (osd.capnp).
 std::vector<uint32_t> blockCrcs(uint64_t offset, Bytes bytes);
-// True if `crcs` (little-endian, as on the wire) are those of `bytes` at `offset`.
+// True if `crcs` (little-endian, as on the wire) equal blockCrcs(offset, bytes).
 bool blockCrcsMatch(uint64_t offset, Bytes bytes, Bytes crcs);
-// The wire form.
+// Returns `crcs` as the bytes that are sent on the wire.
 Bytes crcBytes(const std::vector<uint32_t>& crcs);
 
 }  // namespace cairn

@@ -16,8 +16,8 @@ struct CommandLine {
   int readyFd = 1;
 };
 
-// The parsed line, or the exit code after --help, --version (0) or a usage error (2), which has
-// been printed.
+// Returns the parsed command line, or an exit code: 0 after --help or --version, 2 after a usage
+// error. With an exit code, the text for the user has already been printed.
 std::variant<CommandLine, int> parseCommandLine(int argc, char** argv, const DaemonSpec& spec);
 
 }  // namespace cairn

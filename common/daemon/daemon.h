@@ -5,17 +5,19 @@
 //   --set section.key=value  one setting; repeatable; wins over the file
 //   --version, --help
 //   --ready-fd N             where to write the readiness line (default: standard output)
-// and what `addOptions` adds.
+// DaemonSpec::addOptions may add more options.
 //
 // Ready: when the daemon starts serving, it writes and flushes one line "ready HOST:PORT", and
 // sends sd_notify(3)'s READY=1 to NOTIFY_SOCKET. The parent process can wait for either.
 //
 // Signals: SIGTERM and SIGINT set `stopping()`; the daemon's main task then closes what it opened
-// and returns. Another one, a second or more later, ends the process at once. SIGPIPE is ignored.
+// and returns. If another such signal arrives at least one second later, the process ends at once.
+// SIGPIPE is ignored.
 //
-// Exit code: the task's return value; 1 after "PROGRAM: THING: REASON; WAY OUT" on standard error
-// for any failure; 2 for usage. Under a service manager, errors that only an administrator can fix
-// give 78 instead of 1. The reactor runs on the caller's thread.
+// Exit code: the main task's return value, or 2 after a usage error. Any other failure prints
+// "PROGRAM: THING: REASON; WAY OUT" on standard error and exits with 1. Under a service manager,
+// errors that only an administrator can fix give 78 instead of 1. The reactor runs on the caller's
+// thread.
 #pragma once
 
 #include <functional>
@@ -40,7 +42,8 @@ struct DaemonSpec {
   // "osd": the component in the log, and the section that holds `log_level` and `metrics_listen`.
   std::string section;
   std::span<const Setting> settings;
-  // Adds options of this daemon alone; their targets must outlive runDaemon(). May be empty.
+  // Adds the options that only this daemon has. The variables that they set must outlive
+  // runDaemon(). May be empty.
   std::function<void(CLI::App&)> addOptions;
   // Called after parsing. True if this run does a one-off job instead of serving; then no metrics
   // port is opened. May be empty.
@@ -59,16 +62,18 @@ class Daemon {
 
   [[nodiscard]] Env& env() { return env_; }
   [[nodiscard]] const Config& config() const { return config_; }
-  // Set by SIGTERM or SIGINT: close and return.
+  // Set by SIGTERM or SIGINT. The main task must then close what it opened and return.
   [[nodiscard]] Event& stopping() { return stopping_; }
   // Announces, once, that the daemon serves at `endpoint` ("HOST:PORT").
   void ready(const std::string& endpoint);
-  // Sets the check behind /healthz; unset or empty: ok. `health` is called until it is replaced.
+  // Sets the check that answers /healthz. Without a check, the answer is "ok". `health` must stay
+  // callable until it is replaced.
   void setHealth(std::function<Result<void>()> health) { health_ = std::move(health); }
   [[nodiscard]] Result<void> health() const { return health_ ? health_() : Result<void>{}; }
 
-  // The address under which peers reach this daemon, which listens on `port`: SECTION.advertise if
-  // set, otherwise the host of SECTION.listen, or the host name if that is a wildcard address.
+  // The address at which peers reach this daemon. Returns SECTION.advertise if that is set.
+  // Otherwise returns the host of SECTION.listen with `port`; a wildcard address is replaced by the
+  // host name.
   [[nodiscard]] Result<Endpoint> advertised(uint16_t port) const;
 
   [[nodiscard]] static std::string hostName();

@@ -11,7 +11,7 @@
 
 namespace cairn {
 
-enum class LockType : uint8_t { kNone, kRead, kWrite };  // a larger one includes the smaller
+enum class LockType : uint8_t { kNone, kRead, kWrite };  // each type includes the earlier ones
 enum class LockSpace : uint8_t { kFlock, kRange };       // independent of each other (LOCKS.md)
 
 inline constexpr uint64_t kLastLockByte = INT64_MAX;
@@ -30,7 +30,8 @@ class LockRanges {
   void set(const LockPiece& piece);
   // The pieces in the range, clipped to it.
   [[nodiscard]] std::vector<LockPiece> within(uint64_t start, uint64_t end) const;
-  // The first piece in the range that conflicts with another owner's lock of `type`, unclipped.
+  // The first piece that would conflict if another owner locked the range with `type`. The piece is
+  // not clipped to the range.
   [[nodiscard]] std::optional<LockPiece> excluding(uint64_t start, uint64_t end,
                                                    LockType type) const;
   // True if setting the piece would release or downgrade a lock.

@@ -1,6 +1,6 @@
 // Structured logs in logfmt: one line per event, to standard error or a file:
 //   time=2025-01-31T12:00:00.000123Z level=info component=osd.3 event="map changed" epoch=7
-// A library does not log what it returns as an error; its caller logs it once.
+// A library does not log the errors that it returns. Its caller logs each error once.
 #pragma once
 
 #include <atomic>
@@ -15,11 +15,11 @@
 namespace cairn {
 
 enum class LogLevel : uint8_t { kDebug, kInfo, kWarning, kError };
-// "debug", "info", "warning", "error"; false for anything else.
+// Accepts "debug", "info", "warning" and "error". Returns false for any other text.
 bool parseLogLevel(std::string_view text, LogLevel& level);
 
 // One key (lower case, no blanks) and its value, as text. Values with blanks, quotes or bytes that
-// are not text are quoted and escaped when written; long ones are cut.
+// are not text are quoted and escaped when written. Long values are truncated.
 struct LogField {
   std::string_view key;
   std::string value;
@@ -34,8 +34,9 @@ struct LogField {
 // RFC 3339 in UTC with microseconds.
 std::string formatUtc(WallNs wallNs);
 
-// Any thread may log and set the level; setComponent() belongs to the start of the daemon, before
-// other threads log. Each line is one write(2): lines never mix. What cannot be written is dropped.
+// Any thread may log and set the level. Call setComponent() only at the start of the daemon, before
+// other threads log. Each line is one write(2), so lines never mix. A line that cannot be written
+// is dropped.
 class Log {
  public:
   // `fd` is not owned; -1 drops everything. `component` names the daemon ("mds", "osd.3").

@@ -1,9 +1,9 @@
 // An HTTP server for browsers, curl and Prometheus: GET /metrics (Prometheus text format 0.0.4) and
 // GET /healthz ("ok", or 503 and the reason). HTTP/1.1, one request per connection.
 //
-// Owned by a daemon; all calls on the reactor's thread. Peers are not trusted: a request is limited
-// to 8 KiB and ten seconds, a connection beyond 64 closes the oldest one, and a malformed request
-// gets 400 and its connection is closed.
+// Owned by a daemon; all calls on the reactor's thread. Peers are not trusted. A request is limited
+// to 8 KiB and ten seconds. If 64 connections are open, a new one closes the oldest. A malformed
+// request gets status 400, and its connection is closed.
 #pragma once
 
 #include <functional>
@@ -24,25 +24,26 @@ struct HttpRequest {
   std::string_view method;
   std::string_view path;  // without the query
 };
-// `head` is everything up to the blank line. Pure, so that it can be fuzzed. kInvalid describes the
-// syntax error. The result refers to `head`.
+// `head` is everything up to the blank line. Pure, so that it can be fuzzed. A syntax error gives
+// kInvalid with a description. The result points into `head`.
 Result<HttpRequest> parseHttpRequest(std::string_view head);
 
 class MetricsServer {
  public:
   // The objects that `env` refers to must outlive the server.
   MetricsServer(const Env& env, Endpoint at);
-  ~MetricsServer();  // after close(), or if start() was never called or failed
+  ~MetricsServer();  // requires: close() has completed, or start() never succeeded
   MetricsServer(const MetricsServer&) = delete;
   MetricsServer& operator=(const MetricsServer&) = delete;
 
-  // Sets the check that runs for each /healthz request: ok, or the error's text. Unset: ok.
+  // Sets the check that runs for each /healthz request. The response is "ok", or the text of the
+  // check's error. Without a check, the response is "ok".
   void setHealth(std::function<Result<void>()> health) { health_ = std::move(health); }
-  // Listens and serves from then on. kBusy names a port in use.
+  // Starts to listen and serve. Fails with kBusy if the port is in use; the message names the port.
   Result<void> start();
   // Ends all connections and waits for them. May be called more than once.
   Task<void> close();
-  // The listening port, also if start() picked it for port 0.
+  // The listening port. If port 0 was requested, this is the port that start() picked.
   [[nodiscard]] uint16_t port() const;
 
  private:

@@ -1,7 +1,7 @@
 // Counters, gauges and latency histograms, shown in Prometheus text format (version 0.0.4). One
 // registry per daemon; updates and rendering on the reactor's thread. Components keep pointers to
-// their metrics in a `probe`, so that names stay out of logic. See common/metrics/http.h for the
-// server that shows them.
+// their metrics in a `probe` object, so that metric names do not appear in their logic. See
+// common/metrics/http.h for the server that shows them.
 #pragma once
 
 #include <array>
@@ -55,13 +55,14 @@ class MetricsRegistry {
   // `cairn_<name>_total`, with optional labels already formatted (`op="read"`). References stay
   // valid for the registry's life; the same name and labels give the same counter.
   uint64_t& counter(std::string name, std::string help, std::string labels = {});
-  // `cairn_<name>`, sampled at rendering, so `sample` must stay callable for the registry's life or
-  // until a gauge of the same name and labels takes its place.
+  // Registers `cairn_<name>`. render() calls `sample`, so `sample` must stay callable until the
+  // registry is destroyed or a gauge with the same name and labels replaces this one.
   void gauge(std::string name, std::string help, std::function<double()> sample,
              std::string labels = {});
-  // With label op="<name>": cairn_op_total, cairn_op_errors_total, cairn_op_in_flight,
-  // cairn_op_seconds{quantile=…} since the start, and the histogram cairn_op_latency_seconds, which
-  // can be summed over daemons and rated over time. References stay valid for the registry's life.
+  // Registers these metrics with the label op="<name>": cairn_op_total, cairn_op_errors_total,
+  // cairn_op_in_flight, cairn_op_seconds{quantile=…} and cairn_op_latency_seconds. The quantiles
+  // cover the time since the start. cairn_op_latency_seconds is a histogram, so Prometheus can sum
+  // it over daemons and compute rates from it. References stay valid for the registry's life.
   OpMetrics& op(const std::string& name);
   struct Sum {
     uint64_t count = 0;
@@ -91,7 +92,8 @@ class MetricsRegistry {
   std::map<std::string, OpMetrics> ops_;
 };
 
-// Counts one operation from construction to destruction; failed unless ok() was called.
+// Counts one operation from construction to destruction. The operation counts as failed unless ok()
+// was called or done() got a successful result.
 class OpTimer {
  public:
   OpTimer(OpMetrics& op, Clock& clock) : op_(op), clock_(clock), start_(clock.now()) {

@@ -19,9 +19,9 @@ inline constexpr size_t kMaxStages = 16;
 inline constexpr uint32_t kChunksPerMove = 16;
 inline constexpr uint32_t kChunksPerEntry = 16;  // TierEntry.chunks
 inline constexpr Duration kLongestAge = 100 * 366 * 24h;
-// No move fills an OSD above this.
+// A move between pools never fills an OSD above this percentage.
 inline constexpr unsigned kFullPercent = 90;
-// Heat is counted over so many periods.
+// To find hot files, reads are counted over this many periods of Rule::heatPeriod.
 inline constexpr unsigned kHeatPeriods = 64;
 
 // The bytes that the OSD holds when it is filled to `percent`.
@@ -29,26 +29,27 @@ uint64_t bytesAtMark(const OsdEntry& osd, unsigned percent);
 
 struct Stage {
   PoolId pool;
-  Duration after{};          // the age from which a file belongs here
+  Duration after{};          // files of at least this age belong in this stage
   bool byMtime = false;      // reads do not reset a file's age
-  uint64_t largerBytes = 0;  // only files above this size come here
+  uint64_t largerBytes = 0;  // only files above this size move to this stage
   bool operator==(const Stage&) const = default;
 };
 
 struct Rule {
   std::vector<Stage> stages;  // the fastest first; empty: no rule
-  // A pool above the high mark gives files to a later stage until it is at the low mark.
+  // If a pool is fuller than `highPercent` (the high mark), files move to a later stage until the
+  // pool is down to `lowPercent` (the low mark).
   uint8_t highPercent = 80, lowPercent = 70;
   bool overflow = false;  // new chunks go to a later stage while their pool is full
-  // A file is hot if one of its chunks was read in so many periods. 0: never.
+  // A file is hot if one of its chunks was read in at least this many periods. 0: no file is hot.
   uint8_t heatReads = 3;
   Duration heatPeriod = 10min;
 
   bool operator==(const Rule&) const = default;
   explicit operator bool() const { return !stages.empty(); }
-  // The position of the pool; stages.size() if the rule does not name it.
+  // The index of the pool in `stages`; stages.size() if the rule does not name it.
   [[nodiscard]] size_t stageOf(PoolId pool) const;
-  // kInvalid, with the reason. Does not check that the pools exist.
+  // Returns kInvalid with the reason if the rule is invalid. Does not check that the pools exist.
   [[nodiscard]] Result<void> check() const;
 
   static Rule read(schema::TierRule::Reader in);
@@ -58,7 +59,7 @@ struct Rule {
 struct Pin {
   PoolId pool;          // none: no pin
   WallNs untilNs = 0;   // 0: for ever
-  bool byHeat = false;  // set by cairn-tierd; it yields to the marks
+  bool byHeat = false;  // cairn-tierd pinned a hot file; a pool above the high mark may evict it
 
   bool operator==(const Pin&) const = default;
   [[nodiscard]] bool holdsAt(WallNs now) const { return pool && (untilNs == 0 || now < untilNs); }
@@ -75,15 +76,17 @@ struct Policy {
 
   bool operator==(const Policy&) const = default;
   explicit operator bool() const { return rule || pin.pool; }
-  // The effective policy of an inode with the policy `own`, in a directory with this effective
-  // policy. A rule replaces the inherited rule and pin; a pin replaces only the pin.
+  // Call this on a directory's effective policy. Returns the effective policy of an inode in that
+  // directory, given the inode's `own` policy. A rule in `own` replaces the inherited rule and pin.
+  // A pin in `own` replaces only the pin.
   [[nodiscard]] Policy refinedBy(const Policy& own, WallNs now) const;
 
   static Policy read(schema::TierPolicy::Reader in);
   void write(schema::TierPolicy::Builder out) const;
 };
 
-// The effective policy at the end of a path with these policies, the outermost first.
+// Returns the effective policy of the last inode of a path. `path` lists the policies that are set
+// along the path, the outermost first.
 Policy effective(std::span<const Policy> path, WallNs now);
 
 }  // namespace tiering
