@@ -21,35 +21,35 @@ class File {
   // Offsets and sizes are multiples of kBlockSize, memory is kBlockSize-aligned. Reads past the end
   // fail (kInvalid). A device error is kIo. The Buffer is held until the operation has ended.
   virtual Task<Result<void>> read(Buffer into, uint64_t offset) = 0;
-  // When it completes, the data is readable; durable only after sync(), or at once with `durable`
-  // (RWF_DSYNC). On power loss, an unsynced write may be there whole, in part (any subset of its 4
-  // KiB blocks) or not at all.
+  // The data is readable when the write completes. With `durable` (RWF_DSYNC) it is then also
+  // durable; otherwise only after sync(). A power loss may keep all, none or any subset of the
+  // 4 KiB blocks of an unsynced write.
   virtual Task<Result<void>> write(std::vector<Buffer> parts, uint64_t offset, bool durable) = 0;
-  // Everything that completed before this call is durable when it completes.
+  // Makes durable every write that completed before this call.
   virtual Task<Result<void>> sync() = 0;
   [[nodiscard]] virtual uint64_t size() const = 0;
 };
 
 struct OpenOptions {
-  // Create the file with this size, its space reserved; fails with kExists if it is there.
+  // Create the file with this size and reserve its space. Fails with kExists if the file exists.
   std::optional<uint64_t> createBytes = {};
   // With createBytes: also zero this many bytes at the start, so that later writes there change no
   // extents.
   uint64_t zeroBytes = 0;
   bool writable = true;
-  // Fails with kBusy when another process has it open exclusively (flock on files, O_EXCL on block
-  // devices).
+  // Fails with kBusy when another process has the file open exclusively (flock on files, O_EXCL on
+  // block devices).
   bool exclusive = true;
 };
 
 class Disk {
  public:
   virtual ~Disk() = default;
-  // A file system that refuses O_DIRECT gives kNotSupported and says which file system and what to
-  // use instead.
+  // Fails with kNotSupported if the file system refuses O_DIRECT. The message names the file system
+  // and says what to use instead.
   virtual Task<Result<std::unique_ptr<File>>> open(std::string path, OpenOptions options) = 0;
-  // Makes a directory, its parents included, that only the owner may enter; false if it was there.
-  // Simulated disks have no directories: any path may be created.
+  // Creates a directory that only its owner may enter, and any missing parents. Returns false if
+  // the directory already existed. Simulated disks have no directories: any path may be created.
   virtual Task<Result<bool>> makeDirectory(std::string /*path*/) { co_return false; }
   // Removes an unused file or an empty directory. Errors: kNotFound, kNotEmpty.
   virtual Task<Result<void>> remove(std::string path) {

@@ -1,4 +1,4 @@
-// Opening and making files for direct I/O with the blocking system calls; UringDisk runs it off the
+// Opens and creates files for direct I/O. The calls block, so UringDisk runs them outside the
 // reactor's thread.
 #pragma once
 
@@ -15,8 +15,8 @@ struct DirectFile {
   uint64_t sizeBytes = 0;
 };
 
-// As Disk::open. When a created file is returned, its size, its zeros and its name are durable; on
-// failure a file that this call made is gone again.
+// As Disk::open. If the call creates the file, the file's size, zeroed range and name are durable
+// on return. If the call fails, it removes any file that it created.
 Result<DirectFile> openDirect(const std::string& path, const OpenOptions& options);
 
 // As Disk::makeDirectory and Disk::remove; durable when they return.

@@ -1,9 +1,9 @@
-// Files and block devices on a UringReactor, with O_DIRECT. Thread and lifetime: as the reactor,
-// which outlives it and the files it opened.
+// Files and block devices on a UringReactor, with O_DIRECT. Use it on the reactor's thread. The
+// reactor must outlive the UringDisk and its files.
 //
-// Opening, which may reserve and zero space, runs on the reactor's pool. Reads and writes are
-// operations of the ring; one whose memory is a single piece of the registered arena uses it as a
-// fixed buffer. A durable write is RWF_DSYNC, sync() is fdatasync.
+// open() may reserve and zero space, so it runs on the reactor's thread pool. Reads and writes are
+// io_uring operations. If an operation's memory is a single piece of the registered arena, it is
+// passed as a fixed buffer. A durable write is RWF_DSYNC, sync() is fdatasync.
 #pragma once
 
 #include "common/disk/disk.h"

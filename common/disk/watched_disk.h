@@ -1,10 +1,10 @@
 // A Disk wrapper that detects a disk which returns no errors, but stalls operations.
 //
 // Latency alone is a poor measure: even on a good disk, the last of many operations waits for all
-// the others. Instead, time counts as lost while the oldest operation has waited longer than a
-// single operation should take. Each completed operation is credited with the time that a slow hard
-// disk would need for it. So a burst of large writes leaves no lost time, while a disk that takes a
-// second per operation loses most of its time.
+// the others. Instead, this class measures "lost time". Lost time grows while the oldest operation
+// has been waiting for longer than kSlow. Each completed operation reduces the lost time by the
+// time that a slow hard disk would need for that operation. So a burst of large writes leaves no
+// lost time, while a disk that takes a second per operation loses most of its time.
 //
 // Opening and removing are not watched. One reactor thread.
 #pragma once
@@ -18,10 +18,10 @@ namespace cairn {
 
 class WatchedDisk final : public Disk {
  public:
-  // An operation that takes longer is slow, whatever the disk.
+  // An operation that takes longer than this counts as slow on any kind of disk.
   static constexpr Duration kSlow = 500ms;
 
-  // `disk` and `clock` must outlive this object, which must outlive the files that it opens.
+  // `disk` and `clock` must outlive this object. This object must outlive the files that it opens.
   WatchedDisk(Disk& disk, const Clock& clock) : disk_(disk), clock_(clock) {}
   WatchedDisk(const WatchedDisk&) = delete;
   WatchedDisk& operator=(const WatchedDisk&) = delete;
@@ -35,8 +35,9 @@ class WatchedDisk final : public Disk {
     return disk_.freeBytes(std::move(path));
   }
 
-  // The recently lost time. It decays at a fifth of real time. Call this several times a second: a
-  // long gap between checks means that the process was stalled, and is not charged to the disk.
+  // The recently lost time. While no operation is slow, it shrinks by 0.2 s per second. Call this
+  // several times a second: a long gap between checks is taken as a stall of the process, not of
+  // the disk.
   [[nodiscard]] Duration lost();
   // When an operation was last seen to be slow.
   [[nodiscard]] TimePoint slowAt() {
@@ -45,12 +46,12 @@ class WatchedDisk final : public Disk {
   }
   // Resets the lost time.
   void forgive() { lost_ = {}; }
-  // For how long the oldest operation has been under way; zero when none is.
+  // The age of the oldest operation in flight; zero if there is none.
   [[nodiscard]] Duration oldest() const {
     return began_.empty() ? Duration::zero() : clock_.now() - began_.front();
   }
-  // Tests an idle disk: reads `into` from the largest file, at a position derived from `where`, and
-  // syncs that file.
+  // Tests an idle disk: reads from the largest open file into `into`, at a position derived from
+  // `where`, and syncs that file.
   Task<void> probe(Buffer into, uint64_t where);
 
  private:

@@ -1,5 +1,5 @@
 // The coefficients of Cairn's erasure codes: the m x k bytes of Jerasure's
-// `reed_sol_vandermonde_coding_matrix(k, m, 8)`. They are part of the format of a shard: README.md.
+// `reed_sol_vandermonde_coding_matrix(k, m, 8)`. They are part of the shard format (see README.md).
 #pragma once
 
 #include <cstdint>
@@ -7,8 +7,8 @@
 
 namespace cairn {
 
-// Row-major: [p * k + d] is the coefficient of data shard d in parity shard p. Requires: k + m <=
-// 256. Any thread.
+// Row-major: [p * k + d] is the coefficient of data shard d in parity shard p.
+// Requires: k + m <= 256. Any thread.
 std::vector<uint8_t> codingMatrix(unsigned k, unsigned m);
 
 }  // namespace cairn

@@ -18,7 +18,7 @@ class DotProduct {
   // `coefficients` is row-major, with `sources` entries per row.
   DotProduct(unsigned sources, unsigned rows, std::span<const uint8_t> coefficients);
 
-  // Overwrites into[0, rows) with the rows' sums over from[0, sources).
+  // For each row r, overwrites into[r] with that row's sum over all buffers in `from`.
   void compute(const uint8_t* const* from, uint8_t* const* into, size_t length) const;
   // Adds the term of one source to every row's sum in `into`.
   void addTerm(unsigned source, const uint8_t* from, uint8_t* const* into, size_t length) const;

@@ -2,11 +2,12 @@
 // shards can rebuild the rest. The concepts, the matrix and the costs are in README.md.
 //
 // Shards are numbered: data 0 to k-1, parity k to k+m-1. All shards of a call have the same length,
-// any from 0 to INT_MAX bytes, at any alignment; byte i of a shard depends on bytes i of the others
-// only, so a call may work on any range of a stripe. Buffers of one call must not overlap.
+// from 0 to INT_MAX bytes, and may have any alignment. Byte i of a shard depends only on byte i of
+// the other shards, so a call may work on any range of a stripe. Buffers of one call must not
+// overlap.
 //
-// Thread: any, several at once on one object. No call waits or detects corruption: the caller must
-// verify the checksums of its input.
+// Thread: several threads may use one object at once. No call waits. Corruption is not detected, so
+// the caller must verify the checksums of its input.
 #pragma once
 
 #include <cstddef>
@@ -48,14 +49,16 @@ class ErasureCode {
 
   // Rebuilds every shard i in `wanted`, data or parity, into into[i] from the shards in `present`.
   // Both spans are indexed by shard number and may be the same; pointers of shards in neither set
-  // are ignored. `wanted` and `present` are disjoint. With more than k present, the k lowest
-  // numbers are read. Does not allocate for a recently used pattern.
+  // are ignored. `wanted` and `present` are disjoint. If more than k shards are present, the k
+  // shards with the lowest numbers are read. Allocates no memory if the same shards were read and
+  // rebuilt in a recent call.
   // Errors: kUnavailable if fewer than k shards are present; nothing is written then.
   Result<> reconstruct(std::span<const uint8_t* const> from, ShardSet present,
                        std::span<uint8_t* const> into, ShardSet wanted, size_t length) const;
 
   // Brings all m parity shards up to date after a change of data shard `shard`: `delta` is the XOR
-  // of its old and new bytes. XORs into `parity`, so doing it twice undoes it.
+  // of its old and new bytes. The change is XORed into `parity`, so a second identical call undoes
+  // the first.
   void parityDelta(unsigned shard, const uint8_t* delta, std::span<uint8_t* const> parity,
                    size_t length) const;
 
@@ -63,7 +66,7 @@ class ErasureCode {
 
  private:
   struct Pattern {
-    ShardSet sources;  // k of them
+    ShardSet sources;  // the k shards that are read
     ShardSet wanted;
     auto operator<=>(const Pattern&) const = default;
   };

@@ -2,7 +2,8 @@
 //
 // LevelDB starts writing without checking that all files exist: it creates a new database if
 // CURRENT is missing, and ignores a missing log. Restoring the file afterwards does not help,
-// because a newer one has superseded it. So a daemon whose database must exist calls this first.
+// because LevelDB has already written a newer file in its place. So a daemon that expects an
+// existing database calls completeDatabaseFiles() first.
 #pragma once
 
 #include <string>
@@ -11,12 +12,12 @@
 
 namespace cairn {
 
-// Succeeds if CURRENT, its MANIFEST, every table that the MANIFEST lists and the log that follows
-// it exist. Requires: no process has the database open. Blocks.
+// Succeeds if these files exist: CURRENT, the MANIFEST that CURRENT names, and the tables and the
+// log that the MANIFEST lists. Requires: no process has the database open. The call blocks.
 //
-// A missing CURRENT is written anew, durably, if the directory holds exactly one MANIFEST, which is
-// readable and lists only files that are there; the value says whether that was done. Nothing else
-// is ever changed.
+// If CURRENT is missing, the call tries to recreate it durably. That requires exactly one MANIFEST
+// in the directory; it must be readable, and all files that it lists must exist. Returns true if
+// CURRENT was recreated. Nothing else is ever changed.
 //
 // Errors: kNotFound or kCorrupt, with the name of the missing or damaged file and the remedy.
 Result<bool> completeDatabaseFiles(const std::string& path);

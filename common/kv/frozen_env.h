@@ -1,9 +1,9 @@
-// Opens a database without changing a byte of it. LevelDB writes whenever it opens one: it converts
-// its log to a table, starts a new log and MANIFEST, and removes old files. Here all of that
-// happens in an in-memory overlay of the existing files.
+// Opens a database without changing a byte of it. LevelDB writes whenever it opens a database: it
+// converts the log to a table, starts a new log and MANIFEST, and removes old files. Here all of
+// that happens in an in-memory overlay of the existing files.
 //
-// After freeze() no file can be created: background compactions fail, and reads continue. So the
-// size of the log bounds the memory use. Any thread.
+// After freeze() no file can be created: background compactions fail, and reads continue. The
+// overlay's memory use is therefore bounded by the size of the log. Any thread.
 #pragma once
 
 #include <map>
@@ -19,7 +19,7 @@ namespace cairn {
 
 class FrozenEnv final : public leveldb::EnvWrapper {
  public:
-  // `base` nullptr: the host's file system. Not owned.
+  // `base` is not owned. nullptr selects the host's file system.
   explicit FrozenEnv(leveldb::Env* base);
   ~FrozenEnv() override;
 
@@ -54,7 +54,7 @@ class FrozenEnv final : public leveldb::EnvWrapper {
 
   std::mutex mutex_;  // guards what follows
   std::map<std::string, std::shared_ptr<Bytes>> files_;
-  std::set<std::string> removed_;  // of the base
+  std::set<std::string> removed_;  // hidden files of the base environment
   bool frozen_ = false;
 };
 

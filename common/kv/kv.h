@@ -1,6 +1,6 @@
-// An ordered key-value store: LevelDB, on the host's file system or (sim::SimKvEnv) in a simulated
-// one that forgets what was not synced. Owned by one reactor thread. Reads and writes block that
-// thread for microseconds when warm; sync() goes through Reactor::offload.
+// An ordered key-value store: LevelDB on the host's file system, or on a simulated one that can
+// lose unsynced data (sim::SimKvEnv). One reactor thread owns the store. With warm caches, reads
+// and writes block that thread for microseconds. sync() runs through Reactor::offload.
 #pragma once
 
 #include <functional>
@@ -44,7 +44,7 @@ class KvIterator {
   virtual void next() = 0;
   virtual void prev() = 0;
   [[nodiscard]] virtual bool valid() const = 0;
-  [[nodiscard]] virtual std::string_view key() const = 0;  // until the next move
+  [[nodiscard]] virtual std::string_view key() const = 0;  // valid until the iterator moves
   [[nodiscard]] virtual std::string_view value() const = 0;
   // Why the iteration stopped: ok at the end, kCorrupt or kIo otherwise.
   [[nodiscard]] virtual Result<void> status() const = 0;
@@ -55,15 +55,15 @@ class Kv {
   virtual ~Kv() = default;
   // kNotFound, kCorrupt or kIo on failure.
   virtual Result<std::string> get(std::string_view key) = 0;
-  // Atomic. Survives a crash of this process; sure to survive power loss only after sync() (or if
-  // `durable`, which waits for the disk on this thread). Power loss keeps a prefix of the batches
-  // in the order of writing. After a failed write or sync all later ones fail until the database
-  // is opened again.
+  // Writes the batch atomically. The batch survives a crash of this process. It is sure to survive
+  // a power loss only after sync(), or if `durable` is set; `durable` blocks this thread until the
+  // disk has the data. A power loss keeps a prefix of the batches, in the order of writing. After a
+  // failed write or sync, all later writes and syncs fail until the database is reopened.
   virtual Result<void> write(KvBatch& batch, bool durable = false) = 0;
   // Iterates over a consistent snapshot, which does not show later writes.
   virtual std::unique_ptr<KvIterator> iterate() = 0;
-  // Everything written before the call is durable when it completes. Writes may go on meanwhile;
-  // the store is not closed before it has completed.
+  // Makes durable every batch that was written before the call. Writes may continue meanwhile. Do
+  // not close the store until the sync has completed.
   virtual Task<Result<void>> sync() = 0;
 };
 
@@ -77,21 +77,21 @@ struct KvOptions {
   bool readOnly = false;
 };
 
-// Opens databases. A path in use by another process gives kBusy, damage gives kCorrupt, both with
-// the path.
+// Opens databases. Errors: kBusy if another process has the database open; kCorrupt if it is
+// damaged. Both messages include the path.
 class KvFactory {
  public:
   virtual ~KvFactory() = default;
   virtual Result<std::unique_ptr<Kv>> open(Reactor& reactor, const std::string& path,
                                            KvOptions options) = 0;
-  // Removes a database that is not open, with everything in it. kBusy if it is open somewhere;
-  // success if there is none.
+  // Removes a database that is not open, with everything in it. Fails with kBusy if the database is
+  // open anywhere. Succeeds if it does not exist.
   virtual Result<void> destroy(const std::string& path) = 0;
   // The file system of the databases, for other files stored next to them (record_file.h).
   virtual leveldb::Env& files() = 0;
 };
 
-// `env` nullptr: the host's file system. Not owned.
+// `env` is not owned. nullptr selects the host's file system.
 std::unique_ptr<KvFactory> makeLevelKvFactory(leveldb::Env* env = nullptr);
 
 }  // namespace cairn

@@ -1,25 +1,27 @@
 // A LevelDB environment that makes logs durable in order, for a store that syncs rarely.
 //
 // LevelDB appends to one log until the memtable is full, then starts another. With sync=false it
-// never syncs the log it leaves, so a later synced write makes the new log durable while the tail
-// of the old one is not: a power cut before the memtable's table is written loses a *middle* part
-// of history. This wrapper keeps three invariants:
+// never syncs the old log. A later synced write then makes the new log durable, but not the tail of
+// the old log. If power fails before the old memtable is written as a table, writes in the *middle*
+// of the history are lost. This wrapper keeps three invariants:
 //
 //   1. A log is fully durable before the next one accepts its first record. So a power loss always
-//      leaves a prefix of the writes, synced or not: a batch that carries an "applied up to here"
-//      mark implies everything written before it.
+//      leaves a prefix of the writes, synced or not. If a batch with an "applied up to here" mark
+//      survives, all earlier batches survive too.
 //   2. Opening a database retires its old logs permanently: the switch of CURRENT to the new
-//      MANIFEST is durable before the first write. LevelDB does not sync that rename. If it were
-//      lost after writes to the new log, the old logs, which an earlier crash may have torn, would
-//      be replayed before the new one.
+//      MANIFEST is durable before the first write. LevelDB does not sync that rename. If a power
+//      loss undid the rename after writes to the new log, LevelDB would replay the old logs before
+//      the new one. An earlier crash may have torn those old logs.
 //   3. After a log fails once (append, flush or sync), neither it nor a later log accepts writes
 //      until the database is reopened. After a failed append the log may end in half a record, and
 //      after a failed fsync the kernel may have dropped the pages.
 //
-// It also lets syncLog() run on another thread concurrently with appends; LevelDB's own synced
-// write blocks every writer during the fsync. And it hides a tail that power loss left zero-filled
-// (some file systems extend a file before its data is written), which LevelDB in paranoid mode
-// would report as damage.
+// The wrapper also lets syncLog() run on another thread while appends continue. (LevelDB's own
+// synced write blocks every writer during the fsync.)
+//
+// Finally, the wrapper hides a log tail that a power loss left zero-filled. Such a tail occurs
+// because some file systems extend a file before they write its data. LevelDB in paranoid mode
+// would report it as damage.
 #pragma once
 
 #include <atomic>
@@ -41,14 +43,14 @@ class LogSink {
   virtual leveldb::Status sync() = 0;
 };
 
-// One for each open database. `base` nullptr: the host's file system. Not owned.
+// One for each open database. `base` is not owned. nullptr selects the host's file system.
 class LogOrderEnv final : public leveldb::EnvWrapper {
  public:
   explicit LogOrderEnv(leveldb::Env* base);
   ~LogOrderEnv() override;
 
-  // The sink of the newest log: take it on the writing thread, sync it on any. Null before the
-  // database is open.
+  // Returns the sink of the newest log. Call this on the writing thread; any thread may then sync
+  // the sink. Null before the database is open.
   [[nodiscard]] std::shared_ptr<LogSink> currentLog();
   // Calls sink.sync(), and enforces invariant 3 if it fails. Any thread.
   leveldb::Status syncLog(LogSink& sink);

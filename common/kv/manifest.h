@@ -13,7 +13,8 @@ struct Manifest {
   uint64_t log = 0;           // the oldest log that is still needed; 0: none yet
 };
 
-// nullopt: it is damaged, or holds nothing. A torn end, which LevelDB ignores too, is no damage.
+// Returns nullopt if the MANIFEST is damaged or empty. A torn end is not damage: it is ignored, as
+// LevelDB ignores it.
 std::optional<Manifest> readManifest(std::string_view bytes);
 
 }  // namespace cairn

@@ -13,13 +13,14 @@ namespace cairn {
 
 class RecordFileWriter {
  public:
-  // `files` must outlive the writer. The file appears at `path` in finish(), replacing any old one.
+  // `files` must outlive the writer. finish() makes the file appear at `path`, replacing any old
+  // file.
   static Result<std::unique_ptr<RecordFileWriter>> create(leveldb::Env& files, std::string path);
-  virtual ~RecordFileWriter() = default;  // without finish(): removes what it has written
+  virtual ~RecordFileWriter() = default;  // removes the partial file if finish() was not called
 
-  // Requires: `key` is greater than the one before.
+  // Requires: `key` is greater than the previous key.
   virtual Result<void> add(std::string_view key, std::string_view value) = 0;
-  // Written so far.
+  // The number of bytes written so far.
   [[nodiscard]] virtual uint64_t bytes() const = 0;
   // Gives the size of the file. Its contents are durable when this returns.
   virtual Result<uint64_t> finish() = 0;

@@ -1,5 +1,5 @@
-// The bytes of a ring log: checkpoint slots and batch headers. See FORMAT.md, which this file
-// implements; ring_reader.h walks them, ring_log.cc writes them.
+// The on-disk format of a ring log (FORMAT.md): checkpoint slots and batch headers. ring_reader.h
+// reads them, and ring_log.cc writes them.
 #pragma once
 
 #include <bit>
@@ -28,11 +28,11 @@ struct Slot {
   uint32_t version = kRingVersion;
   uint32_t reserved = 0;
   Uuid identity;
-  uint64_t salt = 0;          // random, from format(): invalidates older logs in the same place
+  uint64_t salt = 0;          // chosen at random by format(); invalidates older logs in the region
   uint64_t sequence = 0;      // the valid slot with the greater sequence is current
   uint64_t ringBlocks = 0;    // checked against the region given to open()
   uint64_t tailPosition = 0;  // of the oldest batch that may still be needed, or the head
-  uint64_t tailBatchLsn = 0;  // first Lsn of the batch there
+  uint64_t tailBatchLsn = 0;  // first Lsn of the batch at `tailPosition`
   uint64_t trimmedLsn = 0;    // records up to here are not needed
   uint64_t durableLsn = 0;    // records up to here were durable when the slot was written
   uint32_t reserved2 = 0;
@@ -90,10 +90,11 @@ void encodeSlot(Slot slot, MutBytes block);
 // nullopt unless magic and CRC are valid. The caller checks version and identity.
 std::optional<Slot> decodeSlot(Bytes block);
 
-// `batch` is the whole batch with its records in place after the header; fills in sizes that follow
-// from it and both CRCs.
+// Writes `header` to the start of `batch`, filling in `blocks` and both CRCs. Requires: `batch` is
+// the whole batch, and its records are already in place after the header.
 void sealBatch(BatchHeader header, MutBytes batch);
-// Returns the header if its magic, CRC and id show that this log wrote it, at any position.
+// Returns the header if its magic, CRC and id show that this log wrote it. Does not check the
+// header's position.
 std::optional<BatchHeader> decodeBatchHeader(Bytes block, const RingId& id);
 bool bodyIntact(const BatchHeader& header, Bytes batch);
 

@@ -1,15 +1,15 @@
 // A write-ahead log in a fixed region of a File: group commit, torn-tail detection, trimming. The
-// OSD store keeps its WAL in one, the MDS its command log. Format: common/wal/FORMAT.md.
+// OSD store uses it for its WAL, and the MDS for its command log. Format: common/wal/FORMAT.md.
 //
 // Invariants
 //   - append() completes only when the record, and every record with a smaller Lsn, is durable.
 //   - After a crash, open() replays exactly the records from the trim point to the last durable
-//     one, in order; an unfinished batch at the end is dropped. A damaged batch *before* a valid
-//     one is corruption, never the end: open() refuses.
-//   - A record is never overwritten before trim() passed it and that trim is itself durable.
+//     one, in order. An unfinished batch at the end is dropped. A damaged batch *before* a valid
+//     one is treated as corruption, not as the end of the log, so open() fails.
+//   - A record is overwritten only after a trim() has covered it and that trim is durable.
 //
-// One reactor thread. The Env, the File and whatever `replay` uses are the caller's and outlive the
-// log.
+// One reactor thread. The caller owns the Env, the File and the objects that `replay` uses. They
+// must outlive the log.
 #pragma once
 
 #include <deque>
@@ -35,8 +35,8 @@ class RingLog {
   };
   using Replay = std::function<Result<void>(Lsn, Bytes)>;
 
-  // Writes an empty log; durable when it completes. `identity` keeps records of another log in the
-  // same place from being read.
+  // Writes an empty log; durable when it completes. `identity` ensures that records left in the
+  // region by another log are never read.
   static Task<Result<void>> format(Env& env, File& file, Region region, Uuid identity);
   // Replays the log and makes it ready for append(). Damage gives kCorrupt, with the offset and the
   // remedy. An error from `replay` aborts the open.
@@ -50,16 +50,16 @@ class RingLog {
   // log is full, waits for a trim(). An I/O error fails this and every later append, and the log's
   // owner must stop.
   virtual Task<Result<Lsn>> append(std::vector<Buffer> parts, Lsn* assigned = nullptr) = 0;
-  // Records up to and including `lsn` are not needed any more. Becomes durable with the next batch
-  // or checkpoint().
+  // Records up to and including `lsn` are not needed any more. The trim becomes durable with the
+  // next batch or checkpoint().
   virtual void trim(Lsn lsn) = 0;
   // Makes the latest trim durable now.
   virtual Task<Result<void>> checkpoint() = 0;
-  [[nodiscard]] virtual Lsn lastAppended() const = 0;  // 0 if none ever was
+  [[nodiscard]] virtual Lsn lastAppended() const = 0;  // 0 if no record was ever appended
   [[nodiscard]] virtual uint64_t usedBytes() const = 0;
   [[nodiscard]] virtual uint64_t capacityBytes() const = 0;
-  // Call when no more trims will come. Appends that wait for room, and all later ones, fail with
-  // kCanceled.
+  // Call when no more trims will come. Appends that are waiting for room, and all later appends,
+  // fail with kCanceled.
   virtual void cancel() = 0;
   // Calls cancel(), then waits for the queued records.
   virtual Task<void> close() = 0;

@@ -1,6 +1,6 @@
-// Reads a ring log without changing it: finds the tail, walks the batches to the head, tells a torn
-// tail from corruption, and hands the records out. Used by RingLog::open() and by offline checkers.
-// One reactor thread.
+// Reads a ring log without changing it: finds the tail, walks the batches to the head,
+// distinguishes a torn last batch from corruption, and passes the records to a callback. Used by
+// RingLog::open() and by offline checkers. One reactor thread.
 #pragma once
 
 #include <deque>
@@ -27,9 +27,10 @@ struct RingState {
   Lsn trimmedLsn = 0;
 };
 
-// `replay` is called for each record after the latest durable trim, in order; its error aborts the
-// read. kCorrupt: damage before a valid batch, or the log ends before the slot's durableLsn.
-// kWrongCluster: the region holds a log of another identity. kVersion: a newer format.
+// `replay` is called for each record after the latest durable trim, in order. An error from
+// `replay` aborts the read.
+// Errors: kCorrupt if there is damage before a valid batch, or if the log ends before the slot's
+// durableLsn; kWrongCluster if the log has another identity; kVersion if its format is newer.
 Task<Result<RingState>> readRing(Env& env, File& file, RingLog::Region region, Uuid identity,
                                  RingLog::Replay replay);
 
