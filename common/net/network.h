@@ -32,15 +32,17 @@ Result<std::vector<Endpoint>> parseEndpoints(std::string_view text);
 class Stream {
  public:
   virtual ~Stream() = default;  // no operation may be in flight
-  // Fills the parts in order with what has arrived, at least one byte; 0 at the peer's end of
-  // stream. kUnavailable when the connection broke, kCanceled after shutdown().
+  // Fills the parts in order with the bytes that have arrived, and returns their number (at least
+  // 1). Returns 0 if the peer has ended the stream. Errors: kUnavailable if the connection broke;
+  // kCanceled after shutdown().
   virtual Task<Result<size_t>> read(std::span<const iovec> parts) = 0;
-  // Sends all parts, whole. The memory stays valid until it returns.
+  // Sends all parts completely. The caller must keep their memory valid until the write completes.
   virtual Task<Result<void>> write(std::span<const iovec> parts) = 0;
   // Ends both directions; pending and later operations fail soon. May be called at any time, any
   // number of times.
   virtual void shutdown() = 0;
-  // Whether the peer is known to have closed its end. What it sent before may still be unread.
+  // Whether the peer is known to have closed its end. Data that it sent earlier may still be
+  // unread.
   [[nodiscard]] virtual bool peerGone() const { return false; }
   // Numeric addresses of both ends, HOST:PORT.
   [[nodiscard]] virtual std::string peer() const = 0;

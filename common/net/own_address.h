@@ -9,8 +9,11 @@
 
 namespace cairn {
 
-// In order of likelihood: the host name, if it resolves to more than loopback; the source address
-// for packets to `server`; that of the default route; the host name as a fallback.
+// Returns these candidates, the most likely first:
+// 1. the host name, if it resolves to an address other than loopback;
+// 2. the source address of packets to `server`;
+// 3. the IPv4 address of the default route's interface;
+// 4. the host name, as a fallback.
 std::vector<std::string> ownAddresses(const std::string& hostName, const Endpoint& server);
 
 }  // namespace cairn

@@ -22,11 +22,12 @@ struct SocketAddress {
   [[nodiscard]] Endpoint endpoint() const;
 };
 
-// True and `out` filled if the host is an IPv4 or IPv6 literal. Never blocks.
+// If the host is an IPv4 or IPv6 literal, fills `out` and returns true. Never blocks.
 bool literalAddress(const Endpoint& endpoint, SocketAddress& out);
 
-// All addresses of a host that may be a name, in the order to try them. Asks the resolver, so it
-// blocks: off the reactor's thread. kUnavailable when the name is unknown now.
+// Returns all addresses of a host (a name or a literal), in the order in which to try them. The
+// resolver blocks, so do not call this on the reactor's thread. Errors: kUnavailable if the name
+// cannot be resolved at present.
 Result<std::vector<SocketAddress>> resolve(const Endpoint& endpoint, bool passive);
 
 }  // namespace cairn

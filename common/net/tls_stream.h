@@ -1,6 +1,7 @@
 // TLS 1.3 over another Stream, opened with a secret that both ends have (a pre-shared key, with a
 // fresh Diffie-Hellman exchange for each connection). There are no certificates. Without the secret
-// the handshake fails at both ends. Thread and rules: as for any Stream; the handshake comes first.
+// the handshake fails at both ends. The rules of Stream apply, including those for threads. Call
+// handshake() first.
 #pragma once
 
 #include <array>
@@ -33,7 +34,8 @@ class TlsStream final : public Stream {
             Bytes received = {}, uint64_t bytesPerKey = kBytesPerKey);
   ~TlsStream() override;
 
-  // Must end before anything is read or written. kPermission if the peer does not have the secret.
+  // Must complete before anything is read or written. kPermission if the peer does not have the
+  // secret.
   Task<Result<void>> handshake();
 
   Task<Result<size_t>> read(std::span<const iovec> parts) override;

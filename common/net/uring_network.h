@@ -1,10 +1,12 @@
-// TCP over a UringReactor: IPv4, IPv6 and names. Thread and lifetime: as the reactor, which
-// outlives it; streams and listeners may outlive the UringNetwork object, not the reactor.
+// TCP over a UringReactor: IPv4, IPv6 and names. Use it on the reactor's thread. The reactor must
+// outlive the UringNetwork, its streams and its listeners. Streams and listeners may outlive the
+// UringNetwork.
 //
-// connect() tries the addresses of a name in the resolver's order until one answers; `timeout`
-// bounds the attempts together, not the look-up of a name, which runs on the reactor's pool.
-// Streams have TCP_NODELAY set, because every message is written whole, and keepalive, so that a
-// peer whose machine vanished is noticed within a minute. No operation here makes anything durable.
+// connect() tries the addresses of a name in the resolver's order until one answers. `timeout`
+// limits the total time of these attempts. It does not limit the name look-up, which runs on the
+// reactor's thread pool. Streams use TCP_NODELAY, because every message is written whole. They also
+// use keepalive, which detects a vanished peer machine within a minute. No operation here makes
+// anything durable.
 #pragma once
 
 #include "common/net/network.h"
@@ -17,10 +19,11 @@ class UringNetwork final : public Network {
   explicit UringNetwork(UringReactor& reactor) : reactor_(reactor) {}
 
   Task<Result<std::unique_ptr<Stream>>> connect(Endpoint to, Duration timeout) override;
-  // For start-up. Blocks during a name lookup (the host is usually a literal), and for up to a
-  // second while a killed predecessor still holds the port.
+  // For start-up. Blocks during a name lookup, but the host is usually a literal. Also blocks for
+  // up to a second if a killed earlier process still holds the port.
   Result<std::unique_ptr<Listener>> listen(Endpoint at) override;
-  // Takes over a socket that listens already: a Unix socket, or one of the service manager.
+  // Takes over a socket that is already listening: a Unix socket, or a socket passed by the service
+  // manager.
   std::unique_ptr<Listener> adopt(int fd, std::string name);
 
  private:

@@ -18,8 +18,7 @@ class Random {
  public:
   virtual ~Random() = default;
   virtual uint64_t next() = 0;
-  // Uniform in [0, bound); bound > 0. The bias of the modulo is below 2^-32 for every bound used
-  // here.
+  // Uniform in [0, bound); bound > 0. The modulo bias is below 2^-32 for every bound used here.
   uint64_t below(uint64_t bound) { return next() % bound; }
   // True with probability num/den.
   bool chance(uint64_t num, uint64_t den) { return below(den) < num; }

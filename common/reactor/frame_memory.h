@@ -1,6 +1,6 @@
 // The allocator of coroutine frames. A request allocates and frees many frames, often too large for
-// malloc's fast path, so freed frames are cached by size for each thread. With an address sanitizer
-// every frame is its own allocation.
+// malloc's fast path, so each thread caches freed frames by size. With an address sanitizer every
+// frame is its own allocation.
 #pragma once
 
 #include <array>

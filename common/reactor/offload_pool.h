@@ -1,7 +1,7 @@
-// A few threads for work that blocks, locally or on other machines (see Blocks). One thread is
-// always reserved for local work. The reactor submits jobs and learns of completions through an
-// eventfd; no thread exists before the first job. submit() and takeDone() are called on the
-// reactor's thread; jobs run on a pool thread, with every signal blocked.
+// A few threads for blocking work, which waits for local resources or for other machines (see
+// Blocks). One thread is always reserved for local work. The reactor submits jobs and learns of
+// completions through an eventfd; no thread exists before the first job. submit() and takeDone()
+// are called on the reactor's thread; jobs run on a pool thread, with every signal blocked.
 #pragma once
 
 #include <condition_variable>
@@ -25,7 +25,8 @@ class OffloadPool {
   OffloadPool& operator=(const OffloadPool&) = delete;
 
   void submit(std::function<void()> work, Blocks on, Completion& done);
-  // Appends the jobs completed since the last call. The eventfd was written at least once for them.
+  // Appends to `out` the Completions of the jobs that finished since the last call. The pool has
+  // written to the eventfd at least once for these jobs.
   void takeDone(std::vector<Completion*>& out);
 
  private:
@@ -39,7 +40,7 @@ class OffloadPool {
 
   const unsigned maxThreads_;
   const int wakeFd_;
-  std::vector<std::thread> threads_;  // the reactor's thread only
+  std::vector<std::thread> threads_;  // accessed only by the reactor's thread
 
   std::mutex mutex_;  // guards what follows
   std::condition_variable changed_;

@@ -1,12 +1,12 @@
-// The condition variable of a reactor. Firing wakes all current waiters; later ones wait for the
-// next firing. Waiters check their condition in a loop.
+// The condition variable of a reactor. fire() wakes all current waiters. Later waiters wait for the
+// next fire(). Waiters check their condition in a loop.
 #pragma once
 
 #include "common/reactor/sync.h"
 
 namespace cairn {
 
-// Goes to the end of the reactor's queue.
+// `co_await yield(reactor)` moves the calling coroutine to the end of the reactor's queue.
 inline auto yield(Reactor& reactor) {
   struct Awaiter {
     Reactor& r;
@@ -25,7 +25,7 @@ class Pulse {
     event_.reset();
   }
   Task<void> wait() { return event_.wait(); }
-  // For Retry::pause, which may end early.
+  // Pass this to Retry::pause, so that fire() ends the pause early.
   [[nodiscard]] Event& event() { return event_; }
 
  private:

@@ -1,7 +1,7 @@
-// The reactor: one a thread, share nothing. Sockets, disks, timers and the FUSE descriptor of a
-// thread are driven by one Reactor, and all coroutines of that thread run on it. Two
-// implementations: UringReactor (the kernel) and sim::SimReactor (simulated time, see common/sim).
-// No function here may be called from another thread.
+// The event loop. Each reactor belongs to one thread, and reactors share no state. Sockets, disks,
+// timers and the FUSE descriptor of a thread are driven by one Reactor, and all coroutines of that
+// thread run on it. Two implementations: UringReactor (the kernel) and sim::SimReactor (simulated
+// time, see common/sim). No function here may be called from another thread.
 #pragma once
 
 #include <coroutine>
@@ -14,8 +14,9 @@
 
 namespace cairn {
 
-// Notified once when an operation ends, from the reactor's loop and never from inside the
-// submitting call. `result` is the kernel's: >= 0, or -errno. The object must live until then.
+// The reactor's loop calls complete() once when an operation ends, never from inside the submitting
+// call. `result` is the kernel's result: >= 0, or -errno. The object must live until complete() is
+// called.
 class Completion {
  public:
   virtual void complete(int64_t result) = 0;
@@ -73,12 +74,12 @@ class Reactor {
   friend class Timer;
 };
 
-// `co_await sleepFor(reactor, 10ms)`. Cannot be cut short; use Event::waitFor where shutdown must
-// end the wait.
+// `co_await sleepFor(reactor, 10ms)`. The sleep cannot be interrupted. If a shutdown must end the
+// wait, use Event::waitFor.
 Task<void> sleepFor(Reactor& reactor, Duration duration);
 
-// `co_await offloaded(reactor, [..] { ... })`: the lambda runs to completion on a pool thread. The
-// await rethrows its exception.
+// `co_await offloaded(reactor, [..] { ... })`: the lambda runs to completion on a pool thread. If
+// the lambda throws, `co_await` rethrows the exception.
 Task<void> offloaded(Reactor& reactor, std::function<void()> work, Blocks on = Blocks::kHere);
 
 }  // namespace cairn

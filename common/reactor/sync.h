@@ -13,7 +13,7 @@
 
 namespace cairn {
 
-// A latch: wait() returns once set() was called; reset() closes it again.
+// A latch: wait() returns once set() has been called. After reset(), wait() waits again.
 class Event {
  public:
   explicit Event(Reactor& reactor) : reactor_(reactor) {}
@@ -46,7 +46,7 @@ class Semaphore {
   Semaphore(const Semaphore&) = delete;
   Semaphore& operator=(const Semaphore&) = delete;
 
-  // A request for more than the total waits forever, so callers must cap `n`.
+  // A request for more permits than exist waits forever, so callers must cap `n`.
   auto acquire(uint64_t n = 1) {
     struct Awaiter {
       Semaphore& s;
@@ -74,7 +74,7 @@ class Semaphore {
   std::deque<Waiting> waiters_;
 };
 
-// `auto lock = co_await mutex.lock();` The guard unlocks when it dies.
+// `auto lock = co_await mutex.lock();` The guard unlocks when it is destroyed.
 class AsyncMutex {
  public:
   explicit AsyncMutex(Reactor& reactor) : semaphore_(reactor, 1) {}
@@ -102,8 +102,8 @@ class AsyncMutex {
   Semaphore semaphore_;
 };
 
-// Locks byte (or block) ranges of one object; overlapping exclusive holders wait for each other in
-// arrival order.
+// Locks byte (or block) ranges of one object. Overlapping requests conflict if one of them is
+// exclusive. Conflicting requests are granted in arrival order.
 class RangeLock {
  public:
   explicit RangeLock(Reactor& reactor) : reactor_(reactor) {}
@@ -144,16 +144,17 @@ class RangeLock {
   void release(uint64_t id);
   [[nodiscard]] bool blocked(const Held& h) const;
   Reactor& reactor_;
-  std::list<Held> held_;  // in arrival order: granted ones and those that wait
+  std::list<Held> held_;  // in arrival order: granted and waiting requests
   uint64_t nextId_ = 1;
 };
 
-// Unbounded queue; producers bound themselves. pop() gives nullopt once closed and drained.
+// An unbounded queue: producers must limit how much they push. pop() returns nullopt once the queue
+// is closed and empty.
 template <class T>
 class Queue {
  public:
   explicit Queue(Reactor& reactor) : ready_(reactor) {}
-  // Dropped if the queue is closed.
+  // Drops the item if the queue is closed.
   void push(T item) {
     if (closed_) return;
     items_.push_back(std::move(item));
@@ -181,7 +182,8 @@ class Queue {
   bool closed_ = false;
 };
 
-// Owns concurrent tasks. Must be joined (empty) before it is destroyed; asserted.
+// Owns concurrent tasks. All tasks must have ended before the scope is destroyed (asserted); use
+// join().
 class TaskScope {
  public:
   explicit TaskScope(Reactor& reactor) : reactor_(reactor), idle_(reactor) {}

@@ -1,17 +1,19 @@
 // Task<T>: a lazy coroutine. It starts when awaited (or handed to a TaskScope) and runs on the
-// reactor thread that resumes it. Work reads top to bottom; failures are `Result`s; an exception (a
-// third-party library's, or a malformed Cap'n Proto message) travels to the awaiting coroutine.
+// reactor thread that resumes it. Asynchronous code can thus be written sequentially. Failures are
+// returned as `Result`s. An exception (from a third-party library, or from a malformed Cap'n Proto
+// message) propagates to the awaiting coroutine.
 //
 // Rules that keep buffers and frames safe:
 //   - A started Task is never destroyed before it is done (asserted). To cancel it, close the
-//     object that it waits on (Stream::shutdown, Event, Queue::close); it then runs to its end.
+//     object that it waits on (Stream::shutdown, Event, Queue::close). The task then runs to its
+//     end.
 //   - A caller may attach a cancellation flag (Task::unless). Each coroutine passes the flag on to
 //     the tasks that it awaits, but not to those that it spawns. A coroutine checks `co_await
 //     unwanted()` before a retry, and before a change that follows a wait. (Compare
 //     folly::coro::co_withCancellation.)
-//   - A coroutine takes its arguments by value, or by a reference whose owner outlives it. No
-//     coroutine is a capturing lambda (its captures die with the lambda object, not with the
-//     frame).
+//   - A coroutine takes its arguments by value, or by reference to an object that outlives the
+//     coroutine. A capturing lambda must not be a coroutine, because its captures are destroyed
+//     with the lambda object, not with the frame.
 #pragma once
 
 #include <concepts>
@@ -102,7 +104,8 @@ class [[nodiscard]] Task {
     return Awaiter{handle_};
   }
 
-  // Attaches a cancellation flag, set when the result is not needed. It must outlive the task.
+  // Attaches a cancellation flag. The caller sets `gone` when it no longer needs the result. The
+  // flag must outlive the task.
   Task unless(const bool& gone) && {
     handle_.promise().unwanted = &gone;
     return std::move(*this);

@@ -1,12 +1,11 @@
 // The reactor on one io_uring: sockets, disks, timers and the FUSE descriptor of a thread.
 //
-// Thread: everything here is called on the thread that called create(), and that thread calls
-// run(). (The ring is made with IORING_SETUP_SINGLE_ISSUER, and a process that forks makes its
-// reactor in the child.)
+// Thread: call everything here, including run(), on the thread that called create(). The ring uses
+// IORING_SETUP_SINGLE_ISSUER. A process that forks must create its reactor in the child.
 //
 // A turn of the loop runs what was posted, fires due timers, submits all prepared operations with
 // one system call that also waits for the first completion, and then hands out all completions.
-// Coroutines that wait on an operation are resumed straight from there.
+// That last step resumes the waiting coroutines directly, without posting them.
 //
 // Ownership: the issuer of an operation keeps its memory valid until the completion. The destructor
 // cancels operations in flight and waits until the kernel has released them, without notifying
@@ -32,16 +31,16 @@ namespace cairn {
 class OffloadPool;
 
 struct UringOptions {
-  unsigned entries = 1024;      // of the submission queue; more are submitted in several calls
+  unsigned entries = 1024;      // submission queue size; more entries take several system calls
   unsigned offloadThreads = 4;  // at least 2, started when first needed
   bool basicRing = false;       // as on kernels before 6.1, without SINGLE_ISSUER, DEFER_TASKRUN
 };
 
-// One operation of the ring, awaited: lives in the coroutine's frame, allocates nothing.
+// An awaitable io_uring operation. It lives in the coroutine's frame and allocates nothing.
 //   UringOp op;
 //   io_uring_prep_read(reactor.sqe(&op), ...);
 //   int result = co_await op;     // as the kernel says: >= 0, or -errno
-// Nothing may suspend between the two lines.
+// The coroutine must not suspend between sqe() and `co_await op`.
 class UringOp final : public Completion {
  public:
   UringOp() = default;
@@ -62,16 +61,16 @@ class UringOp final : public Completion {
 
 class UringReactor final : public Reactor {
  public:
-  // Fails with kNotSupported when the kernel or its settings refuse io_uring; the message says
-  // which and what to do.
+  // Fails with kNotSupported when the kernel or its settings refuse io_uring; the message gives the
+  // cause and the remedy.
   static Result<std::unique_ptr<UringReactor>> create(UringOptions options = {});
   ~UringReactor() override;
   UringReactor(const UringReactor&) = delete;
   UringReactor& operator=(const UringReactor&) = delete;
 
-  // Runs `main` to its end, and whatever else is posted meanwhile. May be called again afterwards.
-  // An exception that escapes `main` comes out here. Stops the process when `main` can never end,
-  // because nothing is in flight, posted or armed.
+  // Runs the loop, including all other posted work, until `main` ends. May be called again
+  // afterwards. Rethrows an exception that escapes `main`. Stops the process if `main` can never
+  // end because no operation is in flight, nothing is posted and no timer is armed.
   void run(Task<void> main);
   template <class T>
     requires(!std::is_void_v<T>)
@@ -89,30 +88,30 @@ class UringReactor final : public Reactor {
 
   // Returns a cleared submission queue entry whose result goes to `done` (nullptr: discarded).
   // Never null: a full queue is submitted first. The entry is submitted at the end of this turn.
-  // Preparation functions preserve its user data.
+  // The io_uring_prep_*() functions preserve the entry's user data.
   io_uring_sqe* sqe(Completion* done);
-  // Makes sure that the next `n` calls of sqe() go to the kernel in one submission, as linked
-  // entries must.
+  // Ensures that the next `n` entries from sqe() reach the kernel in one submission. Linked entries
+  // require this.
   void reserve(unsigned n);
   // Requests cancellation of the operation of `done`. It completes with -ECANCELED, or with its
   // result if it finished first.
   void cancel(Completion& done);
 
   // `int revents = co_await reactor.pollFd(fd, POLLIN)`: waits until `fd` is ready. A negative
-  // value is -errno; -ECANCELED after cancelPoll(fd), which ends every poll that is waiting on
-  // `fd` now (a later one waits again: the owner keeps a closed flag).
+  // value is -errno. cancelPoll(fd) ends every current poll of `fd` with -ECANCELED. It does not
+  // affect later polls, so the owner of `fd` needs its own "closed" flag.
   class PollAwaiter;
   [[nodiscard]] PollAwaiter pollFd(int fd, unsigned events);
   void cancelPoll(int fd);
 
   // ---- Registered memory ----
 
-  // Registers `arena` (BufferPool::arena()), which outlives the reactor, so that the kernel need
-  // not pin its pages for each disk operation. Call it once. Returns false if the arena cannot be
-  // locked (RLIMIT_MEMLOCK; an unprivileged user's limit must be four times the arena's size).
-  // Everything still works then, a little slower.
+  // Registers `arena` (BufferPool::arena()), so that the kernel need not pin its pages for each
+  // disk operation. The arena must outlive the reactor. Call this once. Returns false if the arena
+  // cannot be locked (RLIMIT_MEMLOCK; an unprivileged user's limit must be at least four times the
+  // arena's size). Everything still works then, a little slower.
   bool registerArena(MutBytes arena);
-  // The whole of [data, data + size) is registered; its buffer index is 0.
+  // True if all of [data, data + size) is registered. The buffer index is then 0.
   [[nodiscard]] bool isRegistered(const void* data, size_t size) const {
     auto* p = static_cast<const uint8_t*>(data);
     return p >= arena_.data() && p + size <= arena_.data() + arena_.size();
@@ -121,12 +120,13 @@ class UringReactor final : public Reactor {
   // ---- Signals ----
 
   // Blocks SIGTERM, SIGINT and SIGHUP in the calling thread and ignores SIGPIPE. A daemon calls it
-  // first in main(): threads that libraries start later inherit the mask, and a thread without it
-  // would die of a signal that is meant for nextSignal(). Executed programs inherit the mask too,
-  // so code that spawns a process must reset it in the child.
+  // first in main(), so that threads started later by libraries inherit the signal mask. Otherwise
+  // such a thread could receive a signal meant for nextSignal(), which would end the process.
+  // Executed programs inherit the mask too, so code that spawns a process must reset it in the
+  // child.
   static void adoptSignals();
-  // The next of those signals (calls adoptSignals() at its first use); 0 after closeSignals(). One
-  // caller at a time.
+  // Waits for the next SIGTERM, SIGINT or SIGHUP and returns its number. Returns 0 after
+  // closeSignals(). The first call runs adoptSignals(). One caller at a time.
   Task<int> nextSignal();
   void closeSignals();
 
@@ -195,8 +195,8 @@ inline UringReactor::PollAwaiter UringReactor::pollFd(int fd, unsigned events) {
   return PollAwaiter(*this, fd, events);
 }
 
-// Why io_uring_setup(2) failed with `err`, and the way out. `disabledSysctl` is the value of
-// kernel.io_uring_disabled, -1 if it is not known.
+// Explains why io_uring_setup(2) failed with `err`, and gives the remedy. `disabledSysctl` is the
+// value of kernel.io_uring_disabled, -1 if it is not known.
 std::string explainUringFailure(int err, int disabledSysctl);
 
 }  // namespace cairn

@@ -1,10 +1,11 @@
 // The secret key of a cluster, and how both ends of a connection prove that they have it. The
-// messages are in PROTOCOL.md. One object a process, on the reactor's thread; it outlives every
-// RpcClient and RpcServer of its Env.
+// messages are in PROTOCOL.md. Each process has one ClusterKeys object, used on the reactor's
+// thread. It must outlive every RpcClient and RpcServer of its Env.
 //
-// A key file is text: a line "cairn1:" and 64 hexadecimal digits for each of one or two keys. Lines
-// that begin with "#" are comments. With two keys a peer may prove either, so that a key can be
-// replaced machine by machine. The file is read again when it has changed.
+// A key file is text and holds one or two keys. Each key is one line: "cairn1:" followed by 64
+// hexadecimal digits. Lines that begin with "#" are comments. With two keys a peer may prove
+// either, so that a key can be replaced machine by machine. The file is read again when it has
+// changed.
 #pragma once
 
 #include <array>
@@ -27,7 +28,7 @@ using Secret = std::array<uint8_t, kSecretBytes>;
 struct Handshake {
   Identity client, server;
   Secret clientRandom{}, serverRandom{};
-  std::string reached;    // HOST:PORT of the server, as the client has reached it
+  std::string reached;    // HOST:PORT of the server, as seen by the client
   bool required = false;  // the server refuses peers that prove no key
   // The client is or may be on another machine, and must reconnect with TLS.
   bool encrypt = false;
@@ -36,42 +37,44 @@ struct Handshake {
 class ClusterKeys {
  public:
   struct Options {
-    std::string file;                  // empty: the file that a server names is used
+    std::string file;                  // empty: use the key file that a server names
     bool required = true;              // with `file`: peers without a key are refused
-    std::string machine;               // names this machine and its network namespace
-    std::function<uint64_t()> random;  // must be unpredictable: the system's source
+    std::string machine;               // identifies this machine and its network namespace
+    std::function<uint64_t()> random;  // must be unpredictable, like systemRandom64()
   };
   enum class Side : uint8_t { kClient, kServer };
-  // Served connections, for `cairn status`.
+  // Counts of accepted connections, for `cairn status`. `open`: no key was proved. `proven`: the
+  // key was proved, without TLS. `encrypted`: the connection uses TLS.
   struct Connections {
-    uint32_t open = 0, proven = 0, encrypted = 0;  // without a key, with it, and also inside TLS
+    uint32_t open = 0, proven = 0, encrypted = 0;
   };
 
   explicit ClusterKeys(Options options) : options_(std::move(options)) {}
-  // For a real process: `random` is the system's, `machine` this one.
+  // Options for a real process: uses the system's random source and this machine's identity.
   static Options ofProcess(std::string file, bool required = true);
 
-  // Reads Options::file, if there is one. The error names the file, the reason and the way out.
+  // Reads Options::file, if there is one. The error names the file, the reason and the remedy.
   Result<void> load();
-  // Reads the file that a server has named, unless a key is known. The file must belong to root or
-  // to this process's user.
+  // Reads the key file that a server has named. Does nothing if a key is already loaded. The file
+  // must belong to root or to this process's user.
   Result<void> adopt(const std::string& file);
 
   [[nodiscard]] bool known();
-  // Peers that prove no key are refused.
+  // True if this process refuses peers that prove no key.
   [[nodiscard]] bool required();
-  // A server has proved the key. If it refuses peers without one, so does this process from now on.
+  // Records that a server has proved the key. `required` means that the server refuses peers
+  // without a key; from then on, this process refuses them too.
   void met(bool required) {
     met_ = true;
     demanded_ |= required;
   }
-  // True if a server has proved the key before. A server without a proof has then taken the place
-  // of the right one, which may come back.
+  // True if a server has proved the key before. In that case, a server that gives no proof is not
+  // the real server, and the real server may come back.
   [[nodiscard]] bool hasMet() const { return met_; }
   [[nodiscard]] const std::string& file() const { return file_; }
 
   [[nodiscard]] Secret random() const;
-  // One proof for each key, one after the other.
+  // Returns one proof for each key, concatenated.
   [[nodiscard]] std::vector<uint8_t> prove(Side side, const Handshake& handshake);
   // If one of `proofs` matches one of the keys, returns that key's TLS secret.
   [[nodiscard]] std::optional<TlsSecret> accepts(Side side, const Handshake& handshake,
@@ -98,11 +101,12 @@ class ClusterKeys {
   bool met_ = false, demanded_ = false;
 };
 
-// True if both ends of a connection have one address or the loopback interface is between them.
+// True if both ends of a connection have the same host address, or if the peer's address is
+// loopback.
 bool onOneMachine(const std::string& local, const std::string& peer);
 
-// Writes a new key into `file`, which must not exist. The file is readable by its owner, and by the
-// group `cairn` if this process may give it to that group.
+// Writes a new key into `file`, which must not exist. The file is readable by its owner. If this
+// process runs as root and the group `cairn` exists, that group can read it too.
 Result<void> makeKeyFile(const std::string& file);
 
 }  // namespace cairn

@@ -1,5 +1,5 @@
-// Frames on a byte stream: 16-byte preamble, Cap'n Proto header, raw payload. The bytes:
-// PROTOCOL.md.
+// Frames on a byte stream: 16-byte preamble, Cap'n Proto header, raw payload. PROTOCOL.md describes
+// the format.
 #pragma once
 
 #include <array>
@@ -20,8 +20,8 @@ struct FrameLimits {
   size_t maxPayloadBytes;
 };
 
-// Reads frames; the payload is received straight into a page-aligned Buffer. Stream and pool
-// outlive it.
+// Reads frames; the payload is received straight into a page-aligned Buffer. The stream and the
+// pool must outlive the reader.
 class FrameReader {
  public:
   FrameReader(Stream& stream, BufferPool& buffers, FrameLimits limits);
@@ -44,7 +44,8 @@ class FrameReader {
 // receiver would close the connection.
 Result<void> checkFits(OutMessage& message, FrameLimits limits);
 
-// Sends all messages in as few writes as the kernel allows. They stay valid meanwhile.
+// Sends all messages in as few writes as the kernel allows. The caller must keep the messages valid
+// until the call completes.
 Task<Result<void>> writeFrames(Stream& stream, std::deque<OutMessage>& messages);
 
 }  // namespace cairn

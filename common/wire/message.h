@@ -26,7 +26,7 @@ class OutMessage {
   OutMessage(OutMessage&&) noexcept = default;
   OutMessage& operator=(OutMessage&&) noexcept = default;
 
-  // The body's root, made at the first call. One type per message.
+  // Returns the body's root, which the first call creates. All calls must use the same type T.
   template <class T>
   typename T::Builder body() {
     if (!hasBody_) {
@@ -40,7 +40,7 @@ class OutMessage {
   [[nodiscard]] schema::RpcHeader::Builder header() { return header_; }
   [[nodiscard]] const std::vector<Buffer>& payload() const { return payload_; }
 
-  // The header's single segment, valid while this message lives and is not changed.
+  // The header's single segment, valid until this message is changed or destroyed.
   [[nodiscard]] Bytes flatHeader();
 
  private:

@@ -1,5 +1,6 @@
-// The version of the protocol that both ends must speak. It grows when a message changes in a way
-// that an older peer would get wrong; fields that an older peer may ignore do not change it.
+// The version of the protocol that both ends must speak. Increase it when a message changes in a
+// way that an older peer would misinterpret. A new field that an older peer may ignore needs no new
+// version.
 #pragma once
 
 #include <cstdint>

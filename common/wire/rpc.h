@@ -1,5 +1,5 @@
-// Requests and answers over frames: both sides pipeline; any number of requests share one
-// connection and are answered in any order. One reactor thread. See PROTOCOL.md.
+// Requests and replies, sent as frames. Both sides pipeline: any number of requests share one
+// connection, and the replies may come in any order. One reactor thread. See PROTOCOL.md.
 #pragma once
 
 #include <functional>
@@ -31,9 +31,9 @@ struct Identity {
 struct RpcLimits {
   size_t maxHeaderBytes = 1u << 20;
   size_t maxPayloadBytes = 4u << 20;
-  size_t maxInFlight = 4096;  // requests of one connection that are being handled
-  size_t maxInFlightBytes =
-      64u << 20;  // their payloads; beyond either, the connection is not read from
+  // The server stops reading from a connection that reaches either of the next two limits.
+  size_t maxInFlight = 4096;            // requests of one connection that are being handled
+  size_t maxInFlightBytes = 64u << 20;  // payloads of these requests, plus queued outgoing bytes
   size_t maxConnections = 4096;
   Duration helloTimeout = 10s;  // a connection that does not say hello in time is closed
 
@@ -55,8 +55,8 @@ class RpcClient {
     Duration silenceTimeout = 5s;
     RpcLimits limits;
     std::function<void(const InMessage&)> onPush;  // may be empty
-    // After every (re)connection, once the hello was answered and before waiting calls go out. A
-    // failure drops the connection.
+    // Called for every new connection, after the hello is answered and before waiting calls are
+    // sent. If it fails, the connection is dropped.
     std::function<Task<Result<void>>(RpcClient&)> onConnect;  // may be empty; uses callNow()
   };
   RpcClient(Env& env, Options options);
@@ -70,8 +70,8 @@ class RpcClient {
   Task<Result<InMessage>> call(OutMessage message, Duration timeout);
   // For onConnect only: uses the connection that is being set up.
   Task<Result<InMessage>> callNow(OutMessage message, Duration timeout);
-  // Fails every waiting call with kCanceled, closes the connection and waits until nothing runs
-  // here.
+  // Fails every waiting call with kCanceled, closes the connection and waits until the client's own
+  // tasks have ended.
   Task<void> close();
   // Drops the connection (the next call connects anew).
   void disconnect();
@@ -81,7 +81,7 @@ class RpcClient {
   [[nodiscard]] bool isConnected() const { return conn_ != nullptr; }
   // The identity in the peer's reply to the latest hello.
   [[nodiscard]] const Identity& peerIdentity() const { return peerIdentity_; }
-  // Used in the hello of the next connection.
+  // Sets the identity that is sent in the hello of the next connection.
   void setIdentity(Identity self) { options_.self = self; }
 
  private:
@@ -94,8 +94,8 @@ class RpcClient {
   // call sets `secret`, the peer has asked for a new connection with TLS.
   Task<Result<InMessage>> reach(std::optional<TlsSecret>& secret);
   Task<Result<InMessage>> greet(std::shared_ptr<Connection> conn, std::optional<TlsSecret>& secret);
-  // The error for a server that does not prove the key. Retryable only if the right server was
-  // reached before.
+  // The error for a server that does not prove the key. It is retryable only if a server has proved
+  // the key before and this end has a session id or daemon id.
   [[nodiscard]] std::unexpected<Error> distrust(std::string why) const;
   Task<Result<InMessage>> exchange(std::shared_ptr<Connection> conn, OutMessage message,
                                    Duration timeout);
@@ -135,17 +135,19 @@ class RpcHandler {
   virtual ~RpcHandler() = default;
   // This daemon's identity; called for every hello.
   virtual Identity identity() = 0;
-  // May refuse a peer (after cluster and protocol were checked), or let it wait until identity()
-  // is known.
+  // Called after the peer's cluster and protocol have been checked. May refuse the peer, or make it
+  // wait until identity() is known.
   virtual Task<Result<void>> onHello(const Identity& peer) {
     (void)peer;
     co_return Result<void>{};
   }
-  // `request` and `peer` live until the task ends. The answer is the message or the Error.
+  // `request` and `peer` live until the task ends. The returned message or Error is sent as the
+  // reply.
   virtual Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) = 0;
   virtual void onConnected(RpcPeer& peer) { (void)peer; }
   // The connection is gone, so the replies to its running requests are dropped. Requests that wait
-  // for other peers should end at once, because this peer's next handshake waits for them.
+  // for other peers should end at once, because this peer's next handshake waits for those
+  // requests.
   virtual void onClosing(RpcPeer& peer) { (void)peer; }
   virtual void onDisconnected(RpcPeer& peer) { (void)peer; }  // last call for this peer
 };
