@@ -1,5 +1,5 @@
-// Latencies and faults of simulated hosts. Faults are off by default. The harness changes these
-// plain values between events, and they apply from the next operation on.
+// Latencies and faults of simulated hosts. Faults are off by default. The test harness may change
+// these values between events. A change applies from the next operation on.
 #pragma once
 
 #include <cstdint>
@@ -13,16 +13,17 @@ namespace cairn::sim {
 
 // How a node ends.
 enum class Crash : uint8_t {
-  kProcess,  // SIGKILL: written data stays, as in a page cache; the host answers for its ports
-  kPower,    // the whole machine: unsynced data is lost in part, peers hear nothing
+  kProcess,  // SIGKILL: written data stays, as in a page cache; the host ends the connections
+  kPower,    // power loss of the host: some unsynced data is lost, and peers are not notified
 };
 
-// One direction between two hosts. Cutting and healing are SimFabric's, because they wake traffic.
+// The link from one host to another, in one direction. To cut or heal a link, use SimFabric,
+// because waiting traffic must be woken.
 struct LinkOptions {
   Duration latency = 40us;
-  Duration jitter = 20us;  // uniform on top, for every segment; order is kept
+  Duration jitter = 20us;  // uniform random extra latency per segment; order is kept
   uint64_t bytesPerSec = 1'200'000'000;
-  Duration clog{};  // more latency, while set
+  Duration clog{};  // extra latency, to simulate congestion
   // If traffic is blocked for this long, the sender's connection breaks, as TCP's does after its
   // last retransmission. Zero: never.
   Duration resetAfter{};
@@ -32,16 +33,16 @@ struct DiskOptions {
   Duration readLatency = 80us;
   Duration writeLatency = 60us;
   Duration syncLatency = 100us;
-  Duration jitter = 40us;  // uniform on top: operations in flight complete in any order
+  Duration jitter = 40us;  // uniform random extra latency, so operations complete in any order
   uint64_t bytesPerSec = 1'500'000'000;
 };
 
 // Probabilities are per operation, 0..1.
 struct DiskFaults {
   double readError = 0;    // kIo
-  double writeError = 0;   // kIo; the write may be there in part
+  double writeError = 0;   // kIo; a part of the write may be stored
   double syncError = 0;    // kIo; nothing became durable
-  double flipOnRead = 0;   // one bit of what a read returns is wrong; the stored bytes are right
+  double flipOnRead = 0;   // a read returns one wrong bit; the stored bytes are right
   double flipOnWrite = 0;  // one stored bit is wrong
   double lostWrite = 0;    // reported done, never stored
   double misdirected = 0;  // stored at another block of the same file
@@ -50,7 +51,7 @@ struct DiskFaults {
   std::string file = {};
   uint64_t from = 0;
   double tornBlock = 0.25;  // on power loss: an unsynced block mixes old and new 512-byte sectors
-  // Creating files beyond so many bytes in all gives kNoSpace.
+  // Creating a file gives kNoSpace if the total size of all files would exceed this limit.
   std::optional<uint64_t> capacityBytes = {};
   bool noSpace = false;  // every write gives kNoSpace, as a thin-provisioned device does
   struct BadRange {
@@ -68,8 +69,8 @@ struct DiskFaults {
 struct KvFaults {
   double syncError = 0;
   double appendError = 0;
-  std::optional<uint64_t> capacityBytes = {};  // appends beyond give ENOSPC
-  // On power loss, a lost tail is sometimes left as zeros instead of being cut.
+  std::optional<uint64_t> capacityBytes = {};  // appends beyond this total give ENOSPC
+  // The probability that a power loss leaves a file's lost tail as zeros instead of truncating it.
   double zeroTail = 0.125;
 };
 

@@ -24,7 +24,7 @@ struct Segment {
   std::vector<uint8_t> bytes;
 };
 
-// From one side to the other.
+// One direction of a connection.
 struct Pipe {
   // At the sender: sent and not delivered.
   std::deque<Segment> inFlight;
@@ -49,7 +49,7 @@ struct Side {
   SimNode* node = nullptr;
   std::string name;             // its endpoint, as the other side sees it
   bool closed = false;          // by shutdown(), or its process is gone
-  std::optional<Error> broken;  // reset, or given up
+  std::optional<Error> broken;  // set after a reset or a timeout
 };
 
 // side[i] writes into pipe[i] and reads from pipe[1 - i].

@@ -2,10 +2,11 @@
 // with the contract of common/disk/disk.h.
 //
 // Every block keeps its durable version and the versions written since. A write completes after the
-// disk's latency, and is readable then; operations in flight complete in any order. On power loss
-// each unsynced block gets its durable version or any later one, and may mix two of them by
-// 512-byte sectors. Random blocks of writes in flight count as versions too. When only the process
-// dies, its writes in flight are stored whole, in part or not at all.
+// disk's latency, and its data is then readable. Operations in flight complete in any order. On
+// power loss, each unsynced block gets its durable version, any later version, or a mix of the
+// 512-byte sectors of two versions. A random subset of the blocks of writes in flight also counts
+// as versions. When only the process dies, its writes in flight are stored whole, in part or not at
+// all.
 #pragma once
 
 #include <array>
@@ -42,7 +43,7 @@ class StoredFile {
   // Offsets and lengths are multiples of kBlockSize and inside the file.
   void read(uint64_t offset, MutBytes into) const;
   void write(uint64_t offset, Bytes bytes, bool durable);
-  // A mark for syncTo() that covers all writes so far.
+  // Pass this value to syncTo() to make all writes up to now durable.
   [[nodiscard]] uint64_t version() const { return version_; }
   void syncTo(uint64_t version);
   void losePower(Random& random, uint64_t tornPer1024);
@@ -54,7 +55,7 @@ class StoredFile {
   void flipBit(uint64_t byteOffset, unsigned bit);
   [[nodiscard]] size_t unsyncedBlocks() const { return dirty_.size(); }
 
-  const void* lockOwner = nullptr;  // the open File that has it exclusively
+  const void* lockOwner = nullptr;  // the open File that holds the exclusive lock
   SimNode* lockNode = nullptr;
 
  private:
@@ -71,8 +72,8 @@ class StoredFile {
   }
   const std::string path_;
   const uint64_t size_;
-  std::unordered_map<uint64_t, Block> blocks_;  // those ever written; never iterated
-  std::set<uint64_t> dirty_;                    // those with unsynced versions
+  std::unordered_map<uint64_t, Block> blocks_;  // blocks ever written; never iterated
+  std::set<uint64_t> dirty_;                    // blocks with unsynced versions
   uint64_t version_ = 0;
 };
 
@@ -105,8 +106,8 @@ class SimDiskStore {
   // How long an operation of `bytes` takes now.
   Duration transit(Duration base, size_t bytes);
   std::list<WriteInFlight> inFlight;
-  // The process died: releases its locks, and stores its writes in flight fully, partly or not at
-  // all.
+  // Called when a process dies. Releases its locks, and stores its writes in flight fully, partly
+  // or not at all.
   void abandon(SimNode& node);
   void losePower();
 
@@ -119,7 +120,7 @@ class SimDiskStore {
 class SimDisk final : public Disk {
  public:
   explicit SimDisk(SimNode& node) : node_(node) {}
-  // A created file is durable, as the real disk syncs it and its directory.
+  // A new file is durable at once, because the real Disk syncs the file and its directory.
   Task<Result<std::unique_ptr<File>>> open(std::string path, OpenOptions options) override;
   Task<Result<bool>> makeDirectory(std::string path) override;
   Task<Result<void>> remove(std::string path) override;

@@ -1,6 +1,6 @@
-// The key-value store of a simulated process: the real one (LevelKv) on its SimKvEnv. Every
-// operation of a killed process fails with kCanceled. LevelDB's background work runs in separate,
-// delayed events, so that a crash can come before it.
+// The key-value store of a simulated process: the real store (LevelKv), running on the process's
+// SimKvEnv. Every operation of a killed process fails with kCanceled. LevelDB's background work
+// runs in separate, delayed events, so that a crash can happen before that work is done.
 #pragma once
 
 #include <memory>

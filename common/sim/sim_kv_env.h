@@ -5,11 +5,12 @@
 //   - Appended bytes are durable after a sync of the file. On power loss an unsynced tail is cut at
 //     a random point; sometimes the lost part remains as zeros.
 //   - Creations, renames and removals become durable in order: power loss keeps a prefix of them.
-//     Syncing a file makes them durable up to the last one for that file. Syncing a MANIFEST makes
-//     all of them durable, because LevelDB's real environment also syncs the directory then.
+//     Syncing a file makes these changes durable up to the last one that concerns that file.
+//     Syncing a MANIFEST makes all changes durable, because LevelDB's real environment also syncs
+//     the directory then.
 //   - A killed process loses nothing that it wrote. (The real environment buffers 64 KiB in the
-//     process, but LevelDB flushes every log record at once, and syncs other files before they
-//     matter.)
+//     process, but LevelDB flushes every log record at once, and syncs other files before it relies
+//     on them.)
 //
 // LevelDB's background work runs only in runBackground(), on the caller's thread, which keeps the
 // simulation deterministic. So runBackground() must precede any call that would wait for background
@@ -90,7 +91,7 @@ class SimKvEnv final : public leveldb::Env {
   // Makes every later change fail, and releases the locks.
   void freeze();
   [[nodiscard]] bool frozen() const { return frozen_; }
-  // Calls `f` before the `n`-th change from now on takes effect. Once.
+  // Calls `f` once, just before the `n`-th change takes effect. Changes are counted from this call.
   void beforeMutation(uint64_t n, std::function<void()> f);
   [[nodiscard]] uint64_t mutations() const { return mutations_; }
 

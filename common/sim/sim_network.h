@@ -1,9 +1,9 @@
 // The simulated network: TCP-like byte streams between processes. Bytes arrive in order, after the
 // link's latency, in pieces of random size. Buffers are bounded, so a stalled reader blocks the
 // writer. A cut link loses no data and reports no error: traffic waits (TCP would retransmit) until
-// the link heals or, with LinkOptions::resetAfter, until the sender gives up. So only a reset or
-// the caller's own timeout reveals a half-open connection. A host that lost power is silent; once
-// it is up again, it answers traffic of old connections with a reset.
+// the link heals or, with LinkOptions::resetAfter, until the sender gives up. A caller therefore
+// notices a half-open connection only through a reset or its own timeout. A host that lost power is
+// silent; once it is up again, it answers traffic of old connections with a reset.
 #pragma once
 
 #include <deque>
@@ -33,7 +33,7 @@ class SimFabric {
   SimFabric(const SimFabric&) = delete;
   SimFabric& operator=(const SimFabric&) = delete;
 
-  // The direction from one host to another; made at first use from `defaults`.
+  // The options of the link from one host to another. The first use copies them from `defaults`.
   LinkOptions& link(const std::string& from, const std::string& to);
   LinkOptions defaults;
   // From a host to itself.
@@ -94,8 +94,8 @@ class SimListener final : public Listener {
   bool closed_ = false;
 };
 
-// One process's view. Hosts are named as in SimWorld::addNode; "127.0.0.1", "localhost" and "::1"
-// are the own host.
+// The network as one process sees it. Hosts are named as in SimWorld::addNode; "127.0.0.1",
+// "localhost" and "::1" mean the process's own host.
 class SimNetwork final : public Network {
  public:
   explicit SimNetwork(SimNode& node) : node_(node) {}

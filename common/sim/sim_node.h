@@ -2,9 +2,10 @@
 // SimWorld::addNode. Even a killed node is kept until the world ends, because its coroutines still
 // have to unwind. Persistent state belongs to the host (SimMachine).
 //
-// A killed node has no more effect on anything outside it. Its operations in flight end with
-// kCanceled, and so does every later one, always posted, never inside the call: the daemon unwinds
-// through its normal shutdown path. The harness calls the daemon's stop() and drains the node.
+// A killed node has no more effect on anything outside it. Its running and later operations end
+// with kCanceled. The result is always posted to the reactor, never delivered inside the call. The
+// daemon thus unwinds through its normal shutdown path. The harness calls the daemon's stop() and
+// drains the node.
 #pragma once
 
 #include <functional>
@@ -37,16 +38,16 @@ class SimWorld;
 
 struct NodeOptions {
   std::string name = {};  // in logs and messages; the host's name when empty
-  Duration wallOffset{};  // its wall clock against the world's
-  int64_t driftPpm = 0;   // its monotonic clock against the world's
+  Duration wallOffset{};  // offset of the node's wall clock from the world's
+  int64_t driftPpm = 0;   // drift of the node's monotonic clock from the world's
   Duration offloadLatency = 50us;
   // The maximum delay of LevelDB's background work. Zero: it runs at once.
   Duration kvBackgroundDelay = 5ms;
   LogLevel logLevel = LogLevel::kInfo;
 };
 
-// An operation of a node in flight: lives in the frame of the coroutine that awaits it, and is
-// ended from an event of the world, or by the node's death. `co_await op` gives the first result.
+// A running operation of a node. It lives in the frame of the coroutine that awaits it. An event of
+// the world ends it, or the node's death does. `co_await op` returns the result of the first end().
 class SimOp {
  public:
   explicit SimOp(SimNode& node);
@@ -55,10 +56,10 @@ class SimOp {
   SimOp& operator=(const SimOp&) = delete;
 
   [[nodiscard]] uint64_t id() const { return id_; }
-  // Later calls do nothing.
+  // Ends the operation. Only the first call has an effect.
   void end(Result<void> result = {});
 
-  bool await_ready() const { return false; }  // never inline
+  bool await_ready() const { return false; }  // always resumes through the reactor
   void await_suspend(std::coroutine_handle<> h);
   Result<void> await_resume() { return std::move(result_); }
 
@@ -96,7 +97,7 @@ class SimNode {
   [[nodiscard]] Log& log() { return log_; }
   [[nodiscard]] MetricsRegistry& metrics() { return metrics_; }
 
-  // Starts `task` in this process. All have to end before the world does.
+  // Starts `task` in this process. All tasks must end before the world is destroyed.
   void spawn(Task<void> task) { tasks_.spawn(std::move(task)); }
   // The same; the returned slot holds the task's result once it has ended.
   template <class T>
@@ -108,9 +109,9 @@ class SimNode {
   [[nodiscard]] size_t running() const { return tasks_.size(); }
 
   // ---- For the simulation ----
-  // Waits on the world's time, not the node's. kCanceled when the node dies.
+  // Waits for `duration` by the world's clock, not the node's. Returns kCanceled if the node dies.
   Task<Result<void>> delay(Duration duration);
-  // Null when the operation has gone.
+  // Null if the operation no longer exists.
   [[nodiscard]] SimOp* findOp(uint64_t id);
   [[nodiscard]] Error killedError() const;
 

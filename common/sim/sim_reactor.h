@@ -19,7 +19,7 @@ class SimClock final : public Clock {
       : world_(world), wallOffset_(wallOffset), driftPpm_(driftPpm) {}
   [[nodiscard]] TimePoint now() const override;
   [[nodiscard]] WallNs wallNow() const override;
-  // The world's time at which now() has reached `local`.
+  // Converts the process's time `local` to the world's time.
   [[nodiscard]] TimePoint worldTime(TimePoint local) const;
   void setWallOffset(Duration offset) { wallOffset_ = offset; }
 
@@ -36,15 +36,15 @@ class SimReactor final : public Reactor {
   [[nodiscard]] Clock& clock() override { return clock_; }
   [[nodiscard]] SimClock& simClock() { return clock_; }
   void post(std::coroutine_handle<> h) override;
-  // Runs `work` at once; `done` is completed after `offloadLatency` (plus as much at random).
+  // Runs `work` at once. Completes `done` after a random delay of 1 to 2 times `offloadLatency`.
   void offload(std::function<void()> work, Blocks on, Completion& done) override;
-  // Calls `f` from the loop, in order with what was posted.
+  // Calls `f` from the loop. Such calls and posted coroutines share one FIFO queue.
   void call(std::function<void()> f);
 
   void pause() { paused_ = true; }
   void resume();
   [[nodiscard]] bool paused() const { return paused_; }
-  // Takes note of timers that were armed from outside the loop.
+  // Schedules a wake-up for the earliest timer. Needed when a timer is armed outside the loop.
   void noteTimers();
 
   Duration offloadLatency = 50us;

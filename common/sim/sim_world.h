@@ -1,5 +1,5 @@
 // A world of simulated hosts and processes: one thread, simulated time, one seed. The same seed and
-// the same calls give the same run, event by event: traceHash() proves it.
+// the same calls give the same run, event by event. Compare traceHash() to verify that.
 //
 //   SimWorld world(seed);
 //   SimNode& node = world.addNode("host1");
@@ -8,8 +8,8 @@
 //   SimNode& again = world.addNode("host1");                 // finds the host's disk and database
 //
 // Everything runs inside run(), runUntil(), await(), drain() and step(), on the caller's thread. A
-// task that was spawned on a node must have ended before the objects it uses die, and before the
-// world does: drain().
+// task that was spawned on a node must end before the objects that it uses, or the world, are
+// destroyed. drain() waits for such tasks.
 #pragma once
 
 #include <functional>
@@ -27,8 +27,8 @@
 
 namespace cairn::sim {
 
-// Simulated time starts here: far enough from zero to subtract from, and on a fixed date
-// (2025-01-01 00:00 UTC).
+// The start of simulated time. The monotonic clock starts at one hour, so that code can subtract
+// durations from it. The wall clock starts at 2025-01-01 00:00 UTC.
 inline constexpr TimePoint kWorldStart{std::chrono::hours(1)};
 inline constexpr WallNs kWorldWallStart = 1'735'689'600'000'000'000;
 
@@ -62,26 +62,26 @@ class SimWorld {
   // The world's only source of randomness.
   [[nodiscard]] Random& random() { return random_; }
   [[nodiscard]] bool chance(double probability);
-  // A point where a test may do something unusual: fires with this probability.
+  // Returns true with this probability. A test uses it to decide when to do something unusual.
   [[nodiscard]] bool buggify(double probability = 0.05) { return chance(probability); }
   [[nodiscard]] const WorldOptions& options() const { return options_; }
 
   // ---- Hosts and processes ----
-  // The host of that name, made at first use, powered on.
+  // Returns the host with this name. The first use creates the host, powered on.
   SimMachine& machine(const std::string& host);
   // Null if the host does not exist yet.
   [[nodiscard]] SimMachine* findMachine(const std::string& host);
-  // A new process on `host`, which is powered on if it was off.
+  // Creates a process on `host`. Powers the host on if it was off.
   SimNode& addNode(const std::string& host, NodeOptions options = {});
   [[nodiscard]] const std::vector<std::unique_ptr<SimNode>>& nodes() const { return nodes_; }
   // SIGKILL. Does nothing to a node that is dead.
   void kill(SimNode& node);
-  // Kills every process of the host and loses what was not synced. The host stays silent until the
-  // next addNode.
+  // Kills every process of the host and simulates the loss of unsynced data. The host stays silent
+  // until the next addNode.
   void powerOff(const std::string& host);
   void crash(SimNode& node, Crash how);
-  // Crashes in the middle of the database's work: before its `mutations`-th change of a file from
-  // now on takes effect. Once.
+  // Crashes the node once, in the middle of its database's work: just before the `mutations`-th
+  // file change takes effect. Changes are counted from this call.
   void crashDuringKv(SimNode& node, uint64_t mutations, Crash how);
   void pause(SimNode& node);  // SIGSTOP: its kernel-side work continues
   void resume(SimNode& node);
@@ -91,19 +91,22 @@ class SimWorld {
   // Runs one event; false when there is none.
   bool step();
   void run(Duration duration);
-  // Runs until `predicate` holds (asked after every event); false when `limit` has passed first.
+  // Runs until `predicate` holds, checking it after every event. Returns false if `limit` passes
+  // first.
   bool runUntil(const std::function<bool()>& predicate, Duration limit);
-  // Runs `task` on `node` until it has ended; nullopt when `limit` has passed first (it goes on).
+  // Runs `task` on `node` until the task ends. Returns nullopt if `limit` passes first; the task
+  // then keeps running.
   template <class T>
   std::optional<T> await(SimNode& node, Task<T> task, Duration limit = std::chrono::minutes(10));
   bool await(SimNode& node, Task<void> task, Duration limit = std::chrono::minutes(10));
   // Runs until every task that was spawned on the node has ended.
   bool drain(SimNode& node, Duration limit = std::chrono::minutes(10));
-  // Calls `f` (a harness action: a fault, a kill) after `delay`. Dropped when the world ends.
+  // Calls `f` (a harness action: a fault, a kill) after `delay`. If the world ends first, `f` is
+  // not called.
   void after(Duration delay, std::function<void()> f);
 
   // ---- Trace and logs ----
-  // Folds an event into the trace.
+  // Adds an event to the trace hash.
   void trace(TraceKind kind, uint64_t a, uint64_t b = 0);
   [[nodiscard]] uint64_t traceHash() const { return traceHash_; }
   [[nodiscard]] uint64_t events() const { return nextEvent_; }
