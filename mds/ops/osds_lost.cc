@@ -2,7 +2,7 @@
 // back in automatically once they are up (comeUp). Skips an OSD that is up again, was put out by an
 // administrator, or was removed.
 //
-// This operation only changes the cluster map. groups.cc chooses the replacement OSDs, and
+// This operation only changes the cluster map. mds/cluster/targets.cc chooses new OSDs, and
 // osd/service/recovery.cc copies the data.
 //
 // Errors: none.

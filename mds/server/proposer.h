@@ -16,7 +16,7 @@
 
 namespace cairn::mds {
 
-// A command that is being made; `words` bounds its size beyond the fixed fields.
+// A command under construction. `words` is the room for its variable-size fields, in 8-byte words.
 class Draft {
  public:
   explicit Draft(size_t words = 64) : message_(words + kFixedWords) {}

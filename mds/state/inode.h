@@ -4,6 +4,7 @@
 //   - encodeInode() and decodeInode() in records.cc. Records of earlier releases must still decode.
 //   - mds/FORMAT.md, which describes the record.
 //   - Attr in common/schema/types.capnp and Inode::write() in machine.cc, if clients need it.
+//     Clients read it in client/core/mds_codec.cc.
 //   - record_text.cc, if `cairn-mds --inspect` should show it.
 #pragma once
 
@@ -36,9 +37,9 @@ struct Inode {
   // Regular files: there may be nonzero bytes past the end of the file, in the chunk that contains
   // the end or in later chunks.
   bool tailUnclean = false;
-  // Regular files: the only session that may have uncommitted data past the end. That session wrote
-  // there, found the tail clean, or cleaned it. 0: there was no such session since the file was
-  // created, or the record predates this field.
+  // Regular files: the only session that may have uncommitted data past the end. A session becomes
+  // the writer when it creates and opens the file, cleans the tail, or changes the size. 0: none is
+  // recorded, so every session treats the tail as unclean if the file has chunks.
   SessionId writer;
   // The parent directory. For a non-directory, set only if it has one name and the parent is known.
   InodeId parent;
@@ -46,13 +47,14 @@ struct Inode {
   std::string target;  // symlinks
   uint32_t xattrCount = 0, xattrListBytes = 0;
   std::vector<Condemned> condemned;  // regular files; ascending in both `from` and `below`
-  // Snapshot numbers (mds/state/versions.h). `since` is the newest snapshot when this record was
-  // written. `seen` is the newest snapshot that had seen the inode by then.
+  // Snapshot numbers (mds/state/versions.h), set when this record is written. `since`: the last
+  // snapshot taken anywhere; only later ones can contain this record. `seen`: the newest snapshot
+  // that contains the inode, or 0.
   uint64_t since = 0, seen = 0;
   bool linkable = false;  // made without a name (O_TMPFILE), and never got one
   bool sparse = false;    // regular files: see types.capnp
   std::optional<uint64_t> blocks;
-  bool view = false;  // directories: they have the attribute kViewMark
+  bool view = false;  // true for a directory with the xattr user.cairn.kind (client/views)
 
   // True if the chunk only waits to be freed. Queries hide such chunks.
   [[nodiscard]] bool condemns(uint32_t index, ChunkId id) const;

@@ -12,9 +12,9 @@
 // Slots stay until they are overwritten or removed (staged_slots.h). Fills are remembered until
 // they are committed. A new primary resolves both by these rules:
 //  1. Changes up to the greatest committed number of any in-sync member are ignored.
-//  2. A newer change may read or write an older change's rows, or write the older change's source.
-//     It then began after the older one was applied everywhere. So if any member has the newer
-//     change, the older one is not applied again.
+//  2. If a newer change reads or writes an older change's rows, or writes its source rows, the
+//     older change was applied everywhere before the newer one began. So if any member has the
+//     newer change, the older one is not applied again.
 //  3. The remaining changes do not overlap. If every affected in-sync member has a change, it was
 //     decided and is applied (again). Otherwise its slot is ignored, or its fill is rolled back.
 // Before the group serves, all members are told that these changes are committed.
