@@ -19,7 +19,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "system"))
-from harness import BUILD, Cluster, check, eventually, need, say, sh, write  # noqa: E402
+from harness import BUILD, CAIRN, Cluster, check, eventually, need, say, sh, write  # noqa: E402
 
 MIB = 1 << 20
 
@@ -129,7 +129,8 @@ def room():
     write(path, data)
     eventually(lambda: any("slow" in problem for problem in status()["problems"]), "tier status names the full pool")
     say(eventually(lambda: [line for line in c.admin("status").splitlines() if "slow is full" in line], "status names it"))
-    check(json.loads(c.admin("tier", "run", "--json"))["bytes"] == 0 and pool_of(path) == "fast", "the file stays")
+    refusal = sh(f"! {CAIRN} tier run --data {c.data} 2>&1")
+    check("slow is full" in refusal and pool_of(path) == "fast", f"the file stays: {refusal}")
     sh(["rm", "-r", filler])
     eventually(lambda: pool_of(path) == "slow", "the file moves once there is room", 60)
 
