@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "common/logging/log.h"
 #include "mds/audit/auditor.h"
 #include "mds/cluster/placement.h"
 #include "mds/ops/context.h"
