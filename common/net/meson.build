@@ -1,1 +1,2 @@
-common_sources += files('endpoint.cc', 'own_address.cc', 'stream_reader.cc', 'tls_stream.cc', 'uring_network.cc')
+common_sources += files('endpoint.cc', 'own_address.cc', 'stream_reader.cc',
+  'tls_handshake.cc', 'tls_records.cc', 'tls_stream.cc', 'uring_network.cc')

@@ -1,14 +1,7 @@
 #include "common/net/tls_stream.h"
 
-#include <openssl/bio.h>
-#include <openssl/err.h>
-#include <openssl/ssl.h>
-
 #include <algorithm>
 #include <cstring>
-
-#include "common/base/assert.h"
-#include "common/base/units.h"
 
 namespace cairn {
 
@@ -17,237 +10,177 @@ namespace {
 // How much is received at once, and encrypted before it is sent and other work runs.
 // The peer decrypts one piece while the next is encrypted, and a piece stays in the CPU's cache.
 constexpr size_t kPieceBytes = 128 * kKiB;
-// Smaller parts are joined: each record costs 22 bytes and a microsecond.
-constexpr size_t kSmallPart = 4 * kKiB;
-// Nothing looks for a BIO by its type, and of new indices there are only 127 in a process.
-constexpr int kBioType = BIO_TYPE_SOURCE_SINK | BIO_TYPE_START;
-constexpr uint8_t kAes128Gcm[] = {0x13, 0x01};  // TLS_AES_128_GCM_SHA256
-
-SSL_SESSION* sessionOf(SSL* ssl, const TlsSecret& secret) {
-  SSL_SESSION* session = SSL_SESSION_new();
-  const SSL_CIPHER* cipher = SSL_CIPHER_find(ssl, kAes128Gcm);
-  if (session != nullptr && cipher != nullptr &&
-      SSL_SESSION_set1_master_key(session, secret.key.data(), secret.key.size()) == 1 &&
-      SSL_SESSION_set_cipher(session, cipher) == 1 &&
-      SSL_SESSION_set_protocol_version(session, TLS1_3_VERSION) == 1)
-    return session;
-  SSL_SESSION_free(session);
-  return nullptr;
-}
+// The message KeyUpdate (RFC 8446, 4.6.3). Its last byte says whether the peer must update too.
+constexpr uint8_t kKeyUpdate[] = {24, 0, 0, 1, 0}, kKeyUpdateForBoth[] = {24, 0, 0, 1, 1};
+constexpr uint8_t kCloseNotify = 0;  // the second byte of an alert
 
 }  // namespace
 
-struct TlsStream::Session {
-  std::vector<TlsSecret> secrets;
-  SSL_CTX* context = nullptr;
-  SSL* ssl = nullptr;
-  BIO_METHOD* method = nullptr;
-  std::vector<uint8_t> in;  // received and not decrypted: [from, to)
-  size_t from = 0, to = 0;
-  std::vector<uint8_t> out;  // encrypted and not sent
-  // Being sent. A reader may add an alert to `out` meanwhile.
-  std::vector<uint8_t> sending;
-  uint64_t sentWithKey = 0;
-
-  ~Session() {
-    SSL_free(ssl);  // and the BIO
-    SSL_CTX_free(context);
-    BIO_meth_free(method);
-  }
-
-  static int useSecret(SSL* ssl, const EVP_MD*, const unsigned char** name, size_t* nameBytes,
-                       SSL_SESSION** session) {
-    auto* self = static_cast<Session*>(SSL_get_app_data(ssl));
-    const TlsSecret& secret = self->secrets.front();
-    *name = secret.name.data();
-    *nameBytes = secret.name.size();
-    *session = sessionOf(ssl, secret);
-    return *session != nullptr ? 1 : 0;
-  }
-  static int findSecret(SSL* ssl, const unsigned char* name, size_t nameBytes,
-                        SSL_SESSION** session) {
-    auto* self = static_cast<Session*>(SSL_get_app_data(ssl));
-    *session = nullptr;  // with success: the handshake fails, for there is no certificate either
-    for (const TlsSecret& secret : self->secrets)
-      if (nameBytes == secret.name.size() && std::memcmp(name, secret.name.data(), nameBytes) == 0)
-        *session = sessionOf(ssl, secret);
-    return 1;
-  }
-
-  static int readBio(BIO* bio, char* into, int size) {
-    auto* self = static_cast<Session*>(BIO_get_data(bio));
-    BIO_clear_retry_flags(bio);
-    const size_t n = std::min(self->to - self->from, static_cast<size_t>(std::max(size, 0)));
-    if (n == 0) {
-      BIO_set_retry_read(bio);
-      return -1;
-    }
-    std::memcpy(into, self->in.data() + self->from, n);
-    self->from += n;
-    return static_cast<int>(n);
-  }
-  static int writeBio(BIO* bio, const char* bytes, int size) {
-    auto* self = static_cast<Session*>(BIO_get_data(bio));
-    BIO_clear_retry_flags(bio);
-    const auto* first = reinterpret_cast<const uint8_t*>(bytes);
-    self->out.insert(self->out.end(), first, first + size);
-    return size;
-  }
-  static long control(BIO*, int command, long, void*) { return command == BIO_CTRL_FLUSH ? 1 : 0; }
-  static int createBio(BIO* bio) {
-    BIO_set_init(bio, 1);
-    return 1;
-  }
-
-  // Everything that OpenSSL refuses to make is memory that is not there.
-  void open(Role role) {
-    method = BIO_meth_new(kBioType, "cairn stream");
-    context = SSL_CTX_new(role == Role::kClient ? TLS_client_method() : TLS_server_method());
-    CAIRN_ASSERT(method != nullptr && context != nullptr, "OpenSSL has memory");
-    BIO_meth_set_read(method, &readBio);
-    BIO_meth_set_write(method, &writeBio);
-    BIO_meth_set_ctrl(method, &control);
-    BIO_meth_set_create(method, &createBio);
-    SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
-    SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256");
-    SSL_CTX_set_num_tickets(context, 0);
-    SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-    SSL_CTX_set_psk_use_session_callback(context, &useSecret);
-    SSL_CTX_set_psk_find_session_callback(context, &findSecret);
-    // A server may pass over the secret and show a certificate, which OpenSSL accepts by default.
-    // This context trusts no authority, so verifying refuses every certificate.
-    if (role == Role::kClient) SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
-    ssl = SSL_new(context);
-    BIO* bio = BIO_new(method);
-    CAIRN_ASSERT(ssl != nullptr && bio != nullptr, "OpenSSL has memory");
-    BIO_set_data(bio, this);
-    SSL_set_bio(ssl, bio, bio);
-    SSL_set_app_data(ssl, this);
-    if (role == Role::kClient)
-      SSL_set_connect_state(ssl);
-    else
-      SSL_set_accept_state(ssl);
-  }
-};
-
 TlsStream::TlsStream(std::unique_ptr<Stream> below, Role role, std::vector<TlsSecret> secrets,
                      Bytes received, uint64_t bytesPerKey)
-    : below_(std::move(below)), session_(std::make_unique<Session>()), bytesPerKey_(bytesPerKey) {
-  CAIRN_ASSERT(!secrets.empty(), "there is a secret to prove");
-  session_->secrets = std::move(secrets);
-  session_->in.assign(received.begin(), received.end());
-  session_->to = received.size();
-  session_->open(role);
+    : below_(std::move(below)),
+      role_(role),
+      secrets_(std::move(secrets)),
+      in_(received.begin(), received.end()),
+      received_(in_),
+      bytesPerKey_(bytesPerKey) {}
+
+std::unexpected<Error> TlsStream::broken(std::string_view why) const {
+  return fail(Errc::kUnavailable,
+              "the connection to " + below_->peer() + " broke: " + std::string(why));
 }
 
-TlsStream::~TlsStream() = default;
-
-// False at the end of the stream.
+// False at the end of the stream. Requires: less than a record is left, and nothing decrypted.
 Task<Result<bool>> TlsStream::receive() {
-  Session& s = *session_;
-  CAIRN_ASSERT(s.from == s.to, "what has come was taken");
-  s.in.resize(kPieceBytes);
-  s.from = s.to = 0;
-  const iovec part{s.in.data(), s.in.size()};
-  auto n = co_await below_->read({&part, 1});
+  const size_t kept = received_.size();
+  if (kept != 0) std::memmove(in_.data(), received_.data(), kept);
+  in_.resize(kPieceBytes);
+  received_ = {in_.data(), kept};
+  const iovec room{in_.data() + kept, in_.size() - kept};
+  auto n = co_await below_->read({&room, 1});
   CO_TRY(n);
-  s.to = *n;
+  received_ = {in_.data(), kept + *n};
   co_return *n != 0;
 }
 
 Task<Result<void>> TlsStream::send() {
-  Session& s = *session_;
-  if (s.out.empty()) co_return Result<void>{};
-  s.sending.swap(s.out);
-  const iovec part{s.sending.data(), s.sending.size()};
-  auto sent = co_await below_->write({&part, 1});
-  s.sending.clear();
-  co_return sent;
+  if (unsent_ == 0) co_return Result<void>{};
+  const iovec part{out_.data(), std::exchange(unsent_, 0)};
+  co_return co_await below_->write({&part, 1});
 }
 
 Task<Result<void>> TlsStream::handshake() {
-  Session& s = *session_;
+  TlsHandshake handshake(role_, std::move(secrets_));
   while (true) {
-    ERR_clear_error();  // the queue is the thread's: another connection may have left something
-    const int done = SSL_do_handshake(s.ssl);
-    const int why = SSL_get_error(s.ssl, done);
-    auto sent = co_await send();  // an alert, too, which tells the peer
-    if (done != 1 && why != SSL_ERROR_WANT_READ)
+    Bytes rest = received_;
+    out_.clear();
+    const auto state = handshake.advance(rest, out_);
+    received_ = received_.last(rest.size());
+    unsent_ = out_.size();
+    auto sent = co_await send();
+    if (state == TlsHandshake::State::kFailed)
       co_return fail(Errc::kPermission,
                      "the peer " + below_->peer() + " does not have the same cluster key");
     CO_TRY(sent);
-    if (done == 1) co_return Result<void>{};
+    if (state == TlsHandshake::State::kDone) break;
     auto more = co_await receive();
     CO_TRY(more);
     if (!*more) co_return fail(Errc::kUnavailable, below_->peer() + " has ended the TLS handshake");
   }
+  sealer_.emplace(handshake.secretOf(role_));
+  opener_.emplace(handshake.secretOf(role_ == Role::kClient ? Role::kServer : Role::kClient));
+  co_return Result<void>{};
 }
 
+// ---- Reading ----
+
 Task<Result<size_t>> TlsStream::read(std::span<const iovec> parts) {
-  Session& s = *session_;
-  while (true) {
+  while (!failure_) {
     size_t got = 0;
     for (const iovec& part : parts) {
-      size_t filled = 0;
-      while (filled < part.iov_len) {
-        size_t n = 0;
-        ERR_clear_error();
-        const int ok = SSL_read_ex(s.ssl, static_cast<uint8_t*>(part.iov_base) + filled,
-                                   part.iov_len - filled, &n);
-        if (ok == 1) {
-          filled += n;
-          continue;
-        }
-        const int why = SSL_get_error(s.ssl, ok);
-        if (why == SSL_ERROR_ZERO_RETURN) co_return got + filled;
-        if (why != SSL_ERROR_WANT_READ)
-          co_return fail(Errc::kUnavailable, "the connection to " + below_->peer() +
-                                                 " broke: bytes were changed in transit");
-        break;
+      auto n = decrypt({static_cast<uint8_t*>(part.iov_base), part.iov_len});
+      if (!n) {
+        failure_ = n.error();
+        co_return fail(*failure_);
       }
-      got += filled;
-      if (filled < part.iov_len) break;
+      got += *n;
+      if (*n < part.iov_len) break;
     }
-    if (got != 0) co_return got;
+    if (got != 0 || ended_) co_return got;
     auto more = co_await receive();
     CO_TRY(more);
     if (!*more) co_return size_t{0};
   }
+  co_return fail(*failure_);
 }
 
-Result<void> TlsStream::encrypt(Bytes bytes) {
-  Session& s = *session_;
-  if (bytes.empty()) return {};
-  s.sentWithKey += bytes.size();
-  size_t n = 0;
-  ERR_clear_error();
-  if (s.sentWithKey >= bytesPerKey_) {
-    s.sentWithKey = 0;
-    SSL_key_update(s.ssl, SSL_KEY_UPDATE_NOT_REQUESTED);
+// Fills `into` from the whole records that have arrived, and returns the number of bytes.
+Result<size_t> TlsStream::decrypt(MutBytes into) {
+  constexpr size_t kHeader = TlsRecords::kHeaderBytes;
+  constexpr std::string_view kChanged = "bytes were changed in transit";
+  MutBytes room = into;
+  while (!room.empty() && !ended_) {
+    if (!decrypted_.empty()) {
+      const size_t n = std::min(room.size(), decrypted_.size());
+      std::memcpy(room.data(), decrypted_.data(), n);
+      decrypted_ = decrypted_.subspan(n);
+      room = room.subspan(n);
+      continue;
+    }
+    if (received_.size() < kHeader) break;
+    const auto size = TlsRecords::sizeOf(received_.first<kHeader>());
+    if (!size) return broken(kChanged);
+    if (received_.size() < *size) break;
+    const MutBytes record = received_.first(*size);
+    received_ = received_.subspan(*size);
+    const bool fits = room.size() >= *size - kHeader - TlsRecords::kTagBytes;
+    uint8_t* to = fits ? room.data() : record.data() + kHeader;
+    const auto opened = opener_->open(record, to);
+    if (!opened) return broken(kChanged);
+    if (opened->type != TlsContent::kData)
+      TRY(obey(opened->type, {to, opened->bytes}));
+    else if (fits)
+      room = room.subspan(opened->bytes);
+    else
+      decrypted_ = {to, opened->bytes};
   }
-  if (SSL_write_ex(s.ssl, bytes.data(), bytes.size(), &n) == 1 && n == bytes.size()) return {};
-  return fail(Errc::kUnavailable, "the connection to " + below_->peer() + " broke");
+  return into.size() - room.size();
+}
+
+// Cairn's servers send no session tickets, so these are all the messages after a handshake.
+Result<void> TlsStream::obey(TlsContent type, Bytes content) {
+  if (type == TlsContent::kAlert && content.size() == 2) {
+    if (content[1] != kCloseNotify) return broken("TLS alert " + std::to_string(content[1]));
+    ended_ = true;
+    return {};
+  }
+  const bool both = std::ranges::equal(content, kKeyUpdateForBoth);
+  if (type != TlsContent::kHandshake || !(both || std::ranges::equal(content, kKeyUpdate)))
+    return broken("an unexpected TLS message");
+  opener_->nextKey();
+  if (both) sentWithKey_ = bytesPerKey_;  // the next write changes the key
+  return {};
+}
+
+// ---- Writing ----
+
+void TlsStream::encrypt(TlsContent type, std::span<const Bytes> content) {
+  size_t end = unsent_ + TlsRecords::kOverhead;
+  for (Bytes part : content) end += part.size();
+  if (out_.size() < end) out_.resize(end);
+  const size_t size = sealer_->seal(type, content, out_.data() + unsent_);
+  unsent_ += size;
+  sentWithKey_ += size;
+}
+
+void TlsStream::changeKey() {
+  const Bytes message = kKeyUpdate;
+  encrypt(TlsContent::kHandshake, {&message, 1});
+  sealer_->nextKey();
+  sentWithKey_ = 0;
 }
 
 Task<Result<void>> TlsStream::write(std::span<const iovec> parts) {
-  std::vector<uint8_t> small;
-  for (const iovec& part : parts) {
-    Bytes left{static_cast<const uint8_t*>(part.iov_base), part.iov_len};
-    if (left.size() < kSmallPart) {
-      small.insert(small.end(), left.begin(), left.end());
-      continue;
+  std::vector<Bytes> content;
+  Bytes left;  // of the part that was begun
+  while (true) {
+    content.clear();
+    for (size_t room = TlsRecords::kMaxContent; room != 0 && !(left.empty() && parts.empty());) {
+      if (left.empty()) {
+        left = {static_cast<const uint8_t*>(parts.front().iov_base), parts.front().iov_len};
+        parts = parts.subspan(1);
+        continue;
+      }
+      const size_t n = std::min(room, left.size());
+      content.push_back(left.first(n));
+      left = left.subspan(n);
+      room -= n;
     }
-    CO_TRY(encrypt(small));
-    small.clear();
-    while (!left.empty()) {
-      const Bytes piece = left.first(std::min(left.size(), kPieceBytes));
-      left = left.subspan(piece.size());
-      CO_TRY(encrypt(piece));
-      if (session_->out.size() >= kPieceBytes) CO_TRY(co_await send());
-    }
+    if (content.empty()) co_return co_await send();
+    if (sentWithKey_ >= bytesPerKey_) changeKey();
+    encrypt(TlsContent::kData, content);
+    if (unsent_ >= kPieceBytes) CO_TRY(co_await send());
   }
-  CO_TRY(encrypt(small));
-  co_return co_await send();
 }
 
 }  // namespace cairn

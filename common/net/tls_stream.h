@@ -4,35 +4,30 @@
 // handshake() first.
 #pragma once
 
-#include <array>
 #include <memory>
+#include <optional>
 #include <span>
 #include <vector>
 
 #include "common/base/buffer.h"
 #include "common/base/units.h"
 #include "common/net/network.h"
+#include "common/net/tls_handshake.h"
 
 namespace cairn {
-
-struct TlsSecret {
-  std::array<uint8_t, 32> name{};  // sent in the clear: it tells the server which secret is meant
-  std::array<uint8_t, 32> key{};
-};
 
 // The first byte of every TLS connection. No Cairn frame begins with it.
 inline constexpr uint8_t kTlsFirstByte = 0x16;
 
 class TlsStream final : public Stream {
  public:
-  enum class Role : uint8_t { kClient, kServer };
-  // AES-GCM allows 2^24.5 records for a key (RFC 8446, 5.5), and OpenSSL does not count them.
+  using Role = TlsRole;
+  // AES-GCM allows 2^24.5 records for a key (RFC 8446, 5.5).
   static constexpr uint64_t kBytesPerKey = 64 * kGiB;
   // A client has one secret; a server accepts any of `secrets`. `received`: bytes already read from
   // `below`.
   TlsStream(std::unique_ptr<Stream> below, Role role, std::vector<TlsSecret> secrets,
             Bytes received = {}, uint64_t bytesPerKey = kBytesPerKey);
-  ~TlsStream() override;
 
   // Must complete before anything is read or written. kPermission if the peer does not have the
   // secret.
@@ -45,14 +40,30 @@ class TlsStream final : public Stream {
   [[nodiscard]] std::string local() const override { return below_->local(); }
 
  private:
-  struct Session;  // OpenSSL's side
   Task<Result<bool>> receive();
   Task<Result<void>> send();
-  Result<void> encrypt(Bytes bytes);
+  Result<size_t> decrypt(MutBytes into);
+  Result<void> obey(TlsContent type, Bytes content);
+  void encrypt(TlsContent type, std::span<const Bytes> content);
+  void changeKey();
+  [[nodiscard]] std::unexpected<Error> broken(std::string_view why) const;
 
   std::unique_ptr<Stream> below_;
-  std::unique_ptr<Session> session_;
+  const Role role_;
+  std::vector<TlsSecret> secrets_;  // until the handshake
+
+  std::optional<TlsRecords> opener_;
+  std::vector<uint8_t> in_;
+  MutBytes received_;  // in `in_`, not decrypted
+  Bytes decrypted_;    // in `in_`, not read
+  bool ended_ = false;
+  std::optional<Error> failure_;  // nothing is decrypted after it
+
+  std::optional<TlsRecords> sealer_;
+  std::vector<uint8_t> out_;
+  size_t unsent_ = 0;  // bytes at the start of `out_`
   const uint64_t bytesPerKey_;
+  uint64_t sentWithKey_ = 0;
 };
 
 }  // namespace cairn

@@ -1,0 +1,62 @@
+// Protects the records of one direction of a TLS 1.3 connection after its handshake, with
+// TLS_AES_128_GCM_SHA256 (RFC 8446, 5.2 and 7.2). The cipher and the key derivation are OpenSSL's.
+// Pure; one thread.
+//
+// SSL_read() and SSL_write() each copy the data twice around the cipher, which costs two thirds of
+// the cipher's own time. This class encrypts from the caller's memory and decrypts into it.
+#pragma once
+
+#include <array>
+#include <optional>
+#include <span>
+
+#include "common/base/buffer.h"
+
+struct evp_cipher_ctx_st;
+
+namespace cairn {
+
+enum class TlsContent : uint8_t { kAlert = 21, kHandshake = 22, kData = 23 };
+
+class TlsRecords {
+ public:
+  using Secret = std::array<uint8_t, 32>;
+  static constexpr size_t kHeaderBytes = 5, kTagBytes = 16, kMaxContent = 16384;
+  // A record is so much longer than its content: the header, the content's type and the tag.
+  static constexpr size_t kOverhead = kHeaderBytes + 1 + kTagBytes;
+
+  // `secret`: the first application traffic secret of this direction.
+  explicit TlsRecords(const Secret& secret);
+  ~TlsRecords();
+  TlsRecords(const TlsRecords&) = delete;
+  TlsRecords& operator=(const TlsRecords&) = delete;
+
+  // Changes to the next key. Call after sealing or opening a KeyUpdate message.
+  void nextKey();
+
+  // Writes one record whose content is `parts`, at most kMaxContent bytes in all. Returns its size.
+  // Requires: `to` has room for the content and kOverhead.
+  size_t seal(TlsContent type, std::span<const Bytes> parts, uint8_t* to);
+
+  // The size of the record that begins with `header`. Empty if that is not a valid header.
+  static std::optional<size_t> sizeOf(std::span<const uint8_t, kHeaderBytes> header);
+
+  struct Opened {
+    TlsContent type;
+    size_t bytes;  // of the content
+  };
+  // Decrypts one whole record. `to` needs room for the record without its header and tag; it may be
+  // the record's own body. Empty if the record is not authentic; `to` then holds only zeros.
+  std::optional<Opened> open(Bytes record, uint8_t* to);
+
+ private:
+  void deriveKey();
+  void begin(bool sealing, const uint8_t* header);
+
+  Secret secret_;
+  std::array<uint8_t, 12> iv_{};
+  uint64_t sequence_ = 0;  // of the next record under this key
+  evp_cipher_ctx_st* cipher_;
+};
+
+}  // namespace cairn
