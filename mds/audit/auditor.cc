@@ -130,7 +130,9 @@ Task<uint64_t> Auditor::shortfall() {
 // A command that meets a damaged table stops the MDS, again at each replay. So the leader looks
 // first, and further ahead than the command will.
 Result<void> Auditor::nextNamesReadable() const {
-  auto records = state_.records();
+  auto all = state_.records();
+  TRY(all);
+  KvIterator* records = all->get();
   records->seek(trail_.names().cursor());
   for (uint32_t i = 0; i < 4 * kNamesAtOnce && records->valid(); ++i) records->next();
   return records->status();

@@ -120,9 +120,10 @@ Task<Result<Backup>> Backups::makeAlone() {
   Backup backup{backupName(now), 0};
   const std::string path = at(backup.name);
   auto records = state_.records();
+  CO_TRY(records);
   Result<DumpInfo> info = fail(Errc::kCanceled);
   co_await offloaded(env_.reactor, [&] {
-    info = writeDump(files, path, *records, now, {&stop_, room});
+    info = writeDump(files, path, **records, now, {&stop_, room});
     if (info) static_cast<void>(files.GetFileSize(path, &backup.bytes));
   });
   if (!info && info.error().code == Errc::kNoSpace)

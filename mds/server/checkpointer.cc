@@ -3,7 +3,8 @@
 namespace cairn::mds {
 namespace {
 constexpr double kFullness = 0.5;
-constexpr Duration kInterval = 30s;
+constexpr Duration kWriteBackInterval = 1s;
+constexpr int kWriteBacksPerCheckpoint = 30;
 }  // namespace
 
 Checkpointer::Checkpointer(Env& env, StateMachine& state, CommandLog& log)
@@ -20,7 +21,9 @@ void Checkpointer::stop() {
 
 Task<Result<void>> Checkpointer::run() {
   while (!stopped_) {
-    co_await work_.waitFor(kInterval);
+    for (int i = 0; i < kWriteBacksPerCheckpoint && !co_await work_.waitFor(kWriteBackInterval);
+         ++i)
+      CO_TRY(state_.writeBack());
     if (stopped_) break;
     work_.reset();
     CO_TRY(co_await checkpoint());

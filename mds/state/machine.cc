@@ -13,6 +13,8 @@ namespace cairn::mds {
 namespace {
 
 constexpr size_t kScratchWords = 4096;  // 32 KiB: an answer of 1,024 chunks
+// About 50 commands. A larger batch would hold requests up for more than a millisecond.
+constexpr size_t kBatchBytes = 32 * kKiB;
 // Answers a session may leave unacknowledged: bounds the memory and the space of one client.
 constexpr size_t kMaxRemembered = 65536;
 // Most acknowledged ranges above ackedBelow. Limited because every stored reply repeats them.
@@ -92,6 +94,7 @@ Result<std::unique_ptr<StateMachine>> StateMachine::open(Env& env, const std::st
   TRY(kv);
   StateOptions options;
   options.cacheBytes = cacheBytes - kvOptions.cacheBytes;
+  options.batchBytes = kBatchBytes;
   auto machine = open(std::move(*kv), options);
   if (!machine) {
     Error error = std::move(machine).error();
@@ -111,6 +114,7 @@ Result<std::unique_ptr<StateMachine>> StateMachine::open(std::unique_ptr<Kv> kv,
 Machine::Machine(std::unique_ptr<Kv> kv, const StateOptions& options)
     : kv_(std::move(kv)),
       state_(*kv_, options.cacheBytes, options.cookieOf != nullptr ? options.cookieOf : nameCookie),
+      batchBytes_(options.batchBytes),
       scratch_(kj::heapArray<capnp::word>(kScratchWords)) {
   memset(scratch_.begin(), 0, scratch_.asBytes().size());
 }
@@ -161,8 +165,25 @@ Result<std::vector<Applied>> Machine::apply(LogIndex first,
   }
   if (!any) return out;
   state_.txn.put(keys::counters(), encodeCounters(state_.counters));
-  if (auto written = state_.txn.commit(); !written) return stop(std::move(written).error());
+  if (state_.txn.changedBytes() >= batchBytes_) TRY(writeBack());
   return out;
+}
+
+Result<void> Machine::writeBack() {
+  if (broken_) return fail(*broken_);  // the changes may end in the middle of a command
+  auto written = state_.txn.commit();
+  if (!written) broken_ = written.error();
+  return written;
+}
+
+Task<Result<void>> Machine::sync() {
+  CO_TRY(writeBack());
+  co_return co_await kv_->sync();
+}
+
+Result<std::unique_ptr<KvIterator>> Machine::records() {
+  TRY(writeBack());
+  return kv_->iterate();
 }
 
 // Exactly once: a repeated sequence number of a session gets the stored reply.

@@ -16,7 +16,8 @@ class Machine final : public StateMachine {
   [[nodiscard]] LogIndex applied() const override { return state_.counters.applied; }
   Result<std::vector<Applied>> apply(LogIndex first,
                                      std::span<const schema::Command::Reader> commands) override;
-  Task<Result<void>> sync() override { return kv_->sync(); }
+  Result<void> writeBack() override;
+  Task<Result<void>> sync() override;
 
   Result<Inode> inode(InodeId ino) override;
   Result<Inode> lookup(InodeId parent, std::string_view name) override;
@@ -53,7 +54,7 @@ class Machine final : public StateMachine {
   std::vector<std::string> verify() override;
   Result<std::vector<FileChunk>> fileChunks(InodeId ino, uint32_t index, size_t limit) override;
   [[nodiscard]] bool mapLost() const override { return state_.cluster.mapLost; }
-  std::unique_ptr<KvIterator> records() override { return kv_->iterate(); }
+  Result<std::unique_ptr<KvIterator>> records() override;
   Result<IntervalSet> foreignChunks() override { return state_.foreignChunks(); }
   Result<std::vector<FileChunk>> keptChunks(InodeId ino, uint32_t index, size_t limit) override;
   [[nodiscard]] ChunkId nextChunk() const override { return ChunkId{state_.counters.nextChunk}; }
@@ -73,6 +74,7 @@ class Machine final : public StateMachine {
 
   std::unique_ptr<Kv> kv_;
   State state_;
+  const size_t batchBytes_;
   kj::Array<capnp::word> scratch_;  // zero between commands
   // The queue is empty below this position, so garbage() can skip LevelDB's tombstones.
   uint64_t garbageFrom_ = 1;

@@ -137,6 +137,9 @@ struct Counts {
 
 struct StateOptions {
   size_t cacheBytes = 64u << 20;  // of inodes and dentries, in front of the database
+  // Changes stay in memory until they have this size. Successive commands rewrite the same records
+  // (counters, a directory, a session's reply), and the database then gets each record only once.
+  size_t batchBytes = 0;
   // Position of a name in its directory; tests supply a weak hash so that names collide. Fixed for
   // the database's life. nullptr: nameCookie (mds/state/keys.h).
   uint64_t (*cookieOf)(std::string_view name) = nullptr;
@@ -169,6 +172,8 @@ class StateMachine {
   // them.
   virtual Result<std::vector<Applied>> apply(LogIndex first,
                                              std::span<const schema::Command::Reader> commands) = 0;
+  // Hands the changes that wait in memory (StateOptions::batchBytes) to the database.
+  virtual Result<void> writeBack() = 0;
   // Makes all applied commands durable. The log may then be trimmed up to applied() as of the call.
   virtual Task<Result<void>> sync() = 0;
 
@@ -244,7 +249,7 @@ class StateMachine {
   [[nodiscard]] virtual bool mapLost() const = 0;
   // All records as they are now; later changes do not show. Any thread may use the iterator, but
   // only one (mds/state/dump.h).
-  virtual std::unique_ptr<KvIterator> records() = 0;
+  virtual Result<std::unique_ptr<KvIterator>> records() = 0;
   // Ids below nextChunk() that this metadata never allocated. Chunks with such ids belong to newer
   // metadata, of which this is an older copy (mds/ops/started.cc).
   virtual Result<IntervalSet> foreignChunks() = 0;

@@ -39,6 +39,7 @@ void Txn::del(std::string key) {
 }
 
 void Txn::change(std::string key, Value value) {
+  changedBytes_ += key.size() + (value ? value->size() : 0);
   auto [entry, isNew] = pending_.try_emplace(std::move(key));
   undo_.push_back({entry, !isNew, isNew ? std::nullopt : std::move(entry->second)});
   entry->second = std::move(value);
@@ -78,6 +79,7 @@ Result<void> Txn::scan(std::string_view prefix, std::string_view from, const Vis
 
 Result<void> Txn::commit() {
   undo_.clear();
+  changedBytes_ = 0;
   if (pending_.empty()) return {};
   KvBatch batch;
   for (const auto& [key, value] : pending_) {

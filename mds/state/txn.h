@@ -1,4 +1,4 @@
-// Buffers the database changes of one group of commands. Reads see these changes. commit() writes
+// Buffers the database changes of the latest commands. Reads see these changes. commit() writes
 // them as one atomic batch, and rollback() undoes the changes of a failed command. One thread. The
 // state machine owns one Txn for its whole life.
 //
@@ -36,6 +36,8 @@ class Txn {
   void rollback();
   // Writes the batch. After a failure the transaction is unusable.
   Result<void> commit();
+  // The size of all changes since the last commit(), including those that were overwritten.
+  [[nodiscard]] size_t changedBytes() const { return changedBytes_; }
 
   // The first database failure, if any. All results after it are invalid.
   [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
@@ -55,6 +57,7 @@ class Txn {
   Kv& kv_;
   PointCache cache_;
   Pending pending_;
+  size_t changedBytes_ = 0;
   std::vector<Undo> undo_;
   std::optional<Error> failure_;
 };
