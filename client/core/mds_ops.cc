@@ -1,5 +1,6 @@
 #include "client/core/mds_ops.h"
 
+#include <algorithm>
 #include <cstdio>
 
 #include "client/core/decode.h"
@@ -224,7 +225,27 @@ Task<Result<LinkTarget>> MdsOps::readlink(InodeId ino) {
   });
 }
 
+// With `plus`, one unknown inode is a miss: the kernel would look up each such name by itself.
+std::optional<ServerPage> MdsOps::cachedPage(InodeId dir, uint64_t cookie, uint32_t limit,
+                                             bool plus) {
+  const std::vector<DirEntry>* all = names_.listing(dir);
+  const ServerAttr* directory = names_.attr(dir);
+  if (all == nullptr || directory == nullptr) return std::nullopt;
+  const auto first = std::ranges::upper_bound(*all, cookie, {}, &DirEntry::cookie);
+  if (all->end() - first > limit) return std::nullopt;
+  ServerPage out{.page = {{first, all->end()}, true}, .attrs = {}, .directory = *directory};
+  if (!plus) return out;
+  out.attrs.reserve(out.page.entries.size());
+  for (const DirEntry& entry : out.page.entries) {
+    const ServerAttr* attr = names_.attr(entry.ino);
+    if (attr == nullptr && entry.name != "..") return std::nullopt;
+    out.attrs.push_back(attr != nullptr ? *attr : ServerAttr());
+  }
+  return out;
+}
+
 Task<Result<ServerPage>> MdsOps::readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus) {
+  if (auto cached = cachedPage(dir, cookie, limit, plus)) co_return std::move(*cached);
   auto reply = co_await session_.query([=](Request r) {
     auto q = r.initReaddir();
     q.setIno(dir.value);
@@ -255,6 +276,8 @@ Task<Result<ServerPage>> MdsOps::readdir(InodeId dir, uint64_t cookie, uint32_t 
       }
     }
     out.page.end = body.getReaddir().getEnd();
+    if (body.getDirLease() && cookie == 0 && out.page.end)
+      names_.learnListing(dir, out.page.entries);
     out.directory = readTimes(dir, S_IFDIR, body.getTimes());
     return out;
   });

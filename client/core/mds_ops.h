@@ -150,6 +150,7 @@ class MdsOps {
   void enter(const ServerAttr& attr);
   Result<ServerAttr> enter(Result<ServerAttr> attr);
   Result<ServerEntry> enter(Result<ServerEntry> entry);
+  std::optional<ServerPage> cachedPage(InodeId dir, uint64_t cookie, uint32_t limit, bool plus);
   Result<void> enterChanged(const InMessage& reply);
   Result<ServerEntry> enterNamed(const InMessage& reply, NameCache::Change& change);
   Session& session_;

@@ -14,6 +14,12 @@ bool isEntryName(const std::string& name) {
   return !name.empty() && name.size() <= kMaxNameBytes && name != "." && name != ".." &&
          name != ".snap";
 }
+
+size_t listingBytes(const std::vector<DirEntry>& entries) {
+  size_t bytes = 0;
+  for (const DirEntry& entry : entries) bytes += sizeof entry + entry.name.size();
+  return bytes;
+}
 }  // namespace
 
 NameCache::Entry* NameCache::usable(InodeId ino) {
@@ -37,6 +43,11 @@ std::optional<InodeId> NameCache::name(InodeId dir, const std::string& name) {
   if (e->attrEpoch == attrEpoch_ && S_ISDIR(e->attr.mode) && e->attr.size == e->present)
     e->complete = true;
   return e->complete ? std::optional(InodeId{}) : std::nullopt;
+}
+
+const std::vector<DirEntry>* NameCache::listing(InodeId dir) {
+  const Entry* e = blindChanges_ == 0 ? usable(dir) : nullptr;
+  return e != nullptr && e->listingEpoch == attrEpoch_ ? &e->listing : nullptr;
 }
 
 NameCache::Entry* NameCache::toFill(InodeId ino) {
@@ -71,6 +82,16 @@ void NameCache::learn(InodeId dir, const std::string& name, InodeId ino) {
   if (Entry* e = toFill(dir)) bind(*e, name, ino);
 }
 
+void NameCache::learnListing(InodeId dir, const std::vector<DirEntry>& entries) {
+  Entry* e = toFill(dir);
+  if (e == nullptr) return;
+  bytes_ -= e->bytes;
+  e->bytes = e->bytes - listingBytes(e->listing) + listingBytes(entries);
+  bytes_ += e->bytes;
+  e->listing = entries;
+  e->listingEpoch = attrEpoch_;
+}
+
 void NameCache::bind(Entry& dir, const std::string& name, std::optional<InodeId> ino) {
   if (!isEntryName(name)) return;
   const size_t cost = kNodeBytes + name.size();
@@ -95,7 +116,8 @@ void NameCache::accessed(InodeId ino, int64_t atNs) {
 }
 
 void NameCache::doubtAttr(InodeId ino) {
-  if (auto it = entries_.find(ino); it != entries_.end()) it->second.attrEpoch = 0;
+  if (auto it = entries_.find(ino); it != entries_.end())
+    it->second.attrEpoch = it->second.listingEpoch = 0;
 }
 
 void NameCache::drop(InodeId ino) {

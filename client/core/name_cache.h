@@ -1,4 +1,4 @@
-// Caches names and attributes from the MDS while their leases are valid. MdsOps passes every reply
+// Caches names, attributes and listings from the MDS while their leases are valid. MdsOps passes every reply
 // to this cache, in the order of the replies. One reactor thread; `leases` outlives it.
 //
 // Another mount's change recalls the lease first, which drops the entry (drop()). This mount's own
@@ -26,12 +26,17 @@ class NameCache {
   [[nodiscard]] const ServerAttr* attr(InodeId ino);
   // Empty if unknown; inode 0 if the name is known to be absent.
   [[nodiscard]] std::optional<InodeId> name(InodeId dir, const std::string& name);
+  // All entries of the directory, in the order of their cookies. Null if unknown. Valid until the
+  // cache is changed.
+  [[nodiscard]] const std::vector<DirEntry>* listing(InodeId dir);
 
   // Requires: the leases of the reply are in the LeaseTable.
   void learn(const ServerAttr& attr);
   void learn(InodeId dir, const std::string& name, InodeId ino);
+  void learnListing(InodeId dir, const std::vector<DirEntry>& entries);
   // The MDS has stored this time of last access.
   void accessed(InodeId ino, int64_t atNs);
+  // A listing is doubted with the attributes of its directory.
   void doubtAttr(InodeId ino);
   void doubtAttrs() { ++attrEpoch_; }
   // The inode's lease has ended.
@@ -80,6 +85,8 @@ class NameCache {
     std::unordered_map<std::string, InodeId> names;
     size_t present = 0;     // names with an inode
     bool complete = false;  // all other names are absent
+    std::vector<DirEntry> listing;
+    uint64_t listingEpoch = 0;  // `listing` is valid if this is attrEpoch_
     size_t bytes = 0;
   };
   struct Busy {
