@@ -237,6 +237,11 @@ constexpr Setting kNbd[] = {
      16 * kMi, 1 * kTi},
     {"nbd.readahead_bytes", "How far ahead of a sequential reader data is fetched. 0: not at all.",
      Unit::kBytes, "16MiB", 0, 1 * kGi},
+    {"nbd.poll",
+     "How long the server polls for the next request or reply before it sleeps. Polling lowers the "
+     "latency of small requests, and keeps a CPU busy while they come. It stops when the volume is "
+     "idle or other programs need that CPU. 0: never poll.",
+     Unit::kDuration, "300us", 0, 10 * kMs},
     {"nbd.metrics_listen",
      "Address and port of /metrics and /healthz. Each volume of a host needs its own port. Empty: "
      "none.",

@@ -2,6 +2,7 @@
 
 #include <poll.h>
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
@@ -190,7 +191,10 @@ void UringReactor::run(Task<void> main) {
     bool wait = ready_.empty() && completed_.empty();
     CAIRN_ASSERT(!wait || inFlight_ > 0 || !timers_.empty(),
                  "an event can still wake the reactor's tasks");
-    submitAndWait(wait, now);
+    if (wait && polling_.enabled())
+      pollThenWait();
+    else
+      submitAndWait(wait, now);
     reap();
     dispatch();
   }
@@ -205,13 +209,31 @@ void UringReactor::runReady() {
   }
 }
 
+// True if a system call would add completions to the queue.
+bool UringReactor::kernelHasCompletions() const {
+  const unsigned flags = __atomic_load_n(ring_.sq.kflags, __ATOMIC_RELAXED);
+  return (flags & (IORING_SQ_TASKRUN | IORING_SQ_CQ_OVERFLOW)) != 0;
+}
+
+// The poll yields, because the thread that it waits for may be queued on this CPU.
+void UringReactor::pollThenWait() {
+  auto arrived = [this] { return io_uring_cq_ready(&ring_) != 0 || kernelHasCompletions(); };
+  const TimePoint start = clock_.now(), until = polling_.until(start);
+  TimePoint now = start;
+  if (until > start) {
+    submitAndWait(false, now);
+    if (arrived()) return submitAndWait(false, now);  // this was not a wait
+    for (; !arrived() && now < until; now = clock_.now()) ::sched_yield();
+    polling_.polled(until, now);
+  }
+  submitAndWait(!arrived(), now);
+  polling_.waited(clock_.now() - start);
+}
+
 void UringReactor::submitAndWait(bool wait, TimePoint now) {
   int ret = 0;
   if (!wait) {
-    unsigned flags = __atomic_load_n(ring_.sq.kflags, __ATOMIC_RELAXED);
-    if (io_uring_sq_ready(&ring_) == 0 &&
-        (flags & (IORING_SQ_TASKRUN | IORING_SQ_CQ_OVERFLOW)) == 0)
-      return;  // nothing for the kernel to do
+    if (io_uring_sq_ready(&ring_) == 0 && !kernelHasCompletions()) return;
     ret = io_uring_submit_and_get_events(&ring_);
   } else if (timers_.empty()) {
     ret = io_uring_submit_and_wait(&ring_, 1);

@@ -22,6 +22,7 @@
 
 #include "common/base/buffer.h"
 #include "common/base/result.h"
+#include "common/reactor/poll_policy.h"
 #include "common/reactor/reactor.h"
 #include "common/reactor/sync.h"
 #include "common/reactor/system_clock.h"
@@ -84,6 +85,10 @@ class UringReactor final : public Reactor {
   void post(std::coroutine_handle<> h) override { ready_.push_back(h); }
   void offload(std::function<void()> work, Blocks on, Completion& done) override;
 
+  // Lets the loop poll for up to `limit` before it sleeps (poll_policy.h). Timers may then fire
+  // that much later.
+  void pollBeforeSleep(Duration limit) { polling_ = PollPolicy(limit); }
+
   // ---- Operations of the ring ----
 
   // Returns a cleared submission queue entry whose result goes to `done` (nullptr: discarded).
@@ -142,6 +147,8 @@ class UringReactor final : public Reactor {
   static Root drive(Task<void> main, bool& ended, std::exception_ptr& error);
   void runReady();
   void submitAndWait(bool wait, TimePoint now);
+  void pollThenWait();
+  [[nodiscard]] bool kernelHasCompletions() const;
   void reap();
   void dispatch();
   void armWake();
@@ -150,6 +157,7 @@ class UringReactor final : public Reactor {
   UringOptions options_;
   io_uring ring_{};
   bool ringOpen_ = false;
+  PollPolicy polling_;
   size_t inFlight_ = 0;  // operations that have a Completion
   std::vector<std::coroutine_handle<>> ready_, running_;
   std::vector<Completed> completed_, dispatching_;  // taken off the ring, not yet dispatched
