@@ -201,8 +201,12 @@ class Cluster:
             print(f"--- {name}\n{tail}", flush=True)
 
     def destroy(self):
-        mount = os.path.join(self.root, "mnt")
-        subprocess.run(["umount", "-l", mount], capture_output=True, check=False)
+        # Removing the files would wait for ever in a mount that a failed test has left.
+        with open("/proc/self/mounts", encoding="utf-8", errors="replace") as f:
+            mounts = [line.split()[1] for line in f if line.split()[2] == "fuse.cairn"]
+        for mount in mounts:
+            if mount.startswith(os.path.realpath(self.root) + "/"):
+                subprocess.run(["umount", "-l", mount], capture_output=True, check=False)
         run = os.path.join(self.root, "data", "run")
         for name in os.listdir(run) if os.path.isdir(run) else []:
             try:
