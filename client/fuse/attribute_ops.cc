@@ -7,7 +7,6 @@
 
 #include "client/fuse/asker.h"
 #include "client/fuse/edge.h"
-#include "client/fuse/set_group_id.h"
 
 namespace cairn::client {
 
@@ -83,20 +82,6 @@ void getattr(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
   e.run(r, "getattr", replyAttr(e, r, e.settledAttr(InodeId(ino), throughPages), ownSize));
 }
 
-// Before it changes a file's data, the kernel removes privileges with a setattr. That request is
-// empty, or sets the mode without S_ISUID.
-Task<Result<Attr>> changeAttr(FuseEdge& edge, fuse_req_t request, InodeId ino, AttrChange c) {
-  bool forData = c.size || !(c.mode || c.uid || c.gid || c.atime || c.mtime);
-  if (!forData && c.mode && hasPlainSgid(*c.mode)) {
-    auto before = co_await edge.fs.getattr(ino);
-    CO_TRY(before);
-    forData = (before->mode & 07777) == (*c.mode ^ S_ISUID) && (*c.mode & S_ISUID) == 0;
-  }
-  auto attr = co_await edge.fs.setattr(ino, std::move(c));
-  if (!attr || !forData) co_return attr;
-  co_return co_await clearForeignSgid(edge, request, std::move(*attr));
-}
-
 void setattr(fuse_req_t r, fuse_ino_t ino, struct stat* st, int valid, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
   // Ignore the truncation after a failed write. Do not wait for page drops, which may be waiting
@@ -120,7 +105,7 @@ void setattr(fuse_req_t r, fuse_ino_t ino, struct stat* st, int valid, fuse_file
     c.mtime = AttrChange::Time{true, 0};
   else if (valid & FUSE_SET_ATTR_MTIME)
     c.mtime = AttrChange::Time{false, nsOf(st->st_mtim)};
-  e.run(r, "setattr", replyAttr(e, r, changeAttr(e, r, InodeId(ino), std::move(c))));
+  e.run(r, "setattr", replyAttr(e, r, e.fs.setattr(InodeId(ino), c)));
 }
 
 // xattr(7): a name outside these namespaces is refused. The kernel checks access to each namespace.

@@ -184,8 +184,6 @@ class FuseEdge {
   Task<void> nameMoves(InodeId from, InodeId to, std::string newName);
   // Seconds for which the kernel may cache the attributes of a reply that is sent now.
   [[nodiscard]] double attrTimeout(InodeId ino);
-  // Invalidates the kernel's attributes of the inode. False: the kernel does not have the inode.
-  [[nodiscard]] bool forgetAttr(InodeId ino);
   // Begins to drop the kernel's pages of the file: they may be wrong.
   void startDrop(InodeId ino);
   [[nodiscard]] bool dropping(InodeId ino) const { return drops_.underWay(ino); }
@@ -217,6 +215,8 @@ class FuseEdge {
   Task<void> forget(InodeId ino, KernelCache::Cached what);
   // On completion, the kernel's cached size is at least `size`.
   Task<void> raiseSize(InodeId ino, uint64_t size);
+  // False: the kernel does not have the inode.
+  [[nodiscard]] bool forgetAttr(InodeId ino);
   // On completion, the kernel's cached attributes are invalid.
   Task<void> attrForgotten(InodeId ino);
   // Invalidates the attributes of all inodes in the kernel. Only one pass runs at a time, however

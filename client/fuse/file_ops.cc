@@ -5,7 +5,6 @@
 
 #include "client/fuse/asker.h"
 #include "client/fuse/edge.h"
-#include "client/fuse/set_group_id.h"
 
 namespace cairn::client {
 
@@ -29,12 +28,6 @@ Task<Result<void>> replyOpen(FuseEdge& edge, fuse_req_t request, fuse_file_info 
                              Task<Result<Filesystem::Opened>> task) {
   auto opened = co_await std::move(task);
   CO_TRY(opened);
-  if ((info.flags & O_TRUNC) != 0) {
-    if (auto cleared = co_await clearForeignSgid(edge, request, opened->attr); !cleared) {
-      co_await edge.fs.release(opened->handle);
-      co_return fail(cleared.error());
-    }
-  }
   auto file = std::make_shared<OpenFile>(opened->handle, info.flags);
   info.fh = reinterpret_cast<uint64_t>(file.get());
   info.direct_io = opened->direct || FuseEdge::bypassesPages(info.flags) ? 1 : 0;
@@ -78,16 +71,6 @@ Task<Result<void>> writeDirectly(FuseEdge& edge, uint64_t unique, uint32_t calle
   auto written = co_await std::move(task);
   if (!written) co_await edge.writeFailed(ino, *file, caller, end);
   co_return written;
-}
-
-// The kernel sends no setattr before a write that bypasses the page cache.
-Task<Result<void>> writeUnprivileged(FuseEdge& edge, fuse_req_t request, InodeId ino,
-                                     Task<Result<void>> task) {
-  CO_TRY(co_await std::move(task));
-  auto attr = co_await edge.fs.getattr(ino);  // local: the write has taken the lease
-  CO_TRY(attr);
-  CO_TRY(co_await clearForeignSgid(edge, request, std::move(*attr)));
-  co_return Result<void>{};
 }
 
 // close(2) releases the owner's POSIX locks even if the flush fails. A killed caller's locks are
@@ -166,7 +149,6 @@ void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t of
   if (auto file = e.find(info); !fromMapping && !intoPages && file)
     written = writeDirectly(e, e.taking(), static_cast<uint32_t>(fuse_req_ctx(r)->pid),
                             InodeId(ino), std::move(file), at + size, std::move(written));
-  if (losesSuid) written = writeUnprivileged(e, r, InodeId(ino), std::move(written));
   e.run(r, "write", replyWritten(r, size, std::move(written)));
 }
 

@@ -281,9 +281,7 @@ def times(d):
 
 
 def capabilities(d):
-    """Whatever changes a program takes its capabilities away, and of S_ISUID what it would on a local disk.
-
-    A stranger's change also takes S_ISGID off a file that its group may not execute."""
+    """Whatever changes a program takes its capabilities away, and of S_ISUID what it would on a local disk."""
     path = f"{d}/program"
     cap_net_raw = struct.pack("=IIIII", 0x2000001, 1 << 13, 0, 0, 0)
     page = mmap.mmap(-1, 4096)  # aligned, as O_DIRECT needs it
@@ -315,19 +313,6 @@ def capabilities(d):
         change()
         check(os.listxattr(path) == ["user.other"], f"{how}: {os.listxattr(path)}")
         check(bool(os.stat(path).st_mode & stat.S_ISUID) == (how != "chown"), f"{how}: root's writes leave S_ISUID")
-        if how == "chown":
-            continue
-        os.chmod(f"{d}/times", 0o666)
-        for mode, group, left in ((0o2666, 1, 0o666), (0o6666, 1, 0o666), (0o6666, os.getegid(), 0o2666)):
-            os.chown(path, 1, group)
-            os.chmod(path, mode)
-            os.seteuid(65534)
-            try:
-                change()
-            finally:
-                os.seteuid(0)
-            found = os.stat(path).st_mode & 0o7777
-            check(found == left, f"{how} by another user: {mode:o} of group {group} became {found:o}")
 
 
 def mount_options(d, address):
