@@ -88,7 +88,7 @@ void SimCluster::dumpMds(const std::string& path) {
   leveldb::Env& files = mds_.env->kv.files();
   static_cast<void>(files.CreateDir("dumps"));
   auto records = mds().state().records();
-  auto made = mds::writeDump(files, path, *records, mds_.node->reactor().wallNow(), {});
+  auto made = mds::writeDump(files, path, **records, mds_.node->reactor().wallNow(), {});
   REQUIRE_MESSAGE(made.has_value(), made.error().text());
 }
 

@@ -75,7 +75,9 @@ def names(a, b, dice):
         one, other = (a, b) if i % 2 else (b, a)
         x, y = f"x{i}", f"y{i}"
         check(missing(f"{other}/{x}") and missing(f"{other}/{y}"), "nothing there yet")
+        check(x not in os.listdir(one) + os.listdir(other), f"round {i}: both mounts have a listing without it")
         write(f"{one}/{x}", b"new")
+        check(x in os.listdir(one) and x in os.listdir(other), f"round {i}: both list what was made")
         check(read(f"{other}/{x}") == b"new", f"round {i}: what was made is seen")
         os.rename(f"{one}/{x}", f"{one}/{y}")
         check(missing(f"{other}/{x}"), f"round {i}: the old name is gone")

@@ -60,6 +60,24 @@ TEST_CASE_FIXTURE(CachedNames, "names: nothing is answered once the lease has la
   CHECK(cache.attr(kFile) == nullptr);
 }
 
+TEST_CASE_FIXTURE(CachedNames, "names: a listing is kept until its directory may have changed") {
+  cache.learnListing(kDir, {{"f", kFile, 0, 7, {}}});
+  cache.learn(kDir, "g", kAbsent);
+  REQUIRE(cache.listing(kDir) != nullptr);
+  CHECK(cache.listing(kDir)->front().name == "f");
+  SUBCASE("a name is added") {
+    NameCache::Change(cache, {}, {{kDir, "g"}}).done({kOther});
+  }
+  SUBCASE("an unknown inode, perhaps the directory, is moved") {
+    NameCache::Change(cache, {}, {{kOther, "d", true}}).done();
+  }
+  SUBCASE("the lease ends") {
+    cache.drop(kDir);
+  }
+  tell(kDir, S_IFDIR, 1);
+  CHECK(cache.listing(kDir) == nullptr);
+}
+
 TEST_CASE_FIXTURE(CachedNames, "names: a removal hides its own inodes and no others") {
   NameCache::Change removal(cache, {}, {{kDir, "f", true}});
   CHECK_FALSE(cache.name(kDir, "f"));

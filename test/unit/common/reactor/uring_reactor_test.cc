@@ -164,6 +164,27 @@ TEST_CASE("a poll ends when the descriptor is ready, or when it is canceled") {
   r->run(body(*r, p));
 }
 
+TEST_CASE("a reactor that polls sees events and timers, during a poll and after it") {
+  static constexpr auto body = [](UringReactor& r) -> Task<void> {
+    int done = 0;
+    for (const Duration pause : {0us, 0us, 200us, 3000us, 0us, 3000us}) {
+      co_await offloaded(r, [&] {
+        std::this_thread::sleep_for(pause);
+        ++done;
+      });
+      const TimePoint due = r.now() + pause;
+      co_await sleepFor(r, pause);
+      CHECK(r.now() >= due);
+    }
+    CHECK(done == 6);
+  };
+  for (const bool basic : {false, true}) {
+    auto r = makeReactor({.basicRing = basic});
+    r->pollBeforeSleep(1ms);
+    r->run(body(*r));
+  }
+}
+
 TEST_CASE("an operation is canceled by its completion") {
   static constexpr auto reader = [](UringReactor& r, Pipe& p, UringOp*& op,
                                     int& out) -> Task<void> {

@@ -18,7 +18,7 @@ struct Dumped {
   explicit Dumped(Mds& mds) {
     CHECK(files->CreateDir("/dumps").ok());
     auto records = mds->records();
-    info = writeDump(*files, kPath, *records, mds.now, {});
+    info = writeDump(*files, kPath, **records, mds.now, {});
   }
   // Restores the dump and opens the result.
   std::unique_ptr<StateMachine> restored(WallNs now) {
@@ -92,7 +92,7 @@ TEST_CASE("dump: it is of one moment, whatever changes on the way") {
   const LogIndex applied = mds->applied();
   CHECK(mds.unlink("f").ok());
   Dumped later(mds);
-  auto info = writeDump(*later.files, kPath, *records, mds.now, {});
+  auto info = writeDump(*later.files, kPath, **records, mds.now, {});
   REQUIRE(info);
   CHECK(info->applied == applied);
   CHECK(later.restored(mds.now)->lookup(kRootInode, "f"));
@@ -153,7 +153,7 @@ TEST_CASE("dump: it ends when it is told to, and when it gets too long") {
   Dumped dumped(mds);
   const std::atomic<bool> stop = true;
   auto records = mds->records();
-  CHECK(writeDump(*dumped.files, "/dumps/two", *records, 0, {.stop = &stop}).error().code ==
+  CHECK(writeDump(*dumped.files, "/dumps/two", **records, 0, {.stop = &stop}).error().code ==
         Errc::kCanceled);
   CHECK_FALSE(dumped.files->FileExists("/dumps/two"));
   CHECK_FALSE(dumped.files->FileExists("/dumps/two.new"));

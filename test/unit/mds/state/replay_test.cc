@@ -89,11 +89,12 @@ TEST_CASE("replay: the groups do not matter to the state nor to the answers") {
     CAPTURE(seed);
     TestLog log(seed, 4000);
     SeededRandom random(seed);
-    Mds one(0, {}, 0), many(0, {.cacheBytes = 3000}, 0);
+    Mds one(0, {}, 0), many(0, {.cacheBytes = 3000, .batchBytes = 100'000}, 0);
     Answers a, b;
     applyAll(*one.operator->(), log, random, 1, &a);
     applyAll(*many.operator->(), log, random, 300, &b);
     CHECK(a == b);
+    REQUIRE(many->writeBack());
     CHECK(dump(one.kv()) == dump(many.kv()));
     CHECK(one->counts().inodes > 10);
   }
@@ -134,7 +135,7 @@ TEST_CASE("replay: after power loss the log's rest gives the state that was lost
       auto kv = node.kv().open(node.reactor(), "/mds", {.writeBufferBytes = 128u << 10});
       REQUIRE_MESSAGE(kv.has_value(), kv.error().text());
       Kv* raw = kv->get();
-      auto opened = StateMachine::open(std::move(*kv));
+      auto opened = StateMachine::open(std::move(*kv), {.batchBytes = seed % 2 * 20'000});
       REQUIRE_MESSAGE(opened.has_value(), opened.error().text());
       StateMachine& machine = **opened;
       REQUIRE(machine.applied() >= durable);
@@ -155,6 +156,7 @@ TEST_CASE("replay: after power loss the log's rest gives the state that was lost
       }
       if (machine.applied().value == log.readers.size() && life >= 5) {
         CHECK(machine.verify().empty());
+        REQUIRE(machine.writeBack());
         CHECK(dump(*raw) == expected);
         opened->reset();
         break;
