@@ -55,12 +55,13 @@ class AccessTimes {
   Task<void> supersede(InodeId ino);
   // Call before returning the inode's lease. Sends its noted access at once.
   void hurry(InodeId ino);
-  // Other clients have read these inodes.
+  // Call when other clients have read these inodes. Marks their cached atimes as stale.
   void readElsewhere(const std::vector<InodeId>& inodes);
   void sessionLost() { noted_.clear(); }
 
-  // run() sends updates until `stop`. finish() sends the remaining ones, and waits only briefly.
+  // Sends updates until `stop` is set.
   Task<void> run();
+  // Sends the remaining updates, and waits only briefly for the MDS.
   Task<void> finish();
   // Call after setting `stop`.
   void wake();

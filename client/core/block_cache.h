@@ -24,10 +24,10 @@ class BlockCache {
   struct Fill {
     explicit Fill(Reactor& r) : done(r) {}
     InodeId ino;
-    uint64_t index = 0;  // in pieces
+    uint64_t index = 0;  // the piece's number in the file
     bool current = true;
     Event done;
-    Result<Buffer> result;  // once done
+    Result<Buffer> result;  // valid once `done` is set
   };
 
   BlockCache(Reactor& reactor, uint64_t limitBytes) : reactor_(reactor), limit_(limitBytes) {}
@@ -65,7 +65,7 @@ class BlockCache {
   const uint64_t limit_;
   uint64_t used_ = 0;
   Blocks blocks_;
-  std::list<Key> ages_;  // front = used last
+  std::list<Key> ages_;  // the most recently used piece first
   std::map<Key, std::shared_ptr<Fill>> fills_;
 };
 

@@ -10,7 +10,7 @@ namespace cairn::client {
 struct Caller {
   static constexpr uint32_t kUnknown = UINT32_MAX;
   uint32_t uid = kUnknown, gid = kUnknown;
-  uint32_t loginUid = kUnknown;  // sudo(8) and su(1) keep it
+  uint32_t loginUid = kUnknown;  // the user who logged in; unchanged by sudo(8) and su(1)
   uint32_t pid = 0;
   std::string process = {};  // as in /proc/PID/comm
   bool operator==(const Caller&) const = default;

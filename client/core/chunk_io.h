@@ -60,7 +60,8 @@ class ChunkIo {
   // Sets the session in which requests are sent.
   void sessionOpened(SessionId session);
   void sessionLost() { session_.reset(); }
-  // Records MdsReply.barrier. Returns true if it is higher than before.
+  // Records the map epoch that an OSD must have to serve this client (MdsReply.barrier). Returns
+  // true if the barrier has risen.
   bool raiseBarrier(MapEpoch barrier) {
     if (barrier <= barrier_) return false;
     barrier_ = barrier;
@@ -86,8 +87,8 @@ class ChunkIo {
   // If `file` is given, the read counts in that file's access statistics (its heat).
   Task<Result<Buffer>> read(ChunkAddr at, uint32_t offset, uint32_t length, SessionId session,
                             Recalled recalled, InodeId file = {});
-  // At most kMaxIoBytes, at any offset. All parts but the last must end at a block boundary. The
-  // buffers must not change until the write completes.
+  // Writes at most kMaxIoBytes, at any offset. All parts but the last must end at a block boundary.
+  // The buffers must not change until the write completes.
   Task<Result<void>> write(ChunkAddr at, uint32_t offset, std::vector<Buffer> parts,
                            SessionId session);
   Task<Result<void>> zero(ChunkAddr at, uint32_t offset, uint32_t length, SessionId session);
@@ -130,7 +131,8 @@ class ChunkIo {
   Event& stop_;
   std::optional<SessionId> session_;
   MapEpoch barrier_;
-  std::map<PoolId, TimePoint> scarceUntil_, noneUntil_;  // an OSD reported little or no space
+  // Until when each pool counts as having little space, or none, after an OSD reported that.
+  std::map<PoolId, TimePoint> scarceUntil_, noneUntil_;
   Buffer zeros_;
 };
 

@@ -1,5 +1,5 @@
 // The cached chunk map of one file. Each index is a chunk, a hole, or unknown. One reactor thread;
-// `mds` outlives it.
+// `mds` outlives this object.
 //
 // The owner reports this client's changes (truncated(), removed()), and calls forget() when another
 // client has changed the file.
@@ -43,8 +43,8 @@ class ChunkMap {
   // Allocates the missing chunks of [first, first + count).
   Task<Result<void>> makeRange(uint32_t first, uint32_t count, SessionId holder);
 
-  // Returns an empty chunk that may replace the frozen chunk at `index`. Returns none if the chunk
-  // at `index` is no longer frozen. find() then also reports it as not frozen.
+  // Returns a spare: an empty chunk that may replace the frozen chunk at `index`. Returns none if
+  // the chunk at `index` is no longer frozen. find() then also reports it as not frozen.
   Task<Result<std::optional<ChunkAddr>>> makeSpare(uint32_t index, SessionId holder);
   // Call when `spare` holds all data of the frozen chunk at `index`. The file then uses the spare.
   // The MDS keeps listing the frozen chunk until the next commit.
@@ -94,8 +94,8 @@ class ChunkMap {
   IntervalSet known_;
   std::map<uint32_t, ChunkId> untold_;     // written, but not yet reported to the MDS
   std::map<uint32_t, Replaced> replaced_;  // not yet reported to the MDS
-  uint64_t changes_ = 0;                   // a reply requested at an older value is ignored
-  uint32_t lastMade_ = 0;                  // highest index of the last make()
+  uint64_t changes_ = 0;                   // see version()
+  uint32_t lastMade_ = 0;                  // the highest index that the last make() allocated
   uint32_t ahead_ = 1;
 };
 

@@ -10,7 +10,7 @@
 //     overlap each other either.
 //   - An extent lies inside one window, so inside one chunk.
 //   - overlay() shows the most recently written bytes.
-// Pure data: nothing waits here. One reactor thread; `budget` outlives it.
+// Pure data: nothing waits here. One reactor thread; `budget` outlives the map.
 #pragma once
 
 #include <deque>
@@ -25,12 +25,13 @@ namespace cairn::client {
 
 struct DirtyExtent {
   enum class State : uint8_t { kIdle, kQueued, kFlushing, kGone };
-  uint64_t from = 0, to = 0;  // bytes of the file
-  uint64_t base = 0;          // where `buffer` begins, a multiple of 4 KiB
-  Buffer buffer;              // its size is its capacity
-  uint64_t cut = 0;           // of its oldest byte, see DirtyMap::cut()
+  uint64_t from = 0, to = 0;  // the extent's byte range in the file
+  uint64_t base = 0;          // the file offset of `buffer`, a multiple of 4 KiB
+  Buffer buffer;              // may be larger than the data; see bytes()
+  uint64_t cut = 0;           // the last DirtyMap::cut() before its oldest byte was written
   State state = State::kIdle;
-  std::vector<std::shared_ptr<DirtyExtent>> behind;  // queued; wait for this extent's flush
+  // Queued extents that overlap this one and wait for its flush.
+  std::vector<std::shared_ptr<DirtyExtent>> behind;
 
   [[nodiscard]] Buffer bytes() const { return buffer.slice(from - base, to - from); }
 };
@@ -99,10 +100,10 @@ class DirtyMap {
   Map unflushed_;  // idle and queued
   Map flushing_;
   std::deque<ExtentPtr> queue_;      // may hold extents that are gone
-  std::map<uint64_t, size_t> cuts_;  // extents for each cut
+  std::map<uint64_t, size_t> cuts_;  // the number of extents with each DirtyExtent::cut
   uint64_t cut_ = 0;
   uint64_t idleBytes_ = 0;
-  uint64_t lastEnd_ = 0;  // of the last write; detects sequential writers
+  uint64_t lastEnd_ = 0;  // end offset of the last write; detects sequential writers
 };
 
 }  // namespace cairn::client

@@ -62,7 +62,7 @@ class ErrorSeq {
   std::optional<Error> atReplace() {
     return std::exchange(unsynced_, false) ? std::optional<Error>(error_) : std::nullopt;
   }
-  // A sync of the whole mount has reported the error.
+  // Call when a sync of the whole mount has reported the error.
   void told() { unseen_ = false; }
 
  private:

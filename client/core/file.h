@@ -1,6 +1,6 @@
 // One regular file as this client holds it: attributes, chunk map, dirty data, errors. Shared by
 // all handles of the inode, and kept for a while after the last was released. One reactor thread;
-// `core` outlives it.
+// `core` outlives the File.
 //
 // A read needs a read lease on the inode, and a change of size or data needs a write lease
 // (lease_table.h). Each operation enters the lease first. While it uses the lease, the operation
@@ -64,7 +64,7 @@ struct Core {
   KernelFiles& kernel;                           // for its hooks
   std::function<void(File&)> onPending;          // the file has changes to flush or commit
   std::function<void(PoolId)> onScarceRoom;      // flush the data buffered for this pool
-  std::function<Task<void>(InodeId)> dropPages;  // from the kernel's cache
+  std::function<Task<void>(InodeId)> dropPages;  // drops the file's pages in the kernel
   // Grows before and after this client changes names or attributes, if the MDS's reply does not
   // list the affected inodes.
   uint64_t nameChanges = 0;
@@ -98,7 +98,7 @@ class File : public std::enable_shared_from_this<File> {
   [[nodiscard]] InodeId ino() const { return ino_; }
   [[nodiscard]] bool loaded() const { return state_.loaded(); }
   [[nodiscard]] uint64_t size() const { return state_.size(dirty_.end()); }
-  // With this client's unflushed size and times.
+  // The attributes, including this client's unflushed size and times.
   [[nodiscard]] Attr attr() const { return state_.merged(dirty_.end()); }
   // The counters at the time a request is sent, for learn().
   struct Asked {
@@ -111,11 +111,11 @@ class File : public std::enable_shared_from_this<File> {
   // Applies the reply to open, create or lease. Returns true if the data is unchanged since this
   // client last saw it.
   bool learn(const ServerEntry& entry, Asked asked);
-  // accessed(): the MDS has stored this atime. doubtAccess(): the MDS has an atime that this client
-  // does not know, so attr() is stale.
+  // Call when the MDS has stored this atime.
   void accessed(int64_t atNs) { state_.accessed(atNs); }
+  // Call when the MDS has an atime that this client does not know, so attr() is stale.
   void doubtAccess() { learnedAt_ = UINT64_MAX; }
-  // This client may have set security.capability on the file.
+  // Call when this client may have set security.capability on the file.
   void doubtCapability() { incapableUnder_ = 0; }
   // Notes that an expired client may have changed the data without a new version. Does nothing if
   // this client has a lease on the file.
@@ -136,7 +136,7 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<void>> sync(bool sizeOnly);
   // Changes any attributes. A new size truncates or extends the file, under the write lease.
   Task<Result<Attr>> setattr(AttrChange change);
-  // file_held.cc. Applies the change locally; it is sent to the MDS after the buffered data.
+  // Applies the change locally, and sends it to the MDS after the buffered data (file_held.cc).
   // Returns false if the change cannot be held (a new size, for example) or nothing is buffered.
   // `nowNs` is MapCache::mdsTimeNs().
   bool hold(const AttrChange& change, int64_t nowNs);
@@ -162,7 +162,7 @@ class File : public std::enable_shared_from_this<File> {
   // `sources[0]` was removed or never written.
   Task<Result<bool>> cloneFrom(Handle& handle, uint64_t offset, uint64_t length,
                                std::span<const std::optional<ChunkAddr>> sources);
-  // An OSD reports the chunk as missing.
+  // Call when an OSD reports the chunk as missing; see ChunkMap::doubt().
   void doubtChunk(uint32_t index, ChunkAddr chunk) { chunks_.doubt(index, chunk); }
 
   // At close(2): sends the file's block count if the file may have holes and the MDS has no count.
@@ -196,7 +196,7 @@ class File : public std::enable_shared_from_this<File> {
   // pages were filled under the write lease.
   Task<void> readyToMap();
   void noneMaps() { readyToMap_ = false; }
-  // Call at the end of the mount. Afterwards the file does not need the core.
+  // Call at the end of the mount. Afterwards the file does not need `core`.
   void abandon() { dirty_.drop(); }
 
   ErrorSeq& errors() { return errors_; }
@@ -305,7 +305,7 @@ class File : public std::enable_shared_from_this<File> {
   DirtyMap dirty_;
   ErrorSeq errors_;
   KernelState kernel_;
-  std::vector<Caller> writers_;  // not yet reported by a commit
+  std::vector<Caller> writers_;  // writers that no commit has reported to the audit trail yet
   RangeLock gate_;
   // Locks block ranges, so that no read sees part of a write within a block. A write holds it
   // exclusively. A read that overlays dirty bytes holds it shared while it waits for the OSDs.
@@ -317,7 +317,7 @@ class File : public std::enable_shared_from_this<File> {
   AsyncMutex appending_;
   AsyncMutex dropping_;
   AsyncMutex owning_;
-  Pulse flushed_;  // after each extent
+  Pulse flushed_;  // fires when a flush ends, or dirty data is lost with the session
   size_t flushesInFlight_ = 0;
   uint64_t flushBytesInFlight_ = 0;
   TimePoint pendingSince_{}, writtenAt_{};
@@ -327,7 +327,8 @@ class File : public std::enable_shared_from_this<File> {
   bool wasPending_ = false;
   bool settling_ = false;
   bool readyToMap_ = false;
-  bool holes_ = false;  // has holes or space past the end; the MDS may not know
+  // The file may have holes, or reserved space past its end. The MDS may not know that yet.
+  bool holes_ = false;
   bool counting_ = false;
 };
 

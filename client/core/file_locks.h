@@ -1,5 +1,6 @@
 // This mount's file locks (common/schema/LOCKS.md). The MDS decides every request. This table keeps
-// the granted locks, for the reclaim, and the outstanding requests. One reactor thread.
+// the outstanding requests and the granted locks. The reclaim (the first request on a new
+// connection) lists the granted locks. One reactor thread.
 //
 // Invariant: at every reclaim, the table lists no lock that the MDS may already have released.
 // Replies update the table in the order of their serials. A reclaim first removes the locks that an
@@ -65,7 +66,7 @@ class FileLocks {
     LockRanges ranges;
     std::vector<std::weak_ptr<Handle>> through;
   };
-  // A request, until it is settled.
+  // A lock or unlock request in progress.
   struct Ask {
     Ask(const Key& k, const LockPiece& p, std::shared_ptr<Handle> h = {},
         std::shared_ptr<LockWait> w = {})
@@ -76,13 +77,14 @@ class FileLocks {
     const std::shared_ptr<LockWait> wait;
     uint64_t id = 0;                // identifies the wait at the MDS
     bool waiting = false;           // the MDS has replied "waiting"
-    bool again = false;             // the wait ended with its connection
-    bool taken = false;             // it is in the table
+    bool again = false;             // the wait ended with its connection; repeat the request
+    bool taken = false;             // the granted change was applied to held_
     bool over = false;              // answered; only follow-up work remains
     bool ownerGone = false;         // an unlock that also cancels the owner's earlier requests
     bool orphaned = false;          // interrupted and its owner is gone: a grant must be undone
-    std::optional<uint64_t> grant;  // the serial of the push
-    std::vector<LockPiece> weakened;  // locks that it removed from the table at a reclaim
+    std::optional<uint64_t> grant;  // the serial of the grant that the MDS pushed
+    // Locks that were removed from held_ because this request may have released them.
+    std::vector<LockPiece> weakened;
   };
   using Asks = std::list<Ask*>;
 
@@ -132,10 +134,11 @@ class FileLocks {
   Event& stop_;
   std::map<Key, Owner> held_;
   Asks asks_;                                 // in order of arrival
-  Pulse settled_;                             // a request was settled
-  std::unordered_map<uint64_t, Ask*> waits_;  // of asks_, by id
+  Pulse settled_;                             // fires when a request ends
+  std::unordered_map<uint64_t, Ask*> waits_;  // the requests that may wait, by Ask::id
   uint64_t lastId_ = 0;
-  std::set<std::pair<InodeId, uint64_t>> closings_;  // by inode, in the order in which they began
+  // The live Closing objects, sorted by inode and then by order of creation.
+  std::set<std::pair<InodeId, uint64_t>> closings_;
   uint64_t lastClosing_ = 0;
   Pulse closed_;
 };

@@ -1,6 +1,6 @@
 // The open files of this mount, and a cache of closed ones. Keeps the MDS's table of open files up
 // to date. Flushes dirty data when it gets old or memory runs short. One reactor thread; `core`
-// outlives it; stop() and the end of its loops come before destruction.
+// outlives the table. Before destruction, call stop() and let flushAging() and sendReleases() end.
 #pragma once
 
 #include <list>
@@ -60,7 +60,7 @@ class FileTable {
   // Flushes and commits everything. Returns the first error not yet reported to an application.
   Task<Result<void>> flushAll();
 
-  // Run until stop().
+  // Background loops. Both run until stop().
   Task<void> flushAging();
   Task<void> sendReleases();
   // Call after setting `core.stop`.
@@ -91,12 +91,12 @@ class FileTable {
   std::unordered_map<InodeId, std::list<InodeId>::iterator> closedAt_;
   struct Closing {
     TimePoint since{};
-    bool again = false;  // closed once more meanwhile
+    bool again = false;  // the file was closed again while it was being stored
   };
-  std::map<InodeId, Closing> closing_;  // finishClosed() runs
+  std::map<InodeId, Closing> closing_;  // files that finishClosed() is storing
   uint32_t syncs_ = 0;  // running flushAll() calls; each reports the errors that occur meanwhile
   TimePoint pushOutFrom_{};
-  std::map<InodeId, std::shared_ptr<File>> pending_;  // something to flush or to commit, perhaps
+  std::map<InodeId, std::shared_ptr<File>> pending_;  // files that may need a flush or commit
   std::set<InodeId> kept_;                            // see keep()
   std::set<InodeId> toRelease_;                       // release not yet sent to the MDS
   std::set<InodeId> releasing_;                       // release in flight

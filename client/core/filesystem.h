@@ -43,7 +43,7 @@ struct Attr {
   uint64_t rdev = 0, size = 0, blocks512 = 0;
   int64_t atimeNs = 0, mtimeNs = 0, ctimeNs = 0, btimeNs = 0;
   PoolId pool;
-  InodeId parent;  // directories
+  InodeId parent;  // set only for directories
   uint64_t dataVersion = 0;
   bool view = false;     // a directory whose data client/views shows
   bool watched = false;  // the audit trail records opens for reading
@@ -54,7 +54,8 @@ struct DirEntry {
   InodeId ino;
   uint8_t type = 0;
   uint64_t cookie = 0;
-  std::optional<Attr> attr;  // with `plus`, unless another mount is writing the file
+  // Set by readdir() with `plus`, unless another mount is writing the file.
+  std::optional<Attr> attr;
 };
 
 struct DirPage {
@@ -66,7 +67,7 @@ struct DirPage {
 struct LockRequest {
   LockSpace space = LockSpace::kRange;
   uint64_t owner = 0;  // the kernel's lock owner id
-  LockPiece piece;     // kNone: unlock. flock: the whole file.
+  LockPiece piece;     // type kNone unlocks; for flock(2), the range is the whole file
 };
 
 // Lets the caller interrupt a lock request. An interrupted unlock is still carried out, before any
@@ -82,7 +83,8 @@ class LockWait {
 
  private:
   friend class FileLocks;
-  Event changed_;  // interrupted, granted, to be asked for again, or the mount ends
+  // Set when the request is interrupted, is granted or must be repeated, or when the mount ends.
+  Event changed_;
   const bool patient_;
   bool interrupted_ = false;
 };
@@ -127,20 +129,21 @@ struct MountInfo {
 struct AccessPolicy {
   enum class When : uint8_t { kNever, kRelative, kAlways };
   When when = When::kRelative;
-  bool directories = true;  // nodiratime: false
+  bool directories = true;  // false with nodiratime
   bool operator==(const AccessPolicy&) const = default;
 };
 
 struct Options {
   std::vector<Endpoint> mds;
-  uint64_t cacheBytes = 256 * kMiB;        // clean data read ahead or just read
-  uint64_t writeBufferBytes = 128 * kMiB;  // dirty data of all files; writers wait beyond
+  uint64_t cacheBytes = 256 * kMiB;  // clean data read ahead or just read
+  // Limit on the dirty data of all files. Writers wait when it is reached.
+  uint64_t writeBufferBytes = 128 * kMiB;
   // Dirty data is flushed when it reaches this age. A file that has had no write for a sixth of
   // this time is flushed too.
   Duration flushAge = 3s;
   uint64_t readaheadBytes = 16 * kMiB;  // per sequential reader
-  Duration requestTimeout =
-      0s;  // give up on dead daemons after this (kIo at the application); 0 = never
+  // A request to a dead daemon fails with kIo after this time; 0 = never.
+  Duration requestTimeout = 0s;
   AccessPolicy access{};
   // If false, flush() of a small file only starts storing it. Changes of mode, owner and times are
   // then sent after the file's buffered data (cairn-posix(7)).
@@ -243,8 +246,8 @@ class Filesystem {
   struct Opened {
     Attr attr;
     std::shared_ptr<Handle> handle;
-    bool dataUnchanged =
-        false;  // since this client's last open, so the kernel may keep the file's pages
+    // The data is unchanged since this client's last open, so the kernel may keep the file's pages.
+    bool dataUnchanged = false;
     // The kernel must not cache pages of this open file.
     bool direct = false;
   };
@@ -266,24 +269,25 @@ class Filesystem {
   // Takes all of `data` (copied if it must be kept). With O_APPEND `offset` is ignored.
   virtual Task<Result<void>> write(std::shared_ptr<Handle> h, uint64_t offset, Buffer data,
                                    Writing how = {}) = 0;
-  virtual Task<Result<void>> flush(
-      std::shared_ptr<Handle> h) = 0;  // close(2): stores data and size, reports errors
+  // For close(2): stores the data and size, and reports errors.
+  virtual Task<Result<void>> flush(std::shared_ptr<Handle> h) = 0;
   virtual Task<Result<void>> fsync(std::shared_ptr<Handle> h) = 0;
   // Like fsync(), but the times may be committed later. This saves a round trip if the MDS already
   // has the file's size.
   virtual Task<Result<void>> fdatasync(std::shared_ptr<Handle> h) { return fsync(std::move(h)); }
-  virtual Task<Result<void>> fsyncInode(
-      InodeId ino) = 0;  // also directories (their operations are durable already)
+  // Makes the inode's writes durable. Accepts directories, whose operations are durable already.
+  virtual Task<Result<void>> fsyncInode(InodeId ino) = 0;
   virtual Task<void> release(std::shared_ptr<Handle> h) = 0;
   // fallocate(2): mode 0, KEEP_SIZE, PUNCH_HOLE|KEEP_SIZE, ZERO_RANGE (with or without KEEP_SIZE).
   virtual Task<Result<void>> fallocate(std::shared_ptr<Handle> h, int mode, uint64_t offset,
                                        uint64_t length) = 0;
   // SEEK_DATA / SEEK_HOLE of lseek(2); kNoAttribute for ENXIO.
   virtual Task<Result<uint64_t>> seek(std::shared_ptr<Handle> h, uint64_t offset, int whence) = 0;
-  // For block devices, which open the cluster's files directly; layers in front return
-  // kNotSupported. On completion, [offset, offset + length) reads as zeros and is durable as after
-  // a direct write. Other operations on the file continue. The range must lie inside the file,
-  // whose size stays. `keepSpace`: reserve the space for later writes instead of freeing it.
+  // For block devices, which open the cluster's files directly. Layers that wrap a Filesystem
+  // (client/views) return kNotSupported. On completion, [offset, offset + length) reads as zeros
+  // and is durable as after a direct write. Other operations on the file continue. The range must
+  // lie inside the file, whose size stays. `keepSpace`: reserve the space for later writes instead
+  // of freeing it.
   virtual Task<Result<void>> zeroRange(std::shared_ptr<Handle> h, uint64_t offset, uint64_t length,
                                        bool keepSpace) {
     co_return fail(Errc::kNotSupported);
@@ -329,7 +333,7 @@ class Filesystem {
   // must not wait.
   std::function<void()> onSessionLost;
 
-  // Only for the FUSE edge and for layers in front of this filesystem: see kernel_cache.h.
+  // Only for the FUSE edge and for layers that wrap this filesystem: see kernel_cache.h.
   virtual KernelCache& kernelCache() = 0;
 };
 

@@ -43,13 +43,13 @@ class InodeState {
   // This client has set the size at the MDS, so no size or mtime is left to commit.
   void resized();
 
-  // Shows the change from now on; see HeldChanges.
+  // Holds the change, so that merged() includes it from now on; see HeldChanges.
   void hold(const AttrChange& change, int64_t nowNs);
   HeldChanges& held() { return held_; }
   [[nodiscard]] bool holds() const { return !held_.empty(); }
 
   struct Commit {
-    uint64_t size = 0;  // 0: the MDS knows it
+    uint64_t size = 0;  // the new file size; 0 if the MDS already has it
     std::optional<int64_t> mtimeNs;
     uint64_t writes = 0;
   };
@@ -73,7 +73,7 @@ class InodeState {
   bool loaded_ = false, doubted_ = false;
   uint64_t dataVersion_ = 0;
   uint64_t storedEnd_ = 0;          // end of the data flushed past the MDS's size
-  std::optional<int64_t> mtimeNs_;  // of the last write, until committed
+  std::optional<int64_t> mtimeNs_;  // time of the last write, until it is committed
   uint64_t writes_ = 0;
   bool uncommitted_ = false;
 };

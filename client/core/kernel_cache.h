@@ -17,7 +17,8 @@
 namespace cairn::client {
 
 // The kernel's pages, size and pending closes of regular files. A mount has one KernelFiles. Layers
-// in front share it, because the files that they add bypass the page cache.
+// that wrap the mount's Filesystem share that object, because the files that they add bypass the
+// page cache.
 class KernelFiles {
  public:
   // The kernel cuts reads at its cached size and ignores sizes in replies while it writes, so it
@@ -65,8 +66,9 @@ class KernelFiles {
   ~KernelFiles() = default;
 };
 
-// The kernel's inodes, with their attributes and names. A layer in front that adds inodes
-// (client/views) has a KernelCache of its own, and sets the hooks of the one below.
+// The kernel's inodes, with their attributes and names. A wrapping layer that adds inodes
+// (client/views) has its own KernelCache, and sets the hooks of the wrapped Filesystem's
+// KernelCache.
 class KernelCache {
  public:
   virtual KernelFiles& files() = 0;
@@ -81,7 +83,7 @@ class KernelCache {
   // A reply about an inode stays valid while the inode is under a lease and its stamp is unchanged;
   // see stillTrue().
   struct Stamp {
-    uint64_t lease = 0;  // 0: none
+    uint64_t lease = 0;  // LeaseTable::stamp(); 0 without a lease
     uint64_t names = 0;
     bool operator==(const Stamp&) const = default;
   };

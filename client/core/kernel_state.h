@@ -1,6 +1,6 @@
 // Tracks what the kernel may have cached of one regular file: pages, attributes and size. Calls the
 // hooks of KernelFiles when that cache becomes stale. Part of a File. One reactor thread; `core`
-// outlives it.
+// outlives this object.
 #pragma once
 
 #include <algorithm>
@@ -92,7 +92,7 @@ class KernelState {
   uint64_t foreignGrowth_ = 0;  // counts grewUnseen()
   uint64_t sizeRaised_ = 0;     // the foreignGrowth_ that the kernel's size is known to cover
 
-  uint64_t shown_ = 0;          // bytes that were read or written since pages were forgotten
+  uint64_t shown_ = 0;          // bytes read or written since the last page drop began
   bool stale_ = false;          // see takeStale()
   uint64_t losses_ = 0;         // counts losePages()
   uint64_t lossesDropped_ = 0;  // the losses whose pages have been dropped

@@ -24,7 +24,7 @@
 
 namespace cairn::client {
 
-enum class LeaseMode : uint8_t { kNone, kRead, kWrite };  // a larger one includes the smaller
+enum class LeaseMode : uint8_t { kNone, kRead, kWrite };  // kWrite includes kRead
 
 // Decides which operations may still begin under a recalled write lease while mapped pages are
 // dropped.
@@ -104,9 +104,9 @@ class LeaseTable {
   void granted(InodeId ino, LeaseMode mode, uint64_t serial);
   void learnBare(InodeId ino, bool bare);
   void recalled(InodeId ino, uint64_t serial, bool toRead);
-  // After a reclaim on a new connection, all held leases have this serial.
+  // Call when the MDS has accepted the reclaim (session.h). All held leases then have this serial.
   void reclaimed(uint64_t serial);
-  // The highest serial seen.
+  // The highest lease serial seen. Serials order the MDS's grants and recalls.
   [[nodiscard]] uint64_t lastSerial() const { return lastSerial_; }
   // A request sent at `sentAt` got its reply, so all leases are valid until `sentAt + lease`.
   void renewed(TimePoint sentAt, Duration lease);
@@ -160,18 +160,18 @@ class LeaseTable {
   struct Entry {
     LeaseMode mode = LeaseMode::kNone;
     bool givingUp = false;
-    bool toRead = false;              // of the recall that is being answered
+    bool toRead = false;              // the current recall lets this mount keep a read lease
     bool dropping = false;            // mapped pages are being dropped to give up the lease
     Urgency admits{};                 // the lowest urgency admitted while dropping
     bool locked = false;              // an operation that locks pages was admitted
-    uint32_t users = 0;               // Uses
-    uint64_t serial = 0;              // the highest seen for this inode
+    uint32_t users = 0;               // the number of live Use objects
+    uint64_t serial = 0;              // the highest lease serial seen for this inode
     uint64_t since = 0;               // see since()
     uint64_t stamp = 0;               // see stamp()
     bool bare = false;                // see bare()
-    TimePoint lastUsed{};             // granted, used or handed out
+    TimePoint lastUsed{};             // time of the last grant, Use or handOut()
     TimePoint keptUntil{};            // see pageShown()
-    std::list<InodeId>::iterator at;  // in order_
+    std::list<InodeId>::iterator at;  // this entry's position in order_
   };
   void leave(InodeId ino);
   void touch(Entry& entry);
@@ -193,7 +193,7 @@ class LeaseTable {
   TaskScope& scope_;
   const Hooks hooks_;
   std::unordered_map<InodeId, Entry> entries_;
-  std::list<InodeId> order_;  // of entries, least recently used first
+  std::list<InodeId> order_;  // the keys of entries_, least recently used first
   std::vector<LeaseReturn> returns_;
   bool sending_ = false;
   TimePoint validUntil_{};
@@ -201,7 +201,7 @@ class LeaseTable {
   bool lapsed_ = true;  // the lapse was reported, or there is none to report
   uint64_t session_ = 0, lapses_ = 0;
   uint64_t lastSince_ = 0, lastSerial_ = 0;
-  Pulse changed_;  // Uses have ended, leases were given up
+  Pulse changed_;  // fires when a Use ends or a lease is given up
 };
 
 }  // namespace cairn::client

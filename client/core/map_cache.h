@@ -1,6 +1,6 @@
 // This client's copy of the cluster map, and the keepalives of its session. The map is only a hint
 // here: every data request carries the placement group's epoch, and an OSD with a newer epoch
-// refuses the request. One reactor thread; `session` and `stop` outlive it.
+// refuses the request. One reactor thread; `session` and `stop` outlive this object.
 #pragma once
 
 #include <functional>
@@ -29,7 +29,7 @@ class MapCache {
   [[nodiscard]] const std::shared_ptr<const ClusterMap>& map() const { return map_; }
   // Asks the MDS once for a newer map. Concurrent calls share one request.
   Task<Result<void>> refresh();
-  // The same without waiting.
+  // Starts refresh() in the background.
   void poke();
   // The MDS has announced a map with this epoch.
   void announced(MapEpoch epoch);
@@ -40,7 +40,7 @@ class MapCache {
   [[nodiscard]] Duration lease() const { return lease_; }
   // Whether the pool is low on space, according to the MDS's latest reply.
   [[nodiscard]] bool nearlyFull(PoolId pool) const { return nearlyFull_.contains(pool); }
-  // Whether the space of deleted files is still being freed, according to the same reply.
+  // Whether the space of deleted files is still being freed, according to the MDS's latest reply.
   [[nodiscard]] bool freeing() const { return freeing_; }
   // An estimate of the MDS's time of day, slightly too early. 0 if the MDS does not send its time.
   [[nodiscard]] int64_t mdsTimeNs() const {

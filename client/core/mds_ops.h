@@ -17,7 +17,8 @@ namespace cairn::client {
 // Chunks that exist in [first, first + count) of a file.
 struct ChunkList {
   std::vector<std::pair<uint32_t, ChunkAddr>> chunks;  // (index, address), ascending
-  std::vector<ChunkAddr> spares;                       // for the frozen chunks, if requested
+  // Empty chunks that may replace the frozen ones, if requested (allocChunks() with `own`).
+  std::vector<ChunkAddr> spares;
 };
 
 struct ServerEntry {
@@ -33,7 +34,7 @@ struct MakeRequest {
   std::string name;
   uint32_t mode = 0, uid = 0, gid = 0, umask = 0;
   uint64_t rdev = 0;
-  std::string target;    // symlinks
+  std::string target;    // set only for symlinks
   bool open = false;     // regular files: also open it in this session
   bool unnamed = false;  // O_TMPFILE: in no directory
   Caller caller = {};
@@ -41,14 +42,14 @@ struct MakeRequest {
 
 struct CommitRequest {
   InodeId ino;
-  uint64_t size = 0;  // the file grows to it
+  uint64_t size = 0;  // the file grows to this size if it is smaller
   std::optional<int64_t> mtimeNs = {};
   // Chunks that have received data, at most kMaxChunksPerCall (mds.capnp, CommitWrite).
   std::vector<std::pair<uint32_t, ChunkId>> written = {};
   // Chunks that replace frozen ones, at most kMaxChunksPerCall.
   std::vector<std::pair<uint32_t, ChunkAddr>> replaced = {};
   bool clearSuid = false;  // clear S_ISUID and S_ISGID, see Writing::clearSuid
-  bool sparse = false;     // see mds.capnp
+  bool sparse = false;     // the file may have holes inside chunks, or space past its end
   std::optional<uint64_t> blocks = {};
   bool dropCapability = false;  // remove security.capability
   std::vector<Caller> writers = {};
@@ -68,12 +69,12 @@ struct AccessTime {
 struct ServerPage {
   DirPage page;
   std::vector<ServerAttr> attrs;  // with `plus`: the entries' attributes at the MDS
-  Attr directory;                 // number, type and times
+  Attr directory;                 // only the inode number, type and times are set
 };
 
 struct LinkTarget {
   std::string path;
-  Attr link;  // number, type and times
+  Attr link;  // only the inode number, type and times are set
 };
 
 class MdsOps {
@@ -83,7 +84,7 @@ class MdsOps {
       : session_(session), leases_(leases), names_(leases) {}
   NameCache& names() { return names_; }
 
-  // These two answer from names() if they can.
+  // lookup() and getattr() answer from names() if they can.
   Task<Result<ServerAttr>> lookup(InodeId parent, std::string name);
   Task<Result<ServerAttr>> getattr(InodeId ino);
   // `holder` (see removeChunks) is required if the size changes, or if `heldNs` is set (see
@@ -94,8 +95,8 @@ class MdsOps {
   // `only`: see Session::mutate.
   Task<Result<ServerAttr>> link(InodeId ino, InodeId parent, std::string name, Caller caller,
                                 std::optional<SessionId> only = {});
-  // With `keep`, these return the inode that lost its last name, if any. The MDS keeps that inode
-  // until release() is called.
+  // With `keep`, remove() and rename() return the inode that lost its last name, if any. The MDS
+  // keeps that inode until release() is called.
   Task<Result<InodeId>> remove(InodeId parent, std::string name, bool directory, bool keep,
                                Caller caller, std::optional<SessionId> only = {});
   Task<Result<InodeId>> rename(InodeId parent, std::string name, InodeId newParent,
@@ -127,10 +128,10 @@ class MdsOps {
   Task<Result<LockPiece>> testLock(HeldLock what);
   // Retried until the MDS replies, unless `once`.
   Task<Result<void>> cancelLock(uint64_t id, bool once);
-  // Answers a probe. Confirms that this mount still holds each lock on the inode that it has not
-  // unlocked before this call.
+  // Answers a probe (Session::Hooks::onLockProbe). Confirms that this mount still holds each lock
+  // on the inode that it has not unlocked before this call.
   Task<Result<void>> lockProbed(InodeId ino, uint64_t serial);
-  // At most kMaxChunksPerCall.
+  // Requires: `count` is at most kMaxChunksPerCall.
   Task<Result<ChunkList>> chunks(InodeId ino, uint32_t first, uint32_t count);
   // `holder` is the session that had the write lease when the operation began. These requests are
   // valid only under that lease; see Session::mutate.
@@ -138,8 +139,8 @@ class MdsOps {
                                         SessionId holder);
   Task<Result<ServerAttr>> commitWrite(CommitRequest what, SessionId holder);
   Task<Result<ServerAttr>> tailCleaned(InodeId ino, uint64_t size, SessionId holder);
-  // At most kMaxChunksPerCall. The i-th chunk should go to the group of `near[i]` (mds.capnp,
-  // Chunks). `own`: frozen chunks get a spare.
+  // Requires: `count` is at most kMaxChunksPerCall. The i-th chunk should go to the group of
+  // `near[i]` (mds.capnp, Chunks). With `own`, each frozen chunk gets a spare (ChunkList::spares).
   Task<Result<ChunkList>> allocChunks(InodeId ino, uint32_t first, uint32_t count, SessionId holder,
                                       std::vector<ChunkId> near = {}, bool own = false);
   // Returns the inodes whose atime at the MDS differs from the one sent, in ascending order.

@@ -98,7 +98,7 @@ class Mount final : public Filesystem {
   Task<void> noteAccesses(std::vector<InodeId> inodes);
   void doubtAccess(InodeId ino);
   Task<void> answerRecall(InodeId ino, uint64_t serial, bool toRead);
-  // Waits until the locks of all completed closes are unlocked.
+  // Waits until every completed close(2) of the inode has released its file locks.
   Task<void> closesHeard(InodeId ino);
   Task<void> answerProbe(InodeId ino, uint64_t serial);
   Task<void> sendReturns(std::vector<LeaseReturn> leases);
@@ -127,7 +127,7 @@ class Mount final : public Filesystem {
   AccessTimes access_;
   uint64_t readBytes_ = 0, writtenBytes_ = 0;
   bool ending_ = false;
-  Result<void> lost_;  // what abandon() found unflushed
+  Result<void> lost_;  // an error if abandon() dropped unflushed changes
   Event ended_;
 };
 

@@ -1,5 +1,6 @@
-// Caches names, attributes and listings from the MDS while their leases are valid. MdsOps passes every reply
-// to this cache, in the order of the replies. One reactor thread; `leases` outlives it.
+// Caches names, attributes and listings from the MDS while their leases are valid. MdsOps passes
+// every reply to this cache, in the order of the replies. One reactor thread; `leases` outlives the
+// cache.
 //
 // Another mount's change recalls the lease first, which drops the entry (drop()). This mount's own
 // change recalls nothing, so it runs inside a Change. The cache answers nothing about the affected
@@ -36,7 +37,7 @@ class NameCache {
   void learnListing(InodeId dir, const std::vector<DirEntry>& entries);
   // The MDS has stored this time of last access.
   void accessed(InodeId ino, int64_t atNs);
-  // A listing is doubted with the attributes of its directory.
+  // Marks the inode's cached attributes as stale, and also its listing if it is a directory.
   void doubtAttr(InodeId ino);
   void doubtAttrs() { ++attrEpoch_; }
   // The inode's lease has ended.
@@ -66,7 +67,7 @@ class NameCache {
 
    private:
     struct Before {
-      uint64_t since = 0;  // of the directory's lease
+      uint64_t since = 0;  // LeaseTable::since() of the directory
       std::optional<InodeId> ino;
     };
     void end(const std::vector<std::optional<InodeId>>& after = {});
@@ -74,7 +75,7 @@ class NameCache {
     std::vector<Name> names_;
     std::vector<Before> before_;
     std::vector<InodeId> inodes_;
-    bool blind_ = false;  // it changes an inode that is not known here
+    bool blind_ = false;  // the mutation changes an inode whose number the cache does not know
   };
 
  private:
@@ -83,7 +84,7 @@ class NameCache {
     uint64_t attrEpoch = 0;  // `attr` is valid if this is attrEpoch_
     ServerAttr attr;
     std::unordered_map<std::string, InodeId> names;
-    size_t present = 0;     // names with an inode
+    size_t present = 0;     // the number of `names` that have an inode
     bool complete = false;  // all other names are absent
     std::vector<DirEntry> listing;
     uint64_t listingEpoch = 0;  // `listing` is valid if this is attrEpoch_

@@ -24,10 +24,10 @@ class OsdLinks {
   void identify(Uuid cluster, uint64_t session);
   // Errors: kUnavailable if the entry's address is invalid.
   Result<std::shared_ptr<RpcClient>> to(const OsdEntry& osd);
-  // Records the outcome of a call. An OSD that stays unreachable for long is logged.
+  // Records the outcome of a call. Logs an OSD that stays unreachable.
   void note(const OsdEntry& osd, const Result<InMessage>& outcome);
-  // The OSDs that have been unreachable for long, with the reasons. An OSD is left out if no
-  // request to it has failed recently.
+  // The OSDs that have been unreachable for at least 10 s, with the reasons. An OSD is left out if
+  // no request to it has failed in the last minute.
   [[nodiscard]] std::map<OsdId, std::string> unreached() const;
   // Disconnects from OSDs that the map marks as down, so that waiting requests look for the new
   // primary.

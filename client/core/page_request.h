@@ -69,7 +69,7 @@ class PageRequest {
 
   KernelState& file_;
   const KernelFiles::PageWait pages_;
-  uint64_t lapses_;  // LeaseTable::lapses() when it began
+  uint64_t lapses_;  // LeaseTable::lapses() at the start or the last beginAnew()
   bool waits_ = false, waited_ = false, misplaced_ = false;
   std::list<PageRequest*>::iterator at_;
 };

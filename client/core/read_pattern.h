@@ -9,19 +9,19 @@ namespace cairn::client {
 class ReadPattern {
  public:
   struct Plan {
-    bool wholePieces = false;  // read, and keep, the whole pieces that are touched
-    uint64_t aheadTo = 0;      // and those after them up to this offset
+    bool wholePieces = false;  // read and cache the whole pieces that the read touches
+    uint64_t aheadTo = 0;      // read ahead up to this file offset
     // A long sequential reader has finished with these bytes. Their memory is reused for its next
     // pieces, so the reader neither touches fresh pages nor pushes other files out of the cache.
     uint64_t spentFrom = 0, spentTo = 0;
   };
-  // Takes note of a read of `length` bytes at `offset` in a file of `size` bytes. `maxAhead` bounds
-  // the window.
+  // Takes note of a read of `length` bytes at `offset` in a file of `size` bytes. `maxAhead` limits
+  // the read-ahead, in bytes.
   Plan next(uint64_t offset, uint64_t length, uint64_t size, uint64_t maxAhead);
 
  private:
-  uint64_t frontier_ = 0;  // the farthest byte that was read in this run
-  uint64_t run_ = 0;       // bytes read in this run
+  uint64_t frontier_ = 0;  // the highest end offset in the current run of sequential reads
+  uint64_t run_ = 0;       // bytes read in that run
 };
 
 }  // namespace cairn::client

@@ -11,13 +11,14 @@ namespace cairn::client {
 // The attributes of stat(2), plus those that the data path needs.
 struct ServerAttr : Attr {
   uint32_t chunkCount = 0;
-  bool tailUnclean = false;            // see types.capnp
+  bool tailUnclean = false;            // the bytes past the end of the file may hold old data
   uint64_t changeVersion = 0;          // grows with every change of the inode
   LeaseMode lease = LeaseMode::kNone;  // the lease that the session holds from this reply on
   uint64_t leaseSerial = 0;
   bool bare = false;  // no extended attributes, no access control list
-  // See types.capnp.
+  // The file may have holes inside its chunks, or space reserved past its end.
   bool sparse = false;
+  // The stored 4 KiB blocks of a sparse file; empty if not counted since the last change.
   std::optional<uint64_t> blocks;
 };
 

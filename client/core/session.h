@@ -35,7 +35,7 @@ enum class Repeat : uint8_t { kNever, kHarmless };
 class Session {
  public:
   struct Holdings {
-    std::vector<InodeId> open, read, write;  // open inodes, leases
+    std::vector<InodeId> open, read, write;  // inodes that are open, read-leased, write-leased
     std::vector<HeldLock> locks;
     uint64_t serial = 0;  // the highest lease serial seen
   };
@@ -52,9 +52,10 @@ class Session {
     // Pushed by the MDS.
     std::function<void(MapEpoch)> onMapChanged;
     std::function<void(InodeId, uint64_t serial, bool toRead)> onRecall;
-    // Called when the push is read. Replies that arrived with it may be processed earlier or later.
+    // Called when the MDS's push of a lock grant is read. Replies that arrived with the push may be
+    // processed earlier or later.
     std::function<void(uint64_t id, uint64_t serial)> onLockGranted;
-    // Before the MDS refuses a conflicting request, it asks whether this mount still holds its
+    // Before the MDS refuses a conflicting lock request, it asks whether this mount still holds its
     // locks on the inode.
     std::function<void(InodeId, uint64_t serial)> onLockProbe;
     // Other clients have read inodes on which this mount holds leases.
@@ -119,7 +120,7 @@ class Session {
   Uuid cluster_;
   uint64_t connections_ = 0;
   uint64_t nextSeq_ = 1;
-  std::set<uint64_t> unanswered_;  // sequence numbers of the session `id_`
+  std::set<uint64_t> unanswered_;  // sequence numbers in session `id_` that await a reply
   AsyncMutex renewing_;
 };
 

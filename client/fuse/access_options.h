@@ -19,11 +19,11 @@ AccessPolicy accessPolicyOf(unsigned long flags);
 // The policy that a mount's options in /proc/self/mountinfo ask for.
 AccessPolicy accessPolicyOf(std::string_view mountOptions);
 
-// Gives the mount at `directory` the options that libfuse cannot pass on. Errors: kPermission if
-// the process is not root.
+// Sets the atime options of the mount at `directory`, which libfuse cannot pass on. Errors:
+// kPermission if the process is not root.
 Result<void> setAccessOptions(const std::string& directory, AccessPolicy policy);
 
-// The same for the option nosymfollow. If this fails, the mount must fail too.
+// Like setAccessOptions(), for the option nosymfollow. If this fails, the mount must fail too.
 Result<void> followNoLinks(const std::string& directory);
 
 // Tells the file system when the options of its mount change. On the reactor's thread.
@@ -34,7 +34,7 @@ class MountTableWatch {
   MountTableWatch(const MountTableWatch&) = delete;
   MountTableWatch& operator=(const MountTableWatch&) = delete;
 
-  // Until end().
+  // Watches the mount table until end() is called.
   Task<void> run();
   void end();
 

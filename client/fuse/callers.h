@@ -28,7 +28,7 @@ namespace cairn::client {
 
 class Callers {
  public:
-  // A request as it was read from the kernel.
+  // Records a request. `request` holds the bytes read from the kernel.
   void asked(std::span<const uint8_t> request, TimePoint now);
   // Call swallowed() before writing a reply. It returns a value if the reply must be discarded.
   // `changed`: the request was a mutation, so any attributes and names in the kernel may be stale.
@@ -50,7 +50,7 @@ class Callers {
     TimePoint at{};
     bool given = false;  // EINTR was sent in place of the real reply
   };
-  std::unordered_map<uint64_t, Request> requests_;  // by the kernel's number
+  std::unordered_map<uint64_t, Request> requests_;  // by the kernel's request id
 };
 
 }  // namespace cairn::client

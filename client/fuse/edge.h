@@ -86,7 +86,7 @@ inline std::shared_ptr<Handle> handleOf(const fuse_file_info* info) {
 struct OpenDir {
   InodeId ino;
   DirPage page;
-  std::vector<KernelCache::Stamp> stamps;  // of the entries of `page`, with attributes
+  std::vector<KernelCache::Stamp> stamps;  // one for each entry of `page`, if `plus` is set
   size_t position = 0;                     // next entry of `page` to give
   uint64_t lastCookie = 0;                 // the offset at which the kernel continues
   bool plus = false;                       // `page` was fetched with attributes
@@ -125,11 +125,12 @@ class FuseEdge {
   KernelCache& cache;
   Processes processes;
 
-  // threadOf(): the caller's ids from the kernel. callerOf(): the same, completed from proc(5).
+  // The caller's ids as the kernel sent them.
   static Caller threadOf(fuse_req_t request) {
     const fuse_ctx* c = fuse_req_ctx(request);
     return {.uid = c->uid, .gid = c->gid, .pid = static_cast<uint32_t>(c->pid)};
   }
+  // Like threadOf(), with the process details added from proc(5).
   Caller callerOf(fuse_req_t request) { return processes.describe(threadOf(request)); }
 
   // Runs `task`. If the task fails, run() replies with its errno. A task that succeeds must send
@@ -137,8 +138,8 @@ class FuseEdge {
   void run(fuse_req_t request, const char* op, Task<Result<void>> task);
   // The same for a request that libfuse does not know. `unique` is the kernel's id of the request.
   void run(uint64_t unique, const char* op, Task<Result<void>> task);
-  // Answers such a request. On failure, returns a negative errno: -ENOENT if the request was
-  // interrupted.
+  // Answers a request that libfuse does not know. On failure, returns a negative errno: -ENOENT if
+  // the request was interrupted.
   int answer(uint64_t unique, int error, std::string_view payload);
   // Returns the bytes of a write request. To avoid a large copy, the result may be a slice of the
   // request's own memory.
@@ -171,8 +172,9 @@ class FuseEdge {
   // Records a failed direct write of `caller` that would have ended at `end`; see FailedWrites.
   // Reply with the error only after this completes.
   Task<void> writeFailed(InodeId ino, OpenFile& file, uint32_t caller, uint64_t end);
-  // Raise and lower the kernel's lookup count of the inode.
+  // Adds one to the kernel's lookup count of the inode.
   void entryGiven(uint64_t ino) { ++known_[InodeId(ino)]; }
+  // Subtracts `count` from the kernel's lookup count of the inode.
   void entriesForgotten(uint64_t ino, uint64_t count);
   // An entry reply with a timeout for its attributes.
   [[nodiscard]] fuse_entry_param entryOf(const Attr& attr);
@@ -184,7 +186,7 @@ class FuseEdge {
   Task<void> nameMoves(InodeId from, InodeId to, std::string newName);
   // Seconds for which the kernel may cache the attributes of a reply that is sent now.
   [[nodiscard]] double attrTimeout(InodeId ino);
-  // Begins to drop the kernel's pages of the file: they may be wrong.
+  // Starts dropping the kernel's pages of the file. Call when they may be stale.
   void startDrop(InodeId ino);
   [[nodiscard]] bool dropping(InodeId ino) const { return drops_.underWay(ino); }
   // A callback for each request id. It is called at most once, if the caller is killed or the
@@ -229,7 +231,7 @@ class FuseEdge {
 
   KernelFiles& files_;
   fuse_session* session_ = nullptr;
-  int ready_ = -1;  // an epoll instance: /dev/fuse has a request, or quit_
+  int ready_ = -1;  // an epoll instance that watches /dev/fuse and quit_
   int quit_ = -1;   // an eventfd
   bool mounted_ = false;
   bool unanswered_ = true;

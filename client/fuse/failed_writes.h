@@ -43,7 +43,8 @@ class FailedWrites {
   }
 
  private:
-  // The kernel sends the truncation before the caller's system call returns.
+  // How long after a failure a truncation still matches it. The kernel sends the truncation before
+  // the caller's system call returns.
   static constexpr Duration kFollows = std::chrono::seconds(2);
   struct Failed {
     uint32_t caller;

@@ -44,12 +44,12 @@ class KernelNames {
  private:
   struct Directory {
     uint32_t untaken = 0;  // replies not yet consumed
-    TimePoint until{};     // when the consumed ones expire
+    TimePoint until{};     // when the names of the consumed replies expire
   };
   struct Untaken {
     std::vector<InodeId> dirs;
     TimePoint givenAt{};
-    std::optional<Duration> cpuTime;  // at the first look
+    std::optional<Duration> cpuTime;  // the thread's CPU time at the first probe after the reply
   };
   struct Pause {
     TimePoint until{};

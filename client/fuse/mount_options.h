@@ -19,7 +19,8 @@ struct GivenOptions {
   bool background = false, syncClose = false, views = true;
 };
 
-// Each of `lists` is "a,b,..."; commas between double quotes do not separate. A later option wins.
+// Each of `lists` is "a,b,..."; a comma inside double quotes does not end an option. A later option
+// wins.
 // Errors: kInvalid for a wrong value. An unknown option is kInvalid too, unless `tolerant` is set.
 Result<GivenOptions> parseMountOptions(const std::vector<std::string>& lists, bool tolerant);
 

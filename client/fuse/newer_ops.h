@@ -7,8 +7,8 @@
 
 namespace cairn::client {
 
-// Serves the request if it is such an operation. `request` holds the bytes read from /dev/fuse, and
-// need not outlive the call.
+// Serves the request and returns true if it is one of these operations. `request` holds the bytes
+// read from /dev/fuse, and need not outlive the call.
 bool takeNewer(FuseEdge& edge, std::span<const uint8_t> request);
 
 }  // namespace cairn::client

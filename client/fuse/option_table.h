@@ -13,7 +13,7 @@ namespace cairn::client {
 struct MountOption {
   enum class Effect : uint8_t {
     kNone,
-    kFlags,  // of mount(2): `clear`, then `set`
+    kFlags,  // clears the mount(2) flags in `clear`, then sets those in `set`
     kFuse,   // passed to libfuse
     kLabel,  // passed to libfuse where SELinux is on
     kEcho,   // shown by the kernel; mount(8) hands it back at a remount
@@ -24,11 +24,12 @@ struct MountOption {
     kSyncClose,
     kNoViews,
   };
-  // Separated by blanks. A name that ends with "=" or "-" may be followed by any text.
+  // The option's names, separated by blanks. A name that ends with "=" or "-" may be followed by
+  // any text.
   std::string_view names;
   Effect effect = Effect::kNone;
   unsigned long set = 0, clear = 0;
-  std::string_view text = {};  // empty: the text of the next row that has one
+  std::string_view text = {};  // if empty, the next row with a text describes this row too
 };
 
 inline constexpr unsigned long kAccessFlags = MS_NOATIME | MS_RELATIME | MS_STRICTATIME;

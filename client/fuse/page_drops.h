@@ -25,7 +25,7 @@ namespace cairn::client {
 class PageDrops {
  public:
   struct Span {
-    uint64_t from = 0, to = 0;  // UINT64_MAX: to the end
+    uint64_t from = 0, to = 0;  // `to` = UINT64_MAX: up to the end of the file
   };
   struct Walk {
     std::vector<Span> spans;
@@ -49,7 +49,7 @@ class PageDrops {
   [[nodiscard]] bool underWay(InodeId ino) const { return underWay_.contains(ino); }
   // Waits until no drop of the file is in progress.
   Task<void> ended(InodeId ino);
-  // A request has begun to wait.
+  // Call when a request with locked pages begins to wait (KernelFiles::onPageWait).
   void pageWait() { changed_.fire(); }
 
  private:
@@ -64,7 +64,7 @@ class PageDrops {
   const Waits waits_;
   const Drop drop_;
   std::unordered_map<InodeId, size_t> underWay_;
-  Pulse changed_;  // a walk has ended, a request waits
+  Pulse changed_;  // fires when a walk ends or a request begins to wait
 };
 
 }  // namespace cairn::client

@@ -37,7 +37,7 @@ class Processes {
     const uint32_t id;
     ProcFile status, login;
     const uint32_t process;
-    ProcFile name;  // of the process: threads may have names of their own
+    ProcFile name;  // the process's name, which may differ from the thread's name
   };
 
   std::list<Thread> threads_;  // the most recent first

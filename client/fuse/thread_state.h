@@ -10,7 +10,7 @@ namespace cairn::client {
 
 struct ThreadState {
   char state = 0;                        // R, S, D, ...
-  bool exiting = false;                  // it is closing its files
+  bool exiting = false;                  // the thread is exiting and closing its files
   bool killed = false;                   // SIGKILL is pending
   std::optional<Duration> cpuTime = {};  // empty on kernels without CONFIG_SCHED_INFO
 };

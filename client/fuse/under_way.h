@@ -18,10 +18,10 @@ namespace cairn::client {
 
 class UnderWay {
  public:
-  // `limit`: max_background.
+  // `limit`: the kernel's limit of background requests (max_background).
   UnderWay(Reactor& reactor, size_t limit) : limit_(limit), answered_(reactor) {}
 
-  // A request as it was read from the kernel.
+  // Records a request. `request` holds the bytes read from the kernel.
   void asked(std::span<const uint8_t> request);
   // Call when the reply is being written.
   void answered(uint64_t unique);
@@ -35,7 +35,8 @@ class UnderWay {
 
  private:
   const size_t limit_;
-  std::unordered_map<uint64_t, std::pair<InodeId, uint64_t>> requests_;  // by the kernel's number
+  // The inode and arrival number of each request, by the kernel's request id.
+  std::unordered_map<uint64_t, std::pair<InodeId, uint64_t>> requests_;
   std::set<std::pair<InodeId, uint64_t>> data_;  // reads and writes, in order of arrival
   uint64_t lastArrival_ = 0;
   Pulse answered_;

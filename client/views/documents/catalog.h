@@ -8,8 +8,10 @@
 namespace cairn::client::views::documents {
 
 struct Record {
-  uint64_t sequence = 0;  // of its last line in the feed; 0: the document has no record
+  // The sequence number of the document's last line in the change feed; 0 if it has no record.
+  uint64_t sequence = 0;
   uint64_t savedMs = 0, fileBytes = 0, lineBytes = 0;
+  // The document violates the schema.
   bool misfit = false;
   Strings terms = {};
   bool operator==(const Record&) const = default;
@@ -27,7 +29,7 @@ struct Survey {
 
 struct Totals {
   uint64_t rulesId = 0, documents = 0, lineBytes = 0, misfits = 0;
-  uint64_t oldestMs = 0;  // a lower bound of savedMs
+  uint64_t oldestMs = 0;  // no document's Record::savedMs is below this
   Survey survey;
   Strings completeFields;  // the fields whose index covers every document
 };
@@ -38,7 +40,7 @@ class Catalog {
 
   kv::Transaction& transaction;
   Totals totals;
-  // Call after the last change of a step.
+  // Call after the last change of a Collection::Step.
   void saveTotals();
 
   Task<Result<Record>> find(std::string name);

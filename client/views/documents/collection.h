@@ -18,8 +18,8 @@ struct Change {
   std::optional<std::string_view> text = {};  // null: a removal
   Metadata metadata = {};
   std::optional<InodeId> expected = {};  // the name must have this inode; 0: must be absent
-  bool renamed = false;                  // already stored, so it may violate the schema
-  std::string label = {};                // precedes the reason of a refusal
+  bool renamed = false;                  // a stored document is renamed; it may violate the schema
+  std::string label = {};                // prefix for error messages, such as "line 3: "
   // An empty unnamed file for the text. If none is given, commit() makes one. commit() releases the
   // handle, except if it refuses the text before writing it.
   Filesystem::Opened file = {};
@@ -60,7 +60,7 @@ class Collection {
     co_return result;
   }
 
-  // As of the last step.
+  // The schema and settings as the last Step saw them.
   [[nodiscard]] const Rules& rules() const { return *rules_; }
   // The text of .status.json.
   Task<Result<std::string>> status();
@@ -104,7 +104,8 @@ class Collection {
   Stage stage_;
   kv::Store store_;
   RulesPtr rules_ = std::make_shared<Rules>();
-  AsyncMutex computing_;  // a parsed document takes up to 5 times its size
+  // Runs large compute() jobs one at a time: a parsed document takes up to 5 times its size.
+  AsyncMutex computing_;
   Event closing_;
   TaskScope upkeep_;
   std::string upkeepError_;

@@ -40,7 +40,7 @@ Task<Result<std::optional<Content>>> readNamed(Filesystem& fs, InodeId directory
 Task<Result<void>> writeUnnamed(Env& env, Filesystem& fs, InodeId directory, std::string_view text,
                                 const Metadata& metadata, Caller caller, Filesystem::Opened& file);
 
-// True if other users than its owner can write to the directory.
+// True if users other than its owner can write to the directory.
 inline bool isShared(const Attr& directory) {
   return (directory.mode & (S_IWGRP | S_IWOTH)) != 0;
 }

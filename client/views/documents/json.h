@@ -35,7 +35,8 @@ class Json {
 
  private:
   class Builder;
-  // In the order of the text. In an object, a string node with the key precedes each value.
+  // Nodes are stored in the order of the text. In an object, a string node with the key precedes
+  // each value.
   struct Node {
     uint32_t type : 3;
     uint32_t size : 29;  // scalar: bytes of text; container: children
@@ -62,10 +63,10 @@ class Json::Value {
   [[nodiscard]] std::string_view key() const { return keyValue().text(); }
   // A linear search. Null if the key is absent or the value is not an object.
   [[nodiscard]] std::optional<Value> find(std::string_view wanted) const;
-  // Unique in one Json.
+  // A number that identifies the value within its Json.
   [[nodiscard]] uint32_t id() const { return index_; }
 
-  // Over the children.
+  // Iterates over the children of an array or object.
   struct Iterator {
     const Json* json;
     uint32_t index, keyNodes;

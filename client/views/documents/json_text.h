@@ -15,7 +15,8 @@ bool isBlank(std::string_view text);
 // The beginning of `text` in quotes, for a message.
 std::string quotedExcerpt(std::string_view text);
 
-// Without white space. Keys keep their order and numbers their digits.
+// Returns the value as text without white space. Keys keep their order, and numbers keep their
+// digits.
 std::string serialize(Json::Value value);
 
 // Returns identical text for values that are equal according to JSON Schema.
