@@ -2,8 +2,8 @@
 //
 // close(2) can be called several times for one open file: a shell closes a duplicate before the
 // command writes, and each child process closes its copy. So a close commits only if there was a
-// write since the last attempt. If the content is incomplete, the commit may be put off until a
-// later close. The last close is final, but cannot return an error.
+// write since the last attempt to commit. If the content is incomplete, the commit may be put off
+// until a later close. The last close is final, but cannot return an error.
 //
 // One reactor thread.
 #pragma once
@@ -32,13 +32,13 @@ class Draft : public OpenItem {
  protected:
   enum class Kind : uint8_t {
     kFile,    // each commit takes the whole file
-    kStream,  // each commit takes the bytes that were written since the last one
+    kStream,  // each commit takes the bytes that were written since the previous commit
   };
   // `bytes`: the content at the open. A draft that truncates or creates is unsaved from the start.
   Draft(Reactor& reactor, const OpenRequest& request, Kind kind, uint64_t limitBytes,
         std::string bytes = {});
 
-  // Returns false if the bytes are not complete yet. With `final`, it never returns false.
+  // Returns false if the bytes are not complete yet. Never returns false if `final` is set.
   virtual Task<Result<bool>> commit(std::string_view bytes, bool final) = 0;
   // Called when a commit fails. Shells ignore the errors of close(2), so the engine also lists the
   // error in a file.
@@ -62,7 +62,7 @@ class Draft : public OpenItem {
   uint64_t changes_ = 0, changesTried_ = 0;
   bool unsaved_;
   bool broken_ = false;   // bytes were lost, so nothing more is committed
-  Result<void> outcome_;  // of the last commit
+  Result<void> outcome_;  // the result of the last commit or write
 };
 
 }  // namespace cairn::client::views

@@ -24,11 +24,11 @@ struct Listed {
 
 struct OpenRequest {
   std::string path;
-  std::optional<Item> item;  // as it was looked up; null: the file is to be created
+  std::optional<Item> item;  // the lookup's result; null: the file is to be created
   int flags = 0;
-  uint32_t mode = 0;                     // of a new file
+  uint32_t mode = 0;                     // used if the file is created
   Maker maker;                           // the process that opens
-  std::shared_ptr<uint64_t> draftBytes;  // in all drafts of the mount
+  std::shared_ptr<uint64_t> draftBytes;  // the total size of the mount's drafts (draft.h)
   [[nodiscard]] bool writes() const { return !item || (flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY; }
 };
 
@@ -37,9 +37,11 @@ struct OpenedItem {
   std::shared_ptr<OpenItem> open;
 };
 
-// A rename in which at least one of source and target is a managed path of the view.
+// A rename in which at least one of source and target is a managed path (Engine::manages()).
 struct RenameRequest {
-  InodeId fromDirectory;  // the directory of the ordinary name `from`; 0: `from` is a managed path
+  // If the source is an ordinary file or directory, the directory that holds the name `from`. 0 if
+  // `from` is a managed path.
+  InodeId fromDirectory;
   std::string from, to;
   bool noReplace = false;
   Caller caller;
@@ -84,7 +86,7 @@ class Engine {
     co_return fail(Errc::kPermission);
   }
 
-  // ---- Extended attributes of derived files. They are not listed, so a copy has none ----
+  // ---- Extended attributes of derived files. listxattr omits them, so copies lack them ----
 
   virtual Task<Result<std::string>> attribute(std::string path, Item item, std::string name) {
     co_return fail(Errc::kNoAttribute);

@@ -77,7 +77,7 @@ class MountedViews final : public Filesystem, private KernelCache {
 
  private:
   KernelFiles& files() override { return cacheBelow_.files(); }
-  // The kernel keeps nothing of the files that an engine shows: they change without a lease.
+  // The kernel must not cache the files that an engine shows: they change without a lease.
   Stamp stamp(InodeId ino) const override {
     return isDerived(ino) ? Stamp{} : cacheBelow_.stamp(ino);
   }
@@ -90,9 +90,10 @@ class MountedViews final : public Filesystem, private KernelCache {
         : directory(ino), kind(std::move(mark)), releasing(reactor) {}
     const InodeId directory;
     const std::string kind;
-    std::unique_ptr<Engine> engine;      // null if this release does not know the kind or version
+    std::unique_ptr<Engine> engine;      // null if the kind or version is unknown to this program
     std::unordered_set<InodeId> cached;  // derived directories whose attributes the kernel may keep
-    // close(2) does not wait for the release of a draft, so lookups and listings wait for it here.
+    // close(2) does not wait for the release of a draft, so lookups and listings wait for the
+    // release on this mutex.
     AsyncMutex releasing;
   };
   using ViewPtr = std::shared_ptr<View>;
@@ -143,8 +144,9 @@ class MountedViews final : public Filesystem, private KernelCache {
   Task<Result<void>> removeIfEmpty(InodeId parent, std::string name, Caller caller);
 
   // mounted_views.cc
-  // These two return a Place whose `item` is not filled in. Null outside views.
+  // Returns the Place of `name` in `parent`, with `item` not filled in. Null outside views.
   [[nodiscard]] std::optional<Place> pathAt(InodeId parent, const std::string& name) const;
+  // Like pathAt(), but also null if the engine does not manage the path.
   [[nodiscard]] std::optional<Place> managedAt(InodeId parent, const std::string& name) const;
   [[nodiscard]] bool nests(InodeId parent, const std::string& name) const;
   // Null if the engine shows nothing under this name; an ordinary file may have the name. Requires:
@@ -200,10 +202,11 @@ class MountedViews final : public Filesystem, private KernelCache {
   const std::unique_ptr<Filesystem> below_;
   KernelCache& cacheBelow_;
   std::unordered_map<InodeId, ViewPtr> views_;
-  std::list<ViewPtr> retired_;                 // removed or forgotten, and still in use
-  std::unordered_map<InodeId, Place> places_;  // that the kernel may ask for
+  std::list<ViewPtr> retired_;                 // views removed or forgotten, but still in use
+  std::unordered_map<InodeId, Place> places_;  // the shown items that the kernel may ask for
   std::unordered_multimap<InodeId, OpenPtr> open_;
-  std::unordered_map<InodeId, std::shared_ptr<std::vector<DirEntry>>> listings_;  // being read
+  // The listings that readdir() is returning page by page, by directory.
+  std::unordered_map<InodeId, std::shared_ptr<std::vector<DirEntry>>> listings_;
   const std::shared_ptr<uint64_t> draftBytes_ = std::make_shared<uint64_t>();
   TaskScope closing_;
   bool ended_ = false;

@@ -12,8 +12,8 @@ namespace cairn::client::views {
 // A file or directory that an engine shows.
 struct Item {
   bool directory = false;
-  bool takesInput = false;  // it can be written
-  uint64_t size = 0;        // exact: tools ask for it before they read
+  bool takesInput = false;  // the item can be written
+  uint64_t size = 0;        // must be exact, because tools ask for the size before they read
   int64_t mtimeNs = 0;
   // If not 0, the attributes and bytes of this item never change. The next version of the path gets
   // another inode number.
@@ -27,7 +27,7 @@ struct Item {
 class OpenItem {
  public:
   virtual ~OpenItem() = default;
-  // Fewer bytes than `length` only at the end.
+  // Returns fewer bytes than `length` only at the end of the file.
   virtual Task<Result<std::string>> read(uint64_t offset, uint32_t length) = 0;
   // Appends.
   virtual Task<Result<void>> write(Buffer data) = 0;
@@ -42,7 +42,7 @@ class OpenItem {
   virtual Task<Result<void>> flush() { co_return closeError(); }
   // fsync(2): all writes are durable when it completes.
   virtual Task<Result<void>> sync() { co_return {}; }
-  // After the last close.
+  // Called after the last close.
   virtual Task<void> released() { co_return; }
 
   // The size that this open file sees, if that differs from the item's size.
@@ -51,7 +51,7 @@ class OpenItem {
   [[nodiscard]] virtual bool unsaved() const { return false; }
   // The version that this open file has committed last.
   [[nodiscard]] virtual std::optional<Item> saved() const { return std::nullopt; }
-  // The mode, owner or times of the stored file have changed.
+  // Called when the mode, owner or times of the stored file have changed.
   virtual Task<Result<void>> attributesChanged(AttrChange change) { co_return {}; }
 };
 

@@ -12,7 +12,7 @@ inline constexpr const char* kBatchName = ".batch";
 
 // Opens a document or a rules file (schema or settings).
 Task<Result<OpenedItem>> openDocument(Collection& collection, OpenRequest request);
-// .merge/NAME
+// Opens `.merge/NAME`.
 std::shared_ptr<OpenItem> openMerge(Collection& collection, const OpenRequest& request);
 std::shared_ptr<OpenItem> openAllLines(Collection& collection, const OpenRequest& request);
 

@@ -1,4 +1,4 @@
-// The schema and the settings of a collection, and their verdict on a document. Pure.
+// The schema and the settings of a collection, and the check of a document against them. Pure.
 #pragma once
 
 #include <set>
@@ -26,14 +26,16 @@ using Strings = std::set<std::string, std::less<>>;
 struct Settings {
   Strings index;
   std::string key = "id";
-  uint64_t ttlMs = 0;  // 0: documents stay
+  uint64_t ttlMs = 0;  // 0: documents never expire
   bool strict = false;
 };
 
 struct Findings {
-  uint64_t fileBytes = 0, lineBytes = 0;  // as saved, and in .all.jsonl
-  Strings terms;                          // "FIELD/VALUE", as in .by
-  std::string misfit;                     // the first broken rule; empty if the document fits
+  // The document's size as a file, and as a line of .all.jsonl.
+  uint64_t fileBytes = 0, lineBytes = 0;
+  // The document's index entries, each "FIELD/VALUE" like its path in .by.
+  Strings terms;
+  std::string misfit;  // the first broken rule; empty if the document fits
 };
 
 struct Rules {
@@ -48,7 +50,7 @@ struct Rules {
   [[nodiscard]] std::expected<Findings, JsonError> examine(std::string_view text) const;
 };
 
-// The name of a scalar in .by/FIELD.
+// Returns the name under which a scalar value appears in .by/FIELD.
 std::string valueName(Json::Value scalar);
 
 }  // namespace cairn::client::views::documents

@@ -15,7 +15,7 @@ struct SchemaRule;
 
 class Schema {
  public:
-  // kInvalid names the keyword that is wrong or not supported.
+  // Errors: kInvalid; the message names the keyword that is wrong or not supported.
   static Result<Schema> compile(const Json& source);
 
   // The first violation, as "at /total: ...". Null if the document fits.

@@ -16,7 +16,7 @@
 
 namespace cairn::client::views::documents {
 
-// By Json::Type.
+// Indexed by Json::Type.
 inline constexpr std::array<std::string_view, 6> kTypeNames = {"null",   "boolean", "number",
                                                                "string", "array",   "object"};
 
@@ -27,10 +27,11 @@ struct SchemaRule {
     uint64_t min = 0, max = UINT64_MAX;
   };
 
-  bool refusesAll = false;  // the schema `false`
+  bool refusesAll = false;  // true for the schema `false`
   Ptr ref = nullptr;
   Names type;
-  std::vector<Names> choices;  // `enum` and `const`, as canonical texts
+  // One set each for `enum` and `const`: the allowed values, as canonical JSON texts.
+  std::vector<Names> choices;
 
   std::optional<Decimal> minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf;
 

@@ -1,7 +1,8 @@
-// Applies the changes in a collection's log to the names in its directory. A turn links its new
-// files into `.cairn/staged`, appends its record with the list of names, and then renames and
-// unlinks. The append is the commit: after a crash, the next holder of the lock completes the
-// listed changes and removes all other staged files. One reactor thread.
+// Applies the changes in a collection's log to the names in its directory. A turn (kv/store.h)
+// links its new files into `.cairn/staged` and appends its record with the list of changed names.
+// It then renames the new files into place and unlinks the removed names. The append is the commit:
+// after a crash, the next holder of the lock completes the listed changes and removes all other
+// staged files. One reactor thread.
 #pragma once
 
 #include <set>

@@ -1,8 +1,8 @@
 // The data of one key-value view, for the mount and for the gateway.
 //
-// A key is gone when its expiry is in the log. The first reader or writer whose clock has passed
-// the expiry time stores the expiry. So one clock decides when a key expires, and all mounts still
-// see the same keys.
+// A key expires only when its removal is in the log. The first reader or writer whose clock has
+// passed the expiry time logs that removal. So one clock decides, and all mounts see the same keys
+// even if their clocks differ.
 //
 // One reactor thread. Call close() before the object is destroyed.
 #pragma once
@@ -22,7 +22,7 @@ class Database {
   // `path`: the view's path from the root of `fs`. Requires: `fs` does not show views.
   static Task<Result<std::shared_ptr<Database>>> open(Env& env, Filesystem& fs, std::string path);
 
-  // As in Store.
+  // read(), write() and query() give the same guarantees as those of Store.
   Task<Result<void>> read(Step step);
   Task<Result<void>> write(Step step);
   template <class T>

@@ -1,5 +1,5 @@
-// A file of JSON lines that grows at its end, kept in a Store. A line is stored in the transaction
-// that it describes. When the file passes its limit, its older half is dropped.
+// A feed is a file of JSON lines that grows at its end, kept in a Store. A line is stored in the
+// transaction that it describes. When the file passes its limit, its older half is dropped.
 #pragma once
 
 #include "client/views/engine.h"
@@ -9,7 +9,7 @@ namespace cairn::client::views::kv {
 
 struct Feed {
   std::string_view fileName;
-  char prefix;  // of its keys
+  char prefix;  // the first byte of the feed's keys in the Store
   uint64_t limitBytes;
 
   // Appends {"seq":N,"time":T,FIELDS} and returns N, which counts from 1 without gaps.
@@ -24,7 +24,8 @@ inline constexpr Feed kRejected{".rejected.jsonl", 'r', 64 * kMiB};
 // Returns kChanges or kRejected by file name, or null.
 const Feed* feedNamed(std::string_view fileName);
 
-// Appends a line about a refused write to kRejected. If that fails, writes it to the mount's log.
+// Appends a line about a refused write to kRejected. If that fails, the line goes to the mount's
+// log.
 Task<void> listRefusal(Env& env, Store& store, std::string name, Error why);
 
 }  // namespace cairn::client::views::kv

@@ -9,7 +9,7 @@ namespace cairn::client::views::kv {
 struct KeyPath {
   struct Condition {
     std::string key;
-    uint64_t version;  // 0: the key is absent
+    uint64_t version;  // 0: the key must be absent
   };
   std::vector<Condition> conditions;
   std::optional<uint64_t> ttlMs;
@@ -21,7 +21,7 @@ struct KeyPath {
 
   // Errors: kStale if a condition does not hold; the message names the condition.
   Task<Result<void>> check(Keys& keys) const;
-  // For Keys::put().
+  // The `expiresMs` argument for Keys::put(): now plus `ttlMs`, or null if the path has no TTL.
   [[nodiscard]] std::optional<uint64_t> expiry(const Keys& keys) const;
 };
 

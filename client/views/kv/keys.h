@@ -18,7 +18,7 @@ struct KeyInfo {
 
 struct KeyPage {
   std::vector<std::string> keys;
-  uint64_t cursor = 0;  // of the next page; 0 after the last page
+  uint64_t cursor = 0;  // where the next page starts; 0 if this page is the last
 };
 
 // Errors: kInvalid or kTooBig if a view cannot hold this key and value.
@@ -35,14 +35,15 @@ class Keys {
   Task<Result<std::optional<std::string>>> value(std::string key);
   // Returns about `limit` keys. A key that exists during the whole listing appears on exactly one
   // page. The listing starts at cursor 0.
-  // Errors: kTooBig after 200,000 keys in one step (a page counts as at least 1,000). A step may
-  // block all writers.
+  // Errors: kTooBig after 200,000 keys in one step (a page counts as at least 1,000). The limit
+  // exists because a running step may block all writers.
   Task<Result<KeyPage>> page(uint64_t cursor, size_t limit);
 
   // Returns the new version. Without `expiresMs`, the key keeps its expiry.
   Task<Result<uint64_t>> put(std::string key, std::string value, std::optional<uint64_t> expiresMs);
-  // These two return false if the key is absent. setExpiry() keeps the version.
+  // Keeps the key's version. Returns false if the key is absent.
   Task<Result<bool>> setExpiry(std::string key, uint64_t expiresMs);
+  // Returns false if the key is absent.
   Task<Result<bool>> remove(std::string key) { return drop(std::move(key), "delete"); }
 
   // Whether a key may expire at or before `timeMs`. If false, none does.
@@ -52,7 +53,7 @@ class Keys {
   // Removes a bounded number of expired keys.
   Task<Result<void>> expire();
   // Makes find() and value() skip expired keys. Used for reads when the pool is too full to store
-  // expire().
+  // the removals of expire().
   void hideExpired() { hiddenUntilMs_ = transaction.nowMs(); }
 
  private:
@@ -65,7 +66,7 @@ class Keys {
   void saveTotals();
 
   uint64_t count_;
-  uint64_t nextExpiryMs_;  // a lower bound; 0: no key expires
+  uint64_t nextExpiryMs_;  // no key expires before this time; 0: no key has an expiry time
   uint64_t hiddenUntilMs_ = 0;
   size_t listed_ = 0;
 };

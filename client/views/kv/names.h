@@ -11,7 +11,7 @@ namespace cairn::client::views::kv {
 // A slash becomes %2F, a zero byte %00 and a leading dot %2E. A percent sign becomes %25 only
 // before 2F, 00, 2E or 25.
 std::string fileNameOf(std::string_view key);
-// The inverse. Null if no key has this file name.
+// The inverse of fileNameOf(). Null if no key has this file name.
 std::optional<std::string> keyOf(std::string_view fileName);
 
 std::optional<uint64_t> parseUnsigned(std::string_view text);

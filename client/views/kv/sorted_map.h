@@ -14,15 +14,15 @@ namespace cairn::client::views::kv {
 using Entries = std::map<std::string, std::string, std::less<>>;
 
 inline constexpr size_t kMaxAppendBytes = 15 * kMiB;
-// A key such as "!f" sets a floor for the keys that begin with 'f'. Its value is one of those keys,
-// and compaction drops all of them that are smaller. A long range thus needs no erasure of each
-// key.
+// An entry whose key begins with this byte sets a floor, which drops a range of keys without
+// erasing each one. Example: with the entry "!f" -> "f50", compaction drops every key that begins
+// with 'f' and sorts before "f50".
 inline constexpr char kFloorPrefix = '!';
 
 // Part of the format; tests use smaller sizes.
 struct LogSizes {
-  uint64_t sealBytes = 4 * kMiB;  // a log that has reached this is sealed and compacted
-  uint64_t maxBytes = 16 * kMiB;  // leaves room for one large record
+  uint64_t sealBytes = 4 * kMiB;  // a log that has reached this size is sealed and compacted
+  uint64_t maxBytes = 16 * kMiB;  // the size limit of a log; leaves room for one large record
 };
 
 class SortedMap final : private storage::LogFollower {
@@ -49,7 +49,7 @@ class SortedMap final : private storage::LogFollower {
   // Merges the sealed logs and the newest tables into one table. Errors: kWouldBlock if another
   // compaction is running and `wait` is null.
   Task<Result<void>> compact(std::shared_ptr<LockWait> wait = {});
-  // Compactions fail from now on.
+  // Makes the running compaction and all later ones fail.
   void stop();
 
  private:
@@ -72,8 +72,8 @@ class SortedMap final : private storage::LogFollower {
   storage::SharedLog log_;
   storage::Tables tables_;
   storage::ManifestPtr manifest_;
-  std::vector<uint64_t> tableBytes_;               // of keys and values, for each table
-  std::map<uint64_t, std::shared_ptr<Log>> logs_;  // by number
+  std::vector<uint64_t> tableBytes_;  // for each table, the size of its keys and values
+  std::map<uint64_t, std::shared_ptr<Log>> logs_;  // by log number
   uint64_t sequence_ = 0;
   storage::LogPosition recordsEnd_;
   const std::shared_ptr<LockWait> compactionWait_;

@@ -1,9 +1,10 @@
 // Serializable transactions on a SortedMap, across all mounts. Key-value views keep their data in a
 // Store. Document views keep their index and their feeds in one.
 //
-// One worker runs all steps of this mount, one at a time. A *turn* takes the view's file lock, runs
-// the writing steps that have gathered, and stores their changes with one append. The append is
-// made only in the session that holds the lock, so a mount that has lost the lock changes nothing.
+// A *step* is one transaction. One worker runs all steps of this mount, one at a time. A *turn*
+// takes the view's file lock, runs the writing steps that are waiting, and stores their changes
+// with one append. The append is made only in the session that holds the lock, so a mount that has
+// lost the lock changes nothing.
 //
 // One reactor thread. Call close() before the object is destroyed.
 #pragma once
@@ -34,7 +35,7 @@ class Store {
   // A step must not call read() or write().
   using Step = std::function<Task<Result<void>>(Transaction&)>;
 
-  // `directory` holds the files. `effects` may be null, and outlives the store.
+  // `directory` holds the store's files. `effects` may be null, and outlives the store.
   Store(Env& env, Filesystem& fs, InodeId directory, Maker owner, SideEffects* effects = nullptr,
         LogSizes sizes = {});
 
@@ -53,11 +54,11 @@ class Store {
     co_return result;
   }
 
-  // The handle of the lock. Requires: a writing step is running.
+  // The handle that holds the view's file lock. Requires: a writing step is running.
   [[nodiscard]] std::shared_ptr<Handle> fence() const { return locked_->handle; }
-  // True in a snapshot.
+  // True if the store lies in a snapshot.
   [[nodiscard]] bool readOnly() const;
-  // Later steps fail with kStale.
+  // Steps submitted after close() fail with kStale.
   Task<void> close();
 
   template <class T>
@@ -92,12 +93,13 @@ class Store {
   SortedMap map_;
   SideEffects* const effects_;
   Requests reads_, writes_;
-  std::optional<uint64_t> applied_;  // the sequence up to which the side effects are complete
+  // The side effects are complete up to this value of SortedMap::sequence().
+  std::optional<uint64_t> applied_;
 
   uint64_t lockOwner_;
   const std::shared_ptr<LockWait> lockWait_;
   InodeId lockFile_;
-  storage::FilePtr locked_;  // null without the lock
+  storage::FilePtr locked_;  // the open lock file; null while the lock is not held
   TimePoint lockedAt_{}, nextCompaction_{};
 
   TaskScope tasks_;

@@ -53,7 +53,7 @@ class Transaction {
     step_.insert_or_assign(std::move(key), std::move(value));
   }
   void erase(std::string key) { put(std::move(key), {}); }
-  // The changes so far stay, even if the step fails.
+  // Keeps the step's changes so far, even if the step fails later.
   void keepChanges() { endStep(true); }
 
   // An upper bound for the size of the current step's changes.
@@ -79,7 +79,8 @@ class Transaction {
 
   SortedMap& map_;
   const uint64_t nowMs_;
-  Entries accepted_, step_;  // of the earlier steps of the turn, and of this step
+  // The changes kept so far in this turn (store.h), and the current step's changes.
+  Entries accepted_, step_;
   size_t acceptedBytes_ = 0, stepBytes_ = 0;
 };
 

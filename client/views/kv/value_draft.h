@@ -1,4 +1,4 @@
-// A key that is open for writing. One reactor thread; the database outlives it.
+// A key that is open for writing. One reactor thread; the database outlives the draft.
 #pragma once
 
 #include "client/views/draft.h"

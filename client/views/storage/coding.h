@@ -28,7 +28,7 @@ constexpr uint64_t unzigzag(uint64_t value) {
 
 inline constexpr size_t kMaxVarintBytes = 10;
 
-// LEB128. Returns the end of the number.
+// Writes `value` as LEB128. Returns a pointer past the last byte written.
 inline char* putVarint(char* to, uint64_t value) {
   for (; value >= 0x80; value >>= 7) *to++ = static_cast<char>(value | 0x80);
   *to++ = static_cast<char>(value);
@@ -73,7 +73,7 @@ class Decoder {
     reject();
     return 0;
   }
-  // The length of a list whose items take at least one byte each.
+  // Reads the length of a list whose items take at least one byte each.
   size_t count() { return upTo(rest().size()); }
   std::string_view take(uint64_t size) {
     if (size <= static_cast<size_t>(end_ - at_)) return {std::exchange(at_, at_ + size), size};

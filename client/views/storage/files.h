@@ -18,7 +18,7 @@ using FilePtr = std::shared_ptr<const Filesystem::Opened>;
 
 class Files {
  public:
-  // `owner`: of new files.
+  // New files belong to `owner`.
   Files(Env& env, Filesystem& fs, InodeId directory, Maker owner);
 
   Env& env;
@@ -29,7 +29,7 @@ class Files {
   // Errors: kExists.
   Task<Result<FilePtr>> create(std::string name, uint32_t mode = 0600);
   Task<Result<Attr>> findOrCreate(std::string name, uint32_t mode = 0600);
-  // A shared open file. Errors: kStale if the file was removed.
+  // Returns an open file that other callers may share. Errors: kStale if the file was removed.
   Task<Result<FilePtr>> open(InodeId ino, int flags);
   // Call after an error, so that the next open() opens the file again. The shared handles may
   // belong to an expired session.
@@ -63,8 +63,8 @@ class Files {
   using OpenFiles = std::map<std::pair<InodeId, int>, FilePtr>;
   TaskScope tasks_;
   Event closing_;
-  OpenFiles recent_, older_;  // used in this second, and in the second before
-  bool watching_ = false;     // closeIdle() runs
+  OpenFiles recent_, older_;  // files used in this second, and in the second before
+  bool watching_ = false;     // true while closeIdle() runs
 };
 
 }  // namespace cairn::client::views::storage

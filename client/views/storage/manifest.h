@@ -1,5 +1,6 @@
-// The file `manifest` names the tables of a view, and the first log that is not in them. Only the
-// holder of the view's compaction lock changes it. One reactor thread.
+// The file `manifest` names the tables of a view, and the first log that is not yet compacted
+// into them. Only the holder of the view's compaction lock changes the manifest.
+// One reactor thread.
 #pragma once
 
 #include "client/views/storage/files.h"

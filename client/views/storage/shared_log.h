@@ -4,8 +4,8 @@
 //   - A log whose size has reached `logBytes` is sealed, and takes no more appends.
 //   - A log takes appends only after the log before it is sealed.
 //   - A mount first looks a log up, then reads the manifest. It uses the log only if that manifest
-//     shows the log as not yet compacted. Reason: a mount that was paused may create a compacted
-//     log again, and records in that file would be lost.
+//     shows the log as not yet compacted. Reason: a mount that was paused may recreate the file of
+//     a log that is already compacted, and records in that file would be lost.
 //
 // One reactor thread; one object for each view and Filesystem.
 #pragma once
@@ -90,7 +90,7 @@ class SharedLog {
   WallNs createdAt_ = 0;
 
   AsyncMutex appending_;
-  uint64_t tail_ = 1;  // all logs before it are sealed
+  uint64_t tail_ = 1;  // the log to append to; all earlier logs are sealed
   std::optional<InodeId> tailIno_;
 };
 

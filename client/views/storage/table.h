@@ -22,7 +22,7 @@ class Tables {
 
  private:
   friend class TableCursor;
-  // A page of entries; or the root of a table, whose page is the index.
+  // Either a leaf, whose `page` holds entries, or a table's root, whose `page` is the index.
   struct Node {
     Page page;
     InodeId ino = {};         // root only
@@ -30,7 +30,7 @@ class Tables {
     [[nodiscard]] size_t memoryBytes() const;
   };
   using NodePtr = std::shared_ptr<const Node>;
-  using Key = std::pair<TableId, size_t>;  // the number of the page, or kRoot
+  using Key = std::pair<TableId, size_t>;  // a table, and a page number or kRoot
   using Lru = std::list<std::pair<Key, NodePtr>>;
   static constexpr size_t kRoot = SIZE_MAX;
 
@@ -43,7 +43,7 @@ class Tables {
 
   Files& files_;
   size_t cacheBytes_, usedBytes_ = 0;
-  Lru lru_;  // the last used node first
+  Lru lru_;  // the most recently used node first
   std::map<Key, Lru::iterator> nodes_;
 };
 
@@ -78,7 +78,7 @@ class MergedCursor {
   Task<Result<void>> next();
   [[nodiscard]] bool valid() const { return !atKey_.empty(); }
   [[nodiscard]] std::string_view key() const { return atKey_.back()->key(); }
-  // From the newest table that has the key.
+  // The value in the newest table that has the key.
   [[nodiscard]] std::string_view value() const { return atKey_.back()->value(); }
   // The cursors of all tables that have the key, the oldest first.
   [[nodiscard]] const std::vector<TableCursor*>& versions() const { return atKey_; }

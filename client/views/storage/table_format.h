@@ -14,7 +14,7 @@ struct PagePointer {
   uint64_t offset = 0;
   uint32_t storedBytes = 0;
   uint32_t plainBytes = 0;  // differs from storedBytes if the page is compressed
-  uint32_t crc = 0;         // of the stored bytes
+  uint32_t crc = 0;         // CRC-32C of the stored bytes
   uint32_t reserved = 0;
 };
 static_assert(sizeof(PagePointer) == 24);
@@ -31,7 +31,8 @@ struct TableFooter {
 };
 static_assert(sizeof(TableFooter) == 56);
 
-// Appends a page to `to`, compressed if that saves a tenth. `offset`: its place in the file.
+// Appends a page to `to`, compressed if that saves at least a tenth of its size. `offset` is the
+// page's position in the file.
 PagePointer storePage(std::string_view plain, uint64_t offset, std::string& to);
 // Errors: kCorrupt.
 Result<std::string> loadPage(const PagePointer& pointer, std::string stored);
@@ -73,9 +74,11 @@ class Page {
   std::vector<Entry> entries_;
 };
 
-// A Bloom filter with 10 bits a key: 1 % of absent keys pass it. An empty filter passes all keys.
+// The hash of a key, for makeFilter() and passesFilter().
 uint64_t filterHash(std::string_view key);
+// Builds a Bloom filter with 10 bits per key. 1 % of absent keys pass it.
 std::string makeFilter(std::span<const uint64_t> hashes);
+// Every key passes an empty filter.
 bool passesFilter(std::string_view filter, uint64_t hash);
 
 }  // namespace cairn::client::views::storage

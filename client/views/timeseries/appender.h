@@ -24,7 +24,7 @@ class Appender {
   struct Part {
     const Batch& batch;
     std::span<const Batch::Sample> samples;
-    size_t mostBytes = 0;  // in the log
+    size_t mostBytes = 0;  // an upper bound on the part's size in the log
     std::vector<NumberCache::Hash> hashes = {};
     Refusals refusals = {};
     std::optional<Result<void>> outcome = {};
@@ -32,8 +32,8 @@ class Appender {
   using Turn = std::vector<Part*>;
   struct Encoded {
     std::string records;
-    std::vector<std::pair<NumberCache::Hash, SeriesId>>
-        learned;  // valid once the records are durable
+    // New entries for `numbers_`. They are valid only once `records` is durable.
+    std::vector<std::pair<NumberCache::Hash, SeriesId>> learned;
   };
 
   [[nodiscard]] size_t turnBytes() const { return store_.geometry.logs.logBytes / 8; }
@@ -54,7 +54,9 @@ class Appender {
 
   AsyncMutex writing_;
   NumberCache numbers_;
-  uint64_t log_ = 0, retirements_ = 0;  // numbers_ was checked for this log, at this count
+  // enterLog() drops retired series from `numbers_`. These are the log number and the value of
+  // Catalog::retirements at its last call.
+  uint64_t log_ = 0, retirements_ = 0;
   std::vector<Sample> samples_;
 };
 

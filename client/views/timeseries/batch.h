@@ -25,18 +25,20 @@ struct Label {
   std::string_view name, value;
 };
 
-// Bounds of what is accepted.
+// Limits on the series and times that a view accepts.
 inline constexpr size_t kMaxLabels = 64;
-inline constexpr size_t kMaxSeriesNameBytes = 2048;       // of a SeriesName
-inline constexpr int64_t kMinTimeMs = 100'000'000'000;    // 1973; less is probably seconds
-inline constexpr int64_t kMaxTimeMs = 9'999'999'999'999;  // 2286; more is not milliseconds
+inline constexpr size_t kMaxSeriesNameBytes = 2048;  // the longest SeriesName
+// In the year 1973. A smaller time is probably in seconds.
+inline constexpr int64_t kMinTimeMs = 100'000'000'000;
+// In the year 2286. A larger time cannot be in milliseconds.
+inline constexpr int64_t kMaxTimeMs = 9'999'999'999'999;
 
-// Sorts the labels and drops those without a value. kInvalid names what is wrong.
+// Sorts the labels and drops those without a value. Errors: kInvalid, with the reason.
 Result<void> makeSeriesName(std::string_view metric, std::vector<Label>& labels, SeriesName& out);
 std::string_view metricOf(std::string_view series);
 std::vector<Label> labelsOf(std::string_view series);
 Result<void> checkTime(int64_t timeMs);
-// Valid UTF-8 without zero bytes.
+// True if `bytes` is valid UTF-8 without zero bytes.
 bool isText(std::string_view bytes);
 
 // Each sample names its series by a key. A key is a SeriesName, or the labels as a protocol has
@@ -87,7 +89,7 @@ struct Refusals {
     std::string line, reason;
   };
   size_t count = 0;
-  std::vector<Entry> first;  // up to 100, each with up to 200 bytes of its line
+  std::vector<Entry> first;  // the first 100 refusals, each with up to 200 bytes of its line
 
   static Refusals one(std::string line, std::string reason) {
     return {1, {{std::move(line), std::move(reason)}}};

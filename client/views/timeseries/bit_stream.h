@@ -15,7 +15,7 @@ class BitWriter {
  public:
   explicit BitWriter(std::string& to) : to_(to) {}
 
-  // The lowest `count` bits of `value`; at most 64.
+  // Writes the lowest `count` bits of `value`. Requires: `count` <= 64.
   void put(uint64_t value, unsigned count) {
     value = lowBits(value, count);
     word_ |= value << used_;

@@ -17,10 +17,10 @@ struct Block {
 // The output of one compaction for one window, or the roll-ups of one day.
 struct Run {
   std::vector<Block> blocks;  // in the order of their columns
-  uint64_t level = 0;         // how often its samples were merged
-  uint64_t lastLog = 0;       // the newest log that it has samples from
+  uint64_t level = 0;         // how many times the run's samples were merged
+  uint64_t lastLog = 0;       // the newest log that the run has samples from
   uint64_t columns = 0;
-  SeriesSet deleted;  // still in the blocks, but hidden
+  SeriesSet deleted;  // deleted series that are still in the blocks; reads skip them
 
   [[nodiscard]] uint64_t sizeBytes() const;
 };
@@ -37,8 +37,9 @@ struct StoredDay {
 struct Catalog {
   uint64_t firstLog = 1;
   std::map<Day, StoredDay> days;
-  Day firstRawDay = 0;   // retention has dropped the samples of all days before it
-  Day firstOpenDay = 0;  // writers refuse the days before it; at least firstRawDay
+  Day firstRawDay = 0;  // retention has dropped the samples of all earlier days
+  // Writers refuse samples for the days before this day. Never less than `firstRawDay`.
+  Day firstOpenDay = 0;
 
   std::vector<TableId> index;  // the oldest table first
   std::vector<uint64_t> indexBytes;
@@ -48,7 +49,9 @@ struct Catalog {
   // the series again before using its number. The index keeps the series' names until `firstLog`
   // reaches that log.
   std::map<uint64_t, SeriesSet> retired;
-  uint64_t retirements = 0;  // tells writers when to check their cached numbers
+  // Grows whenever series are retired. A writer that sees it change checks its cached series
+  // numbers.
+  uint64_t retirements = 0;
 
   [[nodiscard]] uint64_t sizeBytes() const;
   [[nodiscard]] storage::Manifest toManifest() const;

@@ -1,5 +1,6 @@
 // A page of a block: the chunks of consecutive columns. A column is a series, or one figure of a
-// series' roll-up. Series of one scrape have the same timestamps, and a page stores those
+// series' roll-up, such as the minimum. A chunk here is a compressed list of points of one column,
+// not a chunk of a file. Series of one scrape have the same timestamps, and a page stores those
 // timestamps once.
 #pragma once
 
@@ -48,7 +49,7 @@ class ChunkPageReader {
   std::vector<std::string_view> timeLists_;
   std::vector<uint64_t> scratch_, times_;
   size_t decodedTimeList_ = SIZE_MAX;
-  Column column_ = 0;  // of the last chunk that was passed
+  Column column_ = 0;  // the column of the last chunk that was read or skipped
 };
 
 }  // namespace cairn::client::views::timeseries

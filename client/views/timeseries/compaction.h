@@ -39,7 +39,7 @@ class Compaction {
   const std::shared_ptr<Handle> lock_;
   Pacer pacer_;
   Catalog catalog_;
-  bool mayHaveEmptySeries_ = false;  // in catalog_.live
+  bool mayHaveEmptySeries_ = false;  // `catalog_.live` may list series that have no data
 };
 
 }  // namespace cairn::client::views::timeseries

@@ -10,9 +10,9 @@ namespace cairn::client::views::timeseries {
 
 struct Job {
   enum Kind : uint8_t {
-    kCloseDays,    // writers refuse the days up to `day`
-    kDropDay,      // with its roll-ups
-    kDropSamples,  // of a day; its roll-ups stay
+    kCloseDays,    // makes writers refuse samples for `day` and all earlier days
+    kDropDay,      // drops the samples and the roll-ups of `day`
+    kDropSamples,  // drops the samples of `day`, but keeps its roll-ups
     kMergeIndex,
     kMergeWindow,
     kRollUp,
@@ -29,8 +29,9 @@ struct Circumstances {
   Settings settings;
   int64_t nowMs = 0;
   bool thorough = false;           // compact as far as possible, whatever it costs
-  std::set<Day> damagedDays = {};  // are not merged or rolled up
-  Day firstUnsettledDay = 0;       // the days before it are closed, and no log has samples for them
+  std::set<Day> damagedDays = {};  // these days are not merged or rolled up
+  // All days before this day are closed to writers, and no log has samples for them.
+  Day firstUnsettledDay = 0;
 };
 
 // The part of the size limit that is set aside for the open log.
@@ -41,7 +42,7 @@ bool expired(Day day, uint64_t ageMs, int64_t nowMs);
 // The blocks that retention will drop, and that no roll-up needs.
 std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstances& now);
 std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now);
-// Retention comes first.
+// Returns a retention job if one is due; otherwise a merge or a roll-up, if one is due.
 std::optional<Job> nextJob(const Catalog& catalog, const Circumstances& now);
 
 }  // namespace cairn::client::views::timeseries

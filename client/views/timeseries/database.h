@@ -13,20 +13,23 @@ struct Selected {
 
 class Database {
  public:
-  // `directory`: the view's; `state`: `.cairn` in it; `owner`: of new files.
+  // `directory` is the view's directory, and `state` is its `.cairn`. New files belong to `owner`.
   Database(Env& env, Filesystem& fs, InodeId directory, InodeId state, Maker owner,
            Geometry geometry = {});
 
-  // See Appender and Maintenance. Errors: kStale if the view was removed.
+  // append() and remove() are described in Appender, compact() in Maintenance. All three fail with
+  // kStale if the view was removed.
   Task<Result<Refusals>> append(Batch batch);
   Task<Result<void>> remove(SeriesId series, std::vector<Day> days);
   Task<Result<void>> compact();
   // Makes this process take part in compaction and retention, even if it has not written.
   Task<Result<void>> startMaintenance();
 
-  // The series that have samples in the range. Errors: kTooBig above `mostBytes` of memory.
+  // The series that have samples in the range. Errors: kTooBig if the call needs more than
+  // `mostBytes` of memory.
   Task<Result<std::vector<Selected>>> select(Selector selector, TimeRange range, size_t mostBytes);
-  // The text of `.query/NAME`. Errors: kInvalid; kTooBig above the limits of the settings.
+  // The text of `.query/NAME`. Errors: kInvalid; kTooBig if the query exceeds the limits in
+  // the view's settings.
   Task<Result<std::string>> query(std::string name);
 
   [[nodiscard]] Env& env() { return store_.files.env; }

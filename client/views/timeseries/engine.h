@@ -5,7 +5,7 @@
 
 namespace cairn::client::views {
 
-// `directory`: the view's; `state`: `.cairn` in it; `owner`: of the files that the engine makes.
+// `directory` is the view's directory, and `state` is its `.cairn`. New files belong to `owner`.
 std::unique_ptr<Engine> makeTimeSeries(Env& env, Filesystem& fs, InodeId directory, InodeId state,
                                        Maker owner);
 

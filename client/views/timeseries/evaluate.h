@@ -6,7 +6,8 @@
 
 namespace cairn::client::views::timeseries {
 
-// One line for each series or group, sorted. Errors: kTooBig above `mostBytes` of memory.
+// Returns one line for each series or group, sorted. Errors: kTooBig if the query needs more than
+// `mostBytes` of memory.
 Task<Result<std::string>> evaluate(Reader& reader, Query query, int64_t nowMs, size_t mostBytes);
 
 }  // namespace cairn::client::views::timeseries

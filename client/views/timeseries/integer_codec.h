@@ -8,7 +8,7 @@
 
 namespace cairn::client::views::timeseries {
 
-// The length of the list is not stored.
+// Does not store the length of the list, so readIntegers() needs a span of the same length.
 void putIntegers(std::string& to, std::span<const uint64_t> values);
 void readIntegers(storage::Decoder& in, std::span<uint64_t> values);
 

@@ -16,7 +16,7 @@ inline bool isNameByte(char c, bool first) {
          (!first && isDigit(c));
 }
 
-// The start of a text, for a message.
+// Returns the start of `text` in quotes, for an error message.
 inline std::string excerpt(std::string_view text) {
   constexpr size_t kShown = 40;
   return "'" + std::string(text.substr(0, kShown)) + (text.size() > kShown ? "...'" : "'");

@@ -10,7 +10,7 @@ namespace cairn::client::views::timeseries {
 // series' name.
 inline constexpr size_t kMaxLoggedSampleBytes = 32;
 
-// Each appends one record to `to`.
+// Each of these three functions appends one record to `to`.
 void putDefinitions(std::string& to, const std::map<SeriesName, SeriesId>& series);
 void putSamples(std::string& to, std::span<const Sample> samples);
 void putDeletion(std::string& to, SeriesId series, std::span<const Day> days);
@@ -24,7 +24,8 @@ class RecordReader {
  private:
   bool applyVersion1Samples(const storage::Record& record, Segment& to);
 
-  // In version 1 each writer numbers the series itself: (writer, its number) -> series.
+  // In format version 1, each writer numbers the series itself. Maps (writer, the writer's number
+  // for a series) to the SeriesId.
   std::map<std::pair<uint64_t, uint64_t>, SeriesId> writersNumbers_;
 };
 

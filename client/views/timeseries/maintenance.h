@@ -1,5 +1,5 @@
 // Compaction and retention in the background. Every process that writes to a view takes part; the
-// lock `.cairn/lock` admits one at a time. One reactor thread.
+// lock `.cairn/lock` admits one process at a time. One reactor thread.
 #pragma once
 
 #include "client/views/timeseries/compaction_plan.h"
@@ -44,7 +44,7 @@ class Maintenance {
   bool scheduled_ = false;
   std::set<Day> damagedDays_;
   Day firstUnsettledDay_ = 0;  // see Circumstances
-  uint64_t failures_ = 0;      // of background passes
+  uint64_t failures_ = 0;      // the number of background passes that have failed
   Error lastFailure_;
 };
 
