@@ -11,11 +11,11 @@
 namespace cairn::client {
 
 // The attribute that makes an empty directory a view. Its value is the kind and the version of the
-// kind's format: "timeseries 2". Setting it to "" removes the view and its data. Removing the
-// attribute fails with kPermission.
+// kind's format: "timeseries 2". Setting the value to "" removes the view and its data.
+// Removing the attribute fails with kPermission.
 inline constexpr std::string_view kViewMark = "user.cairn.kind";
-// The root directory has one attribute for each view. Its name is this prefix, followed by the
-// view's inode number.
+// The root directory has one attribute for each view. The attribute's name is this prefix,
+// followed by the view's inode number.
 inline constexpr std::string_view kViewRecord = "trusted.cairn.view.";
 
 // Wraps `below` and shows its views. Calls for ordinary files and directories are passed to

@@ -12,25 +12,26 @@ namespace cairn::audit {
 // A block ends as soon as its encoded records (its run, see record.h) exceed this size.
 inline constexpr size_t kRunBytes = 256u << 10;
 
-// Convert between the number of a file's first record and the file's name.
+// Returns the name of the file whose first record has the number `first`.
 std::string fileName(uint64_t first);
+// The inverse of fileName().
 std::optional<uint64_t> firstInFile(std::string_view name);
 
 // Values derived from the records of a block and from the preceding head of the hash chain.
 struct Summary {
   uint64_t first = 0, last = 0;
   int64_t oldestUs = 0, newestUs = 0;
-  Digest before{}, after{};  // the heads before the first record and after the last
+  Digest before{}, after{};  // the chain's head before the first record and after the last
   bool operator==(const Summary&) const = default;
 };
 
 struct Contents {
   Summary summary;
   std::vector<Record> records;
-  std::vector<Digest> heads;  // the head after each record
+  std::vector<Digest> heads;  // the chain's head after each record
   std::string filter;
 };
-// Errors: kCorrupt if the run is empty or unreadable, or its numbers have a gap.
+// Errors: kCorrupt if the run is empty or unreadable, or its record numbers have a gap.
 Result<Contents> analyze(const Digest& before, std::string_view run);
 std::string encodeBlock(const Contents& contents, std::string_view run);
 

@@ -5,14 +5,14 @@
 
 namespace cairn::audit {
 
-// 2026-01-31T23:59:59.123456Z
+// Formats microseconds since the Unix epoch as in 2026-01-31T23:59:59.123456Z
 std::string timestamp(int64_t us);
 // Returns Record::detail, or Seal::name() if the record is a seal.
 std::string detailText(const Record& record);
 
-// Both return one JSON object without a line feed. ecsJson() uses the field names of the Elastic
-// Common Schema; flatJson() has no nested objects.
+// Returns one JSON object, without a line feed. The field names follow the Elastic Common Schema.
 std::string ecsJson(const Record& record);
+// Returns one JSON object, without a line feed and without nested objects.
 std::string flatJson(const Record& record, std::string_view userName);
 
 }  // namespace cairn::audit

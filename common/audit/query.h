@@ -19,7 +19,7 @@ struct Query {
   int64_t sinceUs = INT64_MIN, untilUs = INT64_MAX;
 
   [[nodiscard]] bool matches(const Record& record) const;
-  // Returns false only if the filter proves that none of its records matches.
+  // Returns false only if a block's `filter` proves that no record of the block matches.
   [[nodiscard]] bool mayMatch(std::string_view filter) const;
   [[nodiscard]] bool overlaps(int64_t oldestUs, int64_t newestUs) const {
     return newestUs >= sinceUs && oldestUs <= untilUs;

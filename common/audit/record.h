@@ -38,7 +38,7 @@ struct Record {
 
 // A run is a sequence of encoded records, each prefixed with its length.
 void appendToRun(std::string& run, std::string_view record);
-// The views point into `run`. Errors: kCorrupt.
+// The returned string views point into `run`. Errors: kCorrupt.
 Result<std::vector<std::string_view>> splitRun(std::string_view run);
 Result<std::vector<Record>> decodeRun(std::string_view run);
 

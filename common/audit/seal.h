@@ -22,10 +22,10 @@ struct Seal {
   Digest key{}, nextKey{};  // the public keys of this seal and of the next seal
   std::array<uint8_t, 64> signature{};
 
-  // Sets both keys and the signature.
+  // Sets `key`, `nextKey` and `signature`.
   void sign(const Digest& secret);
   [[nodiscard]] bool signatureHolds() const;
-  // "NUMBER:SHA-256", for people to note down.
+  // Returns "NUMBER:HASH", for people to note down. HASH is the SHA-256 of the encoded seal.
   [[nodiscard]] std::string name() const;
 
   [[nodiscard]] std::string encode() const;

@@ -23,7 +23,7 @@ class Sink {
 
   // For a file, the records are durable on completion. A syslog server acknowledges nothing, so
   // after an error the records of earlier calls may be lost too. The next call reconnects. An empty
-  // run tests the connection.
+  // `run` tests the connection.
   Task<Result<void>> send(std::string run);
   // Ends a send() that waits for a slow server.
   void stop();

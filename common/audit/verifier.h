@@ -16,7 +16,8 @@ struct Verdict {
   uint64_t unsealed = 0;  // records not covered by the newest seal
   int64_t oldestUs = 0, newestUs = 0;
   std::optional<Seal> newestSeal;
-  std::string expiredSeal;  // the newest expected seal that is older than the first record
+  // Describes the newest seal passed to Verifier::expect() that is older than the first record.
+  std::string expiredSeal;
 };
 
 class Verifier {
@@ -39,10 +40,12 @@ class Verifier {
 
   const uint64_t from_;
   uint64_t next_;
-  std::deque<Digest> heads_;  // of the records right before `next_`
+  std::deque<Digest> heads_;  // the chain's head after each of the latest records before `next_`
   std::optional<Seal> previous_;
-  std::vector<std::pair<uint64_t, uint64_t>> gaps_;                   // first and last
-  std::map<std::pair<uint64_t, std::string>, std::string> expected_;  // holders, by number and name
+  // The first and last number of each range of missing records.
+  std::vector<std::pair<uint64_t, uint64_t>> gaps_;
+  // The expected seals that were not found yet: (number, name) -> the holders given to expect().
+  std::map<std::pair<uint64_t, std::string>, std::string> expected_;
   Verdict verdict_;
 };
 

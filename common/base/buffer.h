@@ -29,8 +29,8 @@ namespace detail {
 // The state shared by all slices of one block.
 struct BufferBlock {
   std::atomic<uint32_t> references{0};
-  uint8_t sizeClass = 0;  // log2 of its size; 0: larger than any class
-  uint32_t slab = 0;      // its slab in the arena, counted from 1; 0: heap memory
+  uint8_t sizeClass = 0;  // log2 of the block's size; 0: larger than any class
+  uint32_t slab = 0;      // the arena's 4 MiB slab that holds the block, from 1; 0: heap memory
   uint8_t* memory = nullptr;
   class BufferStore* store = nullptr;
 };
@@ -87,9 +87,9 @@ class BufferPool {
   BufferPool& operator=(const BufferPool&) = delete;
 
   // Returns `size` uninitialized bytes, aligned to 4 KiB. The allocation is as large as its size
-  // class, so a caller may round `size` up to the block size.
+  // class, so a caller may round `size` up to a multiple of 4 KiB.
   [[nodiscard]] Buffer get(size_t size);
-  // The same, zeroed.
+  // As get(), but the bytes are zero.
   [[nodiscard]] Buffer zeroed(size_t size);
   [[nodiscard]] Buffer copyOf(Bytes bytes);
 

@@ -1,5 +1,5 @@
 // The services that a daemon uses. main() creates one Env and passes it down; the simulator creates
-// one for each simulated process. An Env owns nothing, and all these objects outlive the daemon.
+// one for each simulated process. An Env owns nothing, and the services outlive the daemon.
 #pragma once
 
 namespace cairn {
@@ -23,7 +23,8 @@ struct Env {
   BufferPool& buffers;
   Log& log;
   MetricsRegistry& metrics;
-  ClusterKeys* keys = nullptr;  // null: the cluster key is neither proved nor required
+  // If null, this process does not prove that it has the cluster key, and asks no proof of peers.
+  ClusterKeys* keys = nullptr;
 };
 
 }  // namespace cairn

@@ -1,5 +1,5 @@
 // A set of integers (chunk indices, byte offsets, numbers of requests) as disjoint half-open
-// intervals. Pure.
+// intervals. Does no I/O.
 #pragma once
 
 #include <cstdint>
@@ -16,11 +16,11 @@ class IntervalSet {
   [[nodiscard]] uint64_t endOf(uint64_t value) const;
   void clear() { intervals_.clear(); }
   [[nodiscard]] bool empty() const { return intervals_.empty(); }
-  // In order: from -> to.
+  // Maps the start of each interval to its end, in ascending order.
   [[nodiscard]] const std::map<uint64_t, uint64_t>& intervals() const { return intervals_; }
 
  private:
-  std::map<uint64_t, uint64_t> intervals_;  // from -> to; neither overlapping nor adjoining
+  std::map<uint64_t, uint64_t> intervals_;  // start -> end; intervals never overlap or touch
 };
 
 }  // namespace cairn

@@ -37,7 +37,7 @@ enum class Errc : uint16_t {
   kStale = 19,         // ESTALE: the inode is gone
   kTooBig = 20,        // EFBIG
   kDeadlock = 21,      // EDEADLK
-  kLoop = 22,          // ELOOP / EINVAL of a rename below itself
+  kLoop = 22,          // ELOOP, or EINVAL if a rename would move a directory below itself
   kWouldBlock = 23,    // EAGAIN: another owner holds the lock
   kInterrupted = 24,   // EINTR: the caller gave up waiting
   kNoLocks = 25,       // ENOLCK: too many locks
@@ -49,7 +49,7 @@ enum class Errc : uint16_t {
   kUnavailable = 60,   // no connection, still starting, no lease, or a replica is down
   kTimeout = 61,       // the deadline passed; the request may or may not have been executed
   kStaleEpoch = 62,    // the sender's map is older than ours: fetch the map, try again
-  kNotLeader = 63,     // ask another member
+  kNotLeader = 63,     // the receiver is not the leader: ask another member
   kBusyTryLater = 64,  // a limit was reached (queue, bytes in flight)
   // Not to be retried.
   kCanceled = 80,        // this end is shutting down

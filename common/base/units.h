@@ -29,8 +29,9 @@ constexpr uint64_t roundUp(uint64_t v, uint64_t unit) {
 }
 
 using Duration = std::chrono::nanoseconds;
-// Monotonic time since an arbitrary start. Wall time is nanoseconds since the Unix epoch, `WallNs`.
+// Monotonic time since an arbitrary start.
 using TimePoint = std::chrono::time_point<std::chrono::steady_clock, Duration>;
+// Wall-clock time, in nanoseconds since the Unix epoch.
 using WallNs = int64_t;
 
 using namespace std::chrono_literals;

@@ -1,5 +1,5 @@
 // The statistics that a daemon or a mount sends with every heartbeat: its version, and counters
-// since its start. Rates are computed from two samples.
+// since its start. Rates are computed from the counters of two heartbeats.
 #pragma once
 
 #include <cstdint>

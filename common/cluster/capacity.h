@@ -12,7 +12,7 @@ struct Capacity {
 // Converts the raw bytes that OSDs store for the pool to bytes of user data.
 uint64_t dataBytes(uint64_t raw, const Pool& pool);
 
-// Room for new data on an OSD.
+// The bytes that are free for new data on the OSD.
 uint64_t roomOn(const OsdEntry& osd);
 // True if new data for the OSD may be refused (ENOSPC), because less than 1 % of its usable space
 // is free.

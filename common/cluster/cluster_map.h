@@ -25,7 +25,8 @@ struct OsdEntry {
   schema::DeviceClass deviceClass = schema::DeviceClass::SSD;
   uint32_t weight = 0;  // 65536 = 1 TiB
   bool up = false, in = false;
-  uint64_t bytesUsed = 0, bytesTotal = 0;  // as last reported; changes create no new epoch
+  // As the OSD last reported them. A change of these values creates no new epoch.
+  uint64_t bytesUsed = 0, bytesTotal = 0;
   // The part of bytesTotal that new data cannot use. As last reported; never stored on disk.
   uint64_t bytesReserved = 0;
   uint32_t pid = 0;
@@ -109,7 +110,7 @@ struct ClusterMap {
   [[nodiscard]] const OsdEntry* osd(OsdId id) const;
   [[nodiscard]] const Pool* pool(PoolId id) const;
   [[nodiscard]] const Pool* poolByName(std::string_view name) const;
-  // kNotFound when the pool or the group does not exist.
+  // Errors: kNotFound if the pool or the group does not exist.
   [[nodiscard]] Result<const PlacementGroup*> group(PoolId pool, PgIndex pg) const;
 
   static ClusterMap read(schema::ClusterMap::Reader reader);

@@ -11,10 +11,11 @@ bool serves(const OsdEntry& osd, const Pool& pool);
 
 // Ordered from good to bad. A group has the worst state that applies.
 enum class PgState : uint8_t {
-  kClean,        // all copies (or shards) are in sync, and no OSD is joining
-  kRecovering,   // all copies are in sync, and data is moving to joining OSDs
-  kDegraded,     // some copies are not in sync; reads and writes continue
-  kUnavailable,  // writes wait: no members yet, the primary is down, or too few are in sync
+  kClean,       // all copies (or shards) are in sync, and no OSD is joining
+  kRecovering,  // all copies are in sync, and data is moving to joining OSDs
+  kDegraded,    // some copies are not in sync; reads and writes continue
+  // Writes wait: the group has no members yet, its primary is down, or too few members are in sync.
+  kUnavailable,
 };
 
 PgState pgState(const ClusterMap& map, const Pool& pool, const PlacementGroup& pg);

@@ -35,9 +35,10 @@ struct Setting {
   std::string_view name;         // "section.key", as in the TOML file
   std::string_view description;  // one sentence
   Unit unit;
-  std::string_view defaultValue;     // in file syntax; empty: no default, see Config::require()
-  int64_t min = 0, max = INT64_MAX;  // kCount; kBytes in bytes; kDuration in ns
-  std::string_view choices = {};     // kChoice: "a|b|c"
+  std::string_view defaultValue;  // in file syntax; empty: no default, see Config::require()
+  // The bounds of a kCount, kBytes (in bytes) or kDuration (in ns) value.
+  int64_t min = 0, max = INT64_MAX;
+  std::string_view choices = {};  // the values that a kChoice allows: "a|b|c"
   bool needsRestart = true;
 };
 
@@ -72,8 +73,9 @@ class Config {
   std::map<std::string, Value, std::less<>> values_;
 };
 
-// Parse texts such as "64MiB" and "250ms". An error lists the accepted forms.
+// Parses a text such as "64MiB". An error lists the accepted forms.
 Result<uint64_t> parseBytes(std::string_view text);
+// Parses a text such as "250ms". An error lists the accepted forms.
 Result<Duration> parseDuration(std::string_view text);
 std::string formatBytes(uint64_t bytes);           // "1.5 GiB"
 std::string formatDuration(Duration duration);     // "250ms", exact

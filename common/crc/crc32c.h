@@ -1,5 +1,5 @@
-// CRC32C (Castagnoli, RFC 3720 appendix B.4), by ISA-L. Value of the empty string: 0; of
-// "123456789": 0xE3069283.
+// CRC32C (Castagnoli, RFC 3720 appendix B.4), computed by ISA-L. The CRC of the empty string is 0.
+// The CRC of "123456789" is 0xE3069283.
 #pragma once
 
 #include <cstdint>

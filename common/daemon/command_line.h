@@ -1,4 +1,5 @@
-// The command line that all daemons have. Any thread; before the reactor runs.
+// The command-line options that all daemons share. Parse them on any thread, before the reactor
+// runs.
 #pragma once
 
 #include <map>

@@ -39,7 +39,8 @@ namespace cairn {
 struct DaemonSpec {
   std::string program;      // "cairn-osd"
   std::string description;  // one line for --help
-  // "osd": the component in the log, and the section that holds `log_level` and `metrics_listen`.
+  // For example "osd". Names the component in the log, and the configuration section that holds
+  // `log_level` and `metrics_listen`.
   std::string section;
   std::span<const Setting> settings;
   // Adds the options that only this daemon has. The variables that they set must outlive
@@ -48,8 +49,8 @@ struct DaemonSpec {
   // Called after parsing. True if this run does a one-off job instead of serving; then no metrics
   // port is opened. May be empty.
   std::function<bool()> isErrand;
-  // Buffer pool memory to register with the kernel, if it can be locked. For daemons that move data
-  // between disk and network.
+  // Buffer pool memory to register with io_uring, if the memory can be locked. For daemons
+  // that move data between disk and network.
   size_t registeredBytes = 0;
 };
 

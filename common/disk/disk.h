@@ -1,6 +1,6 @@
-// Files and block devices accessed with direct I/O. Real: UringDisk (io_uring, O_DIRECT).
-// Simulated: sim::SimDisk, which can lose or tear unsynced writes, delay, flip bits and fail. All
-// calls on the reactor's thread.
+// Files and block devices accessed with direct I/O. The real implementation is UringDisk (io_uring,
+// O_DIRECT). The simulated one is sim::SimDisk, which can lose or tear unsynced writes, flip bits,
+// and delay or fail operations. Make all calls on the reactor's thread.
 #pragma once
 
 #include <memory>
@@ -33,8 +33,8 @@ class File {
 struct OpenOptions {
   // Create the file with this size and reserve its space. Fails with kExists if the file exists.
   std::optional<uint64_t> createBytes = {};
-  // With createBytes: also zero this many bytes at the start, so that later writes there change no
-  // extents.
+  // With createBytes: also zero this many bytes at the start, so that later writes there do not
+  // change the file's extent metadata.
   uint64_t zeroBytes = 0;
   bool writable = true;
   // Fails with kBusy when another process has the file open exclusively (flock on files, O_EXCL on

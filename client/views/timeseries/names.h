@@ -15,7 +15,7 @@ std::string metricDirectory(std::string_view metric);
 // labels gets `{}`. In names and values ',', '=', '/', '%' and control characters become %XX. A
 // result that is too long for a file name is cut, and then ends with ~ and a hash of the series.
 std::string seriesDirectory(std::string_view series);
-// METRIC/SERIES
+// Returns METRIC/SERIES: the directory names of the series' metric and of the series.
 std::string seriesPath(std::string_view series);
 
 // A day is a number of days since 1970 (UTC). Its name has the form 2026-12-21.

@@ -19,7 +19,7 @@ class NumberCache {
 
   // Also prefetches the key's slot into the CPU cache. For speed, hash many keys before calling
   // find() for them.
-  // `encoded`: the key is not a SeriesName; see Batch.
+  // `encoded`: the key holds labels as a protocol encoded them, not a SeriesName; see Batch.
   [[nodiscard]] Hash hash(std::string_view key, bool encoded) const;
   [[nodiscard]] SeriesId find(Hash hash) const { return slots_[placeOf(hash)].series; }
   void insert(Hash hash, SeriesId series);
@@ -41,7 +41,7 @@ class NumberCache {
   void rebuild(size_t slots, const SeriesSet* keep);
 
   const uint64_t seed_;
-  std::vector<Slot> slots_{64};  // a power of two
+  std::vector<Slot> slots_{64};  // the number of slots is a power of two
   size_t size_ = 0;
 };
 

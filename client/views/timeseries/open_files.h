@@ -1,4 +1,4 @@
-// The open files of a time series view. The database outlives them.
+// The open files of a time series view. The database must outlive the files.
 #pragma once
 
 #include "client/views/timeseries/database.h"
@@ -6,11 +6,11 @@
 
 namespace cairn::client::views::timeseries {
 
-// input.prom
+// Opens input.prom. Lines written to this file become samples.
 std::shared_ptr<OpenItem> openInput(Database& database);
-// .compact
+// Opens .compact. A write to this file compacts the database.
 std::shared_ptr<OpenItem> openCompact(Database& database);
-// `latest`, a day, or a year of roll-ups.
+// Opens a read-only file of a series: `latest`, a day of samples, or a year of roll-ups.
 std::shared_ptr<OpenItem> openLines(Database& database, TreePath path);
 
 }  // namespace cairn::client::views::timeseries

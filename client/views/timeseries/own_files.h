@@ -12,7 +12,7 @@ inline constexpr const char* kSettingsName = "settings.json";
 
 class OwnFiles {
  public:
-  // `directory`: the view's.
+  // `directory` is the top directory of the view.
   OwnFiles(Store& store, InodeId directory);
 
   // Makes the files that are missing.
@@ -30,7 +30,7 @@ class OwnFiles {
   storage::Files files_;
   AsyncMutex reloading_;
   Settings settings_;
-  std::optional<std::string> text_;  // of settings.json at the last reload
+  std::optional<std::string> text_;  // the content of settings.json at the last reload
   bool textIsGood_ = false;
 };
 

@@ -1,4 +1,5 @@
-// Cuts long work on the reactor's thread into steps of a few milliseconds, and ends it on demand.
+// Cuts long work on the reactor's thread into steps of a few milliseconds. Ends the work when the
+// view closes or a deadline passes.
 #pragma once
 
 #include "common/reactor/sync.h"
@@ -7,13 +8,13 @@ namespace cairn::client::views::timeseries {
 
 class Pacer {
  public:
-  // The cost of handling a series or an index entry, in samples.
+  // Work is measured in samples. An entry (a series or an index entry) counts as this many samples.
   static constexpr size_t kEntryCost = 16;
 
   Pacer(Reactor& reactor, const Event& closing, TimePoint deadline = TimePoint::max())
       : reactor_(reactor), closing_(closing), deadline_(deadline) {}
 
-  // Counts one entry with its samples. Returns true if it is time for pause().
+  // Counts the work for one entry and its samples. Returns true if it is time for pause().
   bool spent(size_t samples = 0) { return (work_ += kEntryCost + samples) >= kStepSamples; }
 
   // Lets other requests run. Errors: kCanceled; kTooBig after the deadline.

@@ -1,4 +1,4 @@
-// A fast code for single points, used in logs and in memory. FORMAT.md describes the bytes.
+// A fast encoding of single points, used in logs and in memory. FORMAT.md describes the bytes.
 #pragma once
 
 #include <cmath>
@@ -9,7 +9,8 @@ namespace cairn::client::views::timeseries {
 
 inline constexpr size_t kMaxPointBytes = storage::kMaxVarintBytes + sizeof(double);
 
-// Returns the end of the point. `lastMs`: the time of the point before; it is updated.
+// Encodes `point` at `to`, and returns the end of the written bytes. `lastMs` is the time of the
+// previous point; the call sets it to the time of `point`.
 inline char* putPoint(char* to, Point point, int64_t& lastMs) {
   const int64_t integer = std::abs(point.value) < 0x1p48 ? static_cast<int64_t>(point.value) : 0;
   const bool whole =

@@ -10,7 +10,7 @@
 
 namespace cairn::client::views::timeseries {
 
-using Segments = std::map<uint64_t, std::shared_ptr<Segment>>;  // by the number of their log
+using Segments = std::map<uint64_t, std::shared_ptr<Segment>>;  // the key is the log's number
 
 class Reader {
  public:
@@ -22,24 +22,25 @@ class Reader {
 
   // ---- Series (reader_series.cc) ----
 
-  // The number for METRIC/SERIES. The series may have no data.
+  // Returns the number of the series at `path` (METRIC/SERIES). The series may have no data.
   Task<Result<std::optional<SeriesId>>> find(std::string path);
-  // Empty if the definition was damaged.
+  // Returns an empty name if the series' definition was damaged.
   Task<Result<SeriesName>> nameOf(SeriesId series);
   Task<Result<bool>> hasData(SeriesId series);
-  // Both return directory names. metrics() lists the metrics with data. seriesOf() lists up to
-  // `most` series of the metric that have data.
+  // Returns the directory names of the metrics that have data.
   Task<Result<std::set<std::string>>> metrics();
+  // Returns the directory names of up to `most` series of the metric. Skips series without data.
   Task<Result<std::set<std::string>>> seriesOf(std::string metric, size_t most);
   // May include series without data.
   Task<Result<SeriesSet>> select(const Selector& selector);
 
   // ---- Samples (reader_samples.cc) ----
 
-  // The days on which the series has samples. Before `firstRawDay`, the days on which it has
-  // roll-ups.
+  // The days on which the series has samples. Days before Catalog::firstRawDay have no samples
+  // left; they are listed if the series has roll-ups for them.
   Task<Result<std::set<Day>>> days(SeriesId series);
-  // Normalized points; series without any are left out. Errors: kTooBig above `mostBytes`.
+  // Returns the normalized points of each series that has points in the range.
+  // Errors: kTooBig if the result takes more than `mostBytes` of memory.
   Task<Result<std::map<SeriesId, Points>>> samples(SeriesSet series, TimeRange range,
                                                    size_t mostBytes);
   Task<Result<Points>> samples(SeriesId series, TimeRange range);

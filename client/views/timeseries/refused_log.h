@@ -16,7 +16,8 @@ inline constexpr const char* kRefusedName = "rejected.jsonl";
 // the first are listed, and a last object gives the number of the others.
 std::string describeRefused(const Refusals& refusals, WallNs now);
 
-// Appends to the file in `directory`. If the file is larger than 16 MiB, it is emptied first.
+// Appends `text` to rejected.jsonl in `directory`. If the file is larger than 16 MiB, it is emptied
+// first.
 Task<Result<void>> noteRefused(Env& env, Filesystem& fs, InodeId directory, std::string text);
 
 }  // namespace cairn::client::views::timeseries

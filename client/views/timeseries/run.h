@@ -1,4 +1,6 @@
-// Writes and reads runs. A block is a sorted table whose values are pages of chunks.
+// Writes and reads runs. A run consists of blocks. A block is a sorted table whose values are pages
+// of chunks. Here a chunk is a compressed list of points of one column. A column is a series, or
+// one figure of a series' roll-ups (FORMAT.md).
 // One reactor thread, one call at a time.
 #pragma once
 
@@ -26,13 +28,13 @@ class RunWriter {
   const uint64_t blockBytes_;
   ChunkPageBuilder page_;
   std::optional<storage::TableBuilder> block_;
-  uint32_t pages_ = 0;  // in block_
+  uint32_t pages_ = 0;  // the number of pages in block_
   Run run_;
 };
 
 class RunReader {
  public:
-  // `run` outlives the reader.
+  // `run` must outlive the reader.
   RunReader(storage::Tables& tables, const Run& run) : tables_(tables), run_(run) {}
 
   // Appends the points of the column. Requires: columns ascend from call to call.
@@ -40,7 +42,7 @@ class RunReader {
   [[nodiscard]] bool hides(SeriesId series) const { return run_.deleted.contains(series); }
 
  private:
-  // Moves to the next page that ends at or after the column. Leaves page_ empty at the end.
+  // Moves to the next page that ends at or after the column. If there is none, page_ is empty.
   Task<Result<void>> advance(Column column);
 
   storage::Tables& tables_;

@@ -1,4 +1,5 @@
-// Samples in memory, grouped by series, in about as many bytes as they take in a log. Immutable.
+// Samples in memory, in about as many bytes as they take in a log. The points of one series form a
+// group. Immutable.
 #pragma once
 
 #include "client/views/timeseries/series.h"
@@ -18,18 +19,18 @@ class SamplePack {
   // The place where a reader continues, if it reads series in ascending order.
   struct Position {
     size_t offset = 0;
-    SeriesId series = 0;  // of the group at `offset`
+    SeriesId series = 0;  // the series of the group at `offset`
   };
   [[nodiscard]] Position begin() const { return marks_.empty() ? Position{} : marks_.front(); }
-  // Returns a position at most 32 groups before the series' group. A group holds the points of one
-  // series.
+  // Returns a position at most 32 groups before the series' group.
   [[nodiscard]] Position near(SeriesId series) const;
   // Appends the points of the series, and moves `at` past them.
   void read(SeriesId series, Position& at, Points& to) const;
   [[nodiscard]] TimeRange times() const { return times_; }
 
  private:
-  // For each series: the length of its points, the points, and the distance to the next series.
+  // For each group: the size of its points in bytes, the points, and the difference between the
+  // next group's series number and its own.
   std::string bytes_;
   std::vector<Position> marks_;
   TimeRange times_ = TimeRange::none();

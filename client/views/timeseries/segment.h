@@ -1,5 +1,5 @@
-// The content of one log, in memory. Not thread-safe; no call waits. The maps only grow, so their
-// iterators stay valid while a reader waits.
+// The content of one log, in memory. Not thread-safe; no call suspends. The maps only grow, so
+// their iterators stay valid while a reader is suspended.
 #pragma once
 
 #include <map>
@@ -25,10 +25,11 @@ class Segment {
   // Applies the segment to `points`, which come from older logs and blocks. Removes the points of
   // deleted days, then appends the segment's samples in `range` in the order of their arrival.
   void apply(SeriesId series, TimeRange range, Points& points);
-  // The series that have samples, deleted ones included.
+  // The series that have samples in this segment. May include series whose samples were deleted.
   const SeriesSet& sampled();
 
-  // For each deleted day, the number of samples that the segment had at the last deletion.
+  // For each deleted day, the number of samples that the segment had when that day was last
+  // deleted.
   using DeletedDays = std::map<Day, uint64_t>;
   [[nodiscard]] const std::map<SeriesId, DeletedDays>& deletions() const { return deletions_; }
   [[nodiscard]] bool deletes(SeriesId series, Day day) const { return hidden(series, day, 0); }
@@ -62,7 +63,8 @@ class Segment {
   void linkRecent();
   void readPacked(const Packed& packed, SeriesId series, SamplePack::Position& at,
                   Points& to) const;
-  // Samples are counted from 1 in the order of their arrival; older logs and blocks count as 0.
+  // True if a deletion hides the sample with this ordinal. Ordinals count the segment's samples
+  // from 1 in the order of their arrival. Samples in older logs and in blocks have ordinal 0.
   [[nodiscard]] bool hidden(SeriesId series, Day day, uint64_t ordinal) const;
 
   std::map<SeriesId, SeriesName> names_;

@@ -11,16 +11,15 @@ namespace cairn::client::views::timeseries {
 
 using storage::Decoder;
 
-// The same in all mounts, and never given to a second series.
+// The number of a series. It is the same in all mounts, and is never given to a second series.
 using SeriesId = uint32_t;
 using SeriesSet = Roaring;
 
 void putSet(std::string& to, SeriesSet set);
 SeriesSet readSet(Decoder& in);
 
-// Both are counted from 1970, in UTC.
-using Day = int32_t;
-using Window = int32_t;
+using Day = int32_t;     // days since 1970 (UTC)
+using Window = int32_t;  // two-hour windows since 1970 (UTC)
 inline constexpr int64_t kHourMs = 3'600'000, kWindowMs = 2 * kHourMs, kDayMs = 24 * kHourMs;
 inline constexpr Window kWindowsPerDay = kDayMs / kWindowMs;
 inline constexpr Day kLastDay = kMaxTimeMs / kDayMs;
@@ -30,7 +29,7 @@ constexpr Window windowOf(int64_t timeMs) {
 }
 
 struct TimeRange {
-  int64_t fromMs = 0, toMs = kMaxTimeMs;  // both included
+  int64_t fromMs = 0, toMs = kMaxTimeMs;  // the range includes both ends
 
   static TimeRange none() { return {INT64_MAX, INT64_MIN}; }
   static TimeRange ofDay(Day day) { return {day * kDayMs, (day + 1) * kDayMs - 1}; }

@@ -10,23 +10,25 @@
 
 namespace cairn::client::views::timeseries {
 
-// Both members, and all arguments that are references, outlive the calls.
+// Requires: `tables`, `ids` and all reference arguments stay valid until a call completes.
 struct SeriesIndex {
   storage::Tables& tables;
   std::span<const storage::TableId> ids;  // the oldest table first
 
   Task<Result<std::optional<SeriesId>>> find(std::string path) const;
-  // Empty if the series is unknown.
+  // Returns an empty name if the series is unknown.
   Task<Result<SeriesName>> nameOf(SeriesId series) const;
   Task<Result<SeriesSet>> seriesOfDay(Day day) const;
   // Keeps in `series` only those that the selector selects. A series that the index does not know
   // counts as one without labels.
   Task<Result<void>> filter(const Selector& selector, SeriesSet& series, Pacer& pacer) const;
-  // Up to `most` paths that begin with `prefix` and are not below `from`, in order.
+  // paths() returns, in order, up to `most` paths that begin with `prefix` and do not sort before
+  // `from`.
   using Paths = std::vector<std::pair<std::string, SeriesId>>;
   Task<Result<Paths>> paths(std::string prefix, std::string from, size_t most) const;
 
-  // Writes all tables as one, with only the series in `keep` and the days from `firstDay`.
+  // Merges the index's tables into `table`. Keeps only the series in `keep`, and only `firstDay`
+  // and later days.
   Task<Result<void>> mergeInto(storage::TableBuilder& table, const SeriesSet& keep, Day firstDay,
                                Pacer& pacer) const;
 };

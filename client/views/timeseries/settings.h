@@ -30,7 +30,7 @@ Result<Settings> parseSettings(std::string_view json);
 // Returns the settings as JSON, with every key on its own line.
 std::string formatSettings(const Settings& settings);
 
-// A whole number with one of the units ms, s, m, h, d, w, y.
+// Parses a whole number followed by one of the units ms, s, m, h, d, w, y.
 std::optional<uint64_t> parseDurationMs(std::string_view text);
 
 }  // namespace cairn::client::views::timeseries

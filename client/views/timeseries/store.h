@@ -1,5 +1,5 @@
-// The state of a time series view in one process: the catalog, and the newer logs in memory.
-// One reactor thread; close() before it is destroyed.
+// The state of a time series view in one process: the catalog, and in memory the logs that are
+// newer than the catalog. One reactor thread; call close() before the Store is destroyed.
 #pragma once
 
 #include "client/views/storage/shared_log.h"
@@ -8,7 +8,7 @@
 
 namespace cairn::client::views::timeseries {
 
-// Only tests use other values.
+// The size limits of logs and blocks. Only tests change the defaults.
 struct Geometry {
   storage::LogLimits logs;
   uint64_t blockBytes = 64 * kMiB;
@@ -24,12 +24,13 @@ class Store final : storage::LogFollower {
   storage::ManifestFile manifest;
   storage::SharedLog log;
   storage::Tables tables;
-  Event closing;  // ends long work
+  Event closing;  // when set, long work ends at its next Pacer::pause()
 
   // Catches up with all changes that were durable before the call.
   Task<Result<void>> refresh() { return log.follow(*this); }
-  // Both as of the last refresh. Do not keep the references across a wait.
+  // The catalog as of the last refresh. Do not keep the reference across a co_await.
   [[nodiscard]] const Catalog& catalog() const { return *catalog_; }
+  // The segments as of the last refresh. Do not keep the reference across a co_await.
   [[nodiscard]] const Segments& segments() const { return segments_; }
 
   // Refreshes, and awaits `question(Reader&)`. Repeats both if a compactor removes a table

@@ -10,8 +10,8 @@ namespace cairn::client::views::timeseries {
 
 inline constexpr size_t kMaxLineBytes = 64 * 1024;
 
-// Parses one line, given without its line ending. Comments and blank lines add nothing. kInvalid
-// names the reason.
+// Parses one line, given without its line ending. Comments and blank lines add nothing.
+// Errors: kInvalid, with the reason.
 Result<void> parseLine(std::string_view line, int64_t nowMs, Batch& to);
 
 // Parses every line of `text`. Invalid lines go into `refused`, and the samples of the others into
@@ -19,11 +19,11 @@ Result<void> parseLine(std::string_view line, int64_t nowMs, Batch& to);
 void parseText(std::string_view text, int64_t nowMs, Batch& to, Refusals& refused);
 
 // Writes a value in the text format: +Inf, -Inf, NaN, otherwise the shortest text that reads back
-// as the same number. At most 24 bytes.
+// as the same number. Returns the number of bytes written, at most 24.
 size_t writeValue(double value, char* to);
 std::string formatValue(double value);
 
-// `metric{label="value"}`; either part may be missing.
+// Returns `metric{label="value"}`. The metric or the labels may be missing.
 std::string formatSeries(std::string_view metric, const std::vector<Label>& labels);
 // Returns a line that parseLine() accepts, without a line ending.
 std::string formatSample(std::string_view series, Point point);

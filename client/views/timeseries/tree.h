@@ -1,5 +1,6 @@
 // The directories of metrics and series, and the files in them, as a Reader shows them.
-// References outlive the calls. Errors of every call: kNotFound, and those of Reader.
+// Requires: reference arguments stay valid until a call completes.
+// Errors of every call: kNotFound, and those of Reader.
 #pragma once
 
 #include "client/views/engine.h"
@@ -24,7 +25,7 @@ struct TreePath {
   [[nodiscard]] size_t parts() const { return kind == kDay ? kWindowsPerDay : 1; }
 
   Kind kind = kRoot;
-  std::string owner;  // METRIC, or METRIC/SERIES
+  std::string owner;  // the metric or series that the path belongs to: METRIC or METRIC/SERIES
   Day firstDay = 0, lastDay = 0;
 };
 
@@ -32,10 +33,10 @@ struct TreePath {
 // the text.
 struct Lines {
   Points points;
-  Rollups rollups;  // one of the two lists is empty
+  Rollups rollups;  // empty if `points` is not empty
 
   [[nodiscard]] uint64_t sizeBytes() const;
-  // Fewer bytes than `length` only at the end.
+  // Returns fewer bytes than `length` only at the end of the part.
   [[nodiscard]] std::string render(uint64_t offset, uint64_t length) const;
 };
 

@@ -1,5 +1,5 @@
 // Lossless compression of the values of one series, given as the bits of IEEE 754 doubles. The
-// encoder tries the codecs that can fit, and keeps the smallest result. See FORMAT.md.
+// encoder tries the codecs that may suit the values, and keeps the smallest result. See FORMAT.md.
 #pragma once
 
 #include <span>
@@ -8,7 +8,7 @@
 
 namespace cairn::client::views::timeseries {
 
-// The first byte of the result.
+// The first byte of an encoded list of values names its codec.
 enum class ValueCodec : uint8_t { kRaw, kConstant, kDecimal, kNearDecimal, kDictionary, kXor };
 
 // Requires: at least one value. The length of the list is not stored.
