@@ -35,9 +35,9 @@ class WatchedDisk final : public Disk {
     return disk_.freeBytes(std::move(path));
   }
 
-  // The recently lost time. While no operation is slow, it shrinks by 0.2 s per second. Call this
-  // several times a second: a long gap between checks is taken as a stall of the process, not of
-  // the disk.
+  // The current lost time (defined above). It shrinks by 0.2 s per second while no operation is
+  // slow. Call this several times a second: a long gap between checks is taken as a stall of the
+  // process, not of the disk.
   [[nodiscard]] Duration lost();
   // When an operation was last seen to be slow.
   [[nodiscard]] TimePoint slowAt() {

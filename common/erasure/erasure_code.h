@@ -29,7 +29,7 @@ class ErasureCode {
  public:
   static constexpr unsigned kMinData = 2, kMaxData = DotProduct::kMaxSources;
   static constexpr unsigned kMinParity = 1, kMaxParity = DotProduct::kMaxRows;
-  static constexpr size_t kMaxDecoders = 64;  // kept for reuse, about 2 KiB each
+  static constexpr size_t kMaxDecoders = 64;  // size of the decoder cache; about 2 KiB per decoder
 
   static constexpr bool supports(unsigned k, unsigned m) {
     return k >= kMinData && k <= kMaxData && m >= kMinParity && m <= kMaxParity;
@@ -78,7 +78,8 @@ class ErasureCode {
   [[nodiscard]] DotProduct makeDecoder(Pattern pattern) const;
 
   const unsigned k_, m_;
-  const std::vector<uint8_t> generator_;  // (k+m) rows of k: shard = row x data
+  // The generator matrix: k+m rows of k coefficients. Shard i is row i times the data shards.
+  const std::vector<uint8_t> generator_;
   const DotProduct encoder_;
 
   mutable std::mutex mutex_;  // guards what follows

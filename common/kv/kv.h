@@ -18,7 +18,7 @@ class Env;
 
 namespace cairn {
 
-// Changes that become visible together. Later calls win over earlier ones on the same key.
+// Changes that become visible together. If a key is changed twice, the later change wins.
 class KvBatch {
  public:
   KvBatch();

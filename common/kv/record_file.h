@@ -22,7 +22,7 @@ class RecordFileWriter {
   virtual Result<void> add(std::string_view key, std::string_view value) = 0;
   // The number of bytes written so far.
   [[nodiscard]] virtual uint64_t bytes() const = 0;
-  // Gives the size of the file. Its contents are durable when this returns.
+  // Completes the file and returns its size in bytes. The contents are durable when this returns.
   virtual Result<uint64_t> finish() = 0;
 };
 

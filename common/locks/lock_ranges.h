@@ -11,13 +11,16 @@
 
 namespace cairn {
 
-enum class LockType : uint8_t { kNone, kRead, kWrite };  // each type includes the earlier ones
-enum class LockSpace : uint8_t { kFlock, kRange };       // independent of each other (LOCKS.md)
+// Ordered by strength: each type includes the rights of the earlier ones.
+enum class LockType : uint8_t { kNone, kRead, kWrite };
+// Locks of flock(2), or byte-range locks. Locks in different spaces never conflict (LOCKS.md).
+enum class LockSpace : uint8_t { kFlock, kRange };
 
 inline constexpr uint64_t kLastLockByte = INT64_MAX;
 
+// A contiguous byte range with one lock type.
 struct LockPiece {
-  uint64_t start = 0, end = kLastLockByte;  // both included
+  uint64_t start = 0, end = kLastLockByte;  // first and last byte, inclusive
   LockType type = LockType::kNone;
   uint32_t pid = 0;
   bool operator==(const LockPiece&) const = default;
@@ -47,7 +50,7 @@ class LockRanges {
     LockType type;
     uint32_t pid;
   };
-  using Pieces = std::map<uint64_t, Rest>;  // by start; disjoint
+  using Pieces = std::map<uint64_t, Rest>;  // keyed by first byte; the pieces do not overlap
   // The first piece that ends at or after `at`.
   [[nodiscard]] Pieces::const_iterator from(uint64_t at) const;
   void cutAt(uint64_t at);

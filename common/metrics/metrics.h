@@ -30,8 +30,9 @@ class LatencyHistogram {
   [[nodiscard]] double quantileSeconds(double q) const;
 
   static constexpr size_t kBuckets = 108;
-  // How many recorded durations lie in bucket `i`, and its (inclusive) upper bound.
+  // The number of recorded durations in bucket `i`.
   [[nodiscard]] uint64_t inBucket(size_t i) const { return buckets_[i]; }
+  // The inclusive upper bound of bucket `i`.
   [[nodiscard]] static double boundSeconds(size_t i);
 
  private:
@@ -43,7 +44,7 @@ class LatencyHistogram {
 // Count, errors and latency of one kind of operation.
 struct OpMetrics {
   uint64_t errors = 0;
-  LatencyHistogram latency;  // its count is the operations' count
+  LatencyHistogram latency;  // latency.count() is the number of completed operations
   uint64_t inFlight = 0;
 };
 
@@ -52,8 +53,8 @@ std::string metricLabel(std::string_view key, std::string_view value);
 
 class MetricsRegistry {
  public:
-  // `cairn_<name>_total`, with optional labels already formatted (`op="read"`). References stay
-  // valid for the registry's life; the same name and labels give the same counter.
+  // Returns the counter `cairn_<name>_total`. `labels` must already be formatted (`op="read"`).
+  // References stay valid for the registry's life; the same name and labels give the same counter.
   uint64_t& counter(std::string name, std::string help, std::string labels = {});
   // Registers `cairn_<name>`. render() calls `sample`, so `sample` must stay callable until the
   // registry is destroyed or a gauge with the same name and labels replaces this one.

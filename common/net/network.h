@@ -32,7 +32,7 @@ Result<std::vector<Endpoint>> parseEndpoints(std::string_view text);
 class Stream {
  public:
   virtual ~Stream() = default;  // no operation may be in flight
-  // Fills the parts in order with the bytes that have arrived, and returns their number (at least
+  // Fills the parts in order with the bytes that have arrived, and returns the byte count (at least
   // 1). Returns 0 if the peer has ended the stream. Errors: kUnavailable if the connection broke;
   // kCanceled after shutdown().
   virtual Task<Result<size_t>> read(std::span<const iovec> parts) = 0;
@@ -44,8 +44,9 @@ class Stream {
   // Whether the peer is known to have closed its end. Data that it sent earlier may still be
   // unread.
   [[nodiscard]] virtual bool peerGone() const { return false; }
-  // Numeric addresses of both ends, HOST:PORT.
+  // The peer's numeric address, as HOST:PORT.
   [[nodiscard]] virtual std::string peer() const = 0;
+  // This end's numeric address, as HOST:PORT.
   [[nodiscard]] virtual std::string local() const = 0;
 };
 

@@ -25,14 +25,14 @@ class TlsHandshake {
 
   enum class State : uint8_t { kNeedsMore, kDone, kFailed };
   // Consumes the handshake's bytes from the front of `received`, and leaves any that follow them.
-  // Appends the bytes for the peer to `toSend`. After a failure those are an alert.
+  // Appends the bytes for the peer to `toSend`. On failure, appends a TLS alert.
   State advance(Bytes& received, std::vector<uint8_t>& toSend);
 
   // The application traffic secret for the records that `sender` sends. Requires: kDone.
   [[nodiscard]] const TlsRecords::Secret& secretOf(TlsRole sender) const;
 
  private:
-  struct Session;  // OpenSSL's side
+  struct Session;  // holds OpenSSL's state
   std::unique_ptr<Session> session_;
 };
 

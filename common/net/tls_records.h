@@ -22,7 +22,7 @@ class TlsRecords {
  public:
   using Secret = std::array<uint8_t, 32>;
   static constexpr size_t kHeaderBytes = 5, kTagBytes = 16, kMaxContent = 16384;
-  // A record is so much longer than its content: the header, the content's type and the tag.
+  // The bytes that a record adds to its content: the header, the content type and the tag.
   static constexpr size_t kOverhead = kHeaderBytes + 1 + kTagBytes;
 
   // `secret`: the first application traffic secret of this direction.
@@ -34,8 +34,8 @@ class TlsRecords {
   // Changes to the next key. Call after sealing or opening a KeyUpdate message.
   void nextKey();
 
-  // Writes one record whose content is `parts`, at most kMaxContent bytes in all. Returns its size.
-  // Requires: `to` has room for the content and kOverhead.
+  // Writes one record whose content is `parts`, at most kMaxContent bytes in all. Returns the
+  // record's size. Requires: `to` has room for the content and kOverhead.
   size_t seal(TlsContent type, std::span<const Bytes> parts, uint8_t* to);
 
   // The size of the record that begins with `header`. Empty if that is not a valid header.
@@ -43,7 +43,7 @@ class TlsRecords {
 
   struct Opened {
     TlsContent type;
-    size_t bytes;  // of the content
+    size_t bytes;  // length of the decrypted content
   };
   // Decrypts one whole record. `to` needs room for the record without its header and tag; it may be
   // the record's own body. Empty if the record is not authentic; `to` then holds only zeros.
@@ -55,7 +55,7 @@ class TlsRecords {
 
   Secret secret_;
   std::array<uint8_t, 12> iv_{};
-  uint64_t sequence_ = 0;  // of the next record under this key
+  uint64_t sequence_ = 0;  // sequence number of the next record under the current key
   evp_cipher_ctx_st* cipher_;
 };
 

@@ -22,7 +22,8 @@ inline constexpr uint8_t kTlsFirstByte = 0x16;
 class TlsStream final : public Stream {
  public:
   using Role = TlsRole;
-  // AES-GCM allows 2^24.5 records for a key (RFC 8446, 5.5).
+  // The sender changes its encryption key after it has sent this many bytes. AES-GCM allows 2^24.5
+  // records per key (RFC 8446, 5.5).
   static constexpr uint64_t kBytesPerKey = 64 * kGiB;
   // A client has one secret; a server accepts any of `secrets`. `received`: bytes already read from
   // `below`.
@@ -50,18 +51,18 @@ class TlsStream final : public Stream {
 
   std::unique_ptr<Stream> below_;
   const Role role_;
-  std::vector<TlsSecret> secrets_;  // until the handshake
+  std::vector<TlsSecret> secrets_;  // handshake() consumes them
 
   std::optional<TlsRecords> opener_;
   std::vector<uint8_t> in_;
-  MutBytes received_;  // in `in_`, not decrypted
-  Bytes decrypted_;    // in `in_`, not read
+  MutBytes received_;  // the part of `in_` that is not yet decrypted
+  Bytes decrypted_;    // the part of `in_` that is decrypted, but not yet returned by read()
   bool ended_ = false;
-  std::optional<Error> failure_;  // nothing is decrypted after it
+  std::optional<Error> failure_;  // once set, every read() fails with this error
 
   std::optional<TlsRecords> sealer_;
   std::vector<uint8_t> out_;
-  size_t unsent_ = 0;  // bytes at the start of `out_`
+  size_t unsent_ = 0;  // number of bytes at the start of `out_` that are not yet sent
   const uint64_t bytesPerKey_;
   uint64_t sentWithKey_ = 0;
 };

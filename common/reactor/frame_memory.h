@@ -40,7 +40,7 @@ class FrameMemory {
  private:
   static constexpr size_t kStep = 64, kLargest = 4096, kKeptBytes = 128 * 1024;
 
-  using Kept = std::vector<void*>;  // bounded by its capacity
+  using Kept = std::vector<void*>;  // cached frames of one size; never grows past its capacity
   struct Lists {
     Lists() {
       for (size_t i = 0; i < all.size(); ++i) all[i].reserve(kKeptBytes / ((i + 1) * kStep));

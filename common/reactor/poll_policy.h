@@ -1,8 +1,8 @@
 // Decides whether an idle reactor polls its ring for a moment before it sleeps. Waking a thread on
 // an idle CPU takes longer than serving a small request, above all in a virtual machine. Pure.
 //
-// Polling stops when it does not pay: after several long waits, and for a while after other
-// threads have needed the CPU.
+// Polling stops when it does not help: after several waits in a row that outlasted the longest
+// poll, and for a while after other threads have needed the CPU.
 #pragma once
 
 #include <algorithm>
@@ -17,25 +17,28 @@ class PollPolicy {
   explicit PollPolicy(Duration limit = {}) : limit_(limit) {}
 
   [[nodiscard]] bool enabled() const { return limit_ > Duration::zero(); }
-  // The end of the poll of a wait that begins at `now`. That is `now` if it should not poll.
+  // For a wait that begins at `now`, returns when to stop polling. Returns `now` if the reactor
+  // should not poll.
   [[nodiscard]] TimePoint until(TimePoint now) const {
     return longWaits_ < kLongWaits && now >= pausedUntil_ ? now + limit_ : now;
   }
-  // A poll ended at `now`. It overruns `until` if it yielded to a thread that kept the CPU. The
-  // scheduler prefers a thread that wakes up, so sleeping is then faster.
+  // Records that a poll with the deadline `until` ended at `now`. A late end (an overrun) means
+  // that the reactor yielded to a thread that kept the CPU. Sleeping is then faster than polling,
+  // because the scheduler prefers a thread that wakes up. So polling pauses.
   void polled(TimePoint until, TimePoint now) {
     if (now - until > kOverrun)
       pausedUntil_ = now + std::min((now - until) * kPauseFactor, kMaxPause);
   }
-  // A wait has ended, by polling or by sleeping.
+  // Records the duration of a wait, whether the reactor polled or slept.
   void waited(Duration took) {
     longWaits_ = took <= limit_ ? 0 : std::min(longWaits_ + 1, kLongWaits);
   }
 
  private:
-  static constexpr int kLongWaits = 3;  // in a row
+  static constexpr int kLongWaits = 3;  // polling stops after this many long waits in a row
   static constexpr Duration kOverrun = 500us, kMaxPause = 1s;
-  static constexpr int kPauseFactor = 50;  // so overruns cost at most 2 % of the time
+  // A pause is this many times as long as the overrun, so overruns cost at most 2 % of the time.
+  static constexpr int kPauseFactor = 50;
 
   Duration limit_;
   int longWaits_ = kLongWaits;

@@ -216,7 +216,7 @@ template <class T>
 Task<void> storeResult(Task<T> task, std::optional<T>& slot) {
   slot.emplace(co_await std::move(task));
 }
-// The same, but stores an exception in `error`.
+// Like storeResult(), but stores an exception in `error`.
 template <class T>
 Task<void> storeOrCatch(Task<T> task, std::optional<T>& slot, std::exception_ptr& error) {
   try {

@@ -32,9 +32,12 @@ namespace cairn {
 class OffloadPool;
 
 struct UringOptions {
-  unsigned entries = 1024;      // submission queue size; more entries take several system calls
-  unsigned offloadThreads = 4;  // at least 2, started when first needed
-  bool basicRing = false;       // as on kernels before 6.1, without SINGLE_ISSUER, DEFER_TASKRUN
+  // Size of the submission queue. A turn with more operations needs several system calls.
+  unsigned entries = 1024;
+  // Maximum number of threads for offload(); at least 2. They start when first needed.
+  unsigned offloadThreads = 4;
+  // Sets up the ring as on kernels before 6.1: without SINGLE_ISSUER and DEFER_TASKRUN.
+  bool basicRing = false;
 };
 
 // An awaitable io_uring operation. It lives in the coroutine's frame and allocates nothing.
@@ -85,8 +88,8 @@ class UringReactor final : public Reactor {
   void post(std::coroutine_handle<> h) override { ready_.push_back(h); }
   void offload(std::function<void()> work, Blocks on, Completion& done) override;
 
-  // Lets the loop poll for up to `limit` before it sleeps (poll_policy.h). Timers may then fire
-  // that much later.
+  // Lets the loop poll for up to `limit` before it sleeps (poll_policy.h). Timers may then fire up
+  // to `limit` late.
   void pollBeforeSleep(Duration limit) { polling_ = PollPolicy(limit); }
 
   // ---- Operations of the ring ----
@@ -103,10 +106,11 @@ class UringReactor final : public Reactor {
   void cancel(Completion& done);
 
   // `int revents = co_await reactor.pollFd(fd, POLLIN)`: waits until `fd` is ready. A negative
-  // value is -errno. cancelPoll(fd) ends every current poll of `fd` with -ECANCELED. It does not
-  // affect later polls, so the owner of `fd` needs its own "closed" flag.
+  // value is -errno.
   class PollAwaiter;
   [[nodiscard]] PollAwaiter pollFd(int fd, unsigned events);
+  // Ends every current poll of `fd` with -ECANCELED. Later polls are not affected, so the owner of
+  // `fd` needs its own "closed" flag.
   void cancelPoll(int fd);
 
   // ---- Registered memory ----

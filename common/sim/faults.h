@@ -62,7 +62,7 @@ struct DiskFaults {
     bool writes = true;
     bool untilWritten = false;  // a write heals it, like a remapped sector
   };
-  std::vector<BadRange> bad = {};  // kIo on every access
+  std::vector<BadRange> bad = {};  // ranges in which the selected accesses always give kIo
 };
 
 // Faults of the file system that LevelDB sees.

@@ -37,8 +37,8 @@ struct Pipe {
   size_t frontUsed = 0;
   size_t unreadBytes = 0;
   bool end = false;
-  SimOp* reader = nullptr;  // waits for bytes
-  SimOp* writer = nullptr;  // waits for room
+  SimOp* reader = nullptr;  // the read that waits for bytes, if any
+  SimOp* writer = nullptr;  // the write that waits for room, if any
 
   [[nodiscard]] size_t heldBytes() const { return inFlightBytes + unreadBytes; }
   void dropInFlight();
@@ -48,7 +48,7 @@ struct Pipe {
 struct Side {
   SimNode* node = nullptr;
   std::string name;             // its endpoint, as the other side sees it
-  bool closed = false;          // by shutdown(), or its process is gone
+  bool closed = false;          // this side called shutdown(), or its process is gone
   std::optional<Error> broken;  // set after a reset or a timeout
 };
 

@@ -4,8 +4,8 @@
 // Every block keeps its durable version and the versions written since. A write completes after the
 // disk's latency, and its data is then readable. Operations in flight complete in any order. On
 // power loss, each unsynced block gets its durable version, any later version, or a mix of the
-// 512-byte sectors of two versions. A random subset of the blocks of writes in flight also counts
-// as versions. When only the process dies, its writes in flight are stored whole, in part or not at
+// 512-byte sectors of two versions. Each block of a write in flight may, at random, also count as a
+// version. When only the process dies, its writes in flight are stored whole, in part or not at
 // all.
 #pragma once
 
@@ -30,7 +30,7 @@ class SimNode;
 class SimWorld;
 
 using BlockBytes = std::array<uint8_t, kBlockSize>;
-// Null: zeros.
+// A null pointer stands for a block of zeros.
 using BlockRef = std::shared_ptr<const BlockBytes>;
 
 // One file's blocks and their history.
@@ -124,7 +124,8 @@ class SimDisk final : public Disk {
   Task<Result<std::unique_ptr<File>>> open(std::string path, OpenOptions options) override;
   Task<Result<bool>> makeDirectory(std::string path) override;
   Task<Result<void>> remove(std::string path) override;
-  // The space left for databases; Disk files are preallocated.
+  // The free space of the host's database volume. Files of this Disk do not count, because they are
+  // preallocated.
   Task<Result<uint64_t>> freeBytes(std::string path) override;
 
  private:

@@ -40,7 +40,8 @@ class SimWorld;
 struct KvInode {
   std::string bytes;
   size_t syncedBytes = 0;
-  uint64_t lastNameOp = 0;  // the number of the last change of its name
+  // NameOp::number of the last change of this file's name.
+  uint64_t lastNameOp = 0;
 };
 
 class SimVolume {
@@ -65,7 +66,7 @@ class SimVolume {
     uint64_t number;
     std::string path;
     std::shared_ptr<KvInode> inode;  // null: removed
-    std::string renamedFrom;         // this name is removed in the same step
+    std::string renamedFrom;         // for a rename: the old name, removed in the same step
   };
   using Names = std::map<std::string, std::shared_ptr<KvInode>>;
   static void apply(Names& names, const NameOp& op);

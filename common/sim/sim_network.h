@@ -36,7 +36,7 @@ class SimFabric {
   // The options of the link from one host to another. The first use copies them from `defaults`.
   LinkOptions& link(const std::string& from, const std::string& to);
   LinkOptions defaults;
-  // From a host to itself.
+  // The options of the link from a host to itself.
   LinkOptions loopback{.latency = 5us, .jitter = 3us, .bytesPerSec = 4'000'000'000};
 
   void cutOneWay(const std::string& from, const std::string& to);

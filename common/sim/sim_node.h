@@ -37,7 +37,7 @@ class SimNode;
 class SimWorld;
 
 struct NodeOptions {
-  std::string name = {};  // in logs and messages; the host's name when empty
+  std::string name = {};  // the node's name in logs and messages; empty: the host's name
   Duration wallOffset{};  // offset of the node's wall clock from the world's
   int64_t driftPpm = 0;   // drift of the node's monotonic clock from the world's
   Duration offloadLatency = 50us;
@@ -46,8 +46,9 @@ struct NodeOptions {
   LogLevel logLevel = LogLevel::kInfo;
 };
 
-// A running operation of a node. It lives in the frame of the coroutine that awaits it. An event of
-// the world ends it, or the node's death does. `co_await op` returns the result of the first end().
+// A running operation of a node. It lives in the frame of the coroutine that awaits it. The
+// operation ends through an event of the world, or when the node dies. `co_await op` returns the
+// result of the first end().
 class SimOp {
  public:
   explicit SimOp(SimNode& node);
@@ -99,7 +100,7 @@ class SimNode {
 
   // Starts `task` in this process. All tasks must end before the world is destroyed.
   void spawn(Task<void> task) { tasks_.spawn(std::move(task)); }
-  // The same; the returned slot holds the task's result once it has ended.
+  // Like spawn(). The returned optional holds the result once the task has ended.
   template <class T>
   std::shared_ptr<std::optional<T>> start(Task<T> task) {
     auto slot = std::make_shared<std::optional<T>>();
@@ -134,7 +135,7 @@ class SimNode {
   BufferPool buffers_;
   Log log_;
   MetricsRegistry metrics_;
-  std::map<uint64_t, SimOp*> ops_;  // in flight, in the order of their start
+  std::map<uint64_t, SimOp*> ops_;  // operations in flight, by id (the order of their start)
   uint64_t nextOp_ = 1;
   std::unique_ptr<Network> network_;
   std::unique_ptr<Disk> disk_;

@@ -52,7 +52,7 @@ class SimReactor final : public Reactor {
  private:
   struct Item {
     std::coroutine_handle<> handle;
-    std::function<void()> call;  // when there is no handle
+    std::function<void()> call;  // runs if `handle` is null
   };
   void schedule();
   void run();
@@ -61,7 +61,8 @@ class SimReactor final : public Reactor {
   const uint64_t nodeId_;
   SimClock clock_;
   std::deque<Item> ready_;
-  std::optional<TimePoint> wakeAt_;  // of the earliest wake-up in the world's queue
+  // World time of this reactor's earliest wake-up in the world's queue.
+  std::optional<TimePoint> wakeAt_;
   bool scheduled_ = false;
   bool paused_ = false;
 };

@@ -46,7 +46,7 @@ enum class TraceKind : uint8_t {
 
 struct WorldOptions {
   size_t pipeBytes = 256u << 10;  // a connection's capacity per direction, including unread bytes
-  bool logToStderr = false;       // instead of logText()
+  bool logToStderr = false;       // nodes log to standard error, not into logText()
 };
 
 class SimWorld {
@@ -83,7 +83,7 @@ class SimWorld {
   // Crashes the node once, in the middle of its database's work: just before the `mutations`-th
   // file change takes effect. Changes are counted from this call.
   void crashDuringKv(SimNode& node, uint64_t mutations, Crash how);
-  void pause(SimNode& node);  // SIGSTOP: its kernel-side work continues
+  void pause(SimNode& node);  // like SIGSTOP: code stops, but I/O in flight continues
   void resume(SimNode& node);
   [[nodiscard]] SimFabric& network() { return *fabric_; }
 

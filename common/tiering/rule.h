@@ -17,7 +17,8 @@ namespace tiering {
 
 inline constexpr size_t kMaxStages = 16;
 inline constexpr uint32_t kChunksPerMove = 16;
-inline constexpr uint32_t kChunksPerEntry = 16;  // TierEntry.chunks
+// A TierEntry lists only the chunks whose index is below this number.
+inline constexpr uint32_t kChunksPerEntry = 16;
 inline constexpr Duration kLongestAge = 100 * 366 * 24h;
 // A move between pools never fills an OSD above this percentage.
 inline constexpr unsigned kFullPercent = 90;
@@ -57,9 +58,11 @@ struct Rule {
 };
 
 struct Pin {
-  PoolId pool;          // none: no pin
-  WallNs untilNs = 0;   // 0: for ever
-  bool byHeat = false;  // cairn-tierd pinned a hot file; a pool above the high mark may evict it
+  PoolId pool;         // the pool that keeps the files; unset: no pin
+  WallNs untilNs = 0;  // when the pin expires; 0: never
+  // True if cairn-tierd pinned the file because it is hot. Such a file may still be evicted if its
+  // pool is above the high mark.
+  bool byHeat = false;
 
   bool operator==(const Pin&) const = default;
   [[nodiscard]] bool holdsAt(WallNs now) const { return pool && (untilNs == 0 || now < untilNs); }

@@ -20,7 +20,7 @@ inline constexpr uint64_t kBatchMagic = 0x484354424c415743;  // "CWALBTCH"
 inline constexpr uint32_t kRingVersion = 1;
 inline constexpr uint64_t kSlots = 2;
 inline constexpr uint64_t kMinRegionBytes = kMiB;
-inline constexpr uint64_t kLengthBytes = 4;  // in front of each record
+inline constexpr uint64_t kLengthBytes = 4;  // size of the length field in front of each record
 
 // A checkpoint slot: where replay starts. The rest of its block is zero.
 struct Slot {
@@ -28,15 +28,17 @@ struct Slot {
   uint32_t version = kRingVersion;
   uint32_t reserved = 0;
   Uuid identity;
-  uint64_t salt = 0;          // chosen at random by format(); invalidates older logs in the region
-  uint64_t sequence = 0;      // the valid slot with the greater sequence is current
-  uint64_t ringBlocks = 0;    // checked against the region given to open()
-  uint64_t tailPosition = 0;  // of the oldest batch that may still be needed, or the head
+  uint64_t salt = 0;        // chosen at random by format(); invalidates older logs in the region
+  uint64_t sequence = 0;    // of two valid slots, the one with the higher number is current
+  uint64_t ringBlocks = 0;  // checked against the region given to open()
+  // Position (see BatchHeader) of the oldest batch that may still be needed. If there is none, the
+  // position of the next batch to be written (the head).
+  uint64_t tailPosition = 0;
   uint64_t tailBatchLsn = 0;  // first Lsn of the batch at `tailPosition`
   uint64_t trimmedLsn = 0;    // records up to here are not needed
   uint64_t durableLsn = 0;    // records up to here were durable when the slot was written
   uint32_t reserved2 = 0;
-  uint32_t crc = 0;  // of all preceding fields
+  uint32_t crc = 0;  // checksum of all preceding fields
 };
 static_assert(sizeof(Slot) == 96);
 
@@ -45,16 +47,16 @@ static_assert(sizeof(Slot) == 96);
 struct BatchHeader {
   uint64_t magic = kBatchMagic;
   uint32_t version = kRingVersion;
-  uint32_t blocks = 0;  // of the whole batch
+  uint32_t blocks = 0;  // length of the whole batch, header included
   Uuid identity;
   uint64_t salt = 0;
   uint64_t position = 0;
   uint64_t firstLsn = 0;
   uint64_t trimmedLsn = 0;
   uint32_t records = 0;
-  uint32_t bodyBytes = 0;  // the records with their lengths, without the padding
-  uint32_t bodyCrc = 0;    // of everything after the header, padding included
-  uint32_t headerCrc = 0;  // of all preceding fields
+  uint32_t bodyBytes = 0;  // size of the records and their length fields, without padding
+  uint32_t bodyCrc = 0;    // checksum of everything after the header, padding included
+  uint32_t headerCrc = 0;  // checksum of all preceding fields
 };
 static_assert(sizeof(BatchHeader) == 80);
 

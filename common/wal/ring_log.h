@@ -23,14 +23,15 @@
 
 namespace cairn {
 
-using Lsn = uint64_t;  // from 1, without gaps
+using Lsn = uint64_t;  // log sequence number: records count from 1, without gaps
 
 class RingLog {
  public:
   struct Region {
-    uint64_t offset = 0;  // multiples of kBlockSize
-    // At least 1 MiB. The initial contents do not matter, but zeroing the region first is best
-    // (OpenOptions::zeroBytes): then no append changes extents of the host's file system.
+    uint64_t offset = 0;  // in bytes; a multiple of kBlockSize
+    // In bytes; a multiple of kBlockSize, and at least 1 MiB. The initial contents do not matter,
+    // but zeroing the region first is best (OpenOptions::zeroBytes): then no append changes extents
+    // of the host's file system.
     uint64_t length = 0;
   };
   using Replay = std::function<Result<void>(Lsn, Bytes)>;
@@ -46,9 +47,9 @@ class RingLog {
   virtual ~RingLog() = default;
 
   // Queues one record, the concatenation of `parts` (at most a quarter of the region), and
-  // completes when it is durable. Stores its Lsn in `assigned` at once, unless that is null. If the
-  // log is full, waits for a trim(). An I/O error fails this and every later append, and the log's
-  // owner must stop.
+  // completes when it is durable. If `assigned` is not null, it receives the record's Lsn at once.
+  // If the log is full, waits for a trim(). An I/O error fails this and every later append, and the
+  // log's owner must stop.
   virtual Task<Result<Lsn>> append(std::vector<Buffer> parts, Lsn* assigned = nullptr) = 0;
   // Records up to and including `lsn` are not needed any more. The trim becomes durable with the
   // next batch or checkpoint().

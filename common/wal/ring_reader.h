@@ -19,9 +19,11 @@ struct BatchPlace {
 // The state that a writer needs to continue the log.
 struct RingState {
   RingId id;
-  uint64_t slotSequence = 0;       // of the current slot
-  uint64_t slotTailPosition = 0;   // nothing from here to the head may be overwritten
-  std::deque<BatchPlace> batches;  // from the slot's tail to the head
+  // Slot::sequence of the current checkpoint slot.
+  uint64_t slotSequence = 0;
+  // That slot's tailPosition. No block from there to the head may be overwritten.
+  uint64_t slotTailPosition = 0;
+  std::deque<BatchPlace> batches;  // the batches from `slotTailPosition` to `head`
   uint64_t head = 0;               // position of the next batch
   Lsn lastLsn = 0;
   Lsn trimmedLsn = 0;

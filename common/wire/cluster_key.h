@@ -30,7 +30,7 @@ struct Handshake {
   Secret clientRandom{}, serverRandom{};
   std::string reached;    // HOST:PORT of the server, as seen by the client
   bool required = false;  // the server refuses peers that prove no key
-  // The client is or may be on another machine, and must reconnect with TLS.
+  // True if the client must reconnect with TLS, because it is or may be on another machine.
   bool encrypt = false;
 };
 
@@ -68,8 +68,8 @@ class ClusterKeys {
     met_ = true;
     demanded_ |= required;
   }
-  // True if a server has proved the key before. In that case, a server that gives no proof is not
-  // the real server, and the real server may come back.
+  // True if a server has proved the key before. A server that gives no proof is then an impostor.
+  // Retrying makes sense, because the real server may come back.
   [[nodiscard]] bool hasMet() const { return met_; }
   [[nodiscard]] const std::string& file() const { return file_; }
 

@@ -90,8 +90,8 @@ class RpcClient {
   Task<Result<std::shared_ptr<Connection>>> connected(TimePoint deadline);
   Task<void> establish();
   Task<Result<void>> tryEstablish();
-  // Connects and does the handshake, inside TLS if `secret` is set. Returns the last reply. If the
-  // call sets `secret`, the peer has asked for a new connection with TLS.
+  // Connects and does the handshake, inside TLS if `secret` is set. Returns the last reply. Sets
+  // `secret` if the peer asks for a new connection with TLS.
   Task<Result<InMessage>> reach(std::optional<TlsSecret>& secret);
   Task<Result<InMessage>> greet(std::shared_ptr<Connection> conn, std::optional<TlsSecret>& secret);
   // The error for a server that does not prove the key. It is retryable only if a server has proved
@@ -107,8 +107,8 @@ class RpcClient {
   Env& env_;
   Options options_;
   Identity peerIdentity_;
-  std::shared_ptr<Connection> conn_;   // ready for calls
-  std::shared_ptr<Connection> setup_;  // in its handshake
+  std::shared_ptr<Connection> conn_;   // the connection that is ready for calls, if any
+  std::shared_ptr<Connection> setup_;  // the connection that is in its handshake, if any
   uint64_t attempts_ = 0;
   bool connecting_ = false, closed_ = false;
   Error lastError_;
@@ -145,9 +145,9 @@ class RpcHandler {
   // reply.
   virtual Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) = 0;
   virtual void onConnected(RpcPeer& peer) { (void)peer; }
-  // The connection is gone, so the replies to its running requests are dropped. Requests that wait
-  // for other peers should end at once, because this peer's next handshake waits for those
-  // requests.
+  // Called when the connection is gone. Replies to its running requests will be dropped. If such a
+  // request waits for another peer, the handler should end it at once: it delays this peer's next
+  // handshake.
   virtual void onClosing(RpcPeer& peer) { (void)peer; }
   virtual void onDisconnected(RpcPeer& peer) { (void)peer; }  // last call for this peer
 };

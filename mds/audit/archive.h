@@ -18,11 +18,12 @@ namespace cairn::mds {
 struct AuditSearch {
   audit::Query query = {};
   bool oldestFirst = false;
-  uint64_t next = 0;            // the next record to look at
+  uint64_t next = 0;            // number of the next record to examine
   uint32_t limit = UINT32_MAX;  // how many more records to find
-  std::string found = {};       // the matching records, encoded as a run
+  std::string found = {};       // the matching records, as a run (common/audit/record.h)
   std::vector<std::string> problems = {};
-  std::optional<Error> unread = {};  // set if records were skipped that a retry may be able to read
+  // Set if the search skipped records because of an error that may be temporary.
+  std::optional<Error> unread = {};
 
   [[nodiscard]] bool full() const { return limit == 0 || found.size() >= audit::kRunBytes; }
   // Adds the matching records of `run` to `found`, starting at `next`. Stops when full().
@@ -35,25 +36,27 @@ class AuditArchive {
   AuditArchive(leveldb::Env& files, std::string directory, uint64_t fileBytes)
       : files_(files), directory_(std::move(directory)), fileBytes_(fileBytes) {}
 
-  // The database holds the records from `archived` + 1 to `last`. Discards a last block that may be
-  // incomplete, and returns the newest remaining block.
+  // Opens the archive and returns the summary of its newest block. The database must hold the
+  // records from `archived` + 1 to `last`. If the last block contains only such records, it may be
+  // torn or unsynced, so it is discarded first.
   Result<audit::Summary> open(uint64_t archived, uint64_t last);
-  // Durable when it returns. After an error the same run may be appended again.
+  // Appends `run` as one block. Durable when it returns. After an error the same run may be
+  // appended again.
   Result<void> append(const audit::Digest& before, std::string_view run);
   // Continues the search through one file. The caller reads records after `last` from the database.
   void search(AuditSearch& search, uint64_t last);
   Result<std::string> read(uint64_t file, uint64_t offset, uint64_t length);
 
   struct Listing {
-    std::map<uint64_t, uint64_t> bytes;  // size of each file, by its first record
+    std::map<uint64_t, uint64_t> bytes;  // size of each file, by the number of its first record
     uint64_t totalBytes = 0;
     int64_t oldestUs = 0;
   };
   // Reads the directory again.
   Result<Listing> list();
   // Returns the first record to keep, or 0 if all files stay. The oldest files expire while the
-  // total exceeds `bytes`. Files that end before `oldestUs` expire too. The newest file always
-  // stays.
+  // total exceeds `bytes`. Files whose newest record is older than `oldestUs` expire too. The
+  // newest file always stays.
   uint64_t firstToKeep(uint64_t bytes, int64_t oldestUs);
   Result<void> removeBefore(uint64_t first);
 
@@ -74,9 +77,9 @@ class AuditArchive {
   leveldb::Env& files_;
   const std::string directory_;
   const uint64_t fileBytes_;
-  std::map<uint64_t, TrailFile> all_;  // by first record
+  std::map<uint64_t, TrailFile> all_;  // all files, by the number of their first record
   uint64_t current_ = 0;               // the file that takes the next block, or 0
-  uint64_t next_ = 0;                  // the record that continues `current_`
+  uint64_t next_ = 0;                  // the record number that must come next in `current_`
   bool torn_ = false;                  // `current_` has extra bytes after TrailFile::bytes
 };
 

@@ -12,7 +12,7 @@ namespace cairn::mds {
 
 class Auditor {
  public:
-  // `env`, `state` and `proposer` outlive it.
+  // `env`, `state` and `proposer` must outlive the Auditor.
   Auditor(Env& env, StateMachine& state, Proposer& proposer, std::string directory,
           AuditOptions options);
 
@@ -28,12 +28,14 @@ class Auditor {
   // The newest seal that is durable in the files, for OSDs to keep. May be empty.
   [[nodiscard]] const std::string& publishedSeal() const { return published_; }
 
-  // requests.cc
+  // ---- Defined in requests.cc ----
   Task<Result<OutMessage>> answer(schema::AuditRequest::Reader request);
-  // kNoSpace if the trail is full and its policy is to refuse.
+  // Checks whether `change` may run. Errors: kNoSpace if the trail is full and is configured to
+  // refuse such changes instead of dropping old records.
   [[nodiscard]] Result<void> admits(schema::Mutation::Reader change) const;
-  // For `cairn status`.
+  // The problems that `cairn status` shows.
   [[nodiscard]] std::vector<std::string> problems() const;
+  // The notices that `cairn status` shows.
   [[nodiscard]] std::vector<std::string> notices() const;
 
  private:
@@ -51,7 +53,7 @@ class Auditor {
   Task<void> run();
   Task<void> fillNames();
   [[nodiscard]] Result<void> nextNamesReadable() const;
-  // How many more bytes should be free on the disk.
+  // The number of bytes by which the disk's free space is below twice `reserveBytes`, or 0.
   Task<uint64_t> shortfall();
   Task<Result<void>> tend(bool sealing);
   Task<Result<void>> archive(bool all);
@@ -71,7 +73,7 @@ class Auditor {
   const AuditOptions options_;
   AsyncMutex tending_;  // taken before `usingFiles_`
   AsyncMutex usingFiles_;
-  AuditArchive archive_;  // through onFiles() only
+  AuditArchive archive_;  // access only through onFiles()
   AuditArchive::Listing listing_;
   std::optional<AuditForwarder> forwarder_;
   std::string published_;

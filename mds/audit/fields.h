@@ -13,7 +13,7 @@ namespace cairn::mds {
 struct CommandFields {
   std::string op;      // poolCreate becomes "pool-create"
   std::string detail;  // "name=cold replicas=2": the fields that do not have their default value
-  uint64_t ino = 0;    // a field named "ino" or "dir"
+  uint64_t ino = 0;    // the value of the field named "ino" or "dir", if any
 };
 CommandFields fieldsOf(schema::Mutation::Reader mutation);
 

@@ -25,9 +25,9 @@ class AuditForwarder {
   [[nodiscard]] const std::string& problem() const { return problem_; }
 
  private:
-  // True: all records are sent.
+  // Sends the next records. Returns true if none are left to send.
   Task<Result<bool>> step();
-  // Counts records that were sent at least `age` ago as arrived, and stores the new position.
+  // Assumes that records sent at least `age` ago have arrived, and updates the position file.
   Task<Result<void>> confirm(Duration age);
 
   Env& env_;
@@ -36,7 +36,8 @@ class AuditForwarder {
   const std::string positionFile_;
   const Search search_;
   uint64_t arrived_ = 0, sent_ = 0;
-  std::deque<std::pair<TimePoint, uint64_t>> underWay_;  // `sent_` over time, above `arrived_`
+  // One entry for each send that is not yet confirmed: its time, and `sent_` after it.
+  std::deque<std::pair<TimePoint, uint64_t>> underWay_;
   std::string problem_;
   Event stopped_;
 };
