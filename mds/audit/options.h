@@ -13,9 +13,9 @@ struct AuditOptions {
   uint64_t spaceBytes = 10 * kGiB;
   Duration keep = 400 * 24h;
   bool refuseWhenFull = false;
-  uint64_t reserveBytes = 0;  // mds.reserve: the trail leaves twice as much free on its disk
+  uint64_t reserveBytes = 0;  // mds.reserve; the trail leaves twice this amount free on its disk
   Duration sealInterval = 1min;
-  std::string forward = {};  // see audit::Destination
+  std::string forward = {};  // where records are forwarded (audit::Destination); empty: nowhere
   // The random source for the first sealing key. If empty, the predictable Env::random is used.
   std::function<uint64_t()> secretRandom = {};
 };

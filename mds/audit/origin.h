@@ -11,7 +11,7 @@ namespace cairn::mds {
 
 // Valid as long as the request exists. A default Origin stands for the leader itself.
 struct Origin {
-  // The room that write() needs in a Draft.
+  // The room that write() needs in a Draft (mds/server/proposer.h), in 8-byte words.
   static constexpr size_t kWords = 72;
 
   schema::Caller::Reader caller = {};

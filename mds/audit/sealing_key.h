@@ -1,5 +1,5 @@
-// The file with the secret key for the next seal. The key is never in a log, database or dump.
-// Calls block.
+// The file with the secret key for the next seal. The key is never in a log, database or dump. The
+// function below blocks the calling thread.
 #pragma once
 
 #include "common/audit/files.h"

@@ -20,15 +20,16 @@ class AuditTrail {
   Result<void> apply(schema::AuditChange::Reader change, int64_t timeNs);
   // Assigns the next number to the record, and appends it.
   void append(audit::Record record);
-  // A directory entry was added, or is about to be removed.
+  // Call after a directory entry was added.
   Result<void> attached(InodeId directory, std::string_view name, const Inode& child);
+  // Call before a directory entry is removed.
   Result<void> detached(InodeId directory, std::string_view name, const Inode& child);
 
   // ---- queries ----
   [[nodiscard]] bool on() const { return on_; }
   [[nodiscard]] uint64_t last() const { return last_; }
   [[nodiscard]] const audit::Digest& head() const { return head_; }
-  // Records up to this one have left the database.
+  // The number of the last record that was archived and deleted from the database.
   [[nodiscard]] uint64_t archived() const { return archived_; }
   // The newest seal, encoded; empty if there is none yet.
   [[nodiscard]] const std::string& seal() const { return seal_; }

@@ -32,7 +32,7 @@ class CommandLog {
   // stops the log.
   using OnCommitted = std::function<Result<void>(LogIndex first, std::span<const Bytes> commands)>;
 
-  virtual ~CommandLog() = default;  // close() was called
+  virtual ~CommandLog() = default;  // requires: close() was called
   // Appends a command. Completes after it is committed (durable on a quorum) AND OnCommitted has
   // returned for it. Commands commit in call order. Errors: kNotLeader (ask another member);
   // kUnavailable, kTimeout (the outcome is unknown); kTooBig (nothing was appended). Any other

@@ -11,9 +11,9 @@ inline constexpr size_t kMaxDiscards = 4096;
 // The command that unlinks an inode also frees it, if the inode has at most this many chunks and at
 // most this many xattrs.
 inline constexpr uint32_t kMaxFreedAtOnce = 64;
-// Chunks that one allocChunks or removeChunks may name.
+// Maximum number of chunks that one allocChunks or removeChunks may name.
 inline constexpr uint32_t kMaxChunksPerCommand = 1024;
-// Large truncations of one file that may wait for purge at the same time.
+// Maximum number of large truncations of one file that may wait for purge at the same time.
 inline constexpr size_t kMaxCondemned = 16;
 
 // Maximum number of chunks that one command may request with `near` (see allocate()).

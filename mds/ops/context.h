@@ -23,8 +23,8 @@ namespace cairn::mds {
 
 class OpContext {
  public:
-  // `state`, the command's memory and `scratch` outlive it. `scratch` holds the reply's first
-  // segment; it must be zeroed, and is zeroed again on destruction.
+  // `state`, the command's memory and `scratch` must outlive this object. `scratch` holds the
+  // reply's first segment; it must be zeroed, and is zeroed again on destruction.
   OpContext(State& state, schema::Command::Reader command, kj::ArrayPtr<capnp::word> scratch);
 
   [[nodiscard]] State& state() { return state_; }
@@ -70,8 +70,8 @@ class OpContext {
   bool isFrozen(const Inode& file, ChunkId chunk) {
     return chunk.value < state_.snapshots.bound(snapshotOf(file.ino));
   }
-  // If snapshotOf() is above a record's `since`, save the record here before changing or deleting
-  // it.
+  // Holds old records for snapshots. If snapshotOf() is above a record's `since`, a snapshot sees
+  // the record: save the record here before changing or deleting it.
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
   void setParentsFilled() { parentsFilled_ = true; }
@@ -80,7 +80,8 @@ class OpContext {
   void dropSnapshot(uint64_t number) { newSnapshots_[number] = std::nullopt; }
 
   // ---- orphans: inodes with work left to do (state_machine.h) ----
-  // The holders; nullptr if the inode is not an orphan. Valid until that orphan changes.
+  // The sessions that hold the orphan; nullptr if the inode is not an orphan. Valid until that
+  // orphan changes.
   [[nodiscard]] const std::vector<SessionId>* orphan(InodeId ino) const;
   void setOrphan(InodeId ino, std::vector<SessionId> holders) {
     orphans_[ino] = std::move(holders);
@@ -144,7 +145,7 @@ class OpContext {
   std::optional<SessionInfo> opened_;
   std::optional<SessionId> ended_;
   std::optional<ClusterState> newCluster_;
-  std::map<uint64_t, std::optional<Snapshot>> newSnapshots_;  // nullopt: delete it
+  std::map<uint64_t, std::optional<Snapshot>> newSnapshots_;  // nullopt: delete the snapshot
   std::map<InodeId, Schedule> newSchedules_;
   bool parentsFilled_ = false;
   std::map<InodeId, uint64_t> snapshotOf_;

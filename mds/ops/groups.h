@@ -70,8 +70,8 @@ void newEpoch(ClusterState& cluster, const Counters& counters);
 void settle(const ClusterMap& map, const Pool& pool, const std::vector<OsdId>& placed,
             PlacementGroup& group, std::vector<OsdId>& away);
 
-// The same for `next`, the new state of a group in the cluster. Members missing from its `osds`
-// have failed.
+// Applies the rule to `next`, the new state of group `index` in `cluster`. In-sync members that are
+// missing from `next.osds` have failed, and are recorded as away.
 void settle(ClusterState& cluster, const Pool& pool, PgIndex index, PlacementGroup& next);
 
 // The target of a group while rebalancing is paused.

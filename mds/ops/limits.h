@@ -11,8 +11,8 @@ inline constexpr uint32_t kMaxLinks = 0xfffffffe;
 // Maximum depth to which a directory can be moved. The move reads all its new ancestors.
 inline constexpr uint32_t kMaxDepth = 1 << 16;
 inline constexpr size_t kMaxXattrListBytes = 64 * 1024;  // listxattr(2) gives no more
-// An OSD's address, host and rack together. A session's address, host and mount point may total
-// three times this.
+// Maximum total length of an OSD's address, host and rack. A session's address, host and mount
+// point may total three times this.
 inline constexpr size_t kMaxTextBytes = 4096;
 inline constexpr size_t kMaxPoolNameBytes = 64;
 inline constexpr uint16_t kMaxReplicas = 8;

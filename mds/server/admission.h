@@ -15,11 +15,11 @@
 namespace cairn::mds {
 
 inline constexpr size_t kMaxReaddirEntries = 4096;
-inline constexpr size_t kMaxReplyBytes = 512u << 10;  // of a readdir, roughly
+inline constexpr size_t kMaxReplyBytes = 512u << 10;  // approximate limit of a readdir reply
 inline constexpr size_t kMaxPathBytes = 4096;
 inline constexpr uint32_t kMaxChunksAsked = 1024;
-inline constexpr size_t kChunksListed = 4096;   // in an answer to chunkList
-inline constexpr uint32_t kMaxLeaked = 10'000;  // chunks of one removeLeaked
+inline constexpr size_t kChunksListed = 4096;   // chunks per page of a chunk list
+inline constexpr uint32_t kMaxLeaked = 10'000;  // chunks per removeLeaked request
 inline constexpr uint32_t kMaxAccesses = 1024;
 inline constexpr uint32_t kMaxAnsweredRanges = 1024;
 inline constexpr uint32_t kMaxGroupChanges = 16384;

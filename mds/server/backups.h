@@ -16,14 +16,14 @@
 namespace cairn::mds {
 
 struct BackupOptions {
-  std::string directory;       // empty: none are made
-  Duration interval = 1h;      // 0: only when asked for
-  uint64_t bytes = 10 * kGiB;  // total of all dumps; the newest is always kept
+  std::string directory;       // empty: no dumps are written
+  Duration interval = 1h;      // time between dumps; 0: dump only on request
+  uint64_t bytes = 10 * kGiB;  // size limit of all dumps together; the newest is always kept
   uint64_t reserve = 0;        // bytes that dumps must leave free on the file system
 };
 
 struct Backup {
-  std::string name;  // of the file; names sort by time
+  std::string name;  // the dump's file name; names sort by time
   uint64_t bytes = 0;
 };
 
@@ -34,10 +34,10 @@ std::vector<Backup> outdated(std::vector<Backup> all, uint64_t bytes);
 
 class Backups {
  public:
-  // All outlive it.
+  // `env` and `state` must outlive this object.
   Backups(Env& env, StateMachine& state, BackupOptions options);
 
-  // Until stop().
+  // Writes the periodic dumps until stop().
   Task<void> run();
   void stop();
   // Writes a dump that includes all changes applied before this call. Durable when it completes.
@@ -47,8 +47,9 @@ class Backups {
   // Reads part of a dump. Returns an empty string at the end of the dump. Errors: kNotFound.
   Task<Result<std::string>> read(std::string name, uint64_t offset);
 
-  // Sentences for `cairn status`: damage that the latest dump has found, and why there is no dump.
+  // For `cairn status`: the metadata damage that a dump found. Empty again once a dump succeeds.
   [[nodiscard]] const std::string& damage() const { return damage_; }
+  // For `cairn status`: why a dump failed, if not from damage. Empty again once a dump succeeds.
   [[nodiscard]] const std::string& problem() const { return problem_; }
 
  private:
@@ -65,7 +66,7 @@ class Backups {
   const BackupOptions options_;
   AsyncMutex turn_;
   Event stopped_;
-  std::atomic<bool> stop_ = false;  // for the pool thread
+  std::atomic<bool> stop_ = false;  // tells the pool thread to cancel the dump
   std::string damage_, problem_;
 };
 

@@ -32,8 +32,9 @@ class Caller {
   [[nodiscard]] Result<void> mayWait() const;
   [[nodiscard]] bool gone() const { return gone_; }
 
-  // Far below RpcLimits::maxInFlight, so that a connection always has room for the requests that
-  // other clients wait for. Those requests never wait for another client.
+  // Maximum number of waits per connection. It is far below RpcLimits::maxInFlight, so that a
+  // connection always has room for the requests that other clients wait for. Those requests never
+  // wait for another client.
   static constexpr size_t kMaxWaits = 1024;
 
  private:

@@ -12,7 +12,7 @@ namespace cairn::mds {
 
 class Checkpointer {
  public:
-  // All outlive it.
+  // `env`, `state` and `log` must outlive this object.
   Checkpointer(Env& env, StateMachine& state, CommandLog& log);
 
   // Call after commands were applied. Wakes run() if the log is filling up.

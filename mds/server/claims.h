@@ -24,7 +24,7 @@ class Claims {
     InodeId ino;
     SessionId session;
     ClaimKind kind = ClaimKind::kChange;
-    bool admitted = false;  // once set, it stays
+    bool admitted = false;  // the claim may proceed; never reset
     Entry *previous = nullptr, *next = nullptr;
     void* owner = nullptr;  // for the claimant's own use
   };

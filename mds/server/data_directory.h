@@ -1,6 +1,6 @@
 // The data directory of cairn-mds on the host's file system. The directory records its cluster and
-// format, and admits one daemon at a time. Calls block, so use it before serving. Not durable until
-// commit().
+// format, and admits one daemon at a time. The methods block the thread, so call them before
+// serving. A new directory is not durable until commit().
 //
 //   version   the format's number; other formats are refused (kVersion)
 //   cluster   the cluster's UUID

@@ -18,7 +18,7 @@ namespace cairn::mds {
 
 class GarbageCollector {
  public:
-  // All outlive it.
+  // `env`, `state` and `proposer` must outlive this object.
   GarbageCollector(Env& env, StateMachine& state, Proposer& proposer, Duration interval);
 
   // Runs until stop().
@@ -52,7 +52,7 @@ class GarbageCollector {
     std::unique_ptr<RpcClient> client;
   };
   std::map<OsdId, Link> links_;
-  std::vector<std::unique_ptr<RpcClient>> retired_;  // for former OSD addresses
+  std::vector<std::unique_ptr<RpcClient>> retired_;  // clients of OSDs' former addresses
   Semaphore slots_;                                  // limits concurrent groups
   Event stopped_;
   uint64_t removed_ = 0;

@@ -38,7 +38,7 @@ namespace cairn::mds {
 
 class GroupReports {
  public:
-  // All outlive it.
+  // `env`, `state`, `proposer` and `osds` must outlive this object.
   GroupReports(Env& env, StateMachine& state, Proposer& proposer, OsdMonitor& osds);
 
   // Handles a report. On completion, changes that need no hearing are applied; the rest follow
@@ -76,7 +76,8 @@ class GroupReports {
   Proposer& proposer_;
   OsdMonitor& osds_;
   std::map<GroupKey, Hearing> hearings_;
-  std::map<std::pair<OsdId, OsdId>, TimePoint> accused_;  // latest, by (reporter, member)
+  // The time of the latest accusation, by (reporter, accused member).
+  std::map<std::pair<OsdId, OsdId>, TimePoint> accused_;
 };
 
 }  // namespace cairn::mds

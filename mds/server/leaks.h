@@ -26,15 +26,15 @@ struct Leaked {
 
 // Returns the `suspects` that no record references. Excludes ids that were not allocated when the
 // scan began, older ids that this metadata never allocated, and chunks of pools that do not exist.
-// Yields after every `page` records. `state` and `caller` outlive it. Errors: kUnavailable if the
-// caller is gone.
+// Yields after every `page` records. `state` and `caller` must outlive the task. Errors:
+// kUnavailable if the caller is gone.
 Task<Result<Leaked>> findLeaked(Reactor& reactor, StateMachine& state,
                                 std::vector<Suspect> suspects, const Caller& caller,
                                 size_t page = 1024);
 
 class Leaks {
  public:
-  // All outlive it.
+  // `env`, `state` and `proposer` must outlive this object.
   Leaks(Env& env, StateMachine& state, Proposer& proposer)
       : env_(env), state_(state), proposer_(proposer), turn_(env.reactor, 1) {}
 

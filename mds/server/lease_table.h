@@ -29,7 +29,7 @@ enum class LeaseMode : uint8_t { kNone, kRead, kWrite };  // each mode includes 
 struct Recall {
   SessionId session;
   InodeId ino;
-  uint64_t serial = 0;                // of the lease
+  uint64_t serial = 0;                // the serial of the recalled lease
   LeaseMode keep = LeaseMode::kNone;  // the mode that the holder may keep
   auto operator<=>(const Recall&) const = default;
 };
@@ -118,7 +118,7 @@ class LeaseTable {
   void setMode(Lease& lease, InodeId ino, LeaseMode mode);
   void remove(Session& session, InodeId ino);
 
-  std::unordered_map<InodeId, Lease*> byInode_;  // the newest first
+  std::unordered_map<InodeId, Lease*> byInode_;  // each inode's list of leases, newest first
   std::unordered_map<SessionId, Session> sessions_;
   std::set<SessionId> debtors_;
   std::set<InodeId> written_;

@@ -36,7 +36,8 @@ namespace cairn::mds {
 class Leases {
  public:
   // Push sends a recall if the session is connected. Releasing a claim never calls Push directly,
-  // so a recall always follows the reply that granted the lease. `env` and `sessions` outlive this.
+  // so a recall always follows the reply that granted the lease. `env` and `sessions` must outlive
+  // this object.
   using Push = std::function<void(const Recall&)>;
   Leases(Env& env, const Sessions& sessions, Push push);
 
@@ -101,7 +102,8 @@ class Leases {
     // Blocks new write leases and moves between directories, and recalls the write leases. False if
     // a session still holds a write lease after `patience`.
     Task<Result<bool>> close(Duration patience);
-    // Waits for `done`, which is checked at every lease return and every look().
+    // Waits until `done` returns true; it is checked at every lease return and every look(). False
+    // if `patience` runs out first.
     Task<Result<bool>> until(std::function<bool()> done, Duration patience);
 
    private:
@@ -114,8 +116,8 @@ class Leases {
     bool closed_ = false;
   };
   // A move between directories can take an inode into or out of a freeze, so move() waits until no
-  // freeze is closed. While the returned Moving exists, freezes wait for the move. During that
-  // time, the owner of the Moving may wait only for the log.
+  // freeze is closed (Freeze::close). While the returned Moving exists, freezes wait for the move.
+  // During that time, the owner of the Moving may wait only for the log.
   class Moving {
    public:
     Moving() = default;
@@ -142,9 +144,9 @@ class Leases {
 
   // True if another session may be writing the file, so that our attributes may be stale.
   [[nodiscard]] bool behind(SessionId session, const Inode& inode) const;
-  // True if no session is writing the file, and the file's last writer is still alive and assumes a
-  // clean tail. That writer would extend the file without zeroing, and so expose any data past its
-  // end.
+  // True if the file's chunks must hold no data past the end of the file. This is so if no session
+  // is writing the file, and the last writer is still alive and assumes a clean tail. That writer
+  // would extend the file without zeroing, and so expose such data.
   [[nodiscard]] bool sealed(const Inode& file) const {
     return !behind({}, file) && !file.tailUnclean && sessions_.alive(file.writer);
   }
@@ -232,7 +234,8 @@ class Leases {
   const Push push_;
   LeaseTable table_;
   Claims claims_;
-  std::list<Claim*> unsettled_;  // wait until sessions have reclaimed, or for the end of a freeze
+  // Claims that wait for other sessions to reclaim, or for the end of a freeze.
+  std::list<Claim*> unsettled_;
   std::list<Freeze*> freezes_;
   std::list<Wait*> toMove_;
   size_t moving_ = 0;

@@ -68,8 +68,8 @@ class LockProbes {
  private:
   using Key = std::pair<SessionId, InodeId>;
   struct State {
-    uint64_t serial = 0;  // of the probe in flight
-    uint64_t next = 0;    // the probe to send after that one is answered; 0: none
+    uint64_t serial = 0;  // the serial of the probe in flight
+    uint64_t next = 0;    // the serial of the probe to send after the reply; 0: none
     TimePoint sentAt;
     bool late = false;
   };

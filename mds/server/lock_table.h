@@ -86,12 +86,12 @@ class LockTable {
   // True if another session waits for a lock that this one holds.
   [[nodiscard]] bool blocksOthers(SessionId session) const;
   [[nodiscard]] bool anyOn(InodeId ino) const;
-  [[nodiscard]] size_t size() const { return size_; }  // pieces
+  [[nodiscard]] size_t size() const { return size_; }  // number of locked ranges
   [[nodiscard]] size_t waiting() const { return waiting_; }
   [[nodiscard]] size_t heldBy(SessionId session) const;
 
   static constexpr size_t kMaxPerSession = 100'000;
-  static constexpr size_t kMaxPerFile = 16'384;  // in one space
+  static constexpr size_t kMaxPerFile = 16'384;  // locked ranges in one LockSpace
   static constexpr size_t kMaxWaitsPerSession = 16'384;
   static constexpr size_t kMaxWaitsPerFile = 16'384;
 
@@ -102,7 +102,7 @@ class LockTable {
     TimePoint since;
   };
   using Waits = std::list<Wait>;
-  struct File {  // one space of an inode
+  struct File {  // the locks and waits in one LockSpace of an inode
     std::map<LockOwner, LockRanges> held;
     size_t pieces = 0, writing = 0;
     Waits waits;  // in order of arrival

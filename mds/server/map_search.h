@@ -25,7 +25,7 @@ namespace cairn::mds {
 
 class MapSearch {
  public:
-  // All outlive it.
+  // `env`, `state` and `proposer` must outlive this object.
   MapSearch(Env& env, StateMachine& state, Proposer& proposer)
       : env_(env), state_(state), proposer_(proposer) {}
 
@@ -50,7 +50,7 @@ class MapSearch {
   StateMachine& state_;
   Proposer& proposer_;
   std::set<OsdId> heard_, told_;
-  std::set<OsdId> asked_;  // OSDs that have answered since their own start
+  std::set<OsdId> asked_;  // OSDs that have answered the request for their map since they started
   std::optional<ClusterMap> newest_;
   bool finishing_ = false;
 };

@@ -39,9 +39,9 @@ struct MdsOptions {
 class Mds {
  public:
   // Opens or makes the database and the log, replays, then listens. A failure leaves nothing
-  // running. `env` outlives it.
+  // running. `env` must outlive the server.
   static Task<Result<std::unique_ptr<Mds>>> start(Env& env, MdsOptions options);
-  ~Mds();  // after stop()
+  ~Mds();  // requires: stop() has completed
   Mds(const Mds&) = delete;
   Mds& operator=(const Mds&) = delete;
 

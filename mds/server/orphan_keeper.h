@@ -15,7 +15,7 @@ namespace cairn::mds {
 
 class OrphanKeeper {
  public:
-  // All outlive it.
+  // `env`, `state`, `proposer` and `sessions` must outlive this object.
   OrphanKeeper(Env& env, StateMachine& state, Proposer& proposer, const Sessions& sessions);
 
   // Call when an inode may have become an orphan, or an orphan may have lost a holder.

@@ -54,7 +54,7 @@ class OsdMonitor {
     Duration lease = 1500ms;
     Duration outAfter = 10min;  // down time until an OSD is put out; 0: never
   };
-  // All outlive it.
+  // `env`, `state` and `proposer` must outlive this object.
   OsdMonitor(Env& env, StateMachine& state, Proposer& proposer, Options options);
 
   // Call after the log is replayed. Restarts the timers of all OSDs.

@@ -37,7 +37,7 @@ class Proposer {
   // Called after a group of commands was applied.
   using AfterGroup = std::function<void()>;
 
-  // `env` and `state` outlive it.
+  // `env` and `state` must outlive this object.
   Proposer(Env& env, StateMachine& state, Observer observer, AfterGroup afterGroup);
   // Sets the log for all later commands. `log` must outlive every propose().
   void attach(CommandLog& log) { log_ = &log; }

@@ -45,8 +45,8 @@ class Auditor;
 class TierService;
 
 struct ServerOptions {
-  Uuid cluster;           // of the data directory
-  uint16_t replicas = 3;  // of the first pool, when the cluster is made
+  Uuid cluster;           // the cluster that the data directory belongs to
+  uint16_t replicas = 3;  // copies in the first pool of a new cluster
   Duration osdLease = 1500ms;
   Duration clientLease = 5s;
   Duration osdOutAfter = 10min;
@@ -54,9 +54,9 @@ struct ServerOptions {
   Duration recallTimeout = 60s;  // limit for a live session to answer a recall
   Duration gcInterval = 1s;
   std::string directory;          // holds the metadata; empty: free space is not watched
-  uint64_t reserve = 128 * kMiB;  // with less free space there, nothing new is created
+  uint64_t reserve = 128 * kMiB;  // with fewer bytes free in `directory`, nothing new is created
   BackupOptions backup;           // the Server itself sets `backup.reserve`
-  uint32_t id = 1;                // of this member
+  uint32_t id = 1;                // this server's id in the MDS group
   std::string advertise;          // HOST:PORT, for status
   std::string host;               // this machine's name
   uint32_t pid = 0;
@@ -67,7 +67,7 @@ struct ServerOptions {
 
 class Server final : public RpcHandler {
  public:
-  // `env` and `state` outlive it.
+  // `env` and `state` must outlive this object.
   Server(Env& env, StateMachine& state, ServerOptions options);
   ~Server() override;  // requires close() if start() was called
   Server(const Server&) = delete;
@@ -169,7 +169,7 @@ class Server final : public RpcHandler {
   Task<void> keepSchedules();
   Task<void> fillParents();
   Task<Result<void>> keepSchedule(InodeId dir, Schedule schedule);
-  std::vector<Snapshot> snapshotsOfSource(InodeId dir);  // zero: all
+  std::vector<Snapshot> snapshotsOfSource(InodeId dir);  // if `dir` is zero, returns all snapshots
   Answer snapshots(std::vector<Snapshot> all);
   Answer snapshotChunks(schema::SnapshotPlace::Reader after);
   Result<std::string> pathOf(InodeId dir);
@@ -180,7 +180,7 @@ class Server final : public RpcHandler {
   Answer status();
   [[nodiscard]] Activity activity() const;
   void writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder reply);
-  // For clients.
+  // Tells a client which pools are nearly full, whether space is being freed, and the time.
   void writeSpace(schema::MapReply::Builder reply);
   // lock_requests.cc
   Task<Answer> lock(schema::MdsRequest::Reader request, RpcPeer& peer);
@@ -233,12 +233,13 @@ class Server final : public RpcHandler {
   // In order of arrival, so that broadcasts have the same order in every simulated run.
   std::list<Connection> peers_;
   std::unordered_map<RpcPeer*, std::list<Connection>::iterator> peerAt_;
-  std::unordered_map<SessionId, RpcPeer*> peerOf_;            // the newest of each session
+  std::unordered_map<SessionId, RpcPeer*> peerOf_;            // each session's newest connection
   std::unordered_map<std::string_view, OpMetrics*> metrics_;  // by operationName()
-  MapEpoch pushed_;                                           // peers know of this map
+  MapEpoch pushed_;                                           // the last epoch announced to peers
   std::set<PoolId> placed_;  // pools in which every group has a member list
   bool serving_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // for gauges: they outlive us
+  // Lets gauges detect that this Server is destroyed.
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   Event stopped_, snapshotRemoved_;
   Caller scheduler_;
   std::map<InodeId, TimePoint> notBefore_;  // earliest retry of each failed schedule

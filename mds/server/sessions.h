@@ -31,17 +31,17 @@ class Sessions {
     bool leases = false;                    // answers recalls, so it may be granted leases
     bool snapshots = false;                 // replaces frozen chunks before it changes them
     bool refused = false;                   // see refuse()
-    std::optional<Activity> activity = {};  // none: not heard since this MDS was started
+    std::optional<Activity> activity = {};  // nullopt: no report since this MDS started
   };
 
   explicit Sessions(Duration timeout) : timeout_(timeout) {}
 
-  // addKnown() adds a session from before the restart. addNew() adds a new session, which holds
-  // nothing.
+  // Adds a session from before the restart.
   void addKnown(SessionId id, TimePoint now) {
     sessions_[id] = {.heard = now};
     unreclaimed_.insert(id);
   }
+  // Adds a new session, which holds nothing.
   void addNew(SessionId id, TimePoint now, bool leases, bool snapshots = false) {
     sessions_[id] = {.heard = now, .leases = leases, .snapshots = snapshots};
   }
@@ -112,8 +112,9 @@ class Sessions {
  private:
   const Duration timeout_;
   std::map<SessionId, State> sessions_;
-  std::set<SessionId> unreclaimed_;                         // a subset of `sessions_`
-  std::map<std::pair<SessionId, uint64_t>, InodeId> made_;  // soon empty: see noteMade()
+  std::set<SessionId> unreclaimed_;  // a subset of `sessions_`
+  // See noteMade(); emptied as sessions acknowledge their replies.
+  std::map<std::pair<SessionId, uint64_t>, InodeId> made_;
   OpenTable opens_;
 };
 

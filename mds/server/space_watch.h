@@ -17,7 +17,7 @@ namespace cairn::mds {
 
 class SpaceWatch {
  public:
-  // `directory` lies on the file system that is watched. `env` outlives it.
+  // `directory` lies on the file system that is watched. `env` must outlive this object.
   SpaceWatch(Env& env, std::string directory, uint64_t reserve)
       : env_(env), directory_(std::move(directory)), reserve_(reserve) {}
 

@@ -24,7 +24,8 @@ class UnreachedOsds {
                                                   const std::vector<SessionInfo>& sessions) const;
 
  private:
-  std::map<SessionId, std::map<OsdId, std::string>> bySession_;  // with the reason
+  // For each session: the OSDs that it cannot reach, each with the reason.
+  std::map<SessionId, std::map<OsdId, std::string>> bySession_;
 };
 
 }  // namespace cairn::mds

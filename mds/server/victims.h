@@ -4,11 +4,13 @@
 // applied a little later. Two things must not change in between. The first is the inode that the
 // name refers to: NameLocks serializes commands that bind or unbind one name. The second is the set
 // of sessions that may hold the inode: RemovalGate blocks opens. Names and inodes that are not
-// being removed cause no waiting.
+// being removed cause no waiting, with one exception. A move between pools also enters the
+// RemovalGate while it switches a file's chunks, so that no open learns the old chunk ids
+// (mds/tiering/moves.cc).
 //
-// A name lock may be held for long, while other clients return leases. So a wait for a name lock
-// ends if the caller's connection closes. A removal inside the gate waits only for the log, so
-// waits at the gate are short.
+// A name lock may be held for a long time, because its holder waits for other clients to return
+// leases. So a wait for a name lock ends if the caller's connection closes. A removal or move
+// inside the gate waits only for the log, so waits at the gate are short.
 #pragma once
 
 #include <deque>
@@ -64,7 +66,8 @@ class NameLocks {
   };
   void release(const std::string& key);
   Reactor& reactor_;
-  std::unordered_map<std::string, std::deque<Waiter*>> held_;  // with the waiters
+  // The locked keys, each with its waiters.
+  std::unordered_map<std::string, std::deque<Waiter*>> held_;
 };
 
 class RemovalGate {
@@ -93,7 +96,7 @@ class RemovalGate {
     InodeId ino_;
   };
   Guard enter(InodeId ino);
-  // Returns when no removal of the inode is under way.
+  // Completes when no Guard exists for the inode.
   Task<void> passed(InodeId ino);
 
  private:

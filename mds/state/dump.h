@@ -14,8 +14,8 @@ namespace cairn::mds {
 
 struct DumpInfo {
   Uuid cluster;
-  LogIndex applied;  // the last command whose effects it holds
-  WallNs time = 0;   // when it was begun
+  LogIndex applied;  // the last command whose effects the dump holds
+  WallNs time = 0;   // when the dump was started
   uint64_t records = 0;
 };
 
@@ -26,7 +26,7 @@ struct DumpLimits {
 };
 
 // Writes `records` to `path`, decoding each one. Errors: kCorrupt (names the damage and the number
-// of damaged records or blocks), those of the limits and of the file system. An error leaves no new
+// of damaged records or blocks), those of DumpLimits and of the file system. An error leaves no new
 // file.
 Result<DumpInfo> writeDump(leveldb::Env& files, const std::string& path, KvIterator& records,
                            WallNs now, DumpLimits limits);

@@ -44,7 +44,7 @@ struct Inode {
   // The parent directory. For a non-directory, set only if it has one name and the parent is known.
   InodeId parent;
   uint64_t changeVersion = 0, dataVersion = 0;
-  std::string target;  // symlinks
+  std::string target;  // symlinks: the path that the link points to
   uint32_t xattrCount = 0, xattrListBytes = 0;
   std::vector<Condemned> condemned;  // regular files; ascending in both `from` and `below`
   // Snapshot numbers (mds/state/versions.h), set when this record is written. `since`: the last
@@ -52,7 +52,8 @@ struct Inode {
   // that contains the inode, or 0.
   uint64_t since = 0, seen = 0;
   bool linkable = false;  // made without a name (O_TMPFILE), and never got one
-  bool sparse = false;    // regular files: see types.capnp
+  // Regular files: may have holes inside chunks, or space reserved past the end.
+  bool sparse = false;
   std::optional<uint64_t> blocks;
   bool view = false;  // true for a directory with the xattr user.cairn.kind (client/views)
 

@@ -8,18 +8,18 @@ namespace cairn::mds {
 
 class KeptVersions {
  public:
-  // `state` outlives it.
+  // `state` must outlive this object.
   explicit KeptVersions(State& state) : state_(state) {}
 
   // Each saves the stored record as a version. `last` is the newest snapshot that sees the record.
   void keepInode(InodeId ino, uint64_t last);
   void keepDentry(InodeId dir, std::string_view name, uint64_t last);
   void keepXattr(InodeId ino, std::string_view name, uint64_t last);
-  // Keeps `record`, which has no spare.
+  // Saves `record` as a version. Requires: `record` has no spare.
   void keepChunk(InodeId ino, uint32_t index, const ChunkRecord& record, uint64_t last);
 
   struct Purged {
-    std::vector<ChunkRecord> freed;  // no snapshot sees them
+    std::vector<ChunkRecord> freed;  // chunks that no snapshot sees any more
     bool all = false;                // the snapshot has no versions left
   };
   // Handles up to `budget` versions of snapshot `number`. Each version passes to the next older

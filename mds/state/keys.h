@@ -25,7 +25,7 @@ inline constexpr char kInode = 'I', kDentry = 'D', kChunk = 'C', kXattr = 'X', k
 std::string inode(InodeId ino);
 std::string dentry(InodeId parent, uint64_t cookie, std::string_view name);
 std::string dentries(InodeId parent);                       // prefix
-std::string dentriesFrom(InodeId parent, uint64_t cookie);  // the first at or after
+std::string dentriesFrom(InodeId parent, uint64_t cookie);  // start of a scan from `cookie`
 std::string chunk(InodeId ino, uint32_t index);
 std::string chunks(InodeId ino);  // prefix
 std::string xattr(InodeId ino, std::string_view name);
@@ -63,9 +63,9 @@ std::string versions(std::string_view key);  // prefix; of an inode, dentry, xat
 std::string version(std::string_view key, uint64_t last);
 std::string versionsKept(uint64_t last);  // prefix
 std::string versionsKept(uint64_t last, LogIndex by);
-// Both take the key of a version. versioned() returns the key of the original record. lastOf()
-// returns the newest snapshot that sees the version.
+// Given the key of a version, returns the key of the original record.
 std::string versioned(std::string_view version);
+// Given the key of a version, returns the newest snapshot that sees the version.
 uint64_t lastOf(std::string_view version);
 
 // Fields of a key at a byte offset; 0 if the key is too short (verify() reports such keys).

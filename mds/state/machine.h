@@ -75,8 +75,8 @@ class Machine final : public StateMachine {
   std::unique_ptr<Kv> kv_;
   State state_;
   const size_t batchBytes_;
-  kj::Array<capnp::word> scratch_;  // zero between commands
-  // The queue is empty below this position, so garbage() can skip LevelDB's tombstones.
+  kj::Array<capnp::word> scratch_;  // OpContext's reply buffer; all zeros between commands
+  // The garbage queue is empty below this position, so garbage() can skip LevelDB's tombstones.
   uint64_t garbageFrom_ = 1;
   std::optional<Error> broken_;  // why apply() may not go on
 };

@@ -57,7 +57,7 @@ struct ReplyRecord {
 
 // References to a pool.
 struct PoolUse {
-  uint64_t chunks = 0;   // in chunk maps
+  uint64_t chunks = 0;   // the pool's chunks that are in chunk maps
   uint64_t inodes = 0;   // inodes whose new chunks or new files go to this pool
   uint64_t garbage = 0;  // chunks whose space was not given back yet
   bool operator==(const PoolUse&) const = default;

@@ -55,9 +55,9 @@ struct Snapshots {
   }
   // True if the directory, or a single file in it, has a snapshot that is not removed.
   [[nodiscard]] bool shownOf(InodeId dir) const;
-  // The newest snapshot with a number below `below`; 0: none. newestOf() considers only the
-  // snapshots of `source`.
+  // The newest snapshot with a number below `below`; 0: none.
   [[nodiscard]] uint64_t newest(uint64_t below = UINT64_MAX) const;
+  // Like newest(), but considers only the snapshots of `source`.
   [[nodiscard]] uint64_t newestOf(InodeId source, uint64_t below = UINT64_MAX) const;
   // Snapshot `number` holds only chunks with ids below this bound. Returns 0 if `number` is 0.
   [[nodiscard]] uint64_t bound(uint64_t number) const {
@@ -132,8 +132,8 @@ struct State {
   void setCluster(ClusterState next);
 
   // ---- versions.cc: records as seen by snapshots ----
-  // The candidate version of a record for snapshot `number`; nullopt: none. The caller must check
-  // that the record predates the snapshot.
+  // The record's first version numbered `number` or higher, or else the live record; nullopt if
+  // neither exists. The caller must check that the record predates snapshot `number`.
   Result<std::optional<std::string>> recordAt(std::string_view key, uint64_t number);
   Result<std::optional<Inode>> inodeAt(InodeId ino, uint64_t number);
   Result<std::optional<DentryRecord>> dentryAt(InodeId dir, std::string_view name, uint64_t number);

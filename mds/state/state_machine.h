@@ -59,7 +59,8 @@ struct Chunk {
   ChunkId spare = {};   // the copy that will replace it (mds/ops/commit_write.cc)
   ChunkId first = {};   // its id before it first moved to another pool; none: it never moved
 
-  // A snapshot holds the chunk if this is below the snapshot's bound.
+  // The chunk's id before any move between pools. A snapshot holds the chunk if this id is below
+  // Snapshot::bound.
   [[nodiscard]] ChunkId birth() const { return first ? first : id; }
 };
 
@@ -119,8 +120,8 @@ struct SessionInfo {
 // is purged once it has no holders; condemned chunks are purged at any time.
 struct Orphan {
   InodeId ino;
-  std::vector<SessionId> holders;  // empty: purge it
-  bool condemned = false;          // truncations left chunks: purge those
+  std::vector<SessionId> holders;  // empty: purge the inode if it is unlinked
+  bool condemned = false;          // truncations left condemned chunks to purge
 };
 
 // The result of one command: an error, or the serialized MdsReply (one flat Cap'n Proto segment).
@@ -136,7 +137,7 @@ struct Counts {
 };
 
 struct StateOptions {
-  size_t cacheBytes = 64u << 20;  // of inodes and dentries, in front of the database
+  size_t cacheBytes = 64u << 20;  // size of the inode and dentry cache in front of the database
   // Changes stay in memory until they have this size. Successive commands rewrite the same records
   // (counters, a directory, a session's reply), and the database then gets each record only once.
   size_t batchBytes = 0;
@@ -247,8 +248,8 @@ class StateMachine {
   // True if the cluster map comes from an old copy of the metadata. No OSD may act on such a map
   // (mds/server/map_search.h).
   [[nodiscard]] virtual bool mapLost() const = 0;
-  // All records as they are now; later changes do not show. Any thread may use the iterator, but
-  // only one (mds/state/dump.h).
+  // All records as they are now; later changes do not show. The iterator may be used on any thread,
+  // but on one thread only (mds/state/dump.h).
   virtual Result<std::unique_ptr<KvIterator>> records() = 0;
   // Ids below nextChunk() that this metadata never allocated. Chunks with such ids belong to newer
   // metadata, of which this is an older copy (mds/ops/started.cc).
