@@ -19,7 +19,7 @@ namespace cairn::mds {
 
 class Txn {
  public:
-  // `kv` outlives it.
+  // `kv` must outlive this object.
   Txn(Kv& kv, size_t cacheBytes) : kv_(kv), cache_(cacheBytes) {}
 
   // nullopt: no such key.
@@ -36,7 +36,8 @@ class Txn {
   void rollback();
   // Writes the batch. After a failure the transaction is unusable.
   Result<void> commit();
-  // The size of all changes since the last commit(), including those that were overwritten.
+  // The bytes of all keys and values changed since the last commit(), including changes that were
+  // later overwritten.
   [[nodiscard]] size_t changedBytes() const { return changedBytes_; }
 
   // The first database failure, if any. All results after it are invalid.

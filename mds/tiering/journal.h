@@ -24,7 +24,8 @@ class MoveJournal {
       : env_(env), state_(state), directory_(std::move(directory)), turn_(env.reactor) {}
 
   void add(const Entry& entry);
-  // All entries are durable when it succeeds. After a failure the next call writes them.
+  // Writes the added entries; they are durable when the call succeeds. After a failure, the next
+  // call writes the entries that are still pending.
   Task<Result<void>> flush();
   [[nodiscard]] bool failing() const { return failing_; }
   // Hands all readable entries to `redo`, in batches, the oldest first.
@@ -32,7 +33,7 @@ class MoveJournal {
   Task<Result<void>> replay(Redo redo);
 
  private:
-  // These block.
+  // append() and prune() block the calling thread.
   Result<void> append(const std::string& name, std::string bytes);
   void prune();
 

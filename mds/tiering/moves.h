@@ -19,8 +19,8 @@ namespace cairn::mds {
 
 class Moves {
  public:
-  // All references outlive it. A move sends no recall to a session that has been silent for
-  // `silence`.
+  // The references must outlive this object. A move sends no recall to a session that has been
+  // silent for `silence`.
   Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, const Sessions& sessions,
         RemovalGate& opens, MoveJournal& journal, Duration silence);
 
@@ -39,7 +39,8 @@ class Moves {
   void drop(uint64_t id);
   // Drops the moves that were begun over this connection.
   void disconnected(const Caller& caller);
-  // To be called several times a second: ends overdue moves and holds, and releases their chunks.
+  // To be called several times a second: ends overdue moves and releases their lent chunks. Also
+  // ends overdue holds. While a move has a hold, no session gets a lease on the file.
   Task<void> sweep();
 
  private:
@@ -50,9 +51,10 @@ class Moves {
     PoolId pool;
     bool pausable = false;
     bool inRequest = true;  // begin() or finish() is running; only that call may end the move
-    bool spoiled = false;   // a session has got the write lease
+    bool spoiled = false;   // a session got the write lease after the move began
     uint64_t dataVersion = 0;
-    MapEpoch epoch;  // in which the chunks were lent
+    // The map epoch in which the target chunks were lent.
+    MapEpoch epoch;
     TimePoint began, heard;
     std::vector<Chunk> from, to;
     std::optional<Leases::Claim> hold;

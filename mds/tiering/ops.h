@@ -8,7 +8,8 @@ namespace cairn::mds::ops {
 
 Result<void> tier(OpContext& ctx, schema::TierCommand::Reader command);
 
-// Errors: kStale, kNotDirectory, kInvalid, kNotFound (no such pool; nothing to remove).
+// Errors: kStale, kNotDirectory, kInvalid, kNotFound (the pool does not exist, or there is nothing
+// to remove).
 Result<void> setPolicy(OpContext& ctx, schema::TierSet::Reader args);
 // True if setPolicy() may change the inode itself. The leases on the inode must then be recalled
 // first.

@@ -12,7 +12,7 @@ namespace cairn::mds {
 
 class Overflow {
  public:
-  // All outlive it.
+  // The references must outlive this object.
   Overflow(Reactor& reactor, StateMachine& state, const OsdMonitor& osds)
       : reactor_(reactor), state_(state), osds_(osds) {}
 

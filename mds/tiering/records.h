@@ -1,5 +1,5 @@
-// The records of tiering in the MDS database (mds/FORMAT.md): policies, the pause, lent chunks.
-// None of them is kept in memory. One thread.
+// The records of tiering in the MDS database (mds/FORMAT.md): policies, whether tiering is paused,
+// and lent chunks. None of them is kept in memory. One thread.
 #pragma once
 
 #include <functional>
@@ -46,13 +46,13 @@ class TierRecords {
   // false.
   Result<void> eachPolicy(InodeId after, const std::function<bool(tiering::Policy)>& visit);
   Result<bool> paused();
-  // Ascending.
+  // The ids of all lent chunks, in ascending order.
   Result<std::vector<ChunkId>> lent();
   // Switches that the journal may lack (journal.h), the oldest first.
   Result<std::vector<Switched>> unjournaled();
-  // Chunks with lower ids than this can no longer enter a chunk map. A search for leaked chunks
-  // must ignore this id and all higher ones, because a lent chunk may enter a chunk map that the
-  // search has already scanned.
+  // Chunks with ids below the returned one can no longer enter a chunk map. A search for leaked
+  // chunks must ignore this id and all higher ones, because a lent chunk may enter a chunk map that
+  // the search has already scanned.
   Result<ChunkId> settledBelow();
 
  private:

@@ -17,7 +17,7 @@ class TierService {
     std::function<Result<std::string>(InodeId)> pathOf;
     std::function<uint64_t()> clientUs;  // total time that this MDS has spent on client requests
   };
-  // All references outlive it.
+  // The references must outlive this object.
   TierService(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
               const Sessions& sessions, RemovalGate& opens, const OsdMonitor& osds,
               Options options);
@@ -29,7 +29,7 @@ class TierService {
   Task<Result<OutMessage>> handle(schema::TierRequest::Reader request, Caller& caller,
                                   Origin origin);
   void disconnected(const Caller& caller);
-  // For `cairn status`: what keeps the daemons from moving files.
+  // For `cairn status`: the problems that keep the cairn-tierd daemons from moving files.
   [[nodiscard]] std::set<std::string> notices() const;
   PoolId overflowPool(schema::Mutation::Reader mutation) { return overflow_.poolFor(mutation); }
 
