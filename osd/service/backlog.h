@@ -13,7 +13,8 @@ namespace cairn::osd {
 // Blocks of one chunk: some ranges, or the whole chunk.
 class BlockSet {
  public:
-  // A set with more ranges becomes the whole chunk, which then costs little more to compare.
+  // A set with more than this many ranges becomes the whole chunk. Comparing the whole chunk costs
+  // little more than comparing so many ranges.
   static constexpr size_t kMostRanges = 1024;
 
   static BlockSet all() {
@@ -30,7 +31,8 @@ class BlockSet {
   [[nodiscard]] const std::vector<BlockRange>& ranges() const { return ranges_; }
   // Splits the set into batches of at most `blocks` blocks in at most `ranges` ranges.
   [[nodiscard]] std::vector<BlockSet> parts(uint32_t blocks, size_t ranges) const;
-  [[nodiscard]] uint64_t count() const;  // of blocks; requires: not isAll()
+  // The number of blocks in the set. Requires: not isAll().
+  [[nodiscard]] uint64_t count() const;
 
  private:
   bool all_ = false;
@@ -48,8 +50,9 @@ class Backlog {
   [[nodiscard]] bool empty() const { return chunks_.empty(); }
   [[nodiscard]] bool contains(ChunkId chunk) const { return chunks_.contains(chunk); }
   [[nodiscard]] size_t size() const { return chunks_.size(); }
-  // The number of chunks to compare completely, and the number of blocks in the other chunks.
+  // The number of chunks to compare completely.
   [[nodiscard]] size_t wholeChunks() const { return wholeChunks_; }
+  // The number of blocks to compare in the chunks that wholeChunks() does not count.
   [[nodiscard]] uint64_t blocks() const { return blocks_; }
 
  private:

@@ -11,12 +11,14 @@
 
 namespace cairn::osd {
 
-inline constexpr uint64_t kNoPlace = UINT64_MAX;  // a hole
+inline constexpr uint64_t kNoPlace = UINT64_MAX;  // the place of a hole
 
 // Where one member stores a range of a chunk.
 struct ChunkPlaces {
   ChunkVersion version;
-  bool shares = false;  // some place has another reference, not counting the staged chunk
+  // True if some block of the range is shared. Sharing with the chunk's own staged chunk does not
+  // count.
+  bool shares = false;
   std::vector<PlacedRun> runs;
 
   [[nodiscard]] uint64_t placeOf(uint32_t block) const;

@@ -23,7 +23,7 @@ class ChunkTable {
 
   struct Entry {
     explicit Entry(Reactor& reactor) : lock(reactor) {}
-    RangeLock lock;  // in blocks; shared for reads, exclusive for mutations
+    RangeLock lock;  // on block ranges; shared for reads, exclusive for mutations
     size_t users = 0;
   };
 
@@ -65,7 +65,7 @@ class ChunkTable {
   Reactor& reactor_;
   std::unordered_map<ChunkId, std::unique_ptr<Entry>> entries_;
   std::unordered_set<ChunkId> buried_;
-  std::deque<ChunkId> burials_;  // oldest first
+  std::deque<ChunkId> burials_;  // the ids in `buried_`, the oldest first
 };
 
 }  // namespace cairn::osd

@@ -40,7 +40,9 @@ class DamageList {
   // Blocks that have no valid copy on any member and cannot be reconstructed.
   struct Lost {
     GroupId group;
-    std::vector<BlockRange> blocks;  // at most kMaxRanges; the last may include intact blocks
+    // At most kMaxRanges ranges. Further ranges are merged into the last one, which then includes
+    // intact blocks.
+    std::vector<BlockRange> blocks;
   };
   static constexpr size_t kMaxRanges = 256;
   // The lost chunks of the groups that this OSD leads.
@@ -69,7 +71,7 @@ class DamageList {
  private:
   struct Suspect {
     GroupId group;
-    bool kept = false;  // in the store
+    bool kept = false;  // the suspect is to be saved in the store
     bool due = true;    // needs a check
     TimePoint notBefore{};
   };
@@ -95,8 +97,9 @@ class DamageList {
     std::vector<OsdId> members;
   };
   std::map<GroupId, Asked> asked_;
-  bool unrecorded_ = false;  // the store's note is out of date
-  TimePoint recordAt_{};     // earliest time to write the note
+  // The list of suspects saved in the store (Store::keepNote) is out of date.
+  bool unrecorded_ = false;
+  TimePoint recordAt_{};  // earliest time to save that list again
   bool stopped_ = false;
   Event work_;
 };

@@ -12,7 +12,8 @@
 namespace cairn::osd {
 
 struct DiskHealthOptions {
-  // The disk is unfit if it has recently lost more time than this (WatchedDisk::lost).
+  // The disk is unfit if its slow operations have recently cost more time than this
+  // (WatchedDisk::lost).
   Duration mostLost = 1500ms;
   // An unfit disk becomes fit after it has run for the period `proof` without a slow operation. If
   // it fails again within ten such periods, the period doubles, up to `longestProof`.
@@ -21,7 +22,8 @@ struct DiskHealthOptions {
 
 class DiskHealth {
  public:
-  // `env` and `disk` outlive it. `changed` is called when the result of fit() changes.
+  // `env` and `disk` must outlive this object. `changed` is called when the result of fit()
+  // changes.
   DiskHealth(Env& env, WatchedDisk& disk, DiskHealthOptions options, std::function<void()> changed);
 
   // Runs until stop(). All files of the disk must stay open until run() returns.

@@ -31,7 +31,7 @@ class Equalizer {
       : env_(env), store_(store), chunks_(chunks), map_(map), members_(members), healer_(healer) {}
 
   // Makes the whole chunk equal. If we lack the chunk, removes it on the member. With a throttle,
-  // each stretch waits for its turn. Returns the bytes sent.
+  // each stretch waits for a Throttle::Turn. Returns the bytes sent.
   Task<Result<uint64_t>> chunk(GroupRef group, ChunkId chunk, OsdId member, Throttle* throttle);
   // Like chunk(), for the case that only these blocks and the chunk's version can differ.
   Task<Result<uint64_t>> blocks(GroupRef group, ChunkId chunk, OsdId member, BlockSet blocks,
@@ -49,10 +49,10 @@ class Equalizer {
                             Throttle& throttle);
 
   struct Progress {
-    uint64_t sent = 0;          // bytes
+    uint64_t sent = 0;          // bytes sent to the member
     bool changed = false;       // the member got a mutation, and with it our version
-    uint32_t theirEnd = 0;      // end of the member's last stored block
-    ChunkVersion theirVersion;  // before the call; 0 if the member lacked the chunk
+    uint32_t theirEnd = 0;      // end of the member's last stored block, in bytes
+    ChunkVersion theirVersion;  // the member's, before the call; 0 if it lacked the chunk
 
     Progress& operator+=(const Progress& more) {
       sent += more.sent;
@@ -111,7 +111,7 @@ class Equalizer {
   Healer& healer_;
 };
 
-// The end offset of the last stored block.
+// The byte offset at which the chunk's last stored block ends.
 Result<uint32_t> endOf(Store& store, ChunkId chunk);
 // True if the store has the complete chunk. A chunk that is being restored from another member has
 // no version until it is complete.

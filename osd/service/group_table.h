@@ -41,13 +41,13 @@ struct Sharing;  // sharer.cc
 struct Joiner {
   OsdId id;
   uint8_t shard = 0;  // its assigned shard; if that changes, recovery restarts
-  // Once set, every mutation either reaches the joiner or adds its chunk to `behind`.
+  // Once `tracked` is set, every mutation either reaches the joiner or adds its chunk to `behind`.
   bool tracked = false;
   bool following = false;  // it receives new mutations
   bool listed = false;     // the initial backlog has been added to `behind`
-  // The blocks in which it may differ from us. Complete once `listed` is set.
+  // The blocks in which the joiner may differ from the primary. Complete once `listed` is set.
   Backlog behind;
-  std::multiset<ChunkId> working;  // taken from `behind`, being made equal
+  std::multiset<ChunkId> working;  // chunks taken from `behind` and now being made equal
   std::set<ChunkId> cloned;        // source chunks of the clones that were not sent to it
   std::shared_ptr<Sharing> sharing;
   size_t fills = 0;  // fills sent to it that it still treats as uncommitted (Store::fill)
@@ -102,11 +102,14 @@ class Group {
   // No absent OSD can become in-sync again without first being compared.
   bool alone = false;
   bool over = false;
-  std::vector<OsdId> inSync;  // made equal at activation, or recovered since
+  // The members that were made equal at activation, or have been recovered since.
+  std::vector<OsdId> inSync;
   std::map<OsdId, std::shared_ptr<Joiner>> joiners;
   const std::shared_ptr<UnderWay> mutations;
-  ChunkVersion trimmed;  // the maximum over the in-sync members
-  Pulse changed;         // fires when a field above, the map or the committed number changes
+  // The greatest GroupState::trimmed of the in-sync members. Removals up to this number may be
+  // missing from their histories.
+  ChunkVersion trimmed;
+  Pulse changed;  // fires when a field above, the map or the committed number changes
 
   // ---- Numbers of mutations ----
   // No two primaries of a group use the same number, even if that number was never recorded. This
@@ -149,7 +152,8 @@ using GroupRef = std::shared_ptr<Group>;
 
 class GroupTable {
  public:
-  // `map` outlives it. `onNew` is called when a primaryship begins, and activates the group.
+  // `map` must outlive this object. `onNew` is called when a primaryship begins, and activates the
+  // group.
   GroupTable(Reactor& reactor, const MapState& map, std::function<void(GroupRef)> onNew)
       : reactor_(reactor), map_(map), onNew_(std::move(onNew)) {}
 
@@ -161,7 +165,7 @@ class GroupTable {
 
   // Call when the map or the lease has changed.
   void follow();
-  // Null when we are not its primary.
+  // Null if this OSD is not the group's primary.
   [[nodiscard]] GroupRef find(GroupId id) const;
   // Call when the members have been made equal. `epoch` is the group's epoch at that time. `last`
   // is the greatest number that any member has seen.

@@ -11,12 +11,12 @@ namespace cairn::osd {
 
 class HeldMap {
  public:
-  // `store` outlives it.
+  // `store` must outlive this object.
   explicit HeldMap(Store& store) : store_(store) {}
 
   // The epoch of the kept map; 0 if there is none.
   [[nodiscard]] MapEpoch epoch();
-  // Durable when it completes. A map that is not newer changes nothing.
+  // Durable when it completes. Does nothing unless `map` is newer than the kept map.
   Task<Result<void>> keep(const ClusterMap& map);
   // Copies the kept map into `out`. Does nothing if no map is kept.
   Result<void> write(schema::ClusterMap::Builder out);
@@ -25,7 +25,7 @@ class HeldMap {
   Result<ClusterMap> read();
 
   Store& store_;
-  std::optional<MapEpoch> epoch_;  // once it is known
+  std::optional<MapEpoch> epoch_;  // caches epoch(); nullopt until it is known
 };
 
 }  // namespace cairn::osd

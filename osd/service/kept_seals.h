@@ -7,7 +7,7 @@
 
 namespace cairn::osd {
 
-// The name of the store's note that holds the seals, concatenated, the oldest first.
+// The name of the note (Store::keepNote) that holds the seals, concatenated, the oldest first.
 inline constexpr const char* kSealsNote = "seals";
 
 // Returns `kept` with `seal` appended. If `seal` names the newest kept seal as its predecessor, it
@@ -16,7 +16,7 @@ std::string withSeal(std::string kept, std::string_view seal);
 
 class KeptSeals {
  public:
-  // `store` outlives it.
+  // `store` must outlive this object.
   KeptSeals(Reactor& reactor, Store& store) : store_(store), scope_(reactor) {}
 
   // Stores a new seal in the background: the next heartbeat must not wait for the disk.
@@ -28,7 +28,7 @@ class KeptSeals {
   Task<void> keep(std::string seal);
 
   Store& store_;
-  std::string newest_;  // durable
+  std::string newest_;  // the newest seal that this object has made durable
   TaskScope scope_;
 };
 

@@ -25,12 +25,12 @@ namespace cairn::osd {
 struct Target {
   PoolId pool;
   PgIndex pg;
-  MapEpoch epoch;  // of the group
+  MapEpoch epoch;  // the group's epoch, not the whole map's
 };
 
 enum class Need : uint8_t {
   kMember,   // any OSD of the group, in sync or joining
-  kPrimary,  // the first of those in sync
+  kPrimary,  // the group's first in-sync OSD
 };
 
 struct Placement {
@@ -42,7 +42,7 @@ class MapState {
  public:
   explicit MapState(Clock& clock) : clock_(clock) {}
 
-  // Switches to a newer map; an older or equal one changes nothing.
+  // Switches to `map` if it is newer than the current map.
   void adopt(ClusterMap map);
   // Call when the MDS has confirmed `epoch` in its reply to a request sent at `sentAt`. Does
   // nothing unless our map has that epoch. `adopted`: see MapReply.adopted.

@@ -32,7 +32,7 @@ struct GroupReport {
   GroupId group;
   MapEpoch epoch;
   OsdId member;
-  bool synced = false;  // otherwise it failed
+  bool synced = false;  // true: the member is now in sync; false: it failed
 };
 
 // Remaining work for the joiners of the groups that we lead.
@@ -40,11 +40,11 @@ struct RecoveryProgress {
   uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0;
 };
 
-// Covers the groups that we lead.
+// The scrub status of the groups that this OSD leads.
 struct ScrubProgress {
   uint64_t groupsLeft = 0;
-  uint64_t errorsFound = 0, errorsRepaired = 0;  // since the start
-  uint64_t unrepairable = 0;                     // chunks
+  uint64_t errorsFound = 0, errorsRepaired = 0;  // since this OSD started
+  uint64_t unrepairable = 0;                     // number of chunks with lost blocks
   WallNs oldestNs = 0;        // last scrub of the least recently scrubbed group; 0: no groups
   std::set<GroupId> damaged;  // groups with unrepairable chunks or unchecked suspects
   static constexpr size_t kMaxDamaged = 4096;
@@ -92,7 +92,7 @@ class MdsLink final : public MapSource {
   // address that the MDS can reach is registered. A new OSD is not registered if the MDS can reach
   // none of its addresses.
   void setAddresses(std::vector<std::string> addrs) { candidates_ = std::move(addrs); }
-  // The registered address; empty until then.
+  // The registered address; empty before registration.
   [[nodiscard]] const std::string& address() const { return addr_; }
   // Registers and sends heartbeats until close() or a permanent error: wrong cluster, wrong
   // protocol, wrong OSD id, or an address that the MDS keeps refusing.
@@ -111,7 +111,7 @@ class MdsLink final : public MapSource {
   // wait for run() itself.
   Task<void> close();
 
-  // The result of the latest attempt.
+  // The result of the latest attempt to register or to send a heartbeat.
   [[nodiscard]] const Result<void>& lastOutcome() const { return outcome_; }
 
  private:
@@ -131,17 +131,17 @@ class MdsLink final : public MapSource {
   Store& store_;
   MapState& map_;
   std::vector<std::unique_ptr<RpcClient>> clients_;  // one per MDS
-  size_t current_ = 0;                               // the one that answered last
+  size_t current_ = 0;                               // index of the MDS to call next
   HeldMap held_;
   KeptSeals seals_;
   bool tellHeld_ = false;  // the MDS wants to know the newest map that we have acted on
   bool enrolled_ = false, joined_ = false, closed_ = false;
   Duration interval_;
-  uint64_t steps_ = 0;  // begun so far
+  uint64_t steps_ = 0;  // calls of step() begun so far
   Result<void> outcome_;
   AsyncMutex beating_;
   bool poked_ = false;
-  Event wake_;  // poked or closed
+  Event wake_;  // set by poke() and close()
   std::function<RecoveryProgress()> recovery_;
   std::function<ScrubProgress()> scrub_;
   std::function<Activity()> activity_;

@@ -41,15 +41,15 @@ inline constexpr BlockHash kDamagedHash = [] {
 struct MemberDigest {
   bool exists = false;
   ChunkVersion version;
-  uint32_t end = 0;               // end of its last stored block, in bytes
-  std::vector<BlockHash> hashes;  // of the range asked for
+  uint32_t end = 0;               // end of the chunk's last stored block, in bytes
+  std::vector<BlockHash> hashes;  // one per block of the requested range
 };
 
 // A member and the shard that we expect it to hold. In a replicated pool all hold shard 0.
 struct Holder {
   OsdId id;
   uint8_t shard = 0;
-  Holder(OsdId member, uint8_t held = 0) : id(member), shard(held) {}  // NOLINT: of copies
+  Holder(OsdId member, uint8_t held = 0) : id(member), shard(held) {}  // NOLINT: implicit
 };
 
 class MemberCalls {
@@ -64,7 +64,8 @@ class MemberCalls {
   Task<Result<void>> replicate(Holder to, GroupId group, const Mutation* mutation,
                                ChunkVersion number, ChunkVersion committed);
   Task<Result<MemberChanges>> changes(OsdId to, GroupId group, Changed after, bool sizes = false);
-  // At most 4 MiB. A block that the member cannot read has kDamagedHash.
+  // Returns the hashes of at most 4 MiB of the member's chunk. A block that the member cannot read
+  // has kDamagedHash.
   Task<Result<MemberDigest>> digest(OsdId to, GroupId group, ChunkId chunk, uint32_t offset,
                                     uint32_t length);
   // Reads at most 4 MiB from the member and verifies the data. kCorrupt, kIo: the member cannot

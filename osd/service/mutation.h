@@ -31,7 +31,7 @@ struct Mutation {
     kNone
   };
   Kind kind = Kind::kWrite;
-  ChunkId chunk;                    // kRemove, kNone: none
+  ChunkId chunk;                    // unset for kRemove and kNone
   uint32_t offset = 0, length = 0;  // multiples of kBlockSize
   Buffer data;                      // kWrite: `length` bytes, at most kMaxIoBytes
   std::vector<uint32_t> crcs;       // kWrite, kFill: one per block
@@ -55,7 +55,9 @@ void describe(schema::Replicate::Builder out, const Mutation& m);
 // Returns kInvalid if a range is invalid, kCorrupt if the payload does not match its checksums, and
 // kNotSupported if this release does not know the kind of mutation.
 Result<Mutation> parseMutation(schema::Replicate::Reader in, const Buffer& payload);
-Mutation cloneOf(schema::Clone::Reader clone);  // checked by checkClone()
-Result<std::vector<ChunkId>> chunksOf(schema::RemoveChunks::Reader remove);  // ascending, each once
+// Requires: checkClone() has accepted `clone`.
+Mutation cloneOf(schema::Clone::Reader clone);
+// Returns the chunk ids in ascending order, without duplicates.
+Result<std::vector<ChunkId>> chunksOf(schema::RemoveChunks::Reader remove);
 
 }  // namespace cairn::osd

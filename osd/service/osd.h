@@ -29,7 +29,7 @@ namespace cairn::osd {
 struct OsdOptions {
   StoreOptions store;
   Endpoint listen;
-  MdsLinkOptions link;  // `incarnation` 0: chosen at random
+  MdsLinkOptions link;  // if link.incarnation is 0, a random one is chosen
   ServiceOptions service;
   RpcLimits limits;
   DiskHealthOptions disk;
@@ -49,7 +49,7 @@ class Osd {
   using Addresses = std::function<Result<std::vector<Endpoint>>(uint16_t port)>;
   static Task<Result<std::unique_ptr<Osd>>> start(Env& env, OsdOptions options, Event& stopping,
                                                   Addresses addresses = {});
-  ~Osd();  // after stop()
+  ~Osd();  // requires: stop() has completed
   Osd(const Osd&) = delete;
   Osd& operator=(const Osd&) = delete;
 

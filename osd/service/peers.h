@@ -20,7 +20,7 @@ namespace cairn::osd {
 
 class Peers {
  public:
-  // `env` and `map` outlive it.
+  // `env` and `map` must outlive this object.
   Peers(Env& env, const MapState& map, Uuid cluster);
   Peers(const Peers&) = delete;
   Peers& operator=(const Peers&) = delete;
@@ -40,7 +40,7 @@ class Peers {
   // Call after a map change. Fails the pending calls to OSDs that are down.
   void follow();
 
-  // Fails the waiting calls and waits until nothing runs here.
+  // Fails the waiting calls and waits until all tasks of this object have ended.
   Task<void> close();
 
  private:

@@ -36,8 +36,8 @@ struct PoolParts {
 
 // The histories that the in-sync members report to a new primary.
 struct Histories {
-  ChunkVersion committed;  // the greatest
-  ChunkVersion from;       // the lists hold the changes after this number
+  ChunkVersion committed;  // the greatest committed number of any member
+  ChunkVersion from;       // `here` and `others` hold the changes after this number
   ChunkVersion last;       // the greatest number that any member has seen
   std::vector<Changed> here;
   std::vector<std::pair<OsdId, std::vector<Changed>>> others;
@@ -46,7 +46,7 @@ struct Histories {
 // One member's copy or shard of a chunk, as the member lists it.
 struct ChunkCopy {
   ChunkVersion version;
-  uint32_t blocks = 0;  // written or reserved; 0 unless sizes were requested
+  uint32_t blocks = 0;  // blocks written or reserved; 0 unless sizes were requested
   bool operator==(const ChunkCopy&) const = default;
 };
 using ChunkCopies = std::map<OsdId, ChunkCopy>;
@@ -54,12 +54,12 @@ using ChunkCopies = std::map<OsdId, ChunkCopy>;
 // The verdict of a light scrub on one chunk.
 struct Agreement {
   bool exists = false;
-  bool versions = false, sizes = false;  // consistent across the members
+  bool versions = false, sizes = false;  // true if consistent across the members
 };
 
 struct Mended {
   uint64_t blocks = 0;
-  std::vector<BlockRange> lost;  // cannot be repaired
+  std::vector<BlockRange> lost;  // the blocks that cannot be repaired
 };
 
 class PoolKind {

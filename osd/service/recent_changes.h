@@ -58,7 +58,7 @@ class RecentChanges {
  private:
   struct Listed {
     struct Chunk {
-      ChunkVersion last;  // the greatest number
+      ChunkVersion last;  // the greatest number of the chunk's listed mutations
       BlockSet blocks;
     };
     std::map<ChunkId, Chunk> chunks;

@@ -37,7 +37,7 @@ class Recovery {
   // Runs until stop(), then waits for its tasks.
   Task<void> run();
   void stop();
-  // The map or a group changed.
+  // Call when the map or a group has changed.
   void wake() { work_.set(); }
 
   [[nodiscard]] RecoveryProgress progress();

@@ -29,8 +29,8 @@ namespace cairn::osd {
 
 class Replicator {
  public:
-  // The references must outlive it. `onStoreError` is called when a mutation of the store fails
-  // with kIo or kCorrupt.
+  // The references must outlive this object. `onStoreError` is called when a mutation of the store
+  // fails with kIo or kCorrupt.
   Replicator(Env& env, Store& store, MapState& map, GroupTable& groups, MapSource& source,
              MemberCalls& members, Membership& membership, Equalizer& equalizer,
              std::function<void(const Error&)> onStoreError);
@@ -87,7 +87,8 @@ class Replicator {
   Equalizer& equalizer_;
   std::function<void(const Error&)> onStoreError_;
   RecentChanges recent_;
-  std::map<GroupId, std::set<uint64_t>> applying_;  // tickets, in the order in which they began
+  // For each group, the tickets of the running apply() calls. A later call has a higher ticket.
+  std::map<GroupId, std::set<uint64_t>> applying_;
   uint64_t nextTicket_ = 1;
   Pulse appliedOne_;
 };

@@ -55,15 +55,15 @@ class RequestGate {
   // ends at the sender's deadline or after one second, whichever is earlier. Without `chunk`, only
   // the group is checked.
   Task<Result<Served>> admit(const Context& ctx, Need need, std::optional<ChunkId> chunk);
-  // The same checks without waiting. Call once the lock is held.
+  // Makes the checks of admit() without waiting. Call once the lock is held.
   Result<Served> recheck(const Context& ctx, Need need, std::optional<ChunkId> chunk);
-  // The first step of admit(). isBehind() is true if the sender's map is newer than ours, and
-  // catchUp() fetches the newer map.
+  // True if the sender's map is newer than ours.
   [[nodiscard]] bool isBehind(const Context& ctx) const;
+  // Fetches the newer map if isBehind(). This is the first step of admit().
   Task<Result<void>> catchUp(const Context& ctx);
   Task<Locked> lock(const Mutation& m);
   [[nodiscard]] OutMessage reply(const Target& target) const;
-  // Every later check fails.
+  // Makes every later admit() and recheck() fail.
   void close() { closed_ = true; }
 
  private:
@@ -82,7 +82,7 @@ class RequestGate {
   bool closed_ = false;
 };
 
-inline constexpr size_t kMaxExtents = 1024;  // of an answer
+inline constexpr size_t kMaxExtents = 1024;  // the most extents in one reply
 
 // Makes `out` the answer to a read.
 void fillRead(OutMessage& out, ReadData data);

@@ -27,7 +27,7 @@
 namespace cairn::osd {
 
 struct ScrubOptions {
-  Duration light = 24h, deep = 7 * 24h;  // 0: only when asked
+  Duration light = 24h, deep = 7 * 24h;  // intervals between scrubs; 0: only on request
   // How many chunks are remembered as equal despite different block counts. Such chunks beyond this
   // limit are compared at each scrub.
   size_t remembered = 65536;
@@ -82,7 +82,7 @@ class Scrubber {
   DamageList& damage_;
   Times asked_;
   std::map<GroupId, Times> known_;
-  std::map<GroupId, TimePoint> failed_;  // time of the last failure
+  std::map<GroupId, TimePoint> failed_;  // when each group's scrub last failed
   // Chunks that were found equal despite these different block counts.
   std::map<GroupId, std::map<ChunkId, ChunkCopies>> equal_;
   AsyncMutex looking_;  // one chunk at a time, across all callers

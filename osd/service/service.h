@@ -45,7 +45,7 @@ struct ServiceOptions {
   // A member that takes longer than this to reply is excluded from the group.
   Duration memberTimeout = 5s;
   ScrubOptions scrub;
-  uint64_t incarnation = 0;  // of this run of the daemon
+  uint64_t incarnation = 0;  // identifies this run of the daemon
   // Limits for all clients together. Replication between OSDs is limited per connection instead, so
   // that the clients of one OSD cannot starve the writes of another OSD.
   size_t maxOps = 4096;
@@ -54,8 +54,8 @@ struct ServiceOptions {
 
 class Service final : public RpcHandler {
  public:
-  // The references must outlive it. `onStoreError` is called when the store can no longer be
-  // changed or read.
+  // The references must outlive this object. `onStoreError` is called when the store can no longer
+  // be changed or read.
   Service(Env& env, ServiceOptions options, Store& store, MapState& map, MapSource& source,
           std::function<void(const Error&)> onStoreError);
   ~Service() override;
@@ -98,7 +98,8 @@ class Service final : public RpcHandler {
   Task<Result<OutMessage>> allocate(Context ctx, ChunkId chunk, uint32_t offset, uint32_t length);
   Task<Result<OutMessage>> clone(Context ctx, Mutation what, bool sourceWritten);
   Task<Result<OutMessage>> extents(Context ctx, ChunkId chunk, uint32_t offset);
-  Task<Result<OutMessage>> remove(Context ctx, std::vector<ChunkId> chunks);  // the MDS
+  // Sent by the MDS, not by a client.
+  Task<Result<OutMessage>> remove(Context ctx, std::vector<ChunkId> chunks);
 
   // ---- Requests from the primary to another member (service_member.cc) ----
   Task<Result<OutMessage>> replicate(Context ctx, schema::Replicate::Reader request, Buffer payload,
@@ -116,7 +117,7 @@ class Service final : public RpcHandler {
   struct MemberRange {
     ChunkTable::Ref chunk;
     RangeLock::Guard guard;
-    ChunkId stored;  // its name in the store
+    ChunkId stored;  // the chunk's id in the store
   };
   // The sender must be the group's primary or, with `admins`, an administrator.
   Task<Result<MemberRange>> lockForRead(const Context& ctx, ChunkId chunk, uint32_t offset,
@@ -166,10 +167,10 @@ class Service final : public RpcHandler {
   Recovery recovery_;
   Scrubber scrubber_;
   bool closed_ = false;
-  size_t ops_ = 0, bytes_ = 0;  // of clients, in flight
-  size_t running_ = 0;          // everything in flight
-  Event quiet_;                 // closed and nothing runs
-  Event named_;                 // we know our OSD id
+  size_t ops_ = 0, bytes_ = 0;  // client requests in flight, and their bytes
+  size_t running_ = 0;          // requests in flight, from any sender
+  Event quiet_;                 // set when the last request ends after close()
+  Event named_;                 // set once this OSD knows its id
   TaskScope scope_;
 };
 

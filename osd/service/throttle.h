@@ -70,8 +70,8 @@ class Throttle {
   uint64_t begun_ = 0;
   size_t running_ = 0;
   TimePoint lastClient_{}, countedSince_{}, restsUntil_{};
-  uint32_t requests_ = 0,
-           requestsBefore_ = 0;  // of clients, in this and the last tenth of a second
+  // The numbers of client requests in the current tenth of a second and in the previous one.
+  uint32_t requests_ = 0, requestsBefore_ = 0;
 };
 
 }  // namespace cairn::osd

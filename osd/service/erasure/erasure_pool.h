@@ -43,9 +43,9 @@ class ErasurePool final : public PoolKind {
   Task<Result<Mended>> mend(GroupRef group, ChunkId chunk) override;
 
  private:
-  // Both functions read blocks, and require that the rows are locked. readBlocks() returns kCorrupt
-  // on damage. readHealed() repairs the damage, and needs the exclusive lock.
+  // Returns kCorrupt on damage. Requires: the rows are locked.
   Task<Result<ReadData>> readBlocks(GroupRef group, ChunkId chunk, BlockRange blocks);
+  // Like readBlocks(), but repairs the damage. Requires: the rows are locked exclusively.
   Task<Result<ReadData>> readHealed(GroupRef group, ChunkId chunk, BlockRange blocks);
   ReadData joined(const ShardLayout& layout, BlockRange blocks, const ShardRows& shards,
                   BlockRange rows);

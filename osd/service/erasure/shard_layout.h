@@ -25,12 +25,12 @@ constexpr ShardSet bit(uint8_t shard) {
 
 struct ShardLayout {
   uint32_t data = 0, parity = 0;
-  uint32_t unit = 0;  // blocks
+  uint32_t unit = 0;  // blocks per unit
 
   static ShardLayout of(const Pool& pool);
 
   [[nodiscard]] uint32_t shards() const { return data + parity; }
-  [[nodiscard]] uint32_t stripe() const { return data * unit; }  // blocks
+  [[nodiscard]] uint32_t stripe() const { return data * unit; }  // data blocks per stripe
   // The number of rows per shard. A chunk's last stripe may be short: its blocks past the end of
   // the chunk are always holes.
   [[nodiscard]] uint32_t rows() const;

@@ -32,8 +32,8 @@ class ShardRebuilder {
         probe_(probe) {}
 
   // Brings another member's shard up to date. Requires: only `rows` and the version can differ. If
-  // no in-sync member has the chunk, removes it on `member`. Each stretch waits for its turn.
-  // Returns the bytes sent.
+  // no in-sync member has the chunk, removes it on `member`. Each stretch waits for a
+  // Throttle::Turn. Returns the bytes sent.
   Task<Result<uint64_t>> rows(GroupRef group, ChunkId chunk, Holder member, BlockSet rows,
                               Throttle& throttle);
   // True if any in-sync member has the chunk.

@@ -23,7 +23,8 @@ class SlotSweeper {
         stop_(env.reactor),
         scope_(env.reactor) {}
 
-  // Call when a change leaves a slot. Sweeps every second until no slots remain.
+  // Call when a change has finished with its slot (StagedSlots::leave). Sweeps every second until
+  // no slots remain.
   void begin();
   // Waits for these chunks' changes in flight, then removes their slots. After an error a member
   // may still have the slots, and the sweep is retried later.

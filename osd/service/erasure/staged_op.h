@@ -34,11 +34,11 @@
 namespace cairn::osd {
 
 struct StagedOp {
-  ChunkVersion number;  // of the change, in the group
-  BlockRange rows;      // of every shard in `shards`
+  ChunkVersion number;  // the change's mutation number in the group
+  BlockRange rows;      // the rows that change on every shard in `shards`
   ShardSet shards = 0;
   bool zero = false;  // the rows become holes; the slot holds no rows
-  uint32_t slot = 0;  // where it begins in the staged chunk, in blocks
+  uint32_t slot = 0;  // the slot's first block in the staged chunk
   // If set, each member clones the rows from this chunk of the group, and the slot holds no rows.
   // The source stays locked until the change is applied, so any primary gets the same result.
   ChunkId source = {};

@@ -65,7 +65,7 @@ class StagedSlots {
  private:
   struct Slot {
     bool taken = false;
-    ChunkVersion number;  // of the change that left it
+    ChunkVersion number;  // the number of the last change applied from this slot
   };
   struct Chunk {
     GroupRef group;

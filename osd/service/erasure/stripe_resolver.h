@@ -29,9 +29,10 @@ class StripeResolver {
 
   // The combined replies of all in-sync members.
   struct Known {
-    ChunkVersion committed;  // the greatest; all members have applied the changes up to it
-    ChunkVersion least;      // the smallest committed number of any member
-    ChunkVersion last;       // the greatest number that any has seen
+    // The greatest committed number of any member. All members have applied the changes up to it.
+    ChunkVersion committed;
+    ChunkVersion least;  // the smallest committed number of any member
+    ChunkVersion last;   // the greatest mutation number that any member has seen
     // The changes after `least`. Removals are allowed even while too few members are in sync, so a
     // returning member may have missed some removals.
     std::vector<Changed> changed;

@@ -75,9 +75,9 @@ class StripeWriter {
  private:
   // A shard's new rows, laid out as a slot with room for the head.
   struct NewRows {
-    Buffer slot;                 // until it is staged
-    std::vector<uint32_t> crcs;  // of the rows
-    std::vector<bool> holes;     // rows of zeros, once it is staged
+    Buffer slot;                 // the slot's bytes; released once the change is staged
+    std::vector<uint32_t> crcs;  // one per row
+    std::vector<bool> holes;     // true for each row of zeros; set when the change is staged
   };
   // A shard's rows of a fill, as slices of existing buffers.
   struct FilledRows {

@@ -11,7 +11,7 @@ namespace cairn::osd {
 
 class ReplicatedPool final : public PoolKind {
  public:
-  // `healer` outlives it.
+  // `healer` must outlive this object.
   ReplicatedPool(const PoolParts& parts, Healer& healer);
 
   Task<Result<OutMessage>> read(Context ctx, ChunkId chunk, uint32_t offset,
