@@ -34,12 +34,13 @@
 namespace cairn::osd {
 
 struct StoreOptions {
-  std::string directory;              // holds `block`, `log`, `meta/`, `ballast` (osd/FORMAT.md)
-  std::optional<std::string> device;  // raw block device for log and data instead of `block` and
-                                      // `log`; optional for open() unless the device has moved
-  uint64_t sizeBytes = 0;             // of `block` and `log` together when they are created
-  uint64_t walBytes = 256 * kMiB;     // when it is created; at least 4 MiB
-  uint64_t cacheBytes = 256 * kMiB;   // of chunk maps kept in memory
+  std::string directory;  // holds `block`, `log`, `meta/`, `ballast` (osd/FORMAT.md)
+  // A raw block device that holds the log and the data, instead of the files `block` and `log`.
+  // open() needs this option only if the device has moved.
+  std::optional<std::string> device;
+  uint64_t sizeBytes = 0;            // total size of the files `block` and `log`; used by create()
+  uint64_t walBytes = 256 * kMiB;    // size of the log, at least 4 MiB; used by create()
+  uint64_t cacheBytes = 256 * kMiB;  // memory limit for cached chunk maps
   // Free space that is kept for overwrites; new data may not use it. Limited to an eighth of the
   // store.
   uint64_t reserveBytes = 64 * kMiB;
@@ -48,8 +49,8 @@ struct StoreOptions {
 };
 
 struct Space {
-  uint64_t totalBytes = 0;     // for data
-  uint64_t reservedBytes = 0;  // of totalBytes: new data may not take it
+  uint64_t totalBytes = 0;     // capacity for chunk data
+  uint64_t reservedBytes = 0;  // the part of totalBytes that new data may not use
   uint64_t usedBytes = 0;      // shared blocks count once
   uint64_t chunks = 0;
   // Warns writers that free space, not counting the reserve, is low. The limit is a fiftieth of the
@@ -92,7 +93,7 @@ struct Stamp {
 struct Fill {
   ChunkVersion version;
   ChunkId chunk;
-  uint32_t first = 0, count = 0;  // blocks
+  uint32_t first = 0, count = 0;  // the range within the chunk, in blocks
   constexpr auto operator<=>(const Fill&) const = default;
 };
 
@@ -101,7 +102,7 @@ struct GroupState {
   ChunkVersion committed;
   ChunkVersion last;     // the greatest number of any mutation here
   ChunkVersion trimmed;  // removals up to this number may have been forgotten; at most `last`
-  std::vector<Fill> fills = {};  // those above `committed`, ascending
+  std::vector<Fill> fills = {};  // the fills with numbers above `committed`, ascending
 };
 
 // The last change of a chunk. A removed chunk keeps its entry, but no blocks, until trimRemovals().
@@ -128,7 +129,7 @@ struct ReadData {
 // Consecutive written blocks of a chunk that are also contiguous on disk.
 struct PlacedRun {
   uint32_t first = 0, count = 0;
-  uint64_t place = 0;   // of block `first`, in blocks
+  uint64_t place = 0;   // the physical block that holds block `first`
   bool shared = false;  // other blocks have the same places
 };
 
@@ -152,8 +153,9 @@ class Store {
 
   [[nodiscard]] virtual Uuid uuid() const = 0;
   [[nodiscard]] virtual Uuid cluster() const = 0;
-  // The id that the MDS assigned; 0 until recorded. recordOsdId() is durable when it completes.
+  // The id that the MDS assigned; 0 until recordOsdId() is called.
   [[nodiscard]] virtual OsdId osdId() const = 0;
+  // Durable when it completes.
   virtual Task<Result<void>> recordOsdId(OsdId id) = 0;
 
   // How to handle an overwrite of more than 512 KiB if there is no free space. kIfNeeded writes in
@@ -161,9 +163,12 @@ class Store {
   // kNever also returns kNoSpace if overwriting blocks that are shared with a clone would need
   // space from the reserve.
   enum class InParts : uint8_t { kIfNeeded, kNever };
-  // Stores whole blocks: `offset` and `data.size()` are multiples of 4 KiB, with one CRC per block,
-  // verified by the caller. Creates the chunk if it does not exist, even after a removal. All
-  // mutations of a chunk must name the same group; kInvalid otherwise.
+
+  // Below, "whole blocks" means that offsets and lengths are in bytes, and are multiples of 4 KiB.
+
+  // Whole blocks. Stores `data`. `crcs` has one CRC per block, which the caller has verified.
+  // Creates the chunk if it does not exist, even after a removal. All mutations of a chunk must
+  // name the same group; kInvalid otherwise.
   virtual Task<Result<void>> write(ChunkId chunk, uint32_t offset, Buffer data,
                                    std::vector<uint32_t> crcs, Stamp stamp,
                                    InParts inParts = InParts::kIfNeeded) = 0;
@@ -180,10 +185,10 @@ class Store {
   // Durably records that the group's mutations up to `committed` are on every in-sync OSD,
   // including this one. Changes no chunk.
   virtual Task<Result<void>> noteCommitted(GroupId group, ChunkVersion committed) = 0;
-  // Whole blocks; they read as zeros afterwards and their space is free. If the chunk does not
-  // exist, nothing happens, and nothing is recorded.
+  // Whole blocks. Turns the range into a hole: it reads as zeros and its space is free. If the
+  // chunk does not exist, nothing happens, and nothing is recorded.
   virtual Task<Result<void>> zero(ChunkId chunk, uint32_t offset, uint32_t length, Stamp stamp) = 0;
-  // Whole blocks; reserves space for the holes of the range, which read as zeros until written.
+  // Whole blocks. Reserves space for the holes of the range, which read as zeros until written.
   virtual Task<Result<void>> allocate(ChunkId chunk, uint32_t offset, uint32_t length,
                                       Stamp stamp) = 0;
   // Chunk i gets number stamp.version + i. The removal is recorded even if the chunk is absent.

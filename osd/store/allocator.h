@@ -33,7 +33,7 @@ class Allocator {
   Map byStart_;
   std::set<std::pair<uint64_t, PhysBlock>> bySize_;
   uint64_t freeBlocks_ = 0;
-  PhysBlock cursor_ = 0;  // next fit: the end of the last allocation
+  PhysBlock cursor_ = 0;  // the end of the last allocation; the next search starts here
 };
 
 }  // namespace cairn::osd

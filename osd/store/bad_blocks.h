@@ -31,7 +31,9 @@ class BadBlocks {
 
  private:
   static constexpr size_t kMaxKnown = 65536;
-  std::set<PhysBlock> known_;  // places beyond kMaxKnown may be counted twice
+  // The bad places that were already counted. When the set is full, further places may be counted
+  // repeatedly.
+  std::set<PhysBlock> known_;
   uint64_t count_ = 0;
   WallNs lastNs_ = 0;
 };

@@ -37,7 +37,7 @@ class ChunkMap {
   [[nodiscard]] bool mayBeOf(GroupId group) const {
     return state_ == State::kUnknown || header_.group == group;
   }
-  // Null: all holes. The group must be loaded.
+  // Returns the extent group, or null if all its blocks are holes. Requires: the group is loaded.
   [[nodiscard]] const ExtentGroup* group(uint32_t index) const;
   [[nodiscard]] bool loaded(uint32_t index) const { return loaded_[index]; }
 
@@ -84,7 +84,7 @@ class ChunkMap {
   ChunkId id_;
   State state_ = State::kUnknown;
   ChunkHeader header_;
-  std::vector<Slot> groups_;  // by index; only non-empty ones
+  std::vector<Slot> groups_;  // the loaded, non-empty extent groups, sorted by index
   std::bitset<kChunkGroups> loaded_;
 };
 
@@ -95,9 +95,9 @@ class ChunkMaps {
   ChunkMaps(Metadata& metadata, History& history, uint64_t dataBlocks, uint64_t cacheBytes)
       : metadata_(metadata), history_(history), dataBlocks_(dataBlocks), cacheBytes_(cacheBytes) {}
 
-  // Returns the chunk's map, with the groups of [first, first+count) loaded. The chunk need not
-  // exist. The map stays cached while the reference is held, so that apply() cannot fail to load
-  // it.
+  // Returns the chunk's map, with the extent groups of blocks [first, first+count) loaded. The
+  // chunk need not exist. The map stays cached while the reference is held, so that apply() cannot
+  // fail to load it.
   Result<ChunkRef> open(ChunkId chunk, uint32_t first, uint32_t count);
   Result<ChunkRef> openHeader(ChunkId chunk) { return open(chunk, 0, 0); }
   Result<ChunkRef> openAll(ChunkId chunk) { return open(chunk, 0, kChunkBlocks); }
@@ -110,8 +110,8 @@ class ChunkMaps {
   // Applies `record` to the cache and the metadata's buffer, and appends to `renamed`. Idempotent.
   // Also returns kCorrupt if a clone's source does not match the record.
   Result<void> apply(const Record& record, Renamed& renamed);
-  // Forgets the group's removals up to `upTo`, oldest first. The work per call is bounded; the
-  // state's `trimmed` shows the progress.
+  // Forgets the placement group's removals up to `upTo`, oldest first. The work per call is
+  // bounded; GroupState::trimmed shows the progress.
   Result<void> trimRemovals(GroupId group, ChunkVersion upTo);
   // Hands the metadata's buffer, with all changes so far, to the database: see Metadata::flush.
   Result<void> flush(Lsn applied);

@@ -35,10 +35,12 @@ namespace cairn::osd {
 
 // The opened files of a store; see store_files.cc.
 struct StoreFiles {
-  std::unique_ptr<File> record;  // the file `block` if it only names a device; open for its lock
-  std::unique_ptr<File> file;    // superblocks and data; on a device the log too
-  std::unique_ptr<File> log;     // the log, when it is a file of its own
-  std::string path;              // of `file`
+  // If the data is on a raw device: the file `block`, which names the device. It stays open to hold
+  // its lock.
+  std::unique_ptr<File> record;
+  std::unique_ptr<File> file;  // superblocks and data; on a device the log too
+  std::unique_ptr<File> log;   // the log, when it is a file of its own
+  std::string path;            // the path of `file`
   Superblock superblock;
   std::unique_ptr<Kv> kv;
   OsdId osdId;
@@ -118,8 +120,8 @@ class ChunkStore final : public Store {
     uint64_t written = 0;
   };
   static Occupancy occupancy(const ChunkMap& chunk, uint32_t first, uint32_t count);
-  // For each block, whether its place is shared; empty if none is. While the caller holds the range
-  // lock, no further block can become shared.
+  // Returns for each block whether its place is shared. The result is empty if no place is shared.
+  // While the caller holds the range lock, no further block can become shared.
   [[nodiscard]] std::vector<bool> sharedBlocks(const ChunkMap& chunk, uint32_t first,
                                                uint32_t count) const;
 
@@ -145,7 +147,7 @@ class ChunkStore final : public Store {
 
   // ---- Reading (chunk_store_read.cc) ----
   struct DiskRun {
-    uint32_t at;  // first block within the result
+    uint32_t at;  // index of the run's first block in the read result
     uint32_t count;
     PhysBlock phys;
   };
@@ -167,7 +169,7 @@ class ChunkStore final : public Store {
 
   Env& env_;
   const StoreOptions options_;
-  StoreFiles files_;  // without its kv, which metadata_ owns
+  StoreFiles files_;  // files_.kv has been moved to metadata_
   Metadata metadata_;
   History history_;
   ChunkMaps maps_;
@@ -214,14 +216,15 @@ class Replayer {
 // references, checks that all of them are flagged as shared.
 class MapScanner {
  public:
-  // Called for each problem; false ends the scan with kCorrupt.
+  // Called for each problem. If it returns false, the scan ends with kCorrupt.
   using Problem = std::function<bool(const std::string&)>;
   using Visit = std::function<void(ChunkId, uint32_t group, const ExtentGroup&)>;
   using VisitHeader = std::function<void(ChunkId, const ChunkHeader&)>;
   MapScanner(Metadata& metadata, const Superblock& superblock, Problem problem,
              VisitHeader visitHeader = {});
 
-  // Scans about `groups` more groups; false at the end. `visit` may be empty.
+  // Scans about `groups` more extent groups. Returns false when the scan is complete. `visit` may
+  // be empty.
   Result<bool> next(size_t groups, const Visit& visit);
   [[nodiscard]] uint64_t chunks() const { return chunks_; }
   [[nodiscard]] uint64_t usedBlocks() const { return usedBlocks_; }
@@ -240,7 +243,7 @@ class MapScanner {
   Problem problem_;
   VisitHeader visitHeader_;
   std::string from_;
-  std::optional<ChunkId> chunk_;  // the one whose groups are being counted
+  std::optional<ChunkId> chunk_;  // the chunk whose extent groups are being scanned
   uint32_t expected_ = 0, counted_ = 0;
   uint64_t chunks_ = 0;
   uint64_t usedBlocks_ = 0;

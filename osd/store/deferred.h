@@ -26,7 +26,7 @@ class DeferredWrites {
  public:
   struct Entry {
     Buffer data;  // one block
-    Lsn lsn = 0;  // of its record
+    Lsn lsn = 0;  // the log record that holds the data
   };
   using Map = std::map<PhysBlock, Entry>;
 

@@ -24,12 +24,12 @@ class ExtentGroup {
     bool operator==(const Run&) const = default;
   };
 
-  // Ascending, merged as far as possible.
+  // The runs in block order, merged as far as possible.
   [[nodiscard]] const std::vector<Run>& runs() const { return runs_; }
   // Requires: the block is written.
   [[nodiscard]] uint32_t crc(uint32_t block) const { return crcs_[block]; }
   [[nodiscard]] bool empty() const { return runs_.empty(); }
-  [[nodiscard]] uint32_t blocks() const;  // written or reserved
+  [[nodiscard]] uint32_t blocks() const;  // the number of written or reserved blocks
 
   // Maps [first, first+count) to `phys`: written with `crcs`, or reserved if `crcs` is null.
   // Appends the replaced places to `freed`.

@@ -33,7 +33,7 @@ class History {
   // the first damaged one.
   Result<void> load();
 
-  // All zero when nothing is known.
+  // All zero for an unknown group.
   [[nodiscard]] GroupState state(GroupId group) const;
   [[nodiscard]] std::vector<GroupId> groups() const;
   // Visits the entries after `after` in order, until `visit` returns false. `visit` must not modify
@@ -43,16 +43,16 @@ class History {
 
   // Records that the mutation with this stamp has been applied.
   void note(const Stamp& stamp);
-  // filled() records a fill; call it after note(). unfilled() records the rollback of a fill. Both
-  // are idempotent.
+  // Records a fill; call it after note(). Idempotent.
   void filled(GroupId group, const Fill& fill);
+  // Records the rollback of a fill. Idempotent.
   void unfilled(GroupId group, ChunkVersion version);
   // The fill with that number, or null if it cannot be rolled back.
   [[nodiscard]] const Fill* fillOf(GroupId group, ChunkVersion version) const;
   void trimmed(GroupId group, ChunkVersion upTo);
   // Resets the committed number, because chunks are about to be dropped without tombstones.
   void dropping(GroupId group);
-  // Add, replace and erase a chunk's index entry.
+  // The next three functions maintain the index entry of a chunk.
   void add(GroupId group, const Changed& change);
   void replace(GroupId group, const Changed& before, const Changed& now);
   void erase(GroupId group, const Changed& change);

@@ -16,9 +16,11 @@ namespace cairn::osd {
 
 static_assert(std::endian::native == std::endian::little, "the format is little-endian");
 
-inline constexpr uint64_t kSuperblockCopies = 2;    // at 0 and at 4 KiB
-inline constexpr uint64_t kHeadBytes = kMiB;        // superblocks, then unused zeros
-inline constexpr uint64_t kMinWalBytes = 4 * kMiB;  // a quarter must hold the largest record
+inline constexpr uint64_t kSuperblockCopies = 2;  // at 0 and at 4 KiB
+// The start of a store: superblocks, then unused zeros.
+inline constexpr uint64_t kHeadBytes = kMiB;
+// The largest record must fit in a quarter of the log.
+inline constexpr uint64_t kMinWalBytes = 4 * kMiB;
 inline constexpr uint64_t kMinDataBlocks = 256;
 inline constexpr uint32_t kGroupBlocks = 64;  // blocks of a chunk described by one LevelDB entry
 inline constexpr uint32_t kChunkBlocks = kBlocksPerChunk;

@@ -23,7 +23,7 @@ namespace cairn::osd {
 struct ChunkHeader {
   GroupId group;
   ChunkVersion version;
-  uint32_t blocks = 0;  // written or reserved
+  uint32_t blocks = 0;  // the number of written or reserved blocks
   bool operator==(const ChunkHeader&) const = default;
 
   [[nodiscard]] std::string encode(std::string_view key) const;
@@ -62,14 +62,14 @@ inline constexpr char kGroupPrefix = 'g';
 inline constexpr char kChangePrefix = 'i';
 inline constexpr char kRemovedPrefix = 'r';
 
-// A chunk's header sorts directly before its groups, because they are read together.
+// A chunk's header sorts directly before its extent groups, because they are read together.
 std::string header(ChunkId chunk);
 std::string group(ChunkId chunk, uint32_t group);
 struct ChunkKey {
   ChunkId chunk;
   std::optional<uint32_t> group;  // nullopt for the header
 };
-// nullopt unless it is the key of a header or a group.
+// nullopt unless it is the key of a header or an extent group.
 std::optional<ChunkKey> parse(std::string_view key);
 
 // The tombstone of a removed chunk.
@@ -78,7 +78,8 @@ std::optional<ChunkId> parseRemoved(std::string_view key);
 // The state of a placement group.
 std::string groupState(GroupId group);
 std::optional<GroupId> parseGroupState(std::string_view key);
-// History index entries sort by version. The keys of a group share a prefix of this length.
+// History index entries sort by version. The keys of a placement group share a prefix of this
+// length.
 inline constexpr size_t kChangeGroupBytes = 9;
 std::string change(GroupId group, ChunkVersion version, ChunkId chunk);
 struct ChangeKey {

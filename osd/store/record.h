@@ -20,15 +20,15 @@ struct Piece {
 
 enum class RecordKind : uint8_t {
   kDirect = 1,   // the data was durable in its place before the record was written
-  kInline = 2,   // the data follows; it goes to its place later
+  kInline = 2,   // the record carries the data, which is written to its place later
   kReserve = 3,  // the pieces are reserved, without data
-  kZero = 4,     // the blocks of the one piece become holes (`phys` is zero)
+  kZero = 4,     // the record has one piece, whose blocks become holes (`phys` is zero)
   kRemove = 5,
-  kClone = 6,   // the pieces share the places of another range
-  kDrop = 7,    // removes the chunks together with their history entries
-  kForget = 8,  // deletes the state of a group without chunks
-  kFill = 9,    // as kDirect, into holes; remembered until it is committed
-  kUnfill = 10,  // rolls back the fill with that number: the one piece becomes a hole
+  kClone = 6,    // the pieces share the places of another range
+  kDrop = 7,     // removes the chunks together with their history entries
+  kForget = 8,   // deletes the state of a placement group that has no chunks
+  kFill = 9,     // like kDirect, but into holes; the fill is remembered until it is committed
+  kUnfill = 10,  // rolls back the fill that the stamp names: its one piece becomes a hole
   kNote = 11,    // carries only the stamp
 };
 
@@ -44,8 +44,9 @@ struct CloneRange {
 
 struct Record {
   RecordKind kind = RecordKind::kZero;
-  Stamp stamp;    // kRemove: of the first chunk, then counting up; kDrop, kForget: only the group
-  ChunkId chunk;  // unused by kRemove, kDrop, kForget and kNote
+  // For kRemove, chunk i gets number stamp.version + i. kDrop and kForget use only stamp.group.
+  Stamp stamp;
+  ChunkId chunk;                // unused by kRemove, kDrop, kForget and kNote
   std::vector<Piece> pieces;    // ascending
   std::vector<uint32_t> crcs;   // kDirect, kInline, kClone, kFill: one per block, in piece order
   std::vector<ChunkId> chunks;  // kRemove, kDrop

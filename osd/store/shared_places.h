@@ -13,9 +13,10 @@ namespace cairn::osd {
 
 class SharedPlaces {
  public:
-  // Adds a reference to each block of the run.
+  // Adds a reference to each place of the run.
   void add(PhysRun run);
-  // Drops a reference to each block. Appends the blocks that have none left to `unnamed`.
+  // Drops a reference to each place of the run. Appends the places that have no reference left to
+  // `unnamed`.
   void release(PhysRun run, std::vector<PhysRun>& unnamed);
   [[nodiscard]] bool contains(PhysBlock block) const;
   [[nodiscard]] bool empty() const { return runs_.empty(); }
@@ -24,8 +25,8 @@ class SharedPlaces {
 
  private:
   struct Run {
-    uint64_t count = 0;  // of blocks
-    uint64_t names = 0;  // references to each block beyond the first; never 0
+    uint64_t count = 0;  // the number of places
+    uint64_t names = 0;  // references to each place, not counting the first; never 0
   };
   using Map = std::map<PhysBlock, Run>;  // by start; disjoint
   void cutAt(PhysBlock at);

@@ -15,12 +15,13 @@ namespace cairn::osd {
 struct Superblock {
   Uuid store;
   Uuid cluster;
-  uint64_t sizeBytes = 0;  // of the file or device when the store was made
+  uint64_t sizeBytes = 0;  // size of the file or device when the store was created
   uint64_t walOffset = 0;  // 0: the log is a file of its own
   uint64_t walBytes = 0;
   uint64_t dataOffset = 0;
   uint64_t dataBlocks = 0;
-  bool old = false;  // it was read as version 2; writes always use the current version
+  // The copy read from disk has format version 2. Writes always use the current version.
+  bool old = false;
 
   [[nodiscard]] bool ownLogFile() const { return walOffset == 0; }
   [[nodiscard]] RingLog::Region wal() const { return {walOffset, walBytes}; }
@@ -35,8 +36,8 @@ Result<Superblock> planLayout(uint64_t sizeBytes, uint64_t walBytes, bool onDevi
 
 // Encodes the superblock into one block, including the CRC.
 void encodeSuperblock(const Superblock& superblock, MutBytes block);
-// kNotFound: no superblock here; kCorrupt: a damaged one; kVersion: of another format. `where`
-// names the copy in messages.
+// Errors: kNotFound if `block` is not a superblock; kCorrupt if it is damaged; kVersion if its
+// format version is not supported. `where` names the copy in messages.
 Result<Superblock> decodeSuperblock(Bytes block, const std::string& where);
 
 // Writes both copies. Durable when it completes.
@@ -52,8 +53,8 @@ struct DamagedSuperblock {
 Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string& path,
                                         std::optional<DamagedSuperblock>* damage);
 
-// If the data is on a raw device, the store's file `block` holds only this record. The record is
-// one block long and names the device.
+// If the data is on a raw device, the store's file `block` holds only a device record. That record
+// is one block long and names the device.
 void encodeDeviceRecord(const std::string& device, MutBytes block);
 // nullopt if `block` is not a device record.
 std::optional<std::string> decodeDeviceRecord(Bytes block);
