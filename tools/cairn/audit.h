@@ -18,7 +18,7 @@ struct AuditArguments {
   bool json = false, follow = false;
 };
 
-// Each returns the exit code.
+// The next three functions return the exit code.
 int searchAudit(AuditArguments arguments, bool exporting);
 int verifyAudit(const AuditArguments& arguments);
 int withAuditServer(const Target& target,

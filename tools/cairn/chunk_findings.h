@@ -30,23 +30,24 @@ struct KnownChunk {
 // A chunk as one OSD stores it.
 struct StoredChunk {
   OsdId osd;
-  PoolId pool;  // the placement group that it is stored under
+  PoolId pool;  // with `pg`: the placement group under which the OSD stores the chunk
   PgIndex pg;
   ChunkVersion version;
   uint32_t blocks = 0;  // allocated blocks
-  uint8_t shard = 0;    // in an erasure-coded pool
+  uint8_t shard = 0;    // the shard number, if the pool is erasure-coded
   bool staged = false;  // not the chunk itself, but stripe changes staged beside it
   bool operator==(const StoredChunk&) const = default;
 };
 
 enum class Trouble : uint8_t {
-  kLost,        // it was written, but no in-sync member has it; reads fail with EIO
-  kLength,      // data lies past the end of the file, and extending the file would expose it;
-                // reserved space does not count
-  kLeaked,      // in-sync members hold it, but neither a file nor the garbage queue refers to it
-  kDiffers,     // Some in-sync members hold it and others do not. Erasure-coded: only if all
-                // members were asked and at most `ecParity` hold it. A chunk of only zeros does
-                // not count (findAgain() in stored_chunks.h).
+  kLost,    // it was written, but no in-sync member has it; reads fail with EIO
+  kLength,  // data lies past the end of the file, and extending the file would expose it;
+            // reserved space does not count
+  kLeaked,  // in-sync members hold it, but neither a file nor the garbage queue refers to it
+  // Some in-sync members hold it and others do not. In an erasure-coded pool, this is reported only
+  // if all members were asked and at most `ecParity` hold it. A chunk of only zeros is not reported
+  // (findAgain() in stored_chunks.h).
+  kDiffers,
   kStray,       // stored by an OSD outside its group, although the group is clean
   kWrongGroup,  // stored under a placement group that does not match its id and pool
   kDamaged,     // the last scrub found unrepairable bytes; reading them fails with EIO

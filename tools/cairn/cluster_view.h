@@ -49,13 +49,16 @@ struct ClusterView {
   Recovery recovery;
   struct Scrub {
     uint64_t groupsLeft = 0, errorsFound = 0, errorsRepaired = 0, unrepairable = 0;
-    int64_t oldestNs = 0;  // Unix time; 0: never
+    // The oldest of the groups' last scrub times; Unix time; 0: never.
+    int64_t oldestNs = 0;
   };
   Scrub scrub;
   // Connections to the MDS. Older releases do not report them.
   struct Connections {
-    uint32_t open = 0, proven = 0, encrypted = 0;  // without the key, with it, and inside TLS
-    std::string keyFile;                           // "" = the cluster has no key
+    // Numbers of connections. `open`: without the key. `proven`: with the key, but not encrypted.
+    // `encrypted`: with the key and TLS.
+    uint32_t open = 0, proven = 0, encrypted = 0;
+    std::string keyFile;  // "" = the cluster has no key
     bool keyRequired = false;
   };
   std::optional<Connections> connections;

@@ -32,7 +32,7 @@ struct Target {
   [[nodiscard]] Result<std::vector<Endpoint>> endpoints() const;
   std::string key;  // --key FILE: a copy of the cluster's key
   // The file from --key, or else the key of the embedded cluster in --data. If the result is empty,
-  // the key file that the servers name is used.
+  // the command uses the key file whose path the servers announce.
   [[nodiscard]] std::string keyFile() const;
 };
 std::string defaultDataDirectory();  // ~/.local/share/cairn
@@ -75,7 +75,7 @@ std::string resolved(const std::string& path);
 
 // The inode that PATH names on a mounted Cairn filesystem, and the servers of that mount.
 struct MountedPath {
-  std::string mount;  // where it is mounted
+  std::string mount;  // the mount point
   InodeId ino;
   bool isDirectory = false;
   std::vector<Endpoint> servers;

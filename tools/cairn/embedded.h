@@ -20,7 +20,7 @@
 namespace cairn::tools {
 
 struct EmbeddedOsd {
-  unsigned number = 0;  // directory osdN
+  unsigned number = 0;  // the N in the name of the OSD's directory, osdN
   uint16_t port = 0;
   std::string deviceClass = "ssd";
 };
@@ -39,8 +39,8 @@ class Embedded {
   uint16_t mdsPort = 0;
   unsigned replicas = 0;
   std::vector<EmbeddedOsd> osds;
-  std::string mount;      // "" = not mounted by `up`
-  std::string cluster;    // its UUID; "" before the metadata server has started once
+  std::string mount;      // the mount point; "" if `up` does not mount the cluster
+  std::string cluster;    // the cluster's UUID; "" until the MDS has started once
   uint64_t osdBytes = 0;  // size of each OSD's store
 
   // The cluster UUID that is stored in the directory's metadata; "" if there is none.

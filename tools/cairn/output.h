@@ -10,7 +10,8 @@ namespace cairn::tools {
 // quotes it as ls(1) does.
 std::string shownName(const std::string& name);
 
-// Sets j[key] to the closest UTF-8 text. If that differs, j[key + "_base64"] gets the exact bytes.
+// Sets j[key] to the valid UTF-8 text that is closest to `name`. If that text differs from `name`,
+// j[key + "_base64"] gets the exact bytes.
 void setName(nlohmann::json& j, const std::string& key, const std::string& name);
 // The name that setName() stored; empty if there is none.
 std::string nameIn(const nlohmann::json& j, const std::string& key);

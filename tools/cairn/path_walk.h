@@ -10,7 +10,7 @@ namespace cairn::tools {
 struct MountEntry {
   std::string point;  // the mount point
   std::vector<Endpoint> servers;
-  std::vector<std::string> rest;  // the path components below it, not yet resolved
+  std::vector<std::string> rest;  // the unresolved path components below the mount point
 };
 
 // Follows symbolic links up to the mount point. kInvalid if the path leads to no mounted Cairn

@@ -25,13 +25,14 @@ class SecondLook {
   // `env` and `witnesses` must outlive this object.
   SecondLook(Env& env, Witnesses& witnesses) : env_(env), witnesses_(witnesses) {}
 
-  // The number of suspects is unbounded: call look() whenever many() is true, and at the end.
+  // Queues a finding for the recheck. The queue has no limit, so call look() whenever many() is
+  // true, and after the last finding.
   void suspect(Finding finding) {
     if (!more_) suspects_.push_back(std::move(finding));
   }
   [[nodiscard]] bool many() const { return suspects_.size() >= kMost; }
-  // Takes seconds, or half a minute if groups change. A suspect that is still undecided then
-  // becomes a kUnclear finding.
+  // Rechecks the queued findings. Takes seconds, or half a minute if placement groups change. A
+  // finding that is still undecided after that time becomes kUnclear.
   Task<Result<void>> look();
 
   [[nodiscard]] std::vector<Finding>& standing() { return standing_; }

@@ -48,8 +48,9 @@ class StoredWalk {
 };
 
 Task<Result<void>> fillAll(Env& env, std::vector<StoredWalk>& walks);
-// Requires: each walk has a chunk available or has ended. Takes the chunk with the lowest id among
-// them. The result is empty when all walks have ended.
+// Finds the lowest chunk id among the walks, and takes that chunk from every walk that has it. The
+// result is empty when all walks have ended. Requires: each walk has a chunk available or has
+// ended.
 std::pair<ChunkId, std::vector<StoredChunk>> takeNext(std::vector<StoredWalk>& walks);
 
 // The copies or shards of one chunk on all OSDs that are up.

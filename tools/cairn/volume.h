@@ -18,7 +18,7 @@ Result<void> checkName(const std::string& name);
 void addExportCommands(CLI::App& volume, int& exitCode);
 
 // Each export of an embedded cluster has a file DIR/nbd/NAME.conf. `up` starts the exports and
-// `down` stops them. An export that fails to start is reported as a problem of the cluster.
+// `down` stops them. startExports() returns one message for each export that failed to start.
 std::vector<std::string> startExports(const Embedded& cluster);
 Result<void> stopExports(const Embedded& cluster);
 

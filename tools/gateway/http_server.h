@@ -37,7 +37,7 @@ struct HttpAnswer {
   int status = 200;
   std::string body = {};
   std::string type = "text/plain; charset=utf-8";
-  std::string encoding = {};  // of the body, if it has one
+  std::string encoding = {};  // the value of Content-Encoding; empty: no such header
 };
 
 class HttpServer {
@@ -70,7 +70,8 @@ class HttpServer {
   const Hooks hooks_;
   std::unique_ptr<Listener> listener_;
   std::list<Connection*> connections_;
-  Semaphore slots_, memory_;  // connections; bytes of bodies
+  // `slots_` limits the number of connections; `memory_` limits the total bytes of request bodies.
+  Semaphore slots_, memory_;
   Event stopped_;
   TaskScope tasks_;
 };

@@ -16,14 +16,14 @@ namespace cairn::gateway {
 
 class LastSession {
  public:
-  // Creates the file if it is missing. Errors: kBusy if another process has locked the file; those
-  // of open(2).
+  // Creates the file if it is missing. Errors: kBusy if another process has locked the file; the
+  // errors of open(2).
   static Result<std::unique_ptr<LastSession>> open(const std::string& path);
   ~LastSession();
   LastSession(const LastSession&) = delete;
   LastSession& operator=(const LastSession&) = delete;
 
-  // Session 0 if the file names none.
+  // The previous gateway, as the file records it. Its session is 0 if the file names none.
   [[nodiscard]] client::Options::Predecessor predecessor() const;
   // A failure is ignored: it only makes the next start slower.
   void record(SessionId session, uint32_t pid);

@@ -8,11 +8,11 @@ namespace cairn::gateway {
 
 class RedisSession {
  public:
-  // Both outlive the session.
+  // `views` and `token` must outlive the session.
   RedisSession(RedisViews& views, std::string_view token) : views_(views), token_(token) {}
 
-  // Removes complete requests from the front of `in`, up to a limit, and returns their replies.
-  // Their changes are durable when the call completes. Requests that arrive together share one
+  // Removes complete requests from the front of `in`, up to a limit, and returns their replies. The
+  // requests' changes are durable when the call completes. Requests that arrive together share one
   // transaction.
   Task<std::string> answer(std::string_view& in);
 
@@ -35,7 +35,7 @@ class RedisSession {
   Task<void> runPending();
   Task<Result<void>> runCalls(std::span<const Call> calls, bool exec);
   Task<Result<void>> step(Keys& keys, std::span<const Call> calls, bool exec, RedisReplies& out);
-  // These functions return the text of an error reply, or "" if they have already replied.
+  // The next five functions return the text of an error reply, or "" if they have already replied.
   Task<std::string> control(RedisWords words);
   Task<std::string> inMulti(RedisWords words);
   std::string authenticate(std::string_view user, const std::string& password);

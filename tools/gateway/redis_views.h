@@ -8,14 +8,14 @@ namespace cairn::gateway {
 
 class RedisViews {
  public:
-  // `env` and `fs` outlive it.
+  // `env` and `fs` must outlive this object.
   RedisViews(Env& env, client::Filesystem& fs) : env_(env), fs_(fs) {}
 
   // `paths`: "PATH[,PATH...]", from the root of the filesystem.
   Task<Result<void>> open(std::string paths);
   [[nodiscard]] size_t size() const { return views_.size(); }
-  // After kStale, the next call opens the view again. So a view that was removed and recreated is
-  // found.
+  // Runs `step` on the view of database `number`. After kStale, the next call opens the view again,
+  // and so finds a view that was removed and recreated.
   Task<Result<void>> run(size_t number, bool writes, client::views::kv::Database::Step step);
   Task<void> close();
 

@@ -10,8 +10,9 @@ namespace cairn::gateway {
 
 namespace timeseries = client::views::timeseries;
 
-// Sets `to` to the samples of a request; Batch::name() checks their labels. Returns the samples
-// that are left out. Errors: kInvalid if the body is not a WriteRequest; `to` is then unchanged.
+// Sets `to` to the samples of a request; Batch::name() checks their labels. The result describes
+// the samples that were refused. Errors: kInvalid if the body is not a WriteRequest; `to` is then
+// unchanged.
 Result<timeseries::Refusals> readWriteRequest(std::string_view body, timeseries::Batch& to);
 
 }  // namespace cairn::gateway

@@ -33,7 +33,7 @@ struct RedisReplies {
   void error(std::string_view text);
   void integer(int64_t number) { line(':', std::to_string(number)); }
   void bulk(std::optional<std::string_view> value);
-  // These write only the header; the caller adds the elements.
+  // array() and map() write only the header; the caller adds the elements.
   void array(size_t count) { line('*', std::to_string(count)); }
   void map(size_t pairs) { resp3 ? line('%', std::to_string(pairs)) : array(2 * pairs); }
   void nullArray() { resp3 ? line('_', "") : line('*', "-1"); }

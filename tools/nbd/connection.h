@@ -14,8 +14,8 @@ namespace cairn::nbd {
 
 class Connection {
  public:
-  // The size in `what` is ignored; run() gets it from the volume. `beforeServing` completes before
-  // the client is told that it may send requests.
+  // The size in `what` is ignored; run() gets it from the volume. The connection awaits
+  // `beforeServing` before it tells the client that it may send requests.
   Connection(Env& env, Volume& volume, Stream& stream, Export what,
              std::function<Task<void>(const Connection&)> beforeServing);
   ~Connection();

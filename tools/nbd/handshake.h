@@ -31,8 +31,9 @@ class Handshake {
   // Requires: exactly wants() bytes. Returns the reply, which may be empty.
   std::string take(Bytes bytes);
 
-  // The negotiated features. Valid in kServing.
+  // Whether the client negotiated structured replies. Valid in kServing.
   [[nodiscard]] bool structured() const { return structured_; }
+  // Whether the client negotiated the metadata context "base:allocation". Valid in kServing.
   [[nodiscard]] bool allocation() const { return structured_ && allocation_; }
 
  private:

@@ -17,7 +17,8 @@ inline constexpr uint64_t kServerMagic = 0x4e42444d41474943;  // "NBDMAGIC"
 inline constexpr uint64_t kOptionMagic = 0x49484156454f5054;  // "IHAVEOPT"
 inline constexpr uint64_t kOptionReplyMagic = 0x3e889045565a9;
 
-inline constexpr uint16_t kFixedNewstyle = 1, kNoZeroes = 2;  // both sides' flags
+// Handshake flags of server and client.
+inline constexpr uint16_t kFixedNewstyle = 1, kNoZeroes = 2;
 
 enum class Option : uint32_t {
   kExportName = 1,

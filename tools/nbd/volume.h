@@ -4,9 +4,9 @@
 // Durability: a write is on every in-sync copy when it completes. So flush() has nothing to write,
 // and a killed daemon loses no acknowledged write.
 //
-// Order: the caller must hold the lock order() while it runs a request that changes data. It must
-// take the locks in the order in which it read the requests. A request that a client resends then
-// waits for the original.
+// Order: while a request changes data, the caller must hold a lock on its range in order(). The
+// caller must take these locks in the order in which it read the requests. A request that a client
+// resends then waits for the original.
 #pragma once
 
 #include <functional>
@@ -23,7 +23,7 @@ struct VolumeOptions {
   std::string file;  // path in the cluster: "/.volumes/vm1"
   std::string host;
   bool readOnly = false;
-  bool shared = false;    // several hosts at once, for a live migration
+  bool shared = false;    // several hosts may attach the volume at once, for a live migration
   std::string machine;    // id of this machine; no blanks
   bool takeOver = false;  // attach even if another machine was the last writer
 };
@@ -38,7 +38,7 @@ class Volume {
   // Opens the file and locks it. kBusy: it is attached elsewhere; the message names the owner.
   // kStale: another machine was the last to attach it for writing, and `takeOver` is not set.
   static Task<Result<std::unique_ptr<Volume>>> attach(Env& env, VolumeOptions options);
-  ~Volume();  // after detach()
+  ~Volume();  // requires: detach() was called
   Volume(const Volume&) = delete;
   Volume& operator=(const Volume&) = delete;
   // Requires: no operation runs, and all readers are closed.
@@ -83,7 +83,7 @@ class Volume {
   const VolumeOptions options_;
   std::unique_ptr<client::Filesystem> fs_;
   InodeId ino_;
-  std::shared_ptr<client::Handle> handle_;  // has the lock; writes go through it
+  std::shared_ptr<client::Handle> handle_;  // holds the file lock; writes use this handle
   bool lost_ = false;
   RangeLock order_;
 };

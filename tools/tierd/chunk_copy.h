@@ -12,12 +12,14 @@ namespace cairn::tiering {
 
 class ChunkCopy {
  public:
-  // Called after each piece; an error ends the copy.
+  // Called after each piece of at most `pieceBytes` is copied or read back. An error ends run().
   using Step = std::function<Task<Result<void>>()>;
   struct Place {
     PoolId pool;
     ChunkId id;
-    bool written = false;  // an OSD that lacks the chunk reports an error instead of zeros
+    // Data was stored in the chunk. If so, an OSD that lacks the chunk reports an error instead of
+    // returning zeros.
+    bool written = false;
   };
 
   ChunkCopy(Link& link, schema::TierCopy::Reader copy, uint64_t fileSize);
@@ -31,7 +33,7 @@ class ChunkCopy {
 
  private:
   struct Piece {
-    Buffer data;  // empty: a hole
+    Buffer data;  // empty if the whole piece is a hole
     std::vector<uint32_t> crcs;
   };
   Task<Result<Piece>> read(Place from, uint32_t offset, uint32_t length);
@@ -40,7 +42,8 @@ class ChunkCopy {
   Link& link_;
   const Place from_;
   Place to_;
-  const uint32_t visibleEnd_;  // of the file in this chunk, in whole blocks
+  // The offset at which the file's part of this chunk ends, in bytes, rounded up to a whole block.
+  const uint32_t visibleEnd_;
   uint32_t end_;
   IntervalSet stored_;
 };

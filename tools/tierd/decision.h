@@ -10,7 +10,7 @@ namespace cairn::tiering {
 
 inline constexpr WallNs kNever = INT64_MAX;
 
-// How much of a file of this size lies in the chunk at `index`.
+// How many bytes of a file of `size` bytes lie in the chunk at `index`.
 uint64_t bytesInChunk(uint64_t size, uint32_t index);
 
 struct FileChunk {
@@ -30,15 +30,15 @@ struct FileInfo {
 
   // Does not set `path` and `chunks`.
   static FileInfo read(schema::TierEntry::Reader entry);
-  // The time from which its age counts.
+  // The time from which the file's age counts.
   [[nodiscard]] WallNs usedNs(bool byMtime) const;
   [[nodiscard]] uint64_t bytes() const;
 };
 
-// In the order in which moves are made.
+// Why a file moves. Moves are made in the order of these values.
 enum class Reason : uint8_t {
   kPin,
-  kRoom,  // the file's pool is above the high mark
+  kRoom,  // the file's pool is above the high mark (Rule::highPercent)
   kHeat,
   kAge,
   kStray,  // the file belongs in the first stage, but is in a pool that the rule does not name
@@ -48,8 +48,8 @@ struct Move {
   FileInfo file;  // with only the chunks that move
   Stage to;
   Reason reason = Reason::kAge;
-  uint8_t lowPercent = 0;  // of the rule
-  bool urgent = false;     // it relieves a pool that is above its high mark
+  uint8_t lowPercent = 0;  // the low mark of the file's rule (Rule::lowPercent)
+  bool urgent = false;     // the move frees space in a pool that is above its high mark
 };
 
 // The last stage whose conditions on age and size the file meets at `now`.

@@ -22,14 +22,15 @@ class ReadHistory {
  private:
   struct Reads {
     int64_t last = 0;
-    uint64_t periods = 0;  // bit n: it was read in period last - n
+    uint64_t periods = 0;  // bit n is set if the chunk was read in period `last` - n
   };
   std::unordered_map<ChunkId, Reads> chunks_;
 };
 
 class Heat {
  public:
-  // `link` and `stop` outlive it. `mine`: whether this daemon is responsible for the file.
+  // `link` and `stop` must outlive this object. `mine` returns true if this daemon is responsible
+  // for the file.
   Heat(Link& link, Event& stop, std::function<bool(InodeId)> mine)
       : link_(link), stop_(stop), mine_(std::move(mine)) {}
 
@@ -40,7 +41,8 @@ class Heat {
 
  private:
   struct Scale {
-    unsigned fewestReads = kHeatPeriods;  // of the rules with this period
+    // The lowest Rule::heatReads among the rules with this period length.
+    unsigned fewestReads = kHeatPeriods;
     ReadHistory history;
   };
   using Counts = std::map<Duration, unsigned>;  // period length -> number of periods with reads

@@ -34,8 +34,8 @@ class Link {
   struct Cluster {
     std::shared_ptr<const ClusterMap> map = std::make_shared<ClusterMap>();
     bool paused = false;
-    uint64_t version = 0;           // of the rules and pins
-    std::vector<uint64_t> daemons;  // ascending
+    uint64_t version = 0;           // the version of the rules and pins
+    std::vector<uint64_t> daemons;  // ids of the cairn-tierd daemons, ascending
     double load = 0;                // average number of client requests being served
   };
   using Fill = std::function<void(schema::TierRequest::Builder)>;
@@ -52,7 +52,8 @@ class Link {
   [[nodiscard]] WallNs now() const { return clockNs_ + (env_.reactor.now() - heard_).count(); }
   // Asks for the cluster's state, unless the last answer is younger than `fresh`.
   Task<Result<void>> refresh(Duration fresh = 500ms);
-  // Like refresh(), but always asks the MDS. `fill` adds a report, or asks for the map.
+  // Like refresh(), but always asks the MDS. `fill` can add a tiering report to the request, or ask
+  // for the cluster map.
   Task<Result<InMessage>> state(std::function<void(schema::TierRequest::State::Builder)> fill);
 
   Task<Result<InMessage>> askMds(std::function<void(schema::MdsRequest::Builder)> fill);
@@ -65,8 +66,8 @@ class Link {
 
   Task<Result<InMessage>> askOsd(std::string address, OutMessage request);
   // Asks the primary of the chunk's group. A request is sent again only after the OSD has refused
-  // it. The caller must drop its copy of the chunk after any error. Otherwise a write with an
-  // unknown outcome could arrive after the file has switched to the copy, and undo a client's
+  // it. After any error, the caller must drop the target chunk of its move. Otherwise a write with
+  // an unknown outcome could arrive after the file has switched to that chunk, and undo a client's
   // write.
   Task<Result<InMessage>> askPrimary(PoolId pool, ChunkId chunk, FillOsd fill, Buffer payload = {});
 

@@ -15,7 +15,7 @@ class Mover {
   struct Options {
     unsigned sharePercent = 10;  // see Pacer
     // Set by cairn-tierd. The mover then stops while tiering is paused. After a temporary error it
-    // leaves the file to the next pass, whereas a command waits and retries.
+    // leaves the file to the next pass, whereas `cairn tier run` waits and retries.
     bool daemon = false;
     // Called before each file and each batch of chunks; false stops the moves. May be empty.
     std::function<bool()> wanted = {};
@@ -25,9 +25,9 @@ class Mover {
     std::function<void(const Move&, const Result<void>&)> done = {};
   };
 
-  // `link` and `stop` outlive it.
+  // `link` and `stop` must outlive this object.
   Mover(Link& link, Event& stop, Options options);
-  // `moves` outlives the call.
+  // `moves` must stay valid until run() completes.
   Task<void> run(std::span<const Move> moves);
 
  private:
@@ -57,9 +57,10 @@ class Mover {
   size_t moving_ = 0;
   Event oneDone_;
   TimePoint progressed_;
-  // `reserved_`: for each OSD, the bytes of our copies that the map may not show as used yet.
-  // `showing_`: those bytes for each finished batch, with the time by which the map will show them.
+  // For each OSD, the bytes of this mover's copies that the cluster map may not show as used yet.
   std::map<OsdId, uint64_t> reserved_;
+  // For each finished batch: the time by which the cluster map will show its bytes as used, and its
+  // part of `reserved_`.
   std::deque<std::pair<TimePoint, std::map<OsdId, uint64_t>>> showing_;
 };
 

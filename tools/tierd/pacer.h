@@ -11,7 +11,8 @@ class Pacer {
  public:
   static constexpr size_t kMaxFiles = 8;
 
-  // `link` and `stop` outlive it.
+  // `link` and `stop` must outlive this object. `sharePercent` is the share of the time for which
+  // moves may work while clients are active.
   Pacer(Link& link, Event& stop, unsigned sharePercent)
       : link_(link), stop_(stop), sharePercent_(sharePercent) {}
 
@@ -19,7 +20,8 @@ class Pacer {
   // How many files may be moved at once now.
   [[nodiscard]] size_t files() const;
   // Rests after a step that took `worked`, while `moving` files are being moved. An `urgent` move
-  // makes room for the clients, and may work half of the time. kCanceled: `stop` is set.
+  // frees space for the clients, so its share of the time is at least half. Errors: kCanceled if
+  // `stop` is set.
   Task<Result<void>> rest(Duration worked, size_t moving, bool urgent);
 
  private:

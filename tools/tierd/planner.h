@@ -20,10 +20,10 @@ struct Amount {
 
 struct Plan {
   std::vector<Move> moves;       // in the order in which they are to be made
-  std::map<PoolId, Amount> due;  // by target pool; includes files that have to wait
-  uint64_t files = 0;            // that were looked at
-  uint64_t linkedFiles = 0;      // files that stay because their names do not agree on a pool
-  uint64_t waiting = 0;          // files that are due and cannot move now
+  std::map<PoolId, Amount> due;  // files due to move, by target pool; includes those that must wait
+  uint64_t files = 0;            // files examined; a file counts once for each name
+  uint64_t linkedFiles = 0;  // hard-linked files that stay because their names disagree on the pool
+  uint64_t waiting = 0;      // files that are due and cannot move now
   std::set<std::string> problems;
 };
 
@@ -55,7 +55,8 @@ class Planner {
   const size_t limit_;
   Plan plan_;
   std::map<std::pair<Reason, PoolId>, std::vector<Move>> wanted_;
-  std::multimap<WallNs, Move> evictable_;  // by last use
+  // Moves that could relieve a pool, by the file's last use.
+  std::multimap<WallNs, Move> evictable_;
   std::map<InodeId, Linked> linked_;
   std::map<PoolId, uint8_t> crowded_;  // pools above their high mark, and that mark
   std::map<std::pair<PoolId, bool>, std::string> obstacles_;

@@ -24,7 +24,7 @@ class Room {
 
  private:
   [[nodiscard]] const OsdEntry* fullest(PoolId pool) const;
-  // By how much the move fills each OSD of its target, as a fraction of the OSD's size.
+  // The space that the move takes on each OSD of its target pool, as a fraction of the OSD's size.
   [[nodiscard]] double growth(const Move& move) const;
 
   ClusterMap map_;

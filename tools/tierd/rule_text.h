@@ -8,23 +8,27 @@ namespace cairn::tiering {
 
 struct NamedStage {
   std::string pool;
-  Stage stage;  // without its pool
+  Stage stage;  // stage.pool is not set
 };
 
-// "pool=slow,after=30d,by=mtime,larger=1MiB". Errors, here and below: kInvalid.
+// Parses a stage such as "pool=slow,after=30d,by=mtime,larger=1MiB". Errors: kInvalid.
 Result<NamedStage> parseStage(std::string_view text);
-// "90s", "1.5h", "30d": in whole milliseconds.
+// Parses an age such as "90s", "1.5h" or "30d". The result is in whole milliseconds. Errors:
+// kInvalid.
 Result<Duration> parseAge(std::string_view text);
-// "2026-01-31T23:59:59Z", with up to nine decimals of the second.
+// Parses a time such as "2026-01-31T23:59:59Z", with up to nine decimals of the second. Errors:
+// kInvalid.
 Result<WallNs> parseUtc(const std::string& text);
 
 std::string poolText(const ClusterMap& map, PoolId pool);
-// These two functions do not round, and print the form that parseAge() and parseStage() accept.
+// Returns the form that parseAge() accepts, without rounding.
 std::string ageText(Duration age);
+// Returns the form that parseStage() accepts, without rounding.
 std::string stageText(const ClusterMap& map, const Stage& stage);
 
-// reasonName() returns one word, for programs. reasonText() returns a phrase, for people.
+// Returns one word, for programs.
 const char* reasonName(Reason reason);
+// Returns a phrase, for people.
 std::string reasonText(const Move& move, WallNs now);
 
 }  // namespace cairn::tiering

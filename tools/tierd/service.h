@@ -13,15 +13,15 @@ class Service {
  public:
   struct Options {
     std::vector<Endpoint> mds;
-    Duration interval = 10s;  // between two passes, unless a file is due earlier
+    Duration interval = 10s;  // time between two passes, unless a file is due earlier
     unsigned sharePercent = 10;
     std::string host = {};
     uint32_t pid = 0;
   };
 
-  // `env` and `stop` outlive it.
+  // `env` and `stop` must outlive this object.
   Service(Env& env, Event& stop, Options options);
-  // Runs until `stop` is set. If other daemons fail, waits until they are back.
+  // Runs until `stop` is set. If the MDS or an OSD fails, waits until it is back.
   Task<void> run();
   // The outcome of the last report.
   [[nodiscard]] const Result<void>& health() const { return health_; }

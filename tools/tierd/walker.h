@@ -15,23 +15,24 @@ namespace cairn::tiering {
 
 class Walker {
  public:
-  // As Planner::consider.
+  // Called for each file. The arguments and the result are those of Planner::consider().
   using Visit = std::function<WallNs(const Policy&, const FileInfo&, bool pinnedItself)>;
   struct Root {
     InodeId ino;  // a directory or a file
     std::string path;
-    Policy policy;  // that applies to it
+    Policy policy;  // the effective policy of `ino`
   };
 
-  // `link` and `stop` outlive it.
+  // `link` and `stop` must outlive this object.
   Walker(Link& link, Event& stop) : link_(link), stop_(stop) {}
 
   // Makes the next walk list every directory. Only such a walk is sure to notice that a file's
   // times or size have changed.
   void forget() { known_.clear(); }
-  // Both return the earliest time that `visit` has returned. For a skipped directory they use the
-  // time from the walk that last listed it.
+  // Walks the tree at `root`. Returns the earliest time that `visit` has returned. For a skipped
+  // directory, uses the time from the walk that last listed it.
   Task<Result<WallNs>> walk(Root root, WallNs now, Visit visit);
+  // Like walk(), for every file and directory on which one of `policies` is set.
   Task<Result<WallNs>> walkAll(std::vector<PlacedPolicy> policies, WallNs now, Visit visit);
 
  private:
@@ -42,7 +43,9 @@ class Walker {
   };
   struct Directory {
     uint64_t version = 0;
-    InodeId ruledBy;  // a rename may move the directory under another rule
+    // The inode whose rule applied at the last listing. A rename may move the directory under
+    // another rule.
+    InodeId ruledBy;
     Pin pin;
     WallNs dueNs = kNever;
     std::vector<Subdirectory> subdirectories;
@@ -52,7 +55,7 @@ class Walker {
     Visit visit;
     WallNs dueNs = kNever;
     Duration worked{};
-    std::unordered_set<InodeId> met = {};  // inodes with policies of their own
+    std::unordered_set<InodeId> met = {};  // the inodes seen so far that have a policy of their own
   };
   Task<Result<void>> descend(Walk& walk, Root root);
   Task<Result<void>> list(Walk& walk, const Root& at, Directory& directory);
