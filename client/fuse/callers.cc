@@ -81,10 +81,10 @@ std::optional<Callers::Swallowed> Callers::swallowed(uint64_t unique) {
   return Swallowed{!onlyAsks(request.opcode), {request.ino, request.target}};
 }
 
-std::vector<uint64_t> Callers::abandoned(TimePoint since) {
+std::vector<uint64_t> Callers::abandoned(TimePoint cutoff) {
   std::vector<uint64_t> out;
   for (auto& [unique, request] : requests_) {
-    if (request.given || request.at > since) continue;
+    if (request.given || request.at > cutoff) continue;
     const ThreadState thread = threadState(request.thread).value_or(ThreadState{});
     if (!thread.killed && !(thread.exiting && request.opcode == FUSE_FLUSH)) continue;
     request.given = true;

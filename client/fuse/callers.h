@@ -38,9 +38,9 @@ class Callers {
     std::array<InodeId, 2> files;
   };
   [[nodiscard]] std::optional<Swallowed> swallowed(uint64_t unique);
-  // Returns the requests that arrived by the time `since` and whose callers are dying. Reply to
+  // Returns the requests that arrived at or before `cutoff` and whose callers are dying. Reply to
   // them with EINTR at once.
-  [[nodiscard]] std::vector<uint64_t> abandoned(TimePoint since);
+  [[nodiscard]] std::vector<uint64_t> abandoned(TimePoint cutoff);
 
  private:
   struct Request {

@@ -1,7 +1,7 @@
 // Removes chunks that OSDs store but no record references. An administrator submits the suspects
 // (`cairn fsck --repair`). The server verifies them itself: it scans all chunk maps and the garbage
-// queue page by page while it keeps serving. mds/ops/chunks_leaked.cc explains why a chunk that the
-// scan misses stays unreferenced. One reactor thread.
+// queue page by page while it keeps serving. mds/ops/chunks_leaked.cc explains why a chunk stays
+// unreferenced once the scan has found no reference to it. One reactor thread.
 #pragma once
 
 #include <vector>
@@ -24,10 +24,10 @@ struct Leaked {
   ChunkId below;                // only ids below this were checked; fixed when the scan began
 };
 
-// Returns the `suspects` that no record references. Excludes ids that were not allocated when the
-// scan began, older ids that this metadata never allocated, and chunks of pools that do not exist.
-// Yields after every `page` records. `state` and `caller` must outlive the task. Errors:
-// kUnavailable if the caller is gone.
+// Returns the `suspects` that no record references. Never returns ids at or above `Leaked::below`,
+// ids that the MDS skipped (`State::foreignChunks`), or chunks of pools that do not exist. Yields
+// after every `page` records. `state` and `caller` must outlive the task. Errors: kUnavailable if
+// the caller is gone.
 Task<Result<Leaked>> findLeaked(Reactor& reactor, StateMachine& state,
                                 std::vector<Suspect> suspects, const Caller& caller,
                                 size_t page = 1024);

@@ -25,9 +25,9 @@ struct DumpLimits {
   uint64_t bytes = UINT64_MAX;  // a larger file gives kNoSpace
 };
 
-// Writes `records` to `path`, decoding each one. Errors: kCorrupt (names the damage and the number
-// of damaged records or blocks), those of DumpLimits and of the file system. An error leaves no new
-// file.
+// Writes `records` to `path`, decoding each one. Errors: kCorrupt (describes the first damaged
+// record or block, and counts the others); kCanceled or kNoSpace (see DumpLimits); any file system
+// error. An error leaves no new file.
 Result<DumpInfo> writeDump(leveldb::Env& files, const std::string& path, KvIterator& records,
                            WallNs now, DumpLimits limits);
 

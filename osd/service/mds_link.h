@@ -1,8 +1,9 @@
 // The OSD's side of the cluster map: registers the store, sends heartbeats, adopts new maps and
 // renews the map lease. One reactor thread.
 //
-// A heartbeat is due five times a lease, so that four may get lost. An OSD that gets no reply keeps
-// asking the metadata servers in turn. It serves until its lease expires.
+// Heartbeats are sent every fifth of the lease time (between 20 ms and 1 s), so the lease survives
+// a few lost ones. An OSD that gets no reply keeps asking the metadata servers in turn. It serves
+// until its lease expires.
 #pragma once
 
 #include <functional>
