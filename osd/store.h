@@ -53,8 +53,8 @@ struct Space {
   uint64_t reservedBytes = 0;  // the part of totalBytes that new data may not use
   uint64_t usedBytes = 0;      // shared blocks count once
   uint64_t chunks = 0;
-  // Warns writers that free space, not counting the reserve, is low. The limit is a fiftieth of the
-  // store or 1 GiB, whichever is more, but never more than a quarter of the store.
+  // Warns writers that free space, not counting the reserve, is low. The threshold is 2% of the
+  // store or 1 GiB, whichever is more, but at most 25% of the store.
   bool nearlyFull = false;
 };
 
@@ -64,8 +64,7 @@ inline uint32_t lostBlockCrc() {
   return ~crc32cZeroBlock();
 }
 
-// Counts the blocks that the disk could not read or returned with wrong contents, since the store
-// was created.
+// Counts the disk blocks found unreadable or corrupt since the store was created.
 struct DiskDamage {
   uint64_t badBlocks = 0;
   WallNs lastNs = 0;  // when the last one was found; 0: never
@@ -130,7 +129,7 @@ struct ReadData {
 struct PlacedRun {
   uint32_t first = 0, count = 0;
   uint64_t place = 0;   // the physical block that holds block `first`
-  bool shared = false;  // other blocks have the same places
+  bool shared = false;  // other blocks reference the same physical blocks
 };
 
 struct ListedChunk {

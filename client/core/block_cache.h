@@ -5,7 +5,7 @@
 // instead of reading again. After an operation has changed bytes on the OSDs, it calls invalidate()
 // before readers learn of the change. invalidate() drops the cached pieces. Fills in flight may
 // carry the old bytes, so their results are not cached, and later readers do not wait for them.
-// Pure data: nothing waits here. One reactor thread.
+// No method suspends. One reactor thread.
 #pragma once
 
 #include <list>

@@ -9,10 +9,10 @@
 //
 // Every request carries its session and the map epoch that an OSD must have to serve it (LEASES.md,
 // "Clients that are silent"). A request is sent only in the session in which its operation began.
-// After that session has ended, another client may have written. A reader starts over under the
-// next session's leases. When an OSD or sessionLost() reports the end of the session, the request
-// fails with kSessionExpired. The MDS has been contacted by then, so the whole client knows that
-// the session has ended.
+// Once that session has ended, another client may have written the chunk, so a read must start over
+// under the next session's leases. When an OSD or sessionLost() reports the end of the session, the
+// request fails with kSessionExpired. The MDS has been contacted by then, so the whole client knows
+// that the session has ended.
 //
 // A mutation that completed is durable on every in-sync copy. One reactor thread.
 #pragma once
@@ -33,7 +33,7 @@ namespace cairn::client {
 struct ChunkAddr {
   ChunkId chunk;
   PoolId pool;
-  // Data was stored in the chunk. If the OSDs do not have the chunk, it is lost.
+  // Data was stored in the chunk, so if the OSDs do not have the chunk, data has been lost.
   bool written = false;
   // A snapshot holds the chunk, so it is replaced instead of changed (File::ownChunk). The flag is
   // valid while the write lease is held.
@@ -131,7 +131,7 @@ class ChunkIo {
   Event& stop_;
   std::optional<SessionId> session_;
   MapEpoch barrier_;
-  // Until when each pool counts as having little space, or none, after an OSD reported that.
+  // By pool: the expiry time of an OSD's report of little space, or of no space.
   std::map<PoolId, TimePoint> scarceUntil_, noneUntil_;
   Buffer zeros_;
 };

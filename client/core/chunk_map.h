@@ -20,8 +20,8 @@ class ChunkMap {
 
   // Grows whenever this client changes the cached map.
   [[nodiscard]] uint64_t version() const { return changes_; }
-  // Replaces the whole map with the reply to open() or create(). The caller must drop a reply that
-  // was requested at an older version(): it may lack chunks allocated since.
+  // Replaces the whole map with the reply to open() or create(). The caller must drop the reply if
+  // version() has changed since the request: the reply may lack newly allocated chunks.
   void learn(const ServerEntry& entry);
   // The chunk at `index`, or none for a hole.
   Task<Result<std::optional<ChunkAddr>>> find(uint32_t index);
@@ -60,7 +60,7 @@ class ChunkMap {
   void told(const Replacements& replacements);
 
   // Data is durable in the chunk at `index`. The next commit reports this to the MDS, once per
-  // chunk, so that a chunk that an OSD has lost is not mistaken for a hole.
+  // chunk. If an OSD later loses the chunk, the loss is then not mistaken for a hole.
   void wrote(uint32_t index, ChunkAddr addr);
   [[nodiscard]] bool untold() const { return !untold_.empty(); }
   // The written chunks for the next commit, at most kMaxChunksPerCall.

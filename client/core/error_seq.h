@@ -1,7 +1,7 @@
 // Errors of background flushes, like errseq_t in Linux. fsync reports each error once on every
-// handle that was open when it happened, regardless of which handle wrote the data. Writes and
-// closes report the error earlier. Their results may not reach the application, so fsync reports it
-// again. One reactor thread.
+// handle that was open when it happened, regardless of which handle wrote the data. A write or
+// close may report the error first. fsync still reports it, because their results may not reach the
+// application. One reactor thread.
 #pragma once
 
 #include <cstdint>

@@ -4,7 +4,7 @@
 //
 // A read needs a read lease on the inode, and a change of size or data needs a write lease
 // (lease_table.h). Each operation enters the lease first. While it uses the lease, the operation
-// waits only for those MDS requests that are reserved for the lease holder.
+// waits for no MDS request except those that only the lease holder may send.
 //
 // Order of locks, outermost first:
 //   the lease
@@ -132,13 +132,13 @@ class File : public std::enable_shared_from_this<File> {
                                          Reading how = {});
   Task<Result<void>> write(Handle& handle, uint64_t offset, Buffer data, Writing how = {});
   // Makes all earlier writes durable. With `sizeOnly` (fdatasync), commits at the MDS only if the
-  // file has grown, a chunk was replaced, or the audit trail lacks a writer.
+  // file has grown, a chunk was replaced, or a writer is not yet reported to the audit trail.
   Task<Result<void>> sync(bool sizeOnly);
   // Changes any attributes. A new size truncates or extends the file, under the write lease.
   Task<Result<Attr>> setattr(AttrChange change);
   // Applies the change locally, and sends it to the MDS after the buffered data (file_held.cc).
-  // Returns false if the change cannot be held (a new size, for example) or nothing is buffered.
-  // `nowNs` is MapCache::mdsTimeNs().
+  // Returns false if the change cannot be deferred (a new size, for example) or nothing is
+  // buffered. `nowNs` is MapCache::mdsTimeNs().
   bool hold(const AttrChange& change, int64_t nowNs);
   [[nodiscard]] bool holds() const { return state_.holds(); }
   // Whether close(2) may return before the file is stored.
@@ -327,7 +327,7 @@ class File : public std::enable_shared_from_this<File> {
   bool wasPending_ = false;
   bool settling_ = false;
   bool readyToMap_ = false;
-  // The file may have holes, or reserved space past its end. The MDS may not know that yet.
+  // The file may have holes, or space reserved past its end. The MDS may not know that yet.
   bool holes_ = false;
   bool counting_ = false;
 };

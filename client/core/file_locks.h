@@ -41,9 +41,10 @@ class FileLocks {
   Task<void> released(std::shared_ptr<Handle> h);
   // Waits until all earlier unlockRanges() and released() calls on the inode have reached the MDS.
   Task<void> closesTold(InodeId ino);
-  // Whether the same owner has locked through another handle. That happens if a process has several
-  // descriptors, or if the kernel has reused the owner id of a closed file. With a reused id, the
-  // release of the old handle has not arrived yet, and must be processed before this request.
+  // Whether the same owner has taken a lock through another handle. That happens if a process has
+  // several descriptors, or if the kernel has reused the owner id of a closed file. With a reused
+  // id, the release of the old handle has not arrived yet, and must be processed before this
+  // request.
   [[nodiscard]] bool tookThroughAnother(const Handle& h, const LockRequest& what) const;
 
   // ---- Hooks of the session ----

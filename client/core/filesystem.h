@@ -145,8 +145,8 @@ struct Options {
   // A request to a dead daemon fails with kIo after this time; 0 = never.
   Duration requestTimeout = 0s;
   AccessPolicy access{};
-  // If false, flush() of a small file only starts storing it. Changes of mode, owner and times are
-  // then sent after the file's buffered data (cairn-posix(7)).
+  // If false, flush() of a small file starts to store the data but does not wait. Changes of mode,
+  // owner and times are then sent after the file's buffered data (cairn-posix(7)).
   bool closeWaits = true;
   Duration connectTimeout = 10s;
   bool connectsLater = false;  // after connectTimeout, mount() still succeeds; operations wait
@@ -193,8 +193,8 @@ class Filesystem {
   virtual Task<void> abandon() = 0;
 
   virtual Task<Result<Attr>> lookup(InodeId parent, std::string name) = 0;
-  // Includes this client's unflushed size and mtime. Set `toRead` if a read follows that the page
-  // cache may serve. getattr() then first acquires the lease under which pages are filled.
+  // Includes this client's unflushed size and mtime. Set `toRead` before a read that may be served
+  // from the page cache. getattr() then first acquires the lease under which pages are filled.
   virtual Task<Result<Attr>> getattr(InodeId ino, bool toRead = false) = 0;
   // The size that this open file sees, if that differs from the inode's size. Drafts (client/views)
   // have their own size.

@@ -1,5 +1,5 @@
-// Changes of a file's mode, owner and times that wait for its buffered data. The mount shows them
-// at once under the write lease, and sends them in order after the data is durable. Pure.
+// Changes to a file's mode, owner and times, held back until its buffered data is durable. The
+// mount shows them at once under the write lease, and later sends them to the MDS in order. Pure.
 #pragma once
 
 #include <algorithm>

@@ -20,8 +20,8 @@ class InodeState {
   void learn(const ServerAttr& a);
   // Applies the reply to a data change that this client made under its write lease.
   void learnOwn(const ServerAttr& a);
-  // Applies the first reply under a new lease. Returns true if another client has or may have
-  // changed the data meanwhile.
+  // Applies the first reply under a new lease. Returns true if another client may have changed the
+  // data since the previous lease.
   bool takeOver(const ServerAttr& a);
   // Notes, until the next takeOver(), that the data may have changed without a new version.
   void doubtData() { doubted_ = true; }

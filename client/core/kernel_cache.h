@@ -21,9 +21,9 @@ namespace cairn::client {
 // page cache.
 class KernelFiles {
  public:
-  // The kernel cuts reads at its cached size and ignores sizes in replies while it writes, so it
-  // may miss another client's appends. If `growth != 0`, push `size` to the kernel before replying
-  // with attributes.
+  // The kernel reads only up to its cached file size, and ignores the size in a reply while a write
+  // is in progress. So it may not see another client's appends. If `growth != 0`, push `size` to
+  // the kernel before replying with attributes.
   struct SizeDoubt {
     uint64_t growth = 0;  // 0: the kernel's size is not in doubt
     uint64_t size = 0;

@@ -28,7 +28,7 @@ class KernelState {
   // Whether the kernel may cache the attributes of this open file.
   //
   // A process consumes a reply some time after it is sent. If an invalidation comes in between, the
-  // kernel ignores the reply and uses the old size. So caching is allowed only from 1 s (kTakenUp)
+  // kernel ignores the reply and uses the old size. So caching is not allowed until 1 s (kTakenUp)
   // after the first reply under the current lease. Until then, a recall has nothing to invalidate.
   // Each change of the file by another client restarts this delay.
   bool keepsAttrs();
@@ -64,7 +64,7 @@ class KernelState {
   // pagesDropped() when the kernel has dropped them.
   uint64_t forgetPages();
   void pagesDropped(uint64_t losses);
-  // The write lease is lost, and with it all stores into mapped pages that were not written back.
+  // The write lease is lost. Stores into mapped pages are lost too, unless already written back.
   void losePages() { ++losses_; }
   [[nodiscard]] uint64_t losses() const { return losses_; }
   // Whether a write-back that began when losses() was `before` may contain such lost stores.

@@ -5,9 +5,9 @@
 // Operations that rely on a lease run inside a Use. A recalled lease is returned once the last Use
 // has ended, buffered changes are written back, and the kernel's cache is invalidated. Meanwhile,
 // an operation may begin a new Use only if the invalidation has to wait for that operation (see
-// Urgency). Giving up a lease waits only for OSDs and for requests reserved for the lease holder,
-// never for another operation's request to the MDS. So a lease is always given up in the end, even
-// if other requests are waiting at the MDS.
+// Urgency). Giving up a lease waits only for OSDs and for MDS requests that only the lease holder
+// may send, never for another operation's request to the MDS. So a lease is always given up in the
+// end, even if other requests are waiting at the MDS.
 #pragma once
 
 #include <functional>
@@ -30,8 +30,8 @@ enum class LeaseMode : uint8_t { kNone, kRead, kWrite };  // kWrite includes kRe
 // dropped.
 enum class Urgency : uint8_t {
   kCanWait,
-  // A write whose pages the kernel keeps locked until the reply. Admitted during the first drops
-  // (kDropsWithWrites).
+  // A write whose pages the kernel keeps locked until the reply. Admitted only during the first
+  // kDropsWithWrites rounds of dropping pages.
   kLocksPages,
   // A truncation, which blocks the write-back of mapped pages until it is done.
   kHoldsPages,
@@ -50,8 +50,8 @@ class LeaseTable {
   struct Hooks {
     // Flushes and commits the changes buffered under the inode's write lease.
     std::function<Task<void>(InodeId)> writeBack;
-    // Invalidates the kernel's cache of the inode. May take a while, but does not wait for
-    // operations that wait here. May be empty.
+    // Invalidates the kernel's cache of the inode. May take a while, but never waits for an
+    // operation that is blocked in this table. May be empty.
     std::function<Task<void>(InodeId)> forget;
     // Whether the inode may have writable mappings. Stores into them go unnoticed until the pages
     // are dropped and written back.

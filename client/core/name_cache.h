@@ -2,9 +2,9 @@
 // every reply to this cache, in the order of the replies. One reactor thread; `leases` outlives the
 // cache.
 //
-// Another mount's change recalls the lease first, which drops the entry (drop()). This mount's own
-// change recalls nothing, so it runs inside a Change. The cache answers nothing about the affected
-// inodes until the reply has arrived.
+// Before another mount changes an inode, the MDS recalls the lease, which drops the entry (drop()).
+// This mount's own mutations cause no recall, so each runs inside a Change. The cache answers
+// nothing about the affected inodes until the reply has arrived.
 #pragma once
 
 #include <optional>

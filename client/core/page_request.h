@@ -1,8 +1,8 @@
-// Tracks a kernel read or write that keeps pages locked until the reply. A drop of the file's pages
-// skips these pages while the request waits for a lease. The drop also skips them if the leases
-// have lapsed since the request began. A server may then take long to reply, and the request would
-// leave stale data in its pages. After a lapse, a read is repeated before it fills its pages, and a
-// write's pages are dropped when it ends.
+// Tracks a kernel read or write that keeps pages locked until the reply. When the file's pages are
+// dropped, the locked ones are skipped if the request is waiting for a lease. They are also skipped
+// if the leases have lapsed since the request began, because a server may then be slow to reply.
+// Skipped pages could end up with stale data. So after a lapse, a read is repeated before it fills
+// its pages, and a write drops its pages when it ends.
 //
 // A write's data is in the local page cache from the start. It must stay invisible while the write
 // waits for its lease, because another mount may still serve the old data (see

@@ -9,7 +9,7 @@ namespace cairn::client {
 class ReadPattern {
  public:
   struct Plan {
-    bool wholePieces = false;  // read and cache the whole pieces that the read touches
+    bool wholePieces = false;  // fetch and cache in full each 1 MiB piece that the read touches
     uint64_t aheadTo = 0;      // read ahead up to this file offset
     // A long sequential reader has finished with these bytes. Their memory is reused for its next
     // pieces, so the reader neither touches fresh pages nor pushes other files out of the cache.

@@ -8,8 +8,8 @@
 // If the MDS reports that the session has expired, the hooks are called (unflushed data is lost,
 // see Errc::kSessionExpired), and operations continue in a new session. If a mutation's outcome in
 // the old session is unknown, the mutation fails with kIo, unless repeating it is harmless. A
-// mutation that needs a lease is sent only in the session that had the lease. Even if this mount
-// has the lease again, another client may have changed the inode in between.
+// mutation that needs a lease is sent only in the session that had the lease. A new session may get
+// the lease again, but another client may have changed the inode in between.
 //
 // One reactor thread. `env`, `options` and `stop` outlive the session; close() before destruction.
 #pragma once
@@ -52,8 +52,8 @@ class Session {
     // Pushed by the MDS.
     std::function<void(MapEpoch)> onMapChanged;
     std::function<void(InodeId, uint64_t serial, bool toRead)> onRecall;
-    // Called when the MDS's push of a lock grant is read. Replies that arrived with the push may be
-    // processed earlier or later.
+    // Called when this mount reads a lock grant that the MDS pushed. Replies that arrived with the
+    // grant may be processed before or after this call.
     std::function<void(uint64_t id, uint64_t serial)> onLockGranted;
     // Before the MDS refuses a conflicting lock request, it asks whether this mount still holds its
     // locks on the inode.
@@ -76,8 +76,8 @@ class Session {
   Task<Result<void>> open(Duration patience);
   Task<Result<InMessage>> query(Fill fill);
   // The same, but stops retrying once `givenUp` returns true, and returns the last attempt's error.
-  // The MDS then gets a reclaim before any other request. Setting `early` ends the wait between
-  // attempts.
+  // After that, the next request that the MDS gets is a reclaim. Setting the event `early` ends the
+  // wait between attempts.
   Task<Result<InMessage>> query(Fill fill, std::function<bool()> givenUp, Event* early);
   // For a request that is reserved for a lease holder, `only` is the session that had the lease.
   // The request is sent in no other session.

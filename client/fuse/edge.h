@@ -24,9 +24,10 @@
 //
 // Reads and mappings end at the kernel's cached size. The kernel ignores the size in a reply if the
 // inode was invalidated after the request was sent. So the edge does not repeat a recall's
-// invalidation, and an open waits until stale pages are dropped. An invalidation also affects a
-// reply that is already written, if the requesting process has not run yet. So a recall does not
-// invalidate an open file if the kernel caches nothing of it (KernelState::keepsAttrs).
+// invalidation once it has succeeded, and open(2) waits until stale pages are dropped. An
+// invalidation also affects a reply that is already written, if the requesting process has not run
+// yet. So a recall does not invalidate an open file if the kernel caches nothing of it
+// (KernelState::keepsAttrs).
 //
 // The kernel also ignores the size if the reply arrives during a write(2) to the inode, or was
 // requested before such a write ended. A mount that is writing could then fail to see another

@@ -1,10 +1,10 @@
 // The failed direct writes (those that bypass the page cache) of one open file.
 //
 // If such a write would have ended past the kernel's cached size, Linux truncates the file to the
-// cached size. The request looks like ftruncate(2) (fs/fuse/file.c, fuse_direct_IO). This
-// truncation must not remove data that other clients have written since. So the edge pushes the
-// current size to the kernel before it returns the error. It then ignores a matching truncation
-// from the same thread.
+// cached size. That truncation looks like ftruncate(2) (fs/fuse/file.c, fuse_direct_IO). It must
+// not remove data that other clients have written since. So the mount pushes the current size to
+// the kernel before returning the error, and then ignores a matching truncation from the same
+// thread.
 //
 // One reactor thread.
 #pragma once

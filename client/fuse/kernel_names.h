@@ -2,16 +2,16 @@
 //
 // The kernel caches an existing name for kTimeout. Resolving a path then costs one request, instead
 // of one for each directory. A name cannot be invalidated safely (edge.h). So before the mount
-// returns a directory's lease, it stops giving timeouts and waits until the last timeout has
-// expired.
+// returns a directory's lease, it stops letting the kernel cache names, and waits until the cached
+// ones expire.
 //
 // A timeout starts when the requesting thread consumes ("takes up") the reply. That can be late if
 // the thread gets no CPU. The reply counts as consumed once the thread sends its next request,
 // sleeps, has used CPU time, or is gone.
 //
-// Waiting for timeouts delays another mount. So after such a wait, no name of this mount gets a
-// timeout for 2 s. Names in that directory get none for 10 s; this pause doubles with each wait, up
-// to 10 min.
+// Waiting for names to expire delays the mount that wants the lease. So after such a wait, name
+// caching pauses for 2 s in this whole mount, and for 10 s in that directory. The directory's pause
+// doubles with each wait, up to 10 min.
 #pragma once
 
 #include <functional>
@@ -33,8 +33,8 @@ class KernelNames {
 
   // Returns the timeout for a name in `dir`. Send the reply to `thread` without waiting.
   Duration give(InodeId dir, uint32_t thread);
-  // Call when the thread has sent a request that it waits for. The thread has then consumed its
-  // earlier replies.
+  // Call when the thread has sent a synchronous request. The thread has then consumed its earlier
+  // replies.
   void asked(uint32_t thread);
   // The kernel moves a name with its timeout to another directory.
   void moved(InodeId from, InodeId to);

@@ -4,7 +4,7 @@
 //   - The pages of a waiting read are skipped. They stay empty until the read has its lease.
 //   - The pages of a waiting write are skipped too. The kernel may have locked further pages for
 //     the write. So if a walk stalls while writes are waiting, drop() stops waiting for the walk. A
-//     caller that needs all pages dropped must admit the writes (see LeaseTable).
+//     caller that needs all pages dropped must let the writes proceed (see LeaseTable).
 // A walk blocks a thread. A walk may get stuck at a page that was locked after the walk began. A
 // new walk then starts and skips this page, and the old walk goes no further. So the number of
 // threads depends on the number of such restarts, not on the number of requests.

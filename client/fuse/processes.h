@@ -1,5 +1,5 @@
-// Fills in the details of a request's Caller from proc(5), while the calling thread waits for the
-// answer.
+// Fills in the details of a request's Caller from proc(5), while the thread that made the request
+// waits for the reply.
 //
 // The descriptors of the proc files are cached, but their contents are not. A thread may call
 // execve(2) or setfsuid(2) between two requests, as shells and file servers do. One reactor thread.

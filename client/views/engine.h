@@ -39,8 +39,8 @@ struct OpenedItem {
 
 // A rename in which at least one of source and target is a managed path (Engine::manages()).
 struct RenameRequest {
-  // If the source is an ordinary file or directory, the directory that holds the name `from`. 0 if
-  // `from` is a managed path.
+  // The source's parent directory, if `from` names an ordinary file or directory. 0 if `from` is a
+  // managed path.
   InodeId fromDirectory;
   std::string from, to;
   bool noReplace = false;
@@ -59,7 +59,7 @@ class Engine {
   // kNotFound: the engine shows nothing at this path.
   virtual Task<Result<Item>> find(std::string path) = 0;
   virtual Task<Result<std::vector<Listed>>> list(std::string path) = 0;
-  // Requires: find() has found a file that is not managed.
+  // Requires: find() has found a file at `path`, and the path is not managed.
   virtual Task<Result<std::shared_ptr<OpenItem>>> open(std::string path) = 0;
   // unlink(2) and rmdir(2) of an item that is not a stored file.
   virtual Task<Result<void>> remove(std::string path, bool directory) = 0;

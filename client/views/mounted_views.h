@@ -92,8 +92,8 @@ class MountedViews final : public Filesystem, private KernelCache {
     const std::string kind;
     std::unique_ptr<Engine> engine;      // null if the kind or version is unknown to this program
     std::unordered_set<InodeId> cached;  // derived directories whose attributes the kernel may keep
-    // close(2) does not wait for the release of a draft, so lookups and listings wait for the
-    // release on this mutex.
+    // close(2) does not wait for the release of a draft. The release holds this mutex, so that
+    // lookups and listings wait for it.
     AsyncMutex releasing;
   };
   using ViewPtr = std::shared_ptr<View>;
@@ -123,8 +123,8 @@ class MountedViews final : public Filesystem, private KernelCache {
   static constexpr uint64_t kDerivedBit = 1ull << 63;
   static bool isDerived(InodeId ino) { return (ino.value & kDerivedBit) != 0; }
   [[nodiscard]] bool isShown(InodeId ino) const { return isDerived(ino) || places_.contains(ino); }
-  // Returns the view at `directory`, or null. Every directory that the kernel names has passed
-  // through noted() at its lookup.
+  // Returns the view at `directory`, or null. Every directory in a kernel request went through
+  // noted() when it was looked up.
   [[nodiscard]] ViewPtr viewAt(InodeId directory) const {
     auto at = views_.find(directory);
     return at == views_.end() ? nullptr : at->second;

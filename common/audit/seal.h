@@ -14,7 +14,7 @@ struct Seal {
   static constexpr size_t kBytes = 232;
 
   Uuid cluster;
-  uint64_t first = 1;   // the records before this one have expired
+  uint64_t first = 1;   // records with lower numbers have expired
   uint64_t number = 0;  // the newest record that `head` covers
   int64_t timeUs = 0;
   Digest head{};

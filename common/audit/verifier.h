@@ -16,7 +16,7 @@ struct Verdict {
   uint64_t unsealed = 0;  // records not covered by the newest seal
   int64_t oldestUs = 0, newestUs = 0;
   std::optional<Seal> newestSeal;
-  // Describes the newest seal passed to Verifier::expect() that is older than the first record.
+  // Describes the newest expected seal (Verifier::expect) among those older than the first record.
   std::string expiredSeal;
 };
 

@@ -18,10 +18,10 @@ uint64_t roomOn(const OsdEntry& osd);
 // is free.
 bool isFull(const OsdEntry& osd);
 
-// The space on the pool's eligible OSDs, divided by its redundancy. Data is spread evenly over the
-// placement groups, so the pool is full as soon as one OSD is full. The free space is therefore at
-// most an OSD's room divided by its share of the pool's data. This limit applies only to OSDs that
-// are over 80 % full or have too many groups for their size.
+// The space on the eligible OSDs, divided by the pool's redundancy. Data is spread evenly over the
+// placement groups, so the pool is full as soon as one OSD is full. An OSD that is over 80 % full,
+// or has too many groups for its size, therefore limits the pool's free space to roomOn(osd)
+// divided by the OSD's share of the pool's data.
 Capacity capacity(const ClusterMap& map, const Pool& pool);
 
 }  // namespace cairn

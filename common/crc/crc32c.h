@@ -15,8 +15,9 @@ uint32_t crc32cExtend(uint32_t crc, Bytes b);
 // The CRC of one block of zeros.
 uint32_t crc32cZeroBlock();
 
-// One CRC for each 4 KiB block of a chunk that [offset, offset + bytes.size()) touches. The CRC of
-// a partial block covers only the given bytes. Messages carry checksums in this form (osd.capnp).
+// One CRC for each 4 KiB block that the chunk range [offset, offset + bytes.size()) touches. The
+// CRC of a partial block covers only the given bytes. Messages carry checksums in this form
+// (osd.capnp).
 std::vector<uint32_t> blockCrcs(uint64_t offset, Bytes bytes);
 // True if `crcs` (little-endian, as on the wire) equal blockCrcs(offset, bytes).
 bool blockCrcsMatch(uint64_t offset, Bytes bytes, Bytes crcs);

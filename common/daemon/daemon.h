@@ -15,7 +15,7 @@
 // SIGPIPE is ignored.
 //
 // Exit code: the main task's return value, or 2 after a usage error. Any other failure prints
-// "PROGRAM: THING: REASON; WAY OUT" on standard error and exits with 1. Under a service manager,
+// "PROGRAM: SUBJECT: REASON; REMEDY" on standard error and exits with 1. Under a service manager,
 // errors that only an administrator can fix give 78 instead of 1. The reactor runs on the caller's
 // thread.
 #pragma once

@@ -1,4 +1,4 @@
-// A Disk wrapper that detects a disk which returns no errors, but stalls operations.
+// A Disk wrapper that detects when the disk stalls operations without returning errors.
 //
 // Latency alone is a poor measure: even on a good disk, the last of many operations waits for all
 // the others. Instead, this class measures "lost time". Lost time grows while the oldest operation

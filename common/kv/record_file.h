@@ -1,5 +1,5 @@
 // A file of records, ascending by key: one LevelDB table, compressed and with a checksum for each
-// block. It is created atomically. Any thread, one at a time; calls block.
+// block. It is created atomically. Any thread, one at a time. Calls are blocking.
 #pragma once
 
 #include <memory>

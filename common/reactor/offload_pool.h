@@ -1,7 +1,7 @@
-// A few threads for blocking work, which waits for local resources or for other machines (see
-// Blocks). One thread is always reserved for local work. The reactor submits jobs and learns of
-// completions through an eventfd; no thread exists before the first job. submit() and takeDone()
-// are called on the reactor's thread; jobs run on a pool thread, with every signal blocked.
+// A few threads for jobs that block, either on local resources or on other machines (see `Blocks`).
+// One thread is always reserved for local work. The reactor submits jobs and learns of completions
+// through an eventfd; no thread exists before the first job. submit() and takeDone() are called on
+// the reactor's thread; jobs run on a pool thread, with every signal blocked.
 #pragma once
 
 #include <condition_variable>

@@ -1,8 +1,8 @@
 // Decides whether an idle reactor polls its ring for a moment before it sleeps. Waking a thread on
 // an idle CPU takes longer than serving a small request, above all in a virtual machine. Pure.
 //
-// Polling stops when it does not help: after several waits in a row that outlasted the longest
-// poll, and for a while after other threads have needed the CPU.
+// Polling stops after several waits in a row have outlasted the longest poll. It also pauses for a
+// while after other threads have needed the CPU. In both cases it would not help.
 #pragma once
 
 #include <algorithm>

@@ -101,8 +101,8 @@ class UringReactor final : public Reactor {
   // Ensures that the next `n` entries from sqe() reach the kernel in one submission. Linked entries
   // require this.
   void reserve(unsigned n);
-  // Requests cancellation of the operation of `done`. It completes with -ECANCELED, or with its
-  // result if it finished first.
+  // Requests cancellation of the operation that reports to `done`. The operation completes with
+  // -ECANCELED, or with its result if it finished first.
   void cancel(Completion& done);
 
   // `int revents = co_await reactor.pollFd(fd, POLLIN)`: waits until `fd` is ready. A negative
@@ -130,9 +130,8 @@ class UringReactor final : public Reactor {
 
   // Blocks SIGTERM, SIGINT and SIGHUP in the calling thread and ignores SIGPIPE. A daemon calls it
   // first in main(), so that threads started later by libraries inherit the signal mask. Otherwise
-  // such a thread could receive a signal meant for nextSignal(), which would end the process.
-  // Executed programs inherit the mask too, so code that spawns a process must reset it in the
-  // child.
+  // a signal meant for nextSignal() could reach such a thread and end the process. Executed
+  // programs inherit the mask too, so code that spawns a process must reset it in the child.
   static void adoptSignals();
   // Waits for the next SIGTERM, SIGINT or SIGHUP and returns its number. Returns 0 after
   // closeSignals(). The first call runs adoptSignals(). One caller at a time.

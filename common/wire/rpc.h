@@ -94,8 +94,8 @@ class RpcClient {
   // `secret` if the peer asks for a new connection with TLS.
   Task<Result<InMessage>> reach(std::optional<TlsSecret>& secret);
   Task<Result<InMessage>> greet(std::shared_ptr<Connection> conn, std::optional<TlsSecret>& secret);
-  // The error for a server that does not prove the key. It is retryable only if a server has proved
-  // the key before and this end has a session id or daemon id.
+  // The error for a server that does not prove the key. It is retryable only if this end has a
+  // session id or daemon id, and some server has already proved the key.
   [[nodiscard]] std::unexpected<Error> distrust(std::string why) const;
   Task<Result<InMessage>> exchange(std::shared_ptr<Connection> conn, OutMessage message,
                                    Duration timeout);
@@ -145,9 +145,9 @@ class RpcHandler {
   // reply.
   virtual Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) = 0;
   virtual void onConnected(RpcPeer& peer) { (void)peer; }
-  // Called when the connection is gone. Replies to its running requests will be dropped. If such a
-  // request waits for another peer, the handler should end it at once: it delays this peer's next
-  // handshake.
+  // Called when the connection is gone. Replies to its running requests will be dropped. The
+  // handler should at once end those that wait for another peer, because they delay this peer's
+  // next handshake.
   virtual void onClosing(RpcPeer& peer) { (void)peer; }
   virtual void onDisconnected(RpcPeer& peer) { (void)peer; }  // last call for this peer
 };

@@ -43,7 +43,7 @@ class AuditArchive {
   // Appends `run` as one block. Durable when it returns. After an error the same run may be
   // appended again.
   Result<void> append(const audit::Digest& before, std::string_view run);
-  // Continues the search through one file. The caller reads records after `last` from the database.
+  // Advances the search by one file. The caller must get records above `last` from the database.
   void search(AuditSearch& search, uint64_t last);
   Result<std::string> read(uint64_t file, uint64_t offset, uint64_t length);
 

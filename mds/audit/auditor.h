@@ -53,7 +53,7 @@ class Auditor {
   Task<void> run();
   Task<void> fillNames();
   [[nodiscard]] Result<void> nextNamesReadable() const;
-  // The number of bytes by which the disk's free space is below twice `reserveBytes`, or 0.
+  // 2 * `reserveBytes` minus the disk's free bytes, or 0 if that is negative.
   Task<uint64_t> shortfall();
   Task<Result<void>> tend(bool sealing);
   Task<Result<void>> archive(bool all);

@@ -17,7 +17,8 @@ struct Candidate {
 // pool's class, and have a weight above 0. OSDs without a host (or rack) share one unnamed domain.
 std::vector<Candidate> candidates(const ClusterMap& map, const Pool& pool);
 
-// Number of failure domains with a usable OSD. A complete target needs pool.width() of them.
+// Number of failure domains with a usable OSD. Placing all members of a group takes pool.width() of
+// them.
 size_t usableDomains(const ClusterMap& map, const Pool& pool);
 
 // Host if the pool could be placed over distinct hosts now, otherwise OSD.

@@ -1,5 +1,5 @@
-// Divides whole units by weight: copies of groups, or primary roles. Pure integer functions; any
-// thread.
+// Distributes indivisible units (copies of groups, or primary roles) by weight. Pure integer
+// functions; any thread.
 #pragma once
 
 #include <cstdint>

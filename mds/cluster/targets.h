@@ -1,7 +1,7 @@
 // Targets: the OSDs that each placement group of a pool should be on. Targets are stored, and
 // corrected as little as possible when OSDs, weights or the pool change. Computing them from the
-// map alone cannot give both exact shares and few moves. Hashing misses the shares by a few
-// percent, and rehashing after each change to fix that doubles the data moved.
+// map alone cannot give both exact shares and few moves. With hashing, the shares are off by a few
+// percent. Fixing that by rehashing after each change doubles the data moved.
 //
 // After a correction (tested):
 //   - All members of a group are usable (placement.h) and in distinct failure domains. A group has

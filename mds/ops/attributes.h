@@ -25,8 +25,8 @@ inline void noteWriter(Inode& file, SessionId session, bool cleaned) {
 }
 
 // Invalidates the block count when the stored data may change. Until the blocks are recounted, a
-// sparse file reports them as if it had no holes. Reporting zero blocks would make tar(1) treat the
-// whole file as a hole.
+// sparse file reports the count that it would have without holes. Reporting zero blocks would make
+// tar(1) treat the whole file as a hole.
 inline void uncount(Inode& file) {
   file.blocks.reset();
   if (file.chunkCount == 0) file.sparse = false;

@@ -30,8 +30,8 @@ ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool);
 bool isNear(OpContext& ctx, const Inode& file, const Chunk& chunk, ChunkId near);
 // Records that the chunk holds data. Does nothing if `chunk` is not the file's chunk at `index`.
 Result<void> markWritten(OpContext& ctx, const Inode& file, uint32_t index, ChunkId chunk);
-// Allocates a spare for a frozen chunk, in the same group if that group accepts writes. The chunk's
-// previous spare becomes garbage.
+// Allocates a *spare*: an empty chunk into which a client copies the frozen `chunk`. Uses the same
+// group if that group accepts writes. The chunk's previous spare becomes garbage.
 ChunkId allocateSpare(OpContext& ctx, const Inode& file, const Chunk& chunk);
 // Replaces the chunk at `index` with `spare`, its copy. Does nothing if `spare` is not the chunk's
 // current spare.

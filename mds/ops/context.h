@@ -5,8 +5,8 @@
 // All other changes stay here until finish() moves them into the state. So operations may mix
 // checks and changes in any order, and return an error at any point.
 //
-// Asking twice for one inode returns the same object, which stays valid until the command ends.
-// rename(a, b) relies on this when both have the same parent.
+// Asking twice for one inode returns the same object, which stays valid until the command ends. A
+// rename within one directory relies on this.
 #pragma once
 
 #include <map>

@@ -11,12 +11,12 @@
 // changes nothing else.
 //
 // While rebalancing is paused, a group's target is its in-sync members (pausedTarget). If these are
-// too few, OSDs that are away from the group are added, unless they are out. Any remaining places
-// go to OSDs of the usual target whose failure domain the group does not use yet. So a group with
-// all its members stays in place, and a short absence moves no data. An OSD that was joining only
-// to rebalance leaves the group and deletes the data that it received. An interrupted move
-// therefore restarts from the beginning. Keeping that OSD as a member would mean sending it every
-// write anyway, or comparing all its data at the end.
+// too few, the group's `away` OSDs are added, except those marked out. Any remaining places go to
+// OSDs of the usual target whose failure domain the group does not use yet. So a group with all its
+// members stays in place, and a short absence moves no data. An OSD that was joining only to
+// rebalance leaves the group and deletes the data that it received. An interrupted move therefore
+// restarts from the beginning. Keeping that OSD as a member would mean sending it every write
+// anyway, or comparing all its data at the end.
 //
 // An OSD enters `osds` when the group gets its first member list, or when the primary reports it as
 // synced (group_report.cc). So every member holds every acknowledged write, or its shard of it.
@@ -24,8 +24,8 @@
 // `complete`. Suppose three OSDs of a group lose power together and are marked down one by one.
 // Only the last one stays in sync. If it never returns, the full copies on the other two would be
 // useless. But a group with fewer than minSize members in sync acknowledges no mutation
-// (PoolInfo.minSize). So an OSD that went down during that time still holds all acknowledged
-// mutations. `complete` lists these OSDs.
+// (PoolInfo.minSize). So an OSD that went down while the group was below minSize still holds all
+// acknowledged mutations. `complete` lists these OSDs.
 //   - If fewer than Pool::needed() in-sync members are up, the group has no copy, or too few shards
 //     to read. Such a group is not served, so it cannot change. Its `complete` OSDs return to
 //     `osds` once they are up.
@@ -37,9 +37,9 @@
 //
 // Shards. In an erasure-coded pool members are not interchangeable, and only distinct shards count
 // as in sync (PlacementGroup::inSync).
-//   - In the first list, member i holds shard i. An OSD keeps its shard while it is in one of the
-//     lists, in the target, or `away`, even when it is down. So it only has to catch up when it
-//     returns. The primary may hold any shard.
+//   - In the first list, member i holds shard i. An OSD, even one that is down, keeps its shard
+//     while it is in the target, `osds`, `joining`, `complete` or `away`. So it only has to catch
+//     up when it returns. The primary may hold any shard.
 //   - An OSD that enters the target gets a shard that no other target OSD holds. If a surplus
 //     member holds that shard, the shard moves to the new OSD. Both are members until the new one
 //     is in sync and rule 2 applies.
@@ -59,10 +59,10 @@
 namespace cairn::mds::ops {
 
 // Starts the next epoch of `cluster`: corrects the targets (mds/cluster/targets.h) and applies the
-// rule to all groups. A group without a list gets its target as the list once the target has full
-// width, so that clients cannot write to a partial group. A group that was given up as lost needs
-// only enough members for writes. Until the first chunk is allocated, all groups are reset to their
-// targets, so every new OSD gets its share at once.
+// rule to all groups. A group without a list gets its target as the list only when the target has
+// full width, so that clients cannot write to a partial group. A group that was given up as lost
+// needs only enough members for writes. Until the first chunk is allocated, all groups are reset to
+// their targets, so every new OSD gets its share at once.
 void newEpoch(ClusterState& cluster, const Counters& counters);
 
 // Applies the rule to one group that has a list; the caller updates the epochs. `placed` is the

@@ -29,8 +29,8 @@ inline constexpr size_t kMaxPoolNameBytes = 64;
 // Upper bound of lease serials, which start at nanoseconds since 1970.
 inline constexpr uint64_t kSerialsEnd = uint64_t{1} << 62;
 
-// Errors: kPermission (only the leader issues such commands, or the peer's role forbids it);
-// kInvalid, kNameTooLong, kTooBig (a limit). Throws kj::Exception if the message is damaged.
+// Errors: kPermission if the command is reserved for the leader, or the peer's role may not send
+// it; kInvalid, kNameTooLong, kTooBig (a limit). Throws kj::Exception if the message is damaged.
 Result<void> admit(schema::MdsRequest::Reader request, schema::Hello::Role role);
 
 // "lookup", "make", …: for metrics and logs.

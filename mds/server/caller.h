@@ -33,8 +33,8 @@ class Caller {
   [[nodiscard]] bool gone() const { return gone_; }
 
   // Maximum number of waits per connection. It is far below RpcLimits::maxInFlight, so that a
-  // connection always has room for the requests that other clients wait for. Those requests never
-  // wait for another client.
+  // connection always has room for requests that unblock other clients. Such requests never wait
+  // for another client themselves.
   static constexpr size_t kMaxWaits = 1024;
 
  private:

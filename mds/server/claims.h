@@ -1,9 +1,9 @@
 // Per-inode FIFO queues of claims, which decide whether a claim proceeds or waits. A plain data
 // structure, used by leases.h. One reactor thread.
 //
-// Changes run concurrently. An acquiring claim excludes the claims of other sessions. It acquires a
-// lease, or the current attributes of a file that another session writes. There is no overtaking: a
-// claim is admitted when it is compatible with all earlier claims on its inode.
+// Changes run concurrently. An acquiring claim asks for a lease, or for the current attributes of a
+// file that another session writes. Such a claim excludes the claims of other sessions. There is no
+// overtaking: a claim is admitted when it is compatible with all earlier claims on its inode.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 // Frees the space of deleted chunks: reads the garbage queue, asks each group's primary to remove
-// the chunks, and records the removals. Chunks of a group that accepts no mutations stay queued
-// without blocking the others. One reactor thread.
+// the chunks, and records the removals. If a group accepts no mutations, its chunks stay queued but
+// do not block other groups. One reactor thread.
 //
 // Durability: a chunk leaves the queue only after the primary acknowledges its removal. The removal
 // is then durable on every in-sync member. Other members learn of the removal when they join.
@@ -52,7 +52,7 @@ class GarbageCollector {
     std::unique_ptr<RpcClient> client;
   };
   std::map<OsdId, Link> links_;
-  std::vector<std::unique_ptr<RpcClient>> retired_;  // clients of OSDs' former addresses
+  std::vector<std::unique_ptr<RpcClient>> retired_;  // connections to OSDs' old addresses
   Semaphore slots_;                                  // limits concurrent groups
   Event stopped_;
   uint64_t removed_ = 0;

@@ -17,8 +17,8 @@
 //     primary may be the only member left and must not be removed. So such a report waits for a
 //     *hearing*: the reporter and each accused OSD must send two more heartbeats, which proves that
 //     they are alive. A dead OSD is marked down instead, which changes the epoch and ends the
-//     hearing. So the report of a dying primary removes no other member. Writes wait meanwhile, as
-//     they would without the report.
+//     hearing. So a report sent by a dying primary removes no other member. Writes wait during the
+//     hearing, as they would without the report.
 //   - If all are alive, the reporter is removed on two conditions. First, at least two other
 //     members are up (in sync or joining). Second, the reporter has accused all of them in the last
 //     few seconds. With only one other member, either of the two may be the one that is cut off.

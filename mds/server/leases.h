@@ -6,7 +6,7 @@
 //   2. its single claim. The claim enters the queues of all its inodes in one step and waits only
 //      for earlier claims, so claims cannot form a cycle, whatever inodes they share.
 //   3. the return of leases on these inodes. A client returns a lease once its operations under
-//      that lease have ended. These operations need only OSDs and the requests of a lease holder
+//      that lease have ended. These operations wait only for OSDs and for the holder's own requests
 //      (commitWrite and the like, leaseReturn, reclaim, keepalive). Those requests never wait for
 //      another client. A client that does not answer is expired, see overdue().
 //   4. RemovalGate and the command itself, which wait only for the log.
@@ -41,7 +41,7 @@ class Leases {
   using Push = std::function<void(const Recall&)>;
   Leases(Env& env, const Sessions& sessions, Push push);
 
-  // Sessions from before this server started may hold any lease until they reclaim. `serial` must
+  // Until a session from an earlier run has reclaimed, it might hold any lease. `serial` must
   // exceed all serials of earlier runs.
   void start(TimePoint now, uint64_t serial);
 
@@ -189,7 +189,7 @@ class Leases {
   void giveBack(SessionId session, schema::LeaseReturn::Reader back, TimePoint now);
   // Handles one part of a reclaim. For the first part on a connection, pass `serial` 0. Returns the
   // serial to pass with the other parts. A conflicting lease is recalled at once; a correct client
-  // reclaims no such lease.
+  // never reclaims one.
   uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial);
   // Completes a reclaim and drops the leases that the session did not list. Returns the session's
   // unanswered recalls, to be resent after the reply.
@@ -199,10 +199,10 @@ class Leases {
   // The inode is gone.
   void dropInode(InodeId ino);
 
-  // Returns the sessions to expire. A session may owe an answer to a recall, or a reclaim that a
-  // request waits for. Such a session is expired if it has been silent for `silence`, or is late by
-  // more than `patience`. `patience` counts from `ableSince` at the earliest, because the session
-  // may have been unable to write back before then.
+  // Returns the sessions to expire. A session is checked if it has not answered a recall, or if a
+  // request is waiting for it to reclaim. It is expired if it has been silent for `silence`, or is
+  // late by more than `patience`. `patience` counts from `ableSince` at the earliest, because the
+  // session may have been unable to write back before then.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence, Duration patience,
                                                TimePoint ableSince) const;
   // The server was paused for `gap`; that time does not count towards timeouts.

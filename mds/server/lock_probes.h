@@ -6,7 +6,7 @@
 // reply counts only for the requests that arrived before the probe was sent. Later requests need
 // the next probe, which is sent as soon as that reply arrives.
 //
-// If a session does not reply in time, requests stop waiting for it until it replies.
+// Once a probe times out, no request for that inode waits for the session until the reply arrives.
 #pragma once
 
 #include <functional>

@@ -54,7 +54,7 @@ class LockTable {
 
   // Locks or unlocks. If `wait` is given, a conflicting request is queued and the result is
   // kWaiting. `wait` is an id, unique among the session's waits. kTooMany means that a limit is
-  // reached. Nothing changes then, except that the owner's flock of the other type is released.
+  // reached. Nothing changes then, except that a flock upgrade or downgrade releases the old lock.
   LockOutcome set(const FileLock& lock, std::optional<uint64_t> wait, TimePoint now = {});
   // The conflicting lock with the lowest offset.
   [[nodiscard]] std::optional<FileLock> test(const FileLock& lock) const;

@@ -24,9 +24,9 @@ namespace cairn::mds {
 
 class Locks {
  public:
-  // Push sends a grant if the session is connected. A grant to another session may precede the
-  // reply to the request that caused it. A waiter always gets its "waiting" reply before the grant.
-  // `reactor` and `sessions` must outlive this object.
+  // `push` sends a grant if the session is connected. If a request causes a grant to another
+  // session, that grant may be sent before the request's reply. A waiter always gets its "waiting"
+  // reply before the grant. `reactor` and `sessions` must outlive this object.
   using Push = std::function<void(const LockGrant&)>;
   Locks(Reactor& reactor, const Sessions& sessions, Push push, LockProbes::Push probe)
       : reactor_(reactor),
@@ -65,7 +65,7 @@ class Locks {
   // Returns the sessions to expire: those that have been silent for `silence` and block another
   // session. Blocking means that the other session waits for the silent session's lock, reclaim or
   // probe reply, or was just refused because of the silent session's lock. Probes to sessions that
-  // are not expired time out after `silence`.
+  // are not in the result time out after `silence`.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence);
   // The server was paused for `gap`; that time does not count towards timeouts.
   void forgive(Duration gap) {

@@ -6,9 +6,9 @@
 //   - no OSD holds a lease, so nothing is read or written, and requests wait;
 //   - registrations and heartbeats of OSDs change nothing; each OSD keeps its id.
 // The search waits for the map of every OSD that is up in the newest map found so far, or that has
-// sent a heartbeat. It does not wait for OSDs that an administrator has put out. Other OSDs that
-// are down in that map need not answer: they have held no lease since they went down, and so have
-// acted on no newer map.
+// sent a heartbeat. It does not wait for OSDs that an administrator has marked out. The remaining
+// OSDs are down in that map and need not answer: they have held no lease since they went down, and
+// so have acted on no newer map.
 //
 // An OSD of an older release stores no map. It counts as having answered.
 #pragma once

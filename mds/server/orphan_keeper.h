@@ -1,6 +1,6 @@
-// Cleans up orphans. Releases stale holders in the state machine. Purges orphans without holders
-// completely; of other orphans, it purges only the condemned chunks. Purging is done in steps. One
-// reactor thread.
+// Cleans up orphans. Releases stale holders in the state machine. An orphan with no holder is
+// purged completely. If it has holders, only its condemned chunks (those cut off by truncation) are
+// purged. Purging is done in steps. One reactor thread.
 //
 // It compares the state machine's orphans with the open table instead of tracking single releases,
 // so the next pass finds any release that was missed or lost in a crash.

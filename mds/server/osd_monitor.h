@@ -90,8 +90,8 @@ class OsdMonitor {
   // How long the OSD has been down, as far as this process knows.
   [[nodiscard]] Duration downFor(OsdId id) const;
   [[nodiscard]] size_t upCount() const;
-  // The time since which all groups with a member list have accepted writes. If the last check()
-  // found a group that accepts none, this is the time of that check.
+  // All groups with a member list have been writable since this time. If the last check() found an
+  // unwritable group, this is the time of that check.
   [[nodiscard]] TimePoint writableSince() const { return writableSince_; }
   // The activity reported by the OSDs that are up.
   [[nodiscard]] std::map<OsdId, Activity> activities() const;

@@ -51,7 +51,7 @@ struct ServerOptions {
   Duration clientLease = 5s;
   Duration osdOutAfter = 10min;
   Duration sessionTimeout = 60s;
-  Duration recallTimeout = 60s;  // limit for a live session to answer a recall
+  Duration recallTimeout = 60s;  // time a live session has to answer a recall
   Duration gcInterval = 1s;
   std::string directory;          // holds the metadata; empty: free space is not watched
   uint64_t reserve = 128 * kMiB;  // with fewer bytes free in `directory`, nothing new is created
@@ -180,7 +180,7 @@ class Server final : public RpcHandler {
   Answer status();
   [[nodiscard]] Activity activity() const;
   void writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder reply);
-  // Tells a client which pools are nearly full, whether space is being freed, and the time.
+  // Tells a client the current time, which pools are nearly full, and whether space is being freed.
   void writeSpace(schema::MapReply::Builder reply);
   // lock_requests.cc
   Task<Answer> lock(schema::MdsRequest::Reader request, RpcPeer& peer);

@@ -2,9 +2,9 @@
 // whether it has reclaimed since this server started. One reactor thread.
 //
 // After a restart no open files or leases are known. Until a session has reclaimed, it counts as a
-// holder of every inode, so a removed file stays as an orphan. Once the session has reclaimed or
-// ended, it is removed as a holder of the orphans that it does not have open. Requests that could
-// conflict with its leases wait (leases.h).
+// holder of every inode, so a removed file stays as an orphan. Requests that could conflict with
+// its leases wait (leases.h). Once the session has reclaimed or ended, it holds only the orphans
+// that it has open.
 //
 // A session may have created and opened a file without receiving the reply. It cannot reclaim that
 // file, and will retry the request. So the session counts as the file's holder until it
@@ -65,7 +65,7 @@ class Sessions {
     return s != nullptr && s->snapshots;
   }
   // Refuses all further requests of a session that is about to be ended. `heard` then stops
-  // advancing, and so does the time until which the client may trust its leases.
+  // advancing, so the client's leases are no longer extended.
   void refuse(SessionId id);
   // Refused sessions that have been silent for more than `longerThan`.
   [[nodiscard]] std::vector<SessionId> refused(TimePoint now, Duration longerThan) const;

@@ -1,6 +1,6 @@
-// Tracks OSDs that report their disk as unfit, and decides which may rest. An OSD may rest if each
-// of its groups keeps enough members to accept writes. Otherwise it keeps serving, because slow
-// service is better than none.
+// Tracks OSDs that report their disk as unfit, and decides which may *rest* (stop serving). An OSD
+// may rest if each of its groups can accept writes without it. Otherwise it keeps serving, because
+// slow service is better than none.
 //
 // An OSD that should rest gets no new lease. Once it reports that it holds no lease, it is marked
 // down (OsdMonitor::resigned). It keeps sending heartbeats. When its disk is fit again, or a group

@@ -1,12 +1,13 @@
-// Keeps a removal's victim and its holders stable until the command is applied. One reactor thread.
+// Keeps a removal's victim (the inode that loses its name) and the victim's holders stable until
+// the command is applied. One reactor thread.
 //
-// A remove or rename lists the sessions that have its victim open when it is proposed, and is
-// applied a little later. Two things must not change in between. The first is the inode that the
-// name refers to: NameLocks serializes commands that bind or unbind one name. The second is the set
-// of sessions that may hold the inode: RemovalGate blocks opens. Names and inodes that are not
-// being removed cause no waiting, with one exception. A move between pools also enters the
-// RemovalGate while it switches a file's chunks, so that no open learns the old chunk ids
-// (mds/tiering/moves.cc).
+// When a remove or rename command is proposed, it lists the sessions that have the victim open. The
+// command is applied a little later. Two things must not change in between. The first is the inode
+// that the name refers to: NameLocks serializes commands that bind or unbind one name. The second
+// is the set of sessions that may hold the inode: RemovalGate blocks opens. Names and inodes that
+// are not being removed cause no waiting, with one exception. A move between pools also enters the
+// RemovalGate while it switches a file's chunks, so that a concurrent open cannot return the old
+// chunk ids (mds/tiering/moves.cc).
 //
 // A name lock may be held for a long time, because its holder waits for other clients to return
 // leases. So a wait for a name lock ends if the caller's connection closes. A removal or move

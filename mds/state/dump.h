@@ -37,7 +37,7 @@ Result<DumpInfo> readDumpInfo(leveldb::Env& files, const std::string& path);
 // Writes all records of the dump into the empty database `into`, durably. Verifies all checksums of
 // the dump first.
 //
-// The dump is older than the state of OSDs and mounts. So sessions and their replies are omitted:
+// OSDs and mounts have changed since the dump. So sessions and their replies are not restored:
 // mounts open new sessions with empty caches. Inode numbers that may have been allocated between
 // the dump and `now` are skipped.
 Result<DumpInfo> readDump(leveldb::Env& files, const std::string& path, Kv& into, WallNs now);

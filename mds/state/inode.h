@@ -38,8 +38,8 @@ struct Inode {
   // the end or in later chunks.
   bool tailUnclean = false;
   // Regular files: the only session that may have uncommitted data past the end. A session becomes
-  // the writer when it creates and opens the file, cleans the tail, or changes the size. 0: none is
-  // recorded, so every session treats the tail as unclean if the file has chunks.
+  // the writer when it creates and opens the file, cleans the tail, or changes the size. 0: no
+  // writer is recorded, so every session treats the tail as unclean if the file has chunks.
   SessionId writer;
   // The parent directory. For a non-directory, set only if it has one name and the parent is known.
   InodeId parent;

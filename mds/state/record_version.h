@@ -1,5 +1,5 @@
-// The version byte with which every record begins (mds/FORMAT.md). For the sources that encode and
-// decode records. Pure functions.
+// The version byte with which every record begins (mds/FORMAT.md). For the code that encodes and
+// decodes records. Pure functions.
 #pragma once
 
 #include "common/base/result.h"
@@ -17,7 +17,7 @@ inline Decoder open(std::string_view value, uint8_t& version) {
   return in;
 }
 
-// The error for a record that cannot be decoded: kVersion above `newest`, otherwise kCorrupt.
+// The error for a record that cannot be decoded: kVersion if `version` > `newest`, else kCorrupt.
 inline Error damaged(std::string_view key, uint8_t version, uint8_t newest = kRecordVersion) {
   if (version > newest)
     return Error(Errc::kVersion, "record " + keys::text(key) + " has version " +

@@ -88,7 +88,7 @@ std::string encodeSnapshot(const Snapshot& snapshot);
 std::string encodeSchedule(const Schedule& schedule);
 std::string encodeSnapshotHeader(uint64_t last);
 std::string encodeMark();  // a marker without content
-// Keys of versions that one command has written.
+// The keys of the record versions that one command has saved for snapshots.
 std::string encodeKept(const std::vector<std::string>& versions);
 std::string encodeOrphan(const std::vector<SessionId>& holders);
 std::string encodeSession(const SessionInfo& session);

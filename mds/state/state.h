@@ -31,7 +31,8 @@ struct ClusterState {
   // The map comes from an old copy of the metadata, and OSDs hold newer maps
   // (mds/server/map_search.h).
   bool mapLost = false;
-  // The targets of each pool's groups (mds/cluster/targets.h), even of groups without a list yet.
+  // The targets of each pool's groups (mds/cluster/targets.h), including groups that have no member
+  // list yet.
   std::map<PoolId, Members> targets;
   // Per group, the OSDs that left `osds` but keep their data (mds/ops/groups.h). No empty lists.
   std::map<std::pair<PoolId, PgIndex>, std::vector<OsdId>> away;
@@ -132,8 +133,8 @@ struct State {
   void setCluster(ClusterState next);
 
   // ---- versions.cc: records as seen by snapshots ----
-  // The record's first version numbered `number` or higher, or else the live record; nullopt if
-  // neither exists. The caller must check that the record predates snapshot `number`.
+  // The record's first version whose number is at least `number`, or else the live record; nullopt
+  // if neither exists. The caller must check that the record predates snapshot `number`.
   Result<std::optional<std::string>> recordAt(std::string_view key, uint64_t number);
   Result<std::optional<Inode>> inodeAt(InodeId ino, uint64_t number);
   Result<std::optional<DentryRecord>> dentryAt(InodeId dir, std::string_view name, uint64_t number);

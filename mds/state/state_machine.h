@@ -52,8 +52,8 @@ struct Chunk {
   uint32_t index = 0;
   ChunkId id;
   PoolId pool;
-  // True if the chunk holds data. If no OSD has such a chunk, data is lost. Chunks are allocated
-  // ahead of the writer, so a chunk without this mark may never have reached an OSD.
+  // True if the chunk holds data. If it is then on no OSD, data is lost. Chunks are allocated ahead
+  // of the writer, so a chunk without this mark may never have reached an OSD.
   bool written = false;
   bool frozen = false;  // a snapshot holds it
   ChunkId spare = {};   // the copy that will replace it (mds/ops/commit_write.cc)
@@ -138,8 +138,9 @@ struct Counts {
 
 struct StateOptions {
   size_t cacheBytes = 64u << 20;  // size of the inode and dentry cache in front of the database
-  // Changes stay in memory until they have this size. Successive commands rewrite the same records
-  // (counters, a directory, a session's reply), and the database then gets each record only once.
+  // Changes stay in memory until they total this many bytes. Successive commands rewrite the same
+  // records (counters, a directory, a session's reply), and the database then gets each record only
+  // once.
   size_t batchBytes = 0;
   // Position of a name in its directory; tests supply a weak hash so that names collide. Fixed for
   // the database's life. nullptr: nameCookie (mds/state/keys.h).
@@ -248,8 +249,8 @@ class StateMachine {
   // True if the cluster map comes from an old copy of the metadata. No OSD may act on such a map
   // (mds/server/map_search.h).
   [[nodiscard]] virtual bool mapLost() const = 0;
-  // All records as they are now; later changes do not show. The iterator may be used on any thread,
-  // but on one thread only (mds/state/dump.h).
+  // All records as they are now; later changes do not show. The iterator may be handed to another
+  // thread, but only one thread may use it (mds/state/dump.h).
   virtual Result<std::unique_ptr<KvIterator>> records() = 0;
   // Ids below nextChunk() that this metadata never allocated. Chunks with such ids belong to newer
   // metadata, of which this is an older copy (mds/ops/started.cc).

@@ -2,10 +2,11 @@
 // The upper 16 bits select the view; the rest is the live inode's number. Pure functions.
 //
 // Visibility of records. Snapshots are numbered in creation order across the whole filesystem.
-// Taking one changes no live record. When a record that snapshots see is first changed, the old
-// record is saved as a version. The version gets the number of the newest snapshot that sees it
-// (OpContext::snapshotOf). So snapshot s sees the first version numbered s or higher, or else the
-// live record. If the record found was written after s was taken (`since`), it does not exist in s.
+// Taking one changes no live record. Before the first change to a record that is visible in a
+// snapshot, the record is saved as a version. The version gets the number of the newest snapshot
+// that sees it (OpContext::snapshotOf). So snapshot s sees the first version numbered s or higher,
+// or else the live record. If the record found was written after s was taken (`since`), it does not
+// exist in s.
 //
 // An inode is seen by its own snapshots and by those of the directories above it (State::newestOf).
 // When the inode's record is written after a snapshot, the record stores the newest snapshot that
@@ -34,7 +35,7 @@ inline InodeId liveOf(InodeId ino) {
 
 // If several files of DIR each have a snapshot called NAME, the files appear together in
 // DIR/.snap/NAME. Like `.snap`, that directory can change, so it also lies in kListView. Its inode
-// number combines this bit with the number of the oldest of these snapshots.
+// number combines kFilesBit with the oldest such snapshot's number.
 inline constexpr uint64_t kFilesBit = uint64_t{1} << (kViewShift - 1);
 inline InodeId filesDirectory(uint64_t number) {
   return inView(kListView, InodeId(kFilesBit | number));

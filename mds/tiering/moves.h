@@ -1,7 +1,7 @@
 // Moves that are under way (README.md, "One move"). They live in memory only: a restart of the MDS
 // ends them all. One reactor thread.
 //
-// Invariant: a copy replaces its source only on two conditions. First, no session has had the
+// Invariant: a copy replaces its source only if two conditions hold. First, no session has had the
 // file's write lease since the move began. Second, no session has any lease on the file now.
 #pragma once
 

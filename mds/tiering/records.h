@@ -48,7 +48,7 @@ class TierRecords {
   Result<bool> paused();
   // The ids of all lent chunks, in ascending order.
   Result<std::vector<ChunkId>> lent();
-  // Switches that the journal may lack (journal.h), the oldest first.
+  // The Switched records that may not be in the journal (journal.h) yet, the oldest first.
   Result<std::vector<Switched>> unjournaled();
   // Chunks with ids below the returned one can no longer enter a chunk map. A search for leaked
   // chunks must ignore this id and all higher ones, because a lent chunk may enter a chunk map that

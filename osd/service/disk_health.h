@@ -12,8 +12,8 @@
 namespace cairn::osd {
 
 struct DiskHealthOptions {
-  // The disk is unfit if its slow operations have recently cost more time than this
-  // (WatchedDisk::lost).
+  // The disk is unfit if the time recently lost to slow operations (WatchedDisk::lost) exceeds
+  // this.
   Duration mostLost = 1500ms;
   // An unfit disk becomes fit after it has run for the period `proof` without a slow operation. If
   // it fails again within ten such periods, the period doubles, up to `longestProof`.

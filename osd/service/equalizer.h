@@ -2,7 +2,7 @@
 // primary's reconciliation, and the rollback of failed mutations.
 //
 // Blocks are compared by hash, and those that differ are sent as ordinary mutations. Each stretch
-// is locked shared while it is compared, so reads continue and writes wait. A write to another
+// (1 MiB) is compared under a shared lock, so reads continue and writes wait. A write to another
 // stretch is either replicated to the member or added to the member's backlog.
 //
 // A damaged local block is repaired first. If that is impossible, the result may be kCorrupt,

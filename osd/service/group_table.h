@@ -1,4 +1,4 @@
-// The placement groups that this OSD leads: whether they are active, the numbers of their
+// The placement groups that this OSD leads: whether they are active, the numbering of their
 // mutations, and the progress of their joiners.
 //
 // One Group object is one primaryship. It begins when a map makes this OSD the primary. It ends
@@ -51,7 +51,7 @@ struct Joiner {
   std::set<ChunkId> cloned;        // source chunks of the clones that were not sent to it
   std::shared_ptr<Sharing> sharing;
   size_t fills = 0;  // fills sent to it that it still treats as uncommitted (Store::fill)
-  // The joiner may have missed mutations that are still in flight and have numbers below this one.
+  // Mutations in flight with numbers below this one may not have been sent to the joiner.
   ChunkVersion followsFrom;
   // The MDS may already count the joiner as in sync. So a mutation is acknowledged only if it is
   // durable on the joiner, or if the MDS has confirmed the joiner's exclusion.
@@ -96,8 +96,8 @@ class Group {
   // All in-sync members hold the same data, and no other OSD serves the group.
   bool active = false;
   // The members' data counts as committed, because enough members have been in sync at some time
-  // since activation. Until then, an unacknowledged change may exist only on this OSD, and would be
-  // lost if this OSD failed.
+  // since activation. While this is false, an unacknowledged change may exist only on this OSD, and
+  // would be lost if this OSD failed.
   bool committable = false;
   // No absent OSD can become in-sync again without first being compared.
   bool alone = false;

@@ -3,8 +3,8 @@
 // Invariant: no data request is served past the lease's end. This OSD counts the lease from when it
 // SENT its request to the MDS. The MDS counts it from when the request arrived, which is later. So
 // the MDS promotes another OSD only after this OSD has stopped serving, even if the two clocks show
-// different times. This OSD leaves a twentieth of the lease unused, so its clock may also run five
-// per cent slow.
+// different times. This OSD leaves the last 5% of the lease unused, so the invariant holds even if
+// its clock runs 5% slow.
 //
 // One reactor thread. The map is immutable and shared: a coroutine that keeps a Placement keeps the
 // map that it came from.

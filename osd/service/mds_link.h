@@ -77,8 +77,8 @@ struct MdsLinkOptions {
   // Called once, after registration: when the first lease is held, or when an MDS with restored
   // metadata is waiting for other OSDs.
   std::function<void()> onJoined;
-  // Called before each heartbeat. An error is reported to the MDS, which may let this OSD rest. A
-  // resting OSD gives up its lease, and other OSDs take over.
+  // Called before each heartbeat. An error is reported to the MDS, which may then tell this OSD to
+  // give up its lease, so that other OSDs take over.
   std::function<Result<void>()> fit = [] { return Result<void>(); };
 };
 

@@ -25,8 +25,8 @@ class Peers {
   Peers(const Peers&) = delete;
   Peers& operator=(const Peers&) = delete;
 
-  // Returns an error reply as its Error. kUnavailable: the peer is unreachable or timed out, and
-  // the outcome is unknown.
+  // If the peer replies with an error, returns that Error. kUnavailable: the peer is unreachable or
+  // timed out, and the outcome is unknown.
   Task<Result<InMessage>> call(OsdId to, OutMessage message, Duration timeout);
   // Pings a suspect peer. If the ping succeeds, clears the suspicion and returns true.
   Task<bool> probe(OsdId peer, Duration timeout);

@@ -87,7 +87,7 @@ class PoolKind {
   // True if `lists` has enough in-sync members for the data of an active group to count as
   // committed.
   [[nodiscard]] virtual bool commits(const Pool& pool, const PlacementGroup& lists) const = 0;
-  // Absent members that the MDS may add to those in sync without a recovery (mds/ops/groups.h).
+  // Absent members that the MDS may mark as in sync without recovering them (mds/ops/groups.h).
   [[nodiscard]] virtual std::span<const OsdId> mayReturn(const PlacementGroup& lists) const = 0;
 
   // ---- Peering and recovery ----

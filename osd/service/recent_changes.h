@@ -7,8 +7,8 @@
 // cases:
 //  - The process starts, or the group is new. `since` becomes the greatest number in the store.
 //  - Old entries are evicted.
-//  - We are joining the group. The writes of recovery replace mutations that we never received, and
-//    omit blocks that happen to be equal. These writes carry the chunk's version or a greater
+//  - We are joining the group. Recovery's writes stand in for mutations that we never received, and
+//    omit blocks that are already equal. These writes carry the chunk's version or a greater
 //    number.
 //  - A primaryship of an erasure-coded group begins. A change affects only some shards, so only the
 //    primary that made the changes knows them all. In such groups, blocks mean rows.

@@ -28,8 +28,8 @@ namespace cairn::osd {
 
 struct ScrubOptions {
   Duration light = 24h, deep = 7 * 24h;  // intervals between scrubs; 0: only on request
-  // How many chunks are remembered as equal despite different block counts. Such chunks beyond this
-  // limit are compared at each scrub.
+  // How many chunks are remembered as equal despite different block counts. Any further such chunks
+  // are compared at every scrub.
   size_t remembered = 65536;
 };
 

@@ -1,5 +1,5 @@
-// Keeps blocks shared on a member that joins. If the joiner has a block already as part of another
-// chunk, it is told to clone the block, and no data is read or sent. osd/README.md has the method.
+// Preserves block sharing on a joining member. If the joiner already has a block in another chunk,
+// it is told to clone the block, and no data is read or sent. osd/README.md has the method.
 //
 // Invariants
 //   - A clone is sent only while source and target are locked. Under these locks, the joiner's
@@ -33,7 +33,7 @@ class Sharer {
         reader_(reader),
         throttle_(throttle) {}
 
-  // Makes these blocks of the joiner's chunk equal by sending data. Returns the bytes sent.
+  // Brings `blocks` of the joiner's chunk up to date by sending data. Returns the bytes sent.
   using Copy = std::function<Task<Result<uint64_t>>(BlockSet blocks)>;
   // Brings `blocks` of the joiner's chunk up to date. Uses clones where possible, and `copy` for
   // the other blocks. Requires: the chunk is in `joiner.working`; `joiner` outlives the call.

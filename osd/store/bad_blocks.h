@@ -1,6 +1,5 @@
-// Counts the places that the disk could not read or returned with wrong contents, since the store
-// was created. The count reveals a dying disk even if every block is repaired from other copies.
-// One reactor thread.
+// Counts the places (physical blocks) found unreadable or corrupt since the store was created. The
+// count reveals a dying disk even if every block is repaired from other copies. One reactor thread.
 #pragma once
 
 #include <set>

@@ -1,6 +1,6 @@
-// An LRU cache of the chunk maps. It loads them from the metadata, one group of 64 blocks at a
-// time, and writes changes back later. Each change also updates the placement group's history. One
-// reactor thread; nothing here suspends.
+// An LRU cache of the chunk maps. It loads them from the metadata, one extent group (64 blocks) at
+// a time, and writes changes back later. Each change also updates the placement group's history.
+// One reactor thread; nothing here suspends.
 //
 // Errors: kIo from the database; kCorrupt, naming the chunk, when an entry does not match its
 // checksum.
@@ -48,8 +48,8 @@ class ChunkMap {
     bool mapped = false;   // it has a place
     bool written = false;  // it has a place and data
   };
-  // Calls visit(run, its first block in the chunk, its group) for each run in [first, first+count),
-  // clipped to that range.
+  // Calls visit(run, block, extentGroup) for each run in [first, first+count), clipped to that
+  // range. `block` is the index in the chunk of the run's first block.
   template <class F>
   void forRuns(uint32_t first, uint32_t count, F&& visit) const {
     const uint32_t end = first + count;
@@ -102,7 +102,7 @@ class ChunkMaps {
   Result<ChunkRef> openHeader(ChunkId chunk) { return open(chunk, 0, 0); }
   Result<ChunkRef> openAll(ChunkId chunk) { return open(chunk, 0, kChunkBlocks); }
 
-  // The places whose reference count a change affected; see clone().
+  // The places that lost or gained a reference in a change; see clone().
   struct Renamed {
     std::vector<PhysRun> lost;    // lost one reference
     std::vector<PhysRun> gained;  // gained one reference

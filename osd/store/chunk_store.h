@@ -7,8 +7,8 @@
 //
 // A mutation allocates places and appends one record to the log. Large data is first made durable
 // in fresh places. Once the record is durable, it is applied to the maps in one step, in log order.
-// Only then is the mutation visible. A checkpoint runs in the background: it brings places and
-// LevelDB up to date, and trims the log.
+// Only then is the mutation visible. A checkpoint runs in the background: it writes deferred data
+// to its places, updates LevelDB, and trims the log.
 #pragma once
 
 #include <functional>
@@ -192,8 +192,8 @@ class ChunkStore final : public Store {
 
 // ---- Shared with the offline checker ----
 
-// Replays log records into maps, history and deferred data. For records that the metadata already
-// has (up to `applied`), only the data is replayed.
+// Replays log records into maps, history and deferred data. Records up to `applied` are already in
+// the metadata, so only their data is replayed.
 class Replayer {
  public:
   Replayer(Env& env, const Superblock& superblock, ChunkMaps& maps, DeferredWrites::Map& deferred,

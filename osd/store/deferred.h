@@ -1,6 +1,6 @@
-// Blocks that are durable in the write-ahead log but not yet in their place. Readers take them from
-// here; flush() writes them to their places in order of address, neighbours together. One reactor
-// thread.
+// Blocks that are durable in the write-ahead log but not yet written to their place (their physical
+// block). Readers take them from here. flush() writes them in order of address, and merges adjacent
+// blocks into one write. One reactor thread.
 //
 // Invariants
 //  - A place that has an entry here is read from here, never from the file.

@@ -7,7 +7,7 @@
 //     index of the chunk's group, under the chunk's version.
 //   - A group that has an entry also has a state. The state's `last` is at least the version of
 //     every entry.
-//   - No removal up to `trimmed` is remembered, and no fill up to `committed`.
+//   - Only removals above `trimmed` and fills above `committed` are remembered.
 //
 // Errors: kIo from the database; kCorrupt, naming the group, when an entry does not match its
 // checksum.

@@ -1,6 +1,6 @@
 // The part of the offline checker that compares the history with the chunks. Each chunk and each
-// remembered removal must have one entry in its group's index. Each entry must have a chunk or
-// removal, and the `last` of each group's state must be at least the version of every entry.
+// remembered removal must have one entry in its group's index. Each entry must refer to a chunk or
+// a removal, and its version must not exceed its group's GroupState::last.
 #pragma once
 
 #include <functional>

@@ -24,7 +24,7 @@ enum class RecordKind : uint8_t {
   kReserve = 3,  // the pieces are reserved, without data
   kZero = 4,     // the record has one piece, whose blocks become holes (`phys` is zero)
   kRemove = 5,
-  kClone = 6,    // the pieces share the places of another range
+  kClone = 6,    // the pieces share their disk blocks with another range
   kDrop = 7,     // removes the chunks together with their history entries
   kForget = 8,   // deletes the state of a placement group that has no chunks
   kFill = 9,     // like kDirect, but into holes; the fill is remembered until it is committed
@@ -32,8 +32,8 @@ enum class RecordKind : uint8_t {
   kNote = 11,    // carries only the stamp
 };
 
-// The `count` blocks of the record's chunk that begin at `first` share their places with the blocks
-// of `source` that begin at `sourceFirst`.
+// Blocks [first, first+count) of the record's chunk share their disk blocks with blocks
+// [sourceFirst, sourceFirst+count) of `source`.
 struct CloneRange {
   ChunkId source;
   uint32_t sourceFirst = 0;

@@ -13,8 +13,9 @@ namespace cairn::tools {
 // CAIRN_CLUSTER; empty if it is not set.
 std::string clusterOfEnvironment();
 
-// Returns the metadata servers from the first source that has any: CAIRN_CLUSTER, the mount that
-// holds the working directory, the only cluster mounted here, the daemons' files in `settings`.
+// Returns the metadata servers from the first source that has any: (1) CAIRN_CLUSTER; (2) the mount
+// that holds the working directory; (3) the cluster mounted here, if there is only one; (4) the
+// daemons' files in `settings`.
 // Errors: kNotFound or kInvalid, with advice.
 Result<std::vector<Endpoint>> findCluster(const std::string& settings = "/etc/cairn");
 

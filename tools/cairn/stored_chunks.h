@@ -57,8 +57,8 @@ std::pair<ChunkId, std::vector<StoredChunk>> takeNext(std::vector<StoredWalk>& w
 Task<Result<std::vector<StoredChunk>>> storedOf(Env& env, OsdCalls& calls, const ClusterMap& map,
                                                 ChunkId chunk);
 
-// Checks the chunk of `earlier` again, and returns the findings of the same kind. If some members
-// lack the chunk, this is a finding only if other members hold nonzero data, because a rebuild
+// Rechecks `earlier.chunk`, and returns the findings whose trouble is `earlier.trouble`. A chunk
+// that some members lack is reported only if other members hold nonzero data, because a rebuild
 // copies neither zeros nor reserved space.
 Task<Result<std::vector<Finding>>> findAgain(Env& env, OsdCalls& calls, const ClusterMap& map,
                                              const Finding& earlier);

@@ -1,6 +1,6 @@
 // A local file that records the gateway's session. With it, a gateway that starts after a crash
 // need not wait for the old session to expire. A gateway locks the file for as long as it lives. So
-// the holder of the lock knows that the process named in the file is dead.
+// a new gateway that gets the lock knows that the process named in the file is dead.
 //
 // A copy of the file could name a live process. So the content is valid only in the inode to which
 // it was written, and only until the machine reboots. Because a reboot invalidates it, the file is

@@ -14,7 +14,7 @@ class RedisServer {
   // `token`: the password of AUTH. `env` and `fs` outlive the server.
   RedisServer(Env& env, client::Filesystem& fs, std::string token);
 
-  // `paths`: see RedisViews. Returns the address with its port. kBusy if the port is in use.
+  // `paths`: see RedisViews. Returns `at` with the bound port. kBusy if the port is in use.
   Task<Result<Endpoint>> start(Endpoint at, std::string paths);
   // Replies to the running requests, then closes the connections.
   Task<void> close();

@@ -19,7 +19,7 @@ class Server {
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
-  // Serves until `stopping` is set, then replies to the started requests. Calls `onReady` when the
+  // Serves until `stopping` is set, then answers the requests in progress. Calls `onReady` when the
   // volume is first attached. Fails if the volume cannot be attached. `stopping` is set on return.
   Task<Result<void>> run(std::function<void()> onReady);
 

@@ -1,5 +1,5 @@
-// A file of the cluster as a disk attached to one host. It has its own session and a lock on the
-// file, and translates NBD requests into file operations. One reactor thread.
+// Presents a file of the cluster as a disk attached to one host. A Volume has its own session and a
+// lock on the file, and translates NBD requests into file operations. One reactor thread.
 //
 // Durability: a write is on every in-sync copy when it completes. So flush() has nothing to write,
 // and a killed daemon loses no acknowledged write.

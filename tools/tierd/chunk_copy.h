@@ -42,7 +42,7 @@ class ChunkCopy {
   Link& link_;
   const Place from_;
   Place to_;
-  // The offset at which the file's part of this chunk ends, in bytes, rounded up to a whole block.
+  // How many bytes of this chunk lie within the file's size, rounded up to a whole block.
   const uint32_t visibleEnd_;
   uint32_t end_;
   IntervalSet stored_;

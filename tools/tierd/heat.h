@@ -1,6 +1,6 @@
-// Finds hot files and pins them to their first stage for a while; the next pass moves them. Only
-// reads that reach an OSD count: reads from a cache do not load the slow disks. In memory only; one
-// thread.
+// Finds hot files and pins them to their first stage for a while; the next pass moves them. A read
+// counts only if it reaches an OSD: reads from a cache do not load the slow disks. In memory only;
+// one thread.
 #pragma once
 
 #include <unordered_map>
@@ -9,7 +9,7 @@
 
 namespace cairn::tiering {
 
-// Records for each chunk in which of the last kHeatPeriods periods it was read. Pure.
+// For each chunk, records which of the last kHeatPeriods periods had a read. Pure.
 class ReadHistory {
  public:
   // Records a read. If it is the chunk's first read in `period`, returns the number of recorded

@@ -1,6 +1,6 @@
-// Slows moves down so that they do not disturb clients. In an idle cluster moves run at full speed.
-// While clients are active, all movers together move one file at a time per OSD host, and work only
-// for a share of the time.
+// Slows moves down so that they do not disturb clients. If the cluster is idle, moves run at full
+// speed. While clients are active, all movers together move one file at a time per OSD host, and
+// work only for a share of the time.
 #pragma once
 
 #include "tools/tierd/link.h"

@@ -1,6 +1,6 @@
-// Plans the moves of one pass from the files that a walk finds. Resolves conflicts between the
-// names of a hard-linked file, and between the rules and the free space (README.md). A dry run and
-// a real run use the same plan. Pure.
+// Plans the moves of one pass from the files that a walk finds. Decides what to do if the names of
+// a hard-linked file call for different pools, or if there is too little free space to follow the
+// rules (README.md). A dry run and a real run use the same plan. Pure.
 #pragma once
 
 #include <map>

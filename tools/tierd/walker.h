@@ -1,5 +1,5 @@
-// Walks the trees below rules and pins, and passes each file to a callback, with the policy that
-// applies to it.
+// Walks the directory trees that have a rule or a pin, and passes each file and its effective
+// policy to a callback.
 // It remembers directories: a later walk lists only those that have changed or hold a file that is
 // due to move.
 // One reactor thread; one walk at a time.

@@ -8,7 +8,8 @@
 namespace cairn::client::views::documents {
 
 struct Record {
-  // The sequence number of the document's last line in the change feed; 0 if it has no record.
+  // The sequence number of the document's last line in the change feed; 0 if the document has no
+  // record.
   uint64_t sequence = 0;
   uint64_t savedMs = 0, fileBytes = 0, lineBytes = 0;
   // The document violates the schema.

@@ -25,7 +25,7 @@ struct Change {
   Filesystem::Opened file = {};
 
   // Set by commit().
-  bool incomplete = false;  // more bytes can make the text valid
+  bool incomplete = false;  // the text is invalid, but appending to it could make it valid
   std::optional<uint64_t> examinedUnder = {};
   Findings findings = {};
 };

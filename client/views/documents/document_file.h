@@ -35,8 +35,8 @@ Task<Result<Content>> readFile(Filesystem& fs, InodeId ino, Caller caller = {});
 Task<Result<std::optional<Content>>> readNamed(Filesystem& fs, InodeId directory, std::string name,
                                                Caller caller = {});
 
-// Writes `text` into an unnamed file, which is made if `file` has no handle. Durable when it
-// completes. The caller releases the handle, also after an error.
+// Writes `text` durably into the unnamed file `file`, creating it first if `file` has no handle.
+// The caller releases the handle, also after an error.
 Task<Result<void>> writeUnnamed(Env& env, Filesystem& fs, InodeId directory, std::string_view text,
                                 const Metadata& metadata, Caller caller, Filesystem::Opened& file);
 

@@ -1,5 +1,5 @@
 // Applies the changes in a collection's log to the names in its directory. A turn (kv/store.h)
-// links its new files into `.cairn/staged` and appends its record with the list of changed names.
+// links its new files into `.cairn/staged` and appends a log record that lists the changed names.
 // It then renames the new files into place and unlinks the removed names. The append is the commit:
 // after a crash, the next holder of the lock completes the listed changes and removes all other
 // staged files. One reactor thread.
@@ -28,7 +28,7 @@ class Stage final : public kv::SideEffects {
   Task<Result<InodeId>> current(std::string name);
 
   // Removes a document without appending to the log, because a full pool can refuse the append.
-  // Leaves a *note*: an empty staged file with the document's name, which says that the catalog
+  // Leaves a *note*: an empty staged file with the document's name. The note means that the catalog
   // still lists the document.
   Task<Result<void>> removeUnlogged(std::string name, Caller caller, std::shared_ptr<Handle> lock);
   [[nodiscard]] const std::set<std::string>& notes() const { return notes_; }

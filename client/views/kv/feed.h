@@ -1,5 +1,5 @@
-// A feed is a file of JSON lines that grows at its end, kept in a Store. A line is stored in the
-// transaction that it describes. When the file passes its limit, its older half is dropped.
+// A feed is a file of JSON lines that grows at its end, kept in a Store. Each line describes a
+// transaction and is committed with it. When the file passes its limit, its older half is dropped.
 #pragma once
 
 #include "client/views/engine.h"

@@ -1,4 +1,4 @@
-// A path in a key-value view. Directories in front of the key modify a write:
+// A path in a key-value view. Directories before the key add conditions or a TTL to a write:
 //   path := (".if/" KEY "=" VERSION "/" | ".ttl/" TIME "/")* KEY
 #pragma once
 

@@ -35,8 +35,8 @@ class Keys {
   Task<Result<std::optional<std::string>>> value(std::string key);
   // Returns about `limit` keys. A key that exists during the whole listing appears on exactly one
   // page. The listing starts at cursor 0.
-  // Errors: kTooBig after 200,000 keys in one step (a page counts as at least 1,000). The limit
-  // exists because a running step may block all writers.
+  // Errors: kTooBig once the transaction has listed 200,000 keys (a page counts as at least 1,000),
+  // because a running transaction may block all writers.
   Task<Result<KeyPage>> page(uint64_t cursor, size_t limit);
 
   // Returns the new version. Without `expiresMs`, the key keeps its expiry.
@@ -46,7 +46,7 @@ class Keys {
   // Returns false if the key is absent.
   Task<Result<bool>> remove(std::string key) { return drop(std::move(key), "delete"); }
 
-  // Whether a key may expire at or before `timeMs`. If false, none does.
+  // Returns false only if no key expires at or before `timeMs`.
   [[nodiscard]] bool mayExpire(uint64_t timeMs) const {
     return nextExpiryMs_ != 0 && nextExpiryMs_ <= timeMs;
   }

@@ -22,8 +22,8 @@ class SideEffects {
   // Called before the append. Records the intended changes in `turn`.
   virtual Task<Result<void>> prepare(Transaction& turn, std::shared_ptr<Handle> lock) = 0;
   virtual Task<Result<void>> apply(std::shared_ptr<Handle> lock) = 0;
-  // Completes the changes that the last stored turn intended. Also undoes a prepare() that no
-  // append followed.
+  // Completes the changes that the last stored turn intended. Also undoes a prepare() whose turn
+  // was never appended.
   virtual Task<Result<void>> recover(Transaction& stored, std::shared_ptr<Handle> lock) = 0;
 
  protected:

@@ -43,7 +43,7 @@ class SharedLog {
   SharedLog(Files& files, ManifestFile& manifest, LogLimits limits = {});
 
   // Appends records (putRecord) to the open log: all or none, durable when it completes. If `lock`
-  // is given, the append is made only in the session that holds that lock. `records` outlives the
+  // is given, the append fails unless the current session holds that lock. `records` outlives the
   // call.
   // Errors: kBusyTryLater if `maxLogs` logs are sealed (compact, then repeat); kTooBig if no log
   // can hold the records; kStale if the view was removed.

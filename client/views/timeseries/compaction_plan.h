@@ -20,7 +20,7 @@ struct Job {
   Kind kind;
   Day day = 0;
   Window window = 0;
-  size_t first = 0;  // a merge takes the runs or tables from this index to the newest
+  size_t first = 0;  // a merge takes the runs or tables from this position to the newest
 
   bool operator==(const Job&) const = default;
 };

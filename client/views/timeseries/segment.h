@@ -18,7 +18,7 @@ class Segment {
     if (series >= nextSeries_) nextSeries_ = series + 1;
     if (recent_.size() == kPackSamples) pack();
   }
-  // Hides the series' samples of that day that were added before this call. This covers the samples
+  // Hides the series' existing samples on `day`, but not those added later. This covers the samples
   // in this segment, in older logs and in blocks.
   void remove(SeriesId series, Day day);
 

@@ -1,4 +1,4 @@
-// The numbers of series, sets of them, and the units of time that the store is divided by.
+// Series ids, sets of series ids, and the time units that partition the store.
 #pragma once
 
 #include <roaring/roaring.hh>

@@ -1,5 +1,5 @@
-// The state of a time series view in one process: the catalog, and in memory the logs that are
-// newer than the catalog. One reactor thread; call close() before the Store is destroyed.
+// The state of a time series view in one process: the catalog, and an in-memory copy of the logs
+// that are newer than the catalog. One reactor thread; call close() before the Store is destroyed.
 #pragma once
 
 #include "client/views/storage/shared_log.h"

@@ -12,12 +12,12 @@
 // Slots stay until they are overwritten or removed (staged_slots.h). Fills are remembered until
 // they are committed. A new primary resolves both by these rules:
 //  1. Changes up to the greatest committed number of any in-sync member are ignored.
-//  2. If a newer change reads or writes an older change's rows, or writes its source rows, the
-//     older change was applied everywhere before the newer one began. So if any member has the
-//     newer change, the older one is not applied again.
+//  2. A newer change depends on an older one if it reads or writes the older one's rows, or writes
+//     the older one's source rows. A dependent change begins only after the older one is applied
+//     everywhere. So if any member has the dependent change, the older one is not applied again.
 //  3. The remaining changes do not overlap. If every affected in-sync member has a change, it was
 //     decided and is applied (again). Otherwise its slot is ignored, or its fill is rolled back.
-// Before the group serves, all members are told that these changes are committed.
+// Before the group serves, all members are told that the resolved changes are committed.
 // Invariants for a decided change:
 //  - The record that removes its slot from an in-sync member also marks the change as committed.
 //  - Before a joiner becomes in-sync, it gets a committed number that covers all changes it missed.

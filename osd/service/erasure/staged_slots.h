@@ -1,7 +1,7 @@
 // Allocates the slots of staged chunks (staged_op.h), on the group's primary.
 //
-// Slots have fixed sizes and positions. So a head never lies where another slot had its rows, and
-// the remains of an older, longer slot are harmless.
+// Slots have fixed sizes and positions. So a slot's head block never lies where another slot had
+// its rows, and rows left over from an older, longer change are harmless.
 //
 // A slot stays on disk after its change is applied everywhere. Usually a later change overwrites
 // it, at no extra cost. The mutation that overwrites or removes a slot also tells the member that
@@ -42,7 +42,7 @@ class StagedSlots {
     GroupRef group;
     std::vector<ChunkId> chunks;  // ascending
   };
-  // The chunks that have no slot in use and have taken none since `before`.
+  // The chunks with no slot in use and no call of take() since `before`.
   [[nodiscard]] std::vector<Idle> idleSince(TimePoint before) const;
   // Forgets the slots of ended primaryships. The next primaryship removes them from the members.
   void forgetOthers();

@@ -37,9 +37,9 @@ class StripeResolver {
     // returning member may have missed some removals.
     std::vector<Changed> changed;
   };
-  // Calls `alone` before resolving any change. `alone` must ensure that no absent OSD can return
-  // without recovery, because such an OSD may lack the change. If a member causes an error,
-  // `failed` names it. The call is safe to retry.
+  // Before it resolves any change, resolve() runs the callback `alone`. The callback must ensure
+  // that no absent OSD can return without recovery, because such an OSD may lack the change. If a
+  // member causes an error, `failed` names it. The call is safe to retry.
   using Alone = std::function<Task<Result<void>>()>;
   Task<Result<void>> resolve(GroupRef group, Known known, const Alone& alone,
                              std::optional<OsdId>& failed);

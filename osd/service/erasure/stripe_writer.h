@@ -11,8 +11,8 @@
 //  - A member that does not confirm a round is excluded before the next begins (Membership). If
 //    that fails, the outcome is unknown, and the group is not served until a primary has resolved
 //    the staged changes (StripeResolver).
-//  - Joiners that are `following` take part in all rounds. For other joiners, the chunk is added to
-//    their backlog.
+//  - A joiner takes part in all rounds if its `following` flag is set (group_table.h). Otherwise
+//    the chunk is added to its backlog.
 //
 // One reactor thread.
 #pragma once
@@ -73,7 +73,7 @@ class StripeWriter {
   Task<void> close() { return scope_.join(); }
 
  private:
-  // A shard's new rows, laid out as a slot with room for the head.
+  // A shard's new rows, laid out as a slot with room for its head block.
   struct NewRows {
     Buffer slot;                 // the slot's bytes; released once the change is staged
     std::vector<uint32_t> crcs;  // one per row
