@@ -3,7 +3,7 @@
 // close(2) can be called several times for one open file: a shell closes a duplicate before the
 // command writes, and each child process closes its copy. So a close commits only if there was a
 // write since the last attempt to commit. If the content is incomplete, the commit may be put off
-// until a later close. The last close is final, but cannot return an error.
+// until a later close. The last close cannot put the commit off, and cannot return an error.
 //
 // One reactor thread.
 #pragma once

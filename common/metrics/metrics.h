@@ -1,7 +1,7 @@
 // Counters, gauges and latency histograms, shown in Prometheus text format (version 0.0.4). One
-// registry per daemon; updates and rendering on the reactor's thread. Components keep pointers to
-// their metrics in a `probe` object, so that metric names do not appear in their logic. See
-// common/metrics/http.h for the server that shows them.
+// registry per daemon; updates and rendering on the reactor's thread. Components keep references to
+// their metrics, so that metric names do not appear in their logic. See common/metrics/http.h for
+// the server that shows them.
 #pragma once
 
 #include <array>

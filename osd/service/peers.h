@@ -1,11 +1,11 @@
 // One connection to each other OSD, at its address in the map.
 //
 // Replication relies on request order. A request that timed out may still run at the peer. So a
-// timeout drops the connection, and the peer finishes that connection's requests before it accepts
-// a new one (PROTOCOL.md). No later request can overtake the old one.
+// timeout drops the connection, and the peer finishes that connection's requests before it serves
+// our next connection (PROTOCOL.md). No later request can overtake the one that timed out.
 //
-// A peer that could not be reached is suspect until it answers again. One reactor thread; owns the
-// clients.
+// A peer that could not be reached is suspect until it answers again. One reactor thread. This
+// object owns the RpcClient for each peer.
 #pragma once
 
 #include <map>

@@ -83,7 +83,8 @@ class Scrubber {
   Times asked_;
   std::map<GroupId, Times> known_;
   std::map<GroupId, TimePoint> failed_;  // when each group's scrub last failed
-  // Chunks that were found equal despite these different block counts.
+  // Chunks whose copies were found equal although their block counts differ. The value is each
+  // member's version and block count at that time.
   std::map<GroupId, std::map<ChunkId, ChunkCopies>> equal_;
   AsyncMutex looking_;  // one chunk at a time, across all callers
   uint64_t found_ = 0, repaired_ = 0;

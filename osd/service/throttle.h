@@ -2,8 +2,8 @@
 // (kStretch) each. Without client load, many turns run at once. While clients are served, one turn
 // runs at a time. A pause follows each turn, and lasts a multiple of the turn's duration. Clients
 // then keep more than three fifths of their throughput, even with few CPUs
-// (test/bench/failures.py). A small turn mostly waits for disks and hardly disturbs clients, so its
-// pause is only about as long as the turn.
+// (test/bench/failures.py). A turn that covers only a few blocks (Turn::covers) mostly waits for
+// disks and hardly disturbs clients, so its pause is only about as long as the turn.
 //
 // Work for the most endangered data goes first. One turn in eight goes to the oldest waiter, to
 // prevent starvation. One reactor thread.
