@@ -122,7 +122,8 @@ with Cluster("kill") as c:
 
     say("the answer to who read a directory and was killed comes when the directory is closed")
     READER = "import os, sys; names = os.scandir(sys.argv[1]); print(flush=True); input(); print(flush=True); next(names)"
-    with subprocess.Popen([sys.executable, "-c", READER, c.mount], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as reader:
+    os.mkdir(f"{c.mount}/unlisted")  # the mount would answer a second listing from its cache
+    with subprocess.Popen([sys.executable, "-c", READER, f"{c.mount}/unlisted"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as reader:
         reader.stdout.readline()
         c.kill("mds")
         reader.stdin.write(b"\n")
