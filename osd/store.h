@@ -58,7 +58,7 @@ struct Space {
   bool nearlyFull = false;
 };
 
-// If no member has a valid copy of a block, it is stored as zeros with this checksum, so that reads
+// A block with no valid copy on any member is stored as zeros with this checksum, so that reads
 // fail. This does not count as disk damage.
 inline uint32_t lostBlockCrc() {
   return ~crc32cZeroBlock();
@@ -96,7 +96,7 @@ struct Fill {
   constexpr auto operator<=>(const Fill&) const = default;
 };
 
-// The store's state of a placement group.
+// The state of a placement group in this store.
 struct GroupState {
   ChunkVersion committed;
   ChunkVersion last;     // the greatest number of any mutation here

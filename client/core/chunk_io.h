@@ -7,12 +7,12 @@
 // serves the new one. A returned error is final: kNoSpace, kIo, kCorrupt (stored bytes do not match
 // their checksum), kSessionExpired, kLeaseLost (reads), kCanceled (stopping).
 //
-// Every request carries its session and the map epoch that an OSD must have to serve it (LEASES.md,
-// "Clients that are silent"). A request is sent only in the session in which its operation began.
-// Once that session has ended, another client may have written the chunk, so a read must start over
-// under the next session's leases. When an OSD or sessionLost() reports the end of the session, the
-// request fails with kSessionExpired. The MDS has been contacted by then, so the whole client knows
-// that the session has ended.
+// Every request carries its session and the lowest map epoch at which an OSD may serve it
+// (LEASES.md, "Clients that are silent"). A request is sent only in the session in which its
+// operation began. Once that session has ended, another client may have written the chunk, so a
+// read must start over under the next session's leases. When an OSD or sessionLost() reports the
+// end of the session, the request fails with kSessionExpired. The MDS has been contacted by then,
+// so the whole client knows that the session has ended.
 //
 // A mutation that completed is durable on every in-sync copy. One reactor thread.
 #pragma once
@@ -60,7 +60,7 @@ class ChunkIo {
   // Sets the session in which requests are sent.
   void sessionOpened(SessionId session);
   void sessionLost() { session_.reset(); }
-  // Records the map epoch that an OSD must have to serve this client (MdsReply.barrier). Returns
+  // Records the lowest map epoch at which an OSD may serve this client (MdsReply.barrier). Returns
   // true if the barrier has risen.
   bool raiseBarrier(MapEpoch barrier) {
     if (barrier <= barrier_) return false;

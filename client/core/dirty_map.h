@@ -62,8 +62,8 @@ class DirtyMap {
 
   // The next run to flush; may be empty. A run is a series of queued extents of one chunk that
   // adjoin at window boundaries. A run has at most `most` bytes, unless it is a single extent. A
-  // run below `least` bytes is held back while a sequential writer is extending it. The extents
-  // stay visible until done().
+  // run shorter than `least` bytes is held back while a sequential writer is extending it. The
+  // extents stay visible until done().
   using Run = std::vector<ExtentPtr>;
   Run next(uint64_t most, uint64_t least = 0);
   // Call when the extent is stored or its flush has failed. Does nothing if it was dropped

@@ -1,7 +1,7 @@
 // Errors of background flushes, like errseq_t in Linux. fsync reports each error once on every
 // handle that was open when it happened, regardless of which handle wrote the data. A write or
-// close may report the error first. fsync still reports it, because their results may not reach the
-// application. One reactor thread.
+// close may report the error first. fsync still reports it, because the result of a write or close
+// may not reach the application. One reactor thread.
 #pragma once
 
 #include <cstdint>

@@ -45,7 +45,7 @@ struct Attr {
   PoolId pool;
   InodeId parent;  // set only for directories
   uint64_t dataVersion = 0;
-  bool view = false;     // a directory whose data client/views shows
+  bool view = false;     // the directory is a view (client/views)
   bool watched = false;  // the audit trail records opens for reading
 };
 
@@ -210,7 +210,8 @@ class Filesystem {
   virtual Task<Result<Attr>> symlink(InodeId parent, std::string name, std::string target,
                                      Maker maker) = 0;
   // `lock`, here and in unlink, rename and write, is a handle that holds a file lock. The change is
-  // made only in the session that has the lock. Errors once the lock is lost: kIo or kLeaseLost.
+  // made only in the session that has the lock. If the lock is lost, the call fails with kIo or
+  // kLeaseLost.
   virtual Task<Result<Attr>> link(InodeId ino, InodeId newParent, std::string newName,
                                   Caller caller = {}, std::shared_ptr<Handle> lock = {}) = 0;
   virtual Task<Result<void>> unlink(InodeId parent, std::string name, Caller caller = {},

@@ -2,8 +2,8 @@
 // KernelCache from Filesystem::kernelCache() and consults it before each reply. The edge also sets
 // the hooks that invalidate the caches. Other users of a Filesystem do not need this header.
 //
-// The Filesystem owns both interfaces. One reactor thread, which also calls the hooks. Each hook
-// may be empty. A hook that does not return a Task must not wait.
+// The Filesystem owns its KernelCache and KernelFiles. One reactor thread, which also calls the
+// hooks. Each hook may be empty. A hook that does not return a Task must not wait.
 #pragma once
 
 #include <functional>
@@ -22,7 +22,7 @@ namespace cairn::client {
 class KernelFiles {
  public:
   // The kernel reads only up to its cached file size, and ignores the size in a reply while a write
-  // is in progress. So it may not see another client's appends. If `growth != 0`, push `size` to
+  // is in progress. So it might not see another client's appends. If `growth != 0`, push `size` to
   // the kernel before replying with attributes.
   struct SizeDoubt {
     uint64_t growth = 0;  // 0: the kernel's size is not in doubt
@@ -98,7 +98,7 @@ class KernelCache {
   // How long the kernel may cache `name` in `dir` for the inode `ino` (0: for any inode). The
   // permission ends early when onForget() of `dir` completes.
   // kPermanentName: the name exists as long as `dir` does, so onForget() need not wait for it.
-  // After a view is removed, such a name of the view can stay visible for the kernel's name timeout
+  // After a view is removed, its permanent names can stay visible for the kernel's name timeout
   // (0.1 s).
   static constexpr Duration kPermanentName = Duration::max();
   virtual Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) = 0;

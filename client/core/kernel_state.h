@@ -39,7 +39,7 @@ class KernelState {
   // ---- Size: see KernelFiles::SizeDoubt ----
   // The size can be in doubt only if the file was opened for writing here, because only then can a
   // write race with a reply. The flag stays set after the close: a write may have been running when
-  // the request was sent.
+  // the kernel asked for the attributes.
   void openedToWrite() { writable_ = true; }
   // The file has grown, and the kernel did not write the new end itself.
   void grewUnseen() { ++foreignGrowth_; }

@@ -35,8 +35,8 @@ class MapCache {
   void announced(MapEpoch epoch);
   // Fires when the map has changed, and when the client stops.
   [[nodiscard]] Pulse& news() { return news_; }
-  // The lease period, counted from the send time of a request that got a reply. Zero until the MDS
-  // has reported it.
+  // The lease period; zero until the MDS has reported it. Each reply renews the leases for this
+  // long, counted from when its request was sent.
   [[nodiscard]] Duration lease() const { return lease_; }
   // Whether the pool is low on space, according to the MDS's latest reply.
   [[nodiscard]] bool nearlyFull(PoolId pool) const { return nearlyFull_.contains(pool); }

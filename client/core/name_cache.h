@@ -92,7 +92,7 @@ class NameCache {
   };
   struct Busy {
     uint32_t changes = 0;
-    bool overlapped = false;  // replies may arrive in another order than the MDS ran the changes
+    bool overlapped = false;  // replies may arrive out of execution order
   };
   Entry* usable(InodeId ino);
   Entry* toFill(InodeId ino);

@@ -11,8 +11,8 @@ class ReadPattern {
   struct Plan {
     bool wholePieces = false;  // fetch and cache in full each 1 MiB piece that the read touches
     uint64_t aheadTo = 0;      // read ahead up to this file offset
-    // A long sequential reader has finished with these bytes. Their memory is reused for its next
-    // pieces, so the reader neither touches fresh pages nor pushes other files out of the cache.
+    // In a long sequential run, the bytes that the reader has finished with. Their memory is reused
+    // for the next pieces, so the run neither faults in new memory nor evicts other files.
     uint64_t spentFrom = 0, spentTo = 0;
   };
   // Takes note of a read of `length` bytes at `offset` in a file of `size` bytes. `maxAhead` limits

@@ -19,8 +19,8 @@ AccessPolicy accessPolicyOf(unsigned long flags);
 // The policy that a mount's options in /proc/self/mountinfo ask for.
 AccessPolicy accessPolicyOf(std::string_view mountOptions);
 
-// Sets the atime options of the mount at `directory`, which libfuse cannot pass on. Errors:
-// kPermission if the process is not root.
+// Sets the atime options of the mount at `directory`; libfuse cannot pass them to the kernel.
+// Errors: kPermission if the process is not root.
 Result<void> setAccessOptions(const std::string& directory, AccessPolicy policy);
 
 // Like setAccessOptions(), for the option nosymfollow. If this fails, the mount must fail too.

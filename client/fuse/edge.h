@@ -17,7 +17,7 @@
 //   - Names get a short timeout, and a recall waits for it to expire (kernel_names.h). Names are
 //     not invalidated: that needs the directory's lock, and a request that waits for this client
 //     may hold that lock. Invalidation would also detach mounts on that name and break getcwd(2)
-//     for processes inside. Raising the mount's epoch (Linux 6.16) has those effects on all names.
+//     for processes inside. Raising the FUSE epoch (Linux 6.16) would do the same to all names.
 //
 // The kernel sets up an inode only when the requesting process consumes the entry reply. Until then
 // the inode cannot be invalidated, so the edge repeats the invalidation until it succeeds.
@@ -35,7 +35,7 @@
 // (raiseSize).
 //
 // The kernel may send RELEASE after close(2) has returned. hearCloses() fetches outstanding
-// releases on demand, so that locks end with the close.
+// releases on demand, so that a closed file no longer holds locks.
 #pragma once
 
 #define FUSE_USE_VERSION 314

@@ -154,8 +154,7 @@ class MountedViews final : public Filesystem, private KernelCache {
   Task<Result<std::optional<Place>>> find(InodeId parent, std::string name);
   Task<Result<Attr>> remember(Place place);
   [[nodiscard]] Result<Place> placeOf(InodeId ino) const;
-  // Like placeOf(), but looks the item up again if the inode stands for a path and not for one
-  // version.
+  // Like placeOf(), but looks the item up again if the inode is not tied to one version.
   Task<Result<Place>> currentPlace(InodeId ino);
   Task<Result<Attr>> directoryOf(View& view) { return below_->getattr(view.directory); }
   Task<void> forgetDerived(InodeId directory);
@@ -165,8 +164,8 @@ class MountedViews final : public Filesystem, private KernelCache {
   Task<Result<std::vector<DirEntry>>> listing(Place place, InodeId dir);
 
   // A commit can remove a stored file between the kernel's lookup and its next request. The kernel
-  // repeats a call only once after ESTALE, which may not be enough. So the inode of the removed
-  // file then stands for the file's next version.
+  // repeats a call only once after ESTALE, which may not be enough. So requests for the removed
+  // inode are redirected to the file's next version.
   [[nodiscard]] std::optional<Attr> storedFileOf(InodeId ino) const;
   Task<Result<void>> followCommit(InodeId ino, Attr gone);
   template <class T, class Operation>

@@ -27,8 +27,8 @@ class Sink {
   Task<Result<void>> send(std::string run);
   // Ends a send() that waits for a slow server.
   void stop();
-  // True if the last send() failed because the server had closed the connection, and the server
-  // left no received data unread.
+  // True if the last send() failed because the server had closed the connection after reading all
+  // the data that it had received.
   [[nodiscard]] bool closedInOrder() const { return closedInOrder_; }
 
  private:

@@ -16,7 +16,7 @@ struct Verdict {
   uint64_t unsealed = 0;  // records not covered by the newest seal
   int64_t oldestUs = 0, newestUs = 0;
   std::optional<Seal> newestSeal;
-  // Describes the newest expected seal (Verifier::expect) among those older than the first record.
+  // If any seals given to Verifier::expect() predate the first record, describes the newest one.
   std::string expiredSeal;
 };
 

@@ -17,7 +17,7 @@ class Encoder {
     for (int i = 0; i < 8; ++i) out_.push_back(static_cast<char>(v >> (8 * i)));
     return *this;
   }
-  // LEB128: seven bits a byte, lowest first; 1 to 10 bytes.
+  // LEB128: seven bits per byte, lowest bits first; 1 to 10 bytes.
   Encoder& varint(uint64_t v) {
     while (v >= 0x80) {
       out_.push_back(static_cast<char>(v | 0x80));

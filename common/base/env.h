@@ -23,7 +23,7 @@ struct Env {
   BufferPool& buffers;
   Log& log;
   MetricsRegistry& metrics;
-  // If null, this process does not prove that it has the cluster key, and asks no proof of peers.
+  // If null, this process neither proves that it has the cluster key nor asks peers to prove it.
   ClusterKeys* keys = nullptr;
 };
 

@@ -1,5 +1,5 @@
-// A set of integers (chunk indices, byte offsets, numbers of requests) as disjoint half-open
-// intervals. Does no I/O.
+// A set of integers (chunk indices, byte offsets, request numbers) as disjoint half-open intervals.
+// Does no I/O.
 #pragma once
 
 #include <cstdint>

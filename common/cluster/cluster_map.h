@@ -39,15 +39,15 @@ struct PlacementGroup {
   MapEpoch epoch;              // the epoch in which `osds` or `joining` last changed
   std::vector<OsdId> osds;     // in sync: each holds every acknowledged write; first = primary
   std::vector<OsdId> joining;  // up, and being brought up to date; disjoint from `osds`
-  // OSDs that left `osds` because they were down, but still hold every acknowledged write: since
-  // they left, the group has had too few members to acknowledge a write.
+  // OSDs that left `osds` because they were down. They still hold every acknowledged write, because
+  // the group has had too few members to acknowledge any write after they left.
   std::vector<OsdId> complete;
   // Erasure-coded pools: the shard of each member. The MDS also lists non-members that are known to
   // hold a shard, so that a returning OSD can reuse its data. Empty in a replicated pool, whose
   // members all hold shard 0.
   std::map<OsdId, uint8_t> shards = {};
   // The epoch in which the group's data was declared lost and the group restarted empty; 0: never.
-  // Data with mutation numbers of earlier epochs does not belong to the group.
+  // Data written in earlier epochs does not belong to the group.
   MapEpoch emptied = {};
 
   [[nodiscard]] uint8_t shardOf(OsdId id) const;

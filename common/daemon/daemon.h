@@ -16,8 +16,8 @@
 //
 // Exit code: the main task's return value, or 2 after a usage error. Any other failure prints
 // "PROGRAM: SUBJECT: REASON; REMEDY" on standard error and exits with 1. Under a service manager,
-// errors that only an administrator can fix give 78 instead of 1. The reactor runs on the caller's
-// thread.
+// the exit code is 78 instead of 1 if only an administrator can fix the error. The reactor runs on
+// the caller's thread.
 #pragma once
 
 #include <functional>
@@ -39,8 +39,8 @@ namespace cairn {
 struct DaemonSpec {
   std::string program;      // "cairn-osd"
   std::string description;  // one line for --help
-  // For example "osd". Names the component in the log, and the configuration section that holds
-  // `log_level` and `metrics_listen`.
+  // For example "osd". Used as the component name in the log, and as the configuration section that
+  // holds `log_level` and `metrics_listen`.
   std::string section;
   std::span<const Setting> settings;
   // Adds the options that only this daemon has. The variables that they set must outlive

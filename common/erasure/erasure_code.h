@@ -47,7 +47,7 @@ class ErasureCode {
   void encode(std::span<const uint8_t* const> data, std::span<uint8_t* const> parity,
               size_t length) const;
 
-  // Rebuilds every shard i in `wanted`, data or parity, into into[i] from the shards in `present`.
+  // Rebuilds the `wanted` shards (data or parity) from the `present` ones. Shard i goes to into[i].
   // Both spans are indexed by shard number and may be the same; pointers of shards in neither set
   // are ignored. `wanted` and `present` are disjoint. If more than k shards are present, the k
   // shards with the lowest numbers are read. Allocates no memory if the same shards were read and

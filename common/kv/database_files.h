@@ -12,8 +12,8 @@
 
 namespace cairn {
 
-// Succeeds if these files exist: CURRENT, the MANIFEST that CURRENT names, and the tables and the
-// log that the MANIFEST lists. Requires: no process has the database open. The call blocks.
+// Succeeds if these files exist: CURRENT; the MANIFEST named in CURRENT; the tables and the log
+// listed in that MANIFEST. Requires: no process has the database open. The call blocks.
 //
 // If CURRENT is missing, the call tries to recreate it durably. That requires exactly one MANIFEST
 // in the directory; it must be readable, and all files that it lists must exist. Returns true if

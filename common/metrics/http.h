@@ -2,8 +2,8 @@
 // GET /healthz ("ok", or 503 and the reason). HTTP/1.1, one request per connection.
 //
 // Owned by a daemon; all calls on the reactor's thread. Peers are not trusted. A request is limited
-// to 8 KiB and ten seconds. If 64 connections are open, a new one closes the oldest. A malformed
-// request gets status 400, and its connection is closed.
+// to 8 KiB and ten seconds. If 64 connections are open and another arrives, the server closes the
+// oldest. A malformed request gets status 400, and its connection is closed.
 #pragma once
 
 #include <functional>

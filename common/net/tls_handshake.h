@@ -24,8 +24,8 @@ class TlsHandshake {
   ~TlsHandshake();
 
   enum class State : uint8_t { kNeedsMore, kDone, kFailed };
-  // Consumes the handshake's bytes from the front of `received`, and leaves any that follow them.
-  // Appends the bytes for the peer to `toSend`. On failure, appends a TLS alert.
+  // Consumes the handshake's bytes from the front of `received`; later bytes stay there. Appends
+  // the bytes for the peer to `toSend`. On failure, appends a TLS alert.
   State advance(Bytes& received, std::vector<uint8_t>& toSend);
 
   // The application traffic secret for the records that `sender` sends. Requires: kDone.

@@ -2,8 +2,8 @@
 // TLS_AES_128_GCM_SHA256 (RFC 8446, 5.2 and 7.2). The cipher and the key derivation are OpenSSL's.
 // Pure; one thread.
 //
-// SSL_read() and SSL_write() each copy the data twice around the cipher, which costs two thirds of
-// the cipher's own time. This class encrypts from the caller's memory and decrypts into it.
+// SSL_read() and SSL_write() each copy the data twice. The copies take two thirds as long as the
+// cipher itself. This class encrypts from the caller's memory and decrypts into it.
 #pragma once
 
 #include <array>

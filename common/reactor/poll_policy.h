@@ -2,7 +2,7 @@
 // an idle CPU takes longer than serving a small request, above all in a virtual machine. Pure.
 //
 // Polling stops after several waits in a row have outlasted the longest poll. It also pauses for a
-// while after other threads have needed the CPU. In both cases it would not help.
+// while after other threads have needed the CPU. Polling would not help in either case.
 #pragma once
 
 #include <algorithm>

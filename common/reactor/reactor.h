@@ -14,9 +14,9 @@
 
 namespace cairn {
 
-// The reactor's loop calls complete() once when an operation ends, never from inside the submitting
-// call. `result` is the kernel's result: >= 0, or -errno. The object must live until complete() is
-// called.
+// When an operation ends, the reactor's loop calls complete() once, never from inside the
+// submitting call. `result` is the kernel's result: >= 0, or -errno. The object must live until
+// complete() is called.
 class Completion {
  public:
   virtual void complete(int64_t result) = 0;
@@ -64,8 +64,8 @@ class Reactor {
   [[nodiscard]] WallNs wallNow() { return clock().wallNow(); }
 
  protected:
-  // For implementations: the armed timers in order of time. Timers armed for one instant fire in
-  // arming order.
+  // For implementations: the armed timers in order of time. Timers with the same deadline fire in
+  // the order in which they were armed.
   std::multimap<TimePoint, Timer*> timers_;
   // Removes and fires every timer due at `now`. Returns how many fired.
   size_t fireTimers(TimePoint now);

@@ -3,9 +3,9 @@
 // Thread: call everything here, including run(), on the thread that called create(). The ring uses
 // IORING_SETUP_SINGLE_ISSUER. A process that forks must create its reactor in the child.
 //
-// A turn of the loop runs what was posted, fires due timers, submits all prepared operations with
-// one system call that also waits for the first completion, and then hands out all completions.
-// That last step resumes the waiting coroutines directly, without posting them.
+// Each turn of the loop runs the posted coroutines and fires due timers. Then one system call
+// submits all prepared operations and waits for the first completion. Finally, the loop delivers
+// all completions. That last step resumes the waiting coroutines directly, without posting them.
 //
 // Ownership: the issuer of an operation keeps its memory valid until the completion. The destructor
 // cancels operations in flight and waits until the kernel has released them, without notifying

@@ -1,4 +1,4 @@
-// One simulated host: the state that outlives its processes, and the ports they share.
+// One simulated host: its persistent state, and the ports that its processes share.
 #pragma once
 
 #include <map>

@@ -8,8 +8,8 @@
 //   SimNode& again = world.addNode("host1");                 // finds the host's disk and database
 //
 // Everything runs inside run(), runUntil(), await(), drain() and step(), on the caller's thread. A
-// task that was spawned on a node must end before the objects that it uses, or the world, are
-// destroyed. drain() waits for such tasks.
+// task spawned on a node must not outlive the world or any object that the task uses. drain() waits
+// for such tasks.
 #pragma once
 
 #include <functional>

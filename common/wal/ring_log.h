@@ -30,8 +30,8 @@ class RingLog {
   struct Region {
     uint64_t offset = 0;  // in bytes; a multiple of kBlockSize
     // In bytes; a multiple of kBlockSize, and at least 1 MiB. The initial contents do not matter,
-    // but zeroing the region first is best (OpenOptions::zeroBytes): then no append changes extents
-    // of the host's file system.
+    // but zeroing the region first is best (OpenOptions::zeroBytes): appends then leave the file's
+    // extent metadata unchanged.
     uint64_t length = 0;
   };
   using Replay = std::function<Result<void>(Lsn, Bytes)>;

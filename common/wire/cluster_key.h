@@ -3,8 +3,8 @@
 // thread. It must outlive every RpcClient and RpcServer of its Env.
 //
 // A key file is text and holds one or two keys. Each key is one line: "cairn1:" followed by 64
-// hexadecimal digits. Lines that begin with "#" are comments. With two keys a peer may prove
-// either, so that a key can be replaced machine by machine. The file is read again when it has
+// hexadecimal digits. Lines that begin with "#" are comments. If there are two keys, a peer needs
+// only one of them, so a key can be replaced machine by machine. The file is read again when it has
 // changed.
 #pragma once
 
@@ -60,7 +60,7 @@ class ClusterKeys {
   Result<void> adopt(const std::string& file);
 
   [[nodiscard]] bool known();
-  // True if this process refuses peers that prove no key.
+  // True if this process refuses peers that do not prove they have the key.
   [[nodiscard]] bool required();
   // Records that a server has proved the key. `required` means that the server refuses peers
   // without a key; from then on, this process refuses them too.

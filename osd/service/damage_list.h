@@ -45,14 +45,16 @@ class DamageList {
     std::vector<BlockRange> blocks;
   };
   static constexpr size_t kMaxRanges = 256;
-  // The lost chunks of the groups that this OSD leads.
+  // The chunks with lost blocks, in the groups that this OSD leads.
   [[nodiscard]] const std::map<ChunkId, Lost>& lost() const { return lost_; }
-  // At most `limit` groups that this OSD leads and that have a lost or still unchecked chunk.
+  // The groups that have lost blocks or unchecked suspects. Returns at most `limit`, and only
+  // groups that this OSD leads.
   [[nodiscard]] std::set<GroupId> damagedGroups(size_t limit) const;
   // The group's suspects after `after`, ascending. This OSD need not lead the group.
   [[nodiscard]] std::vector<ChunkId> suspects(GroupId group, ChunkId after, size_t limit) const;
 
-  // Reports that some of these blocks are unreadable here or, if we are the primary, everywhere.
+  // Reports that some of these blocks are unreadable on this OSD. A primary also calls it if no
+  // member has a valid copy.
   void suspect(GroupId group, ChunkId chunk, BlockRange blocks);
   // Reports that the chunk was written, zeroed or removed.
   void changed(ChunkId chunk);

@@ -113,8 +113,8 @@ class Group {
 
   // ---- Numbers of mutations ----
   // No two primaries of a group use the same number, even if that number was never recorded. This
-  // also holds if the primary restarts within one epoch: the mutations of its earlier process may
-  // have reached only other members.
+  // also holds if the primary restarts within one epoch, although its last mutations before the
+  // restart may be stored only on other members.
   void begin(ChunkVersion last, MapEpoch epoch) {
     constexpr uint64_t kMostUnderWay = 1 << 20;
     next_ = first_ = std::max(last.value + kMostUnderWay, firstNumber(epoch).value);
@@ -127,8 +127,9 @@ class Group {
   void settle(ChunkVersion first, uint64_t count);
   // All mutations up to this number are durable on all in-sync members.
   [[nodiscard]] ChunkVersion committed() const;
-  // The committed number to send to members. Changes below it are never rechecked. So it is 0 until
-  // `alone` is set: before that, an OSD with more or fewer changes could still become in-sync.
+  // The committed number to send to members. Changes below it are never rechecked. So told() is 0
+  // until `alone` is set: until then, an absent OSD with extra or missing changes could become
+  // in-sync.
   [[nodiscard]] ChunkVersion told() const { return alone ? committed() : ChunkVersion{}; }
 
   // True if `member` may lack committed changes, as a joiner may. If false, each mutation sent to

@@ -20,7 +20,7 @@
 
 namespace cairn::osd {
 
-// One page of a member's history, and its state of the group.
+// One page of a member's history, and the group's state on that member.
 struct MemberChanges {
   GroupState state;
   std::vector<Changed> changes;

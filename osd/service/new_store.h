@@ -12,7 +12,7 @@
 
 namespace cairn::osd {
 
-// When to create a new store if an OSD in the map had the same address.
+// Whether a new store may be created if an OSD in the map had the same address.
 enum class Replace : uint8_t {
   kNever,   // not before an administrator has removed that OSD
   kSpared,  // if other OSDs have all the data of that OSD

@@ -17,7 +17,7 @@
 //  1. blocks listed after K;
 //  2. blocks of mutations after K that reached the member but not us;
 //  3. blocks that it changed while joining; 1 and 2 already include these.
-// Mutations of the second kind have numbers that are not listed here. Suppose that a chunk has
+// The numbers of the mutations in case 2 are not listed in this log. Suppose that a chunk has
 // version N on the member. If all numbers from K+1 to N are listed, we know which of its blocks
 // changed.
 //

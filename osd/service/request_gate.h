@@ -28,7 +28,7 @@ struct Served {
   GroupRef group;
 };
 
-// The blocks of one or more chunks that a mutation reads and changes.
+// The locks on the blocks that a mutation reads or changes, in one or more chunks.
 struct Locked {
   std::vector<ChunkTable::Ref> chunks;
   std::vector<RangeLock::Guard> guards;  // declared after `chunks`, so released first

@@ -20,7 +20,7 @@ struct Superblock {
   uint64_t walBytes = 0;
   uint64_t dataOffset = 0;
   uint64_t dataBlocks = 0;
-  // The copy read from disk has format version 2. Writes always use the current version.
+  // True if a copy on disk has format version 2. Writes always use the current version.
   bool old = false;
 
   [[nodiscard]] bool ownLogFile() const { return walOffset == 0; }

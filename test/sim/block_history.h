@@ -1,7 +1,7 @@
 // Records the operations on one shared 4 KiB block and checks that they are linearizable. Some
-// order of the operations must explain every read, and no operation in it may precede one that had
-// ended when it began. An operation without a reply may have taken effect at any time since it
-// began, or never.
+// order of the operations must explain every read. If A ended before B began, A must precede B in
+// that order. An operation without a reply may have taken effect at any time since it began, or
+// never.
 //
 // A history covers the same block of two files, because the first file is also copied to the
 // second. The check runs afterwards and follows all orders at once. An operation takes effect just
@@ -50,7 +50,8 @@ class BlockHistory {
   [[nodiscard]] std::string check();
   // Checks the content `found` after a crash of the whole cluster or of all mounts, and starts a
   // new history. If all completed changes were durable, the check is as strict as without a crash.
-  // Otherwise each cell may hold any value not certainly overwritten by a durable change.
+  // Otherwise a cell may hold any of its values, except those that a durable change has definitely
+  // overwritten.
   [[nodiscard]] std::string crashed(const Content& found);
 
  private:

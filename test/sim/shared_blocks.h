@@ -73,7 +73,7 @@ class SharedBlocks {
   Task<bool> read(Agent& a, File file, Cells cells);
   Task<bool> readAll(Agent& a);
   Task<bool> fsync(Agent& a, File file);
-  // Returns fewer cells at the end of the file.
+  // Reads fewer cells than requested if the file ends first.
   Task<bool> readCells(Agent& a, File file, Cells cells, std::vector<uint64_t>& out);
 
   Noted note(const Agent& a, const char* what, BlockHistory::Kind kind, File file, Cells cells,

@@ -1,8 +1,9 @@
 // Applications on all mounts that work on the same two files at once, without closing them.
 //
 // In one file all agents overwrite *slots*. A slot holds one number, repeated; every write raises
-// it. Reads and writes of a slot must be linearizable: a read returns, untorn, a number that the
-// slot held during the read, and never one older than an earlier read returned.
+// it. Reads and writes of a slot must be linearizable: a read is never torn, and returns a number
+// that the slot held during the read. That number is never older than the result of an earlier
+// read.
 // To the other file all agents append records. Each record must appear once, whole, and in its
 // author's order, and a reader must see all records appended before the read.
 #pragma once

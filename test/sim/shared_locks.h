@@ -1,7 +1,7 @@
-// Applications on all mounts that lock the same file: ranges and flock, waiting or not, interrupted
-// or not. A global table records each agent's locks, from the reply that grants a lock to the
-// request that releases it. No two agents may hold conflicting locks, a failed request must keep
-// the locks that it does not touch, and every wait must end.
+// Applications on all mounts that lock the same file, with range locks and flock. Some requests
+// wait, and some are interrupted. A global table records each agent's locks, from the reply that
+// grants a lock to the request that releases it. No two agents may hold conflicting locks, a failed
+// request must keep the locks that it does not touch, and every wait must end.
 #pragma once
 
 #include <array>

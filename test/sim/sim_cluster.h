@@ -36,12 +36,12 @@ struct ClusterOptions {
   uint64_t storeBytes = 128 * kMiB;         // of an OSD
   // The failure domains that OSDs report: OSD i is on host i / osdsPerHost, and so on.
   size_t osdsPerHost = 1, hostsPerRack = 1;
-  size_t ssds = SIZE_MAX;  // the first so many OSDs are SSDs, the others HDDs
-  // The monotonic clocks of the MDS, every second OSD and every second mount run this much faster
-  // than the world's. The others run this much slower.
+  size_t ssds = SIZE_MAX;  // OSDs with a lower index are SSDs, the others HDDs
+  // The monotonic clocks of the MDS and of odd-numbered OSDs and mounts run this much faster than
+  // the world's. The others run this much slower.
   int64_t driftPpm = 0;
 
-  // Members of a group.
+  // The number of members in a group.
   [[nodiscard]] size_t width() const {
     return striped ? size_t{striped->data} + striped->parity : replicas;
   }
@@ -113,7 +113,7 @@ class SimCluster {
 
   // ---- All ----
   void startDaemons();
-  // The same, without waiting until they serve.
+  // Like startDaemons(), but does not wait until the daemons serve.
   void startAll();
   // Cuts the power of all machines at once, and cleans up their processes.
   void losePower();

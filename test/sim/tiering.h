@@ -26,7 +26,7 @@ class TierAdmin {
   // Creates a pool with two copies or a 2+1 code. Without a class it uses all OSDs.
   PoolId makePool(const char* name, bool striped, std::optional<schema::DeviceClass> on = {});
   void setRule(InodeId dir, const tiering::Rule& rule);
-  // Pins for an hour, so that the layout stays. May fail while the MDS is down.
+  // Pins for an hour: a permanent pin would also change the layout. May fail while the MDS is down.
   Result<void> pin(InodeId ino, PoolId pool);
   // Move the file's first chunk in two steps: copy() begins the move and copies, finish() ends it.
   uint64_t copy(InodeId ino, PoolId pool);

@@ -38,7 +38,7 @@ class SeriesView {
   static Content contentOf(const std::vector<timeseries::Selected>& selected);
   Content content(size_t mount);
   void setSettings(std::string json);
-  // Each ends in a running cluster, with the view open again.
+  // After either of these, the cluster is running and the view is open again.
   void killMount(size_t mount);
   void losePower();
 

@@ -81,7 +81,7 @@ class DaemonProcess {
   DaemonProcess(const Embedded& cluster, std::string name);
   // The process id if it runs.
   [[nodiscard]] std::optional<int> running() const;
-  // Starts `argv` in a new session, with its output in the log, and waits for its "ready ..." line.
+  // Starts `argv` with setsid(2), sends its output to the log, and waits for its "ready ..." line.
   // If the process exits first, the error is the last line that it wrote.
   [[nodiscard]] Result<void> start(const std::vector<std::string>& argv, int timeoutSec) const;
   // Sends `signal` and waits for the process to exit. kTimeout if it does not.

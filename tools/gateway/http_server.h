@@ -1,5 +1,5 @@
-// An HTTP/1.1 server for programs that send data. It supports keep-alive and bodies with a length
-// or chunked encoding, and limits the total memory of all bodies. It does not trust the peer.
+// An HTTP/1.1 server for programs that send data. It supports keep-alive, Content-Length and
+// chunked encoding. It limits the total memory of all bodies, and does not trust the peer.
 //
 // One reactor thread. Call close() before the server is destroyed.
 #pragma once
@@ -43,8 +43,8 @@ struct HttpAnswer {
 class HttpServer {
  public:
   struct Hooks {
-    // Called before the body is read. Returns status 0 to admit the request, or the refusal to
-    // send.
+    // Called before the body is read. Status 0 admits the request; any other answer is sent as the
+    // refusal.
     std::function<HttpAnswer(const HttpHead&)> admit;
     std::function<Task<HttpAnswer>(HttpHead, std::string body)> answer;
   };

@@ -27,7 +27,7 @@ class Service {
 
   // Opens the views, so that a wrong path is reported at startup.
   Task<Result<void>> open();
-  // Returns status 0 if the request is admitted, and otherwise the refusal to send.
+  // Status 0 admits the request; any other answer is sent as the refusal.
   [[nodiscard]] HttpAnswer admit(const HttpHead& head) const;
   Task<HttpAnswer> answer(HttpHead head, std::string body);
   Task<void> close();

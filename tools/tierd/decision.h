@@ -1,4 +1,4 @@
-// Decides from a file's rule and pin in which pool the file belongs. Ignores free space. Pure.
+// Chooses the pool for a file, based on its rule and its pin. Ignores free space. Pure.
 #pragma once
 
 #include <string>

@@ -55,7 +55,7 @@ class Catalog {
   Task<Result<std::vector<std::string>>> savedUntil(uint64_t timeMs, size_t limit);
 
   // The index is a tree of the paths ".by/FIELD/VALUE/NAME" and ".misfits/NAME". Returns the
-  // sequence of the document at such a path, or 0.
+  // Record::sequence of the document at such a path, or 0.
   Task<Result<uint64_t>> sequenceAt(std::string path);
   // Returns the next names after `after` in the index directory `path`. Reads up to `limit` index
   // entries, and several entries can give one name. Empty at the end of the directory.

@@ -47,9 +47,9 @@ class Collection {
   // use if the document does not exist.
   Task<Result<void>> merge(std::string name, const Json& patch, Metadata ifNew, Caller caller);
 
-  // When settle() completes, every earlier commit is fully visible in the directory. It also
-  // removes expired documents, and resumes a survey. The step `reading` sees the same state as the
-  // returned Totals, and may run more than once.
+  // When settle() completes, every earlier commit is fully visible in the directory. settle() also
+  // removes expired documents and resumes a survey. It runs `reading` on the state that the
+  // returned Totals describe, and may run it more than once.
   using Step = std::function<Task<Result<void>>(Catalog&)>;
   Task<Result<Totals>> settle(Step reading = {});
   template <class T>

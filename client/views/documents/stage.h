@@ -24,7 +24,7 @@ class Stage final : public kv::SideEffects {
   // Requires: the calling step has changed the transaction, and will succeed.
   void add(const std::string& name, InodeId file, Caller caller);
   [[nodiscard]] bool changes(const std::string& name) const { return added_.contains(name); }
-  // The file that has the name after the earlier steps of the turn, or 0.
+  // The file that `name` refers to, or 0. Includes the changes of this turn's earlier steps.
   Task<Result<InodeId>> current(std::string name);
 
   // Removes a document without appending to the log, because a full pool can refuse the append.

@@ -40,7 +40,7 @@ class Files {
   // Not durable before fsync. `bytes` outlives the call.
   Task<Result<void>> write(FilePtr file, uint64_t offset, std::string_view bytes);
   // Sets the content of a file in one step. Durable when it completes. If `lock` is given, the
-  // content is replaced only in the session that holds that lock.
+  // call fails unless the current session holds that lock.
   Task<Result<void>> replace(std::string name, std::string bytes,
                              std::shared_ptr<Handle> lock = {});
   // A missing file is no error.

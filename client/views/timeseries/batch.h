@@ -28,9 +28,9 @@ struct Label {
 // Limits on the series and times that a view accepts.
 inline constexpr size_t kMaxLabels = 64;
 inline constexpr size_t kMaxSeriesNameBytes = 2048;  // the longest SeriesName
-// In the year 1973. A smaller time is probably in seconds.
+// A date in 1973. A smaller timestamp is probably in seconds.
 inline constexpr int64_t kMinTimeMs = 100'000'000'000;
-// In the year 2286. A larger time cannot be in milliseconds.
+// A date in 2286. A larger timestamp cannot be in milliseconds.
 inline constexpr int64_t kMaxTimeMs = 9'999'999'999'999;
 
 // Sorts the labels and drops those without a value. Errors: kInvalid, with the reason.
@@ -42,8 +42,7 @@ Result<void> checkTime(int64_t timeMs);
 bool isText(std::string_view bytes);
 
 // Each sample names its series by a key. A key is a SeriesName, or the labels as a protocol has
-// encoded them. With encoded keys, a writer decodes and checks only the keys that it sees for the
-// first time.
+// encoded them. A writer decodes and checks an encoded key only the first time it sees that key.
 class Batch {
  public:
   struct Sample {

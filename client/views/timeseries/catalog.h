@@ -38,16 +38,15 @@ struct Catalog {
   uint64_t firstLog = 1;
   std::map<Day, StoredDay> days;
   Day firstRawDay = 0;  // retention has dropped the samples of all earlier days
-  // Writers refuse samples for the days before this day. Never less than `firstRawDay`.
+  // Writers refuse samples for all earlier days. Never less than `firstRawDay`.
   Day firstOpenDay = 0;
 
   std::vector<TableId> index;  // the oldest table first
   std::vector<uint64_t> indexBytes;
   SeriesId nextSeries = 0;
   SeriesSet live;  // series with samples or roll-ups in `days`
-  // Series that have left `live`. The key is a log number: from that log on, a writer must define
-  // the series again before using its number. The index keeps the series' names until `firstLog`
-  // reaches that log.
+  // Series that have left `live`, keyed by a log number N. From log N on, a writer must define such
+  // a series again before using its SeriesId. The index keeps its name until `firstLog` reaches N.
   std::map<uint64_t, SeriesSet> retired;
   // Grows whenever series are retired. A writer that sees it change checks its cached series
   // numbers.

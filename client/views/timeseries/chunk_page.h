@@ -1,7 +1,7 @@
-// A page of a block: the chunks of consecutive columns. A column is a series, or one figure of a
+// A page of a block: the chunks of consecutive columns. A column is a series, or one statistic of a
 // series' roll-up, such as the minimum. A chunk here is a compressed list of points of one column,
-// not a chunk of a file. Series of one scrape have the same timestamps, and a page stores those
-// timestamps once.
+// not a chunk of a file. Series that are scraped together have the same timestamps, which a page
+// stores only once.
 #pragma once
 
 #include <unordered_map>

@@ -1,5 +1,5 @@
-// Lossless compression of a list of 64-bit integers: times, and the digits of values. The encoder
-// measures which predictor and which code fit the list. FORMAT.md describes the bytes.
+// Lossless compression of a list of 64-bit integers: timestamps, or decimal values scaled to
+// integers. The encoder picks a predictor and a code to suit the list. FORMAT.md has the details.
 #pragma once
 
 #include <span>

@@ -6,7 +6,7 @@
 
 namespace cairn::client::views::timeseries {
 
-// An upper bound on the log bytes of one sample plus its series' definition, not counting the
+// The most bytes that one sample and the definition of its series take in a log, excluding the
 // series' name.
 inline constexpr size_t kMaxLoggedSampleBytes = 32;
 
@@ -24,8 +24,8 @@ class RecordReader {
  private:
   bool applyVersion1Samples(const storage::Record& record, Segment& to);
 
-  // In format version 1, each writer numbers the series itself. Maps (writer, the writer's number
-  // for a series) to the SeriesId.
+  // In format version 1, each writer has its own series numbers. Maps (writer, series number) to
+  // the SeriesId.
   std::map<std::pair<uint64_t, uint64_t>, SeriesId> writersNumbers_;
 };
 

@@ -12,7 +12,7 @@ namespace cairn::client::views::timeseries {
 // directory thus cannot have the name of an ordinary file, such as settings.json.
 std::string metricDirectory(std::string_view metric);
 // A directory name such as `host=web1,zone=a`, with the labels sorted by name. A series without
-// labels gets `{}`. In names and values ',', '=', '/', '%' and control characters become %XX. A
+// labels gets `{}`. Control characters and any of `,=/%` in a label's name or value become %XX. A
 // result that is too long for a file name is cut, and then ends with ~ and a hash of the series.
 std::string seriesDirectory(std::string_view series);
 // Returns METRIC/SERIES: the directory names of the series' metric and of the series.

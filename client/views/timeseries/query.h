@@ -12,7 +12,7 @@ enum class Reduction : uint8_t { kSum, kAvg, kMin, kMax, kCount, kLast, kIncreas
 struct Query {
   Selector selector;
   std::optional<int64_t> atMs;
-  // Reduces each series to one value, from its samples in the `rangeMs` before `atMs`. If
+  // Reduces each series to one value, using its samples in the interval (atMs - rangeMs, atMs]. If
   // `overTime` is not set, the value is the series' latest sample.
   std::optional<Reduction> overTime;
   int64_t rangeMs = 0;

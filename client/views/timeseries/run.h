@@ -1,6 +1,6 @@
 // Writes and reads runs. A run consists of blocks. A block is a sorted table whose values are pages
 // of chunks. Here a chunk is a compressed list of points of one column. A column is a series, or
-// one figure of a series' roll-ups (FORMAT.md).
+// one statistic of a series' roll-ups, such as the minimum (FORMAT.md).
 // One reactor thread, one call at a time.
 #pragma once
 

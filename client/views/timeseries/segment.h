@@ -28,8 +28,7 @@ class Segment {
   // The series that have samples in this segment. May include series whose samples were deleted.
   const SeriesSet& sampled();
 
-  // For each deleted day, the number of samples that the segment had when that day was last
-  // deleted.
+  // Maps each deleted day to the segment's sample count at that day's most recent deletion.
   using DeletedDays = std::map<Day, uint64_t>;
   [[nodiscard]] const std::map<SeriesId, DeletedDays>& deletions() const { return deletions_; }
   [[nodiscard]] bool deletes(SeriesId series, Day day) const { return hidden(series, day, 0); }
@@ -78,8 +77,8 @@ class Segment {
   uint64_t packedSamples_ = 0;
   std::vector<Sample> recent_;
   // For each series, a linked list of its samples in recent_, the newest first. The links are
-  // indexes that count from 1. Readers extend the lists, so a process that only writes does not pay
-  // for them.
+  // 1-based indexes. The lists are built lazily on reads, so a process that only writes does not
+  // pay for them.
   std::unordered_map<SeriesId, uint32_t> newest_;
   std::vector<uint32_t> previous_;
 };

@@ -19,16 +19,16 @@ struct SeriesIndex {
   // Returns an empty name if the series is unknown.
   Task<Result<SeriesName>> nameOf(SeriesId series) const;
   Task<Result<SeriesSet>> seriesOfDay(Day day) const;
-  // Keeps in `series` only those that the selector selects. A series that the index does not know
-  // counts as one without labels.
+  // Removes from `series` every series that does not match `selector`. A series that is not in the
+  // index is treated as having no labels.
   Task<Result<void>> filter(const Selector& selector, SeriesSet& series, Pacer& pacer) const;
   // paths() returns, in order, up to `most` paths that begin with `prefix` and do not sort before
   // `from`.
   using Paths = std::vector<std::pair<std::string, SeriesId>>;
   Task<Result<Paths>> paths(std::string prefix, std::string from, size_t most) const;
 
-  // Merges the index's tables into `table`. Keeps only the series in `keep`, and only `firstDay`
-  // and later days.
+  // Merges the index's tables into `table`. Drops the series that are not in `keep`, and the days
+  // before `firstDay`.
   Task<Result<void>> mergeInto(storage::TableBuilder& table, const SeriesSet& keep, Day firstDay,
                                Pacer& pacer) const;
 };

@@ -1,5 +1,6 @@
-// Rebuilds one member's shard of a chunk from the other shards, when the member catches up, or the
-// shard was lost or moves (compare Equalizer). Also repairs damage on in-sync members.
+// Rebuilds one member's shard of a chunk from the other shards (compare Equalizer). Used to bring a
+// member up to date, to replace a lost shard, and to move a shard. Also repairs damage on in-sync
+// members.
 //
 // One reactor thread. Errors: those of MemberCalls; kCorrupt: too much of a stripe is damaged;
 // kUnavailable: too few shards can be read; kStaleEpoch: the primaryship has ended.

@@ -5,8 +5,8 @@
 //
 // A slot stays on disk after its change is applied everywhere. Usually a later change overwrites
 // it, at no extra cost. The mutation that overwrites or removes a slot also tells the member that
-// the slot's change is committed. Suppose that a member lacks the slot of a change, and no member
-// knows that change as committed. Then the change was certainly never decided.
+// the slot's change is committed. So if a member lacks a change's slot, and no member has recorded
+// the change as committed, the change was never decided.
 //
 // One reactor thread; nothing here suspends.
 #pragma once

@@ -3,8 +3,8 @@
 // Invariants
 //  - A change takes two rounds: every affected member stores its slot, then each applies the
 //    change. A round is durable everywhere before the next step. The change is acknowledged after
-//    the first round, because from then on it can only complete.
-//  - Whole stripes written into holes, the common case, take one round that stores the rows.
+//    the first round, because it is then certain to complete.
+//  - The common case, a write of whole stripes into holes, takes one round: it stores the rows.
 //  - The rows stay locked exclusively until the last round ends. So a read returns only data that
 //    every in-sync member holds, and a change builds only on applied changes.
 //  - The slots stay (staged_slots.h) until the chunk has not changed for a second.

@@ -79,7 +79,7 @@ class FakeMds final : public RpcHandler {
   // Pushes a probe of the locks on the file.
   void probeLocks(const std::string& name, uint64_t serial);
   std::vector<uint64_t> probed;  // serials of answered probes, in order
-  size_t askedWhenProbed = 0;    // size of `asked`
+  size_t askedWhenProbed = 0;    // size of `asked` when the last probe was answered
 
   ClusterMap map;
   std::set<uint64_t> written;  // chunks reported to hold data
@@ -98,7 +98,7 @@ class FakeMds final : public RpcHandler {
   std::map<uint64_t, schema::Lease> leases;  // by inode
   bool openBringsWrite = true;               // an open for writing grants the write lease
   size_t leaseRequests = 0, leaseReturns = 0;
-  std::set<uint64_t> reclaimedRead, reclaimedWrite;  // the latest reclaim's
+  std::set<uint64_t> reclaimedRead, reclaimedWrite;  // inodes in the latest reclaim
   std::vector<std::set<uint64_t>> reclaims;
   std::map<std::string, uint64_t> executed;  // mutations by kind, without retries
   std::map<std::string, uint64_t> received;  // including retries

@@ -1,4 +1,4 @@
-// A directory on a file system that takes O_DIRECT, gone at the end of the test.
+// A temporary directory that supports O_DIRECT. It is removed at the end of the test.
 #pragma once
 
 #include <fcntl.h>

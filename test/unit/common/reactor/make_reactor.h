@@ -1,4 +1,4 @@
-// A reactor for a test, which fails with the reason where there is no io_uring.
+// Creates a reactor for a test. If io_uring is unavailable, the test fails and prints the reason.
 #pragma once
 
 #include <doctest/doctest.h>

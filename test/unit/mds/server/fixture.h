@@ -1,4 +1,4 @@
-// A metadata server, clients and OSDs that only answer `remove`, in one simulated world.
+// One simulated world with a metadata server, clients and OSDs. The OSDs answer only `remove`.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -126,7 +126,7 @@ class FakeOsd : public Peer, public RpcHandler {
     uint32_t pg = 0;
     OsdId member;
     bool synced = false;
-    uint64_t epoch = 0;  // 0: the group's in `map`
+    uint64_t epoch = 0;  // 0: use the group's epoch from `map`
   };
   Got report(const ClusterMap& map, const std::vector<Report>& changes);
   void keepBeating(Duration every);
@@ -146,7 +146,7 @@ class FakeOsd : public Peer, public RpcHandler {
   uint64_t bytesUsed = 1 * kGiB, bytesTotal = 100 * kGiB;
   bool nearlyFull = false;
   std::string unfit;      // the reason why its disk is unfit
-  bool unleased = false;  // the MDS withheld its lease, so that it rests
+  bool unleased = false;  // the MDS withheld the lease, to let this OSD rest (osd/README.md)
   uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0;
   std::multiset<uint64_t> removed;
   size_t requests = 0;

@@ -20,7 +20,7 @@ class LeaseClient : public Client {
   Slot startLease(InodeId ino, bool write);
   Got openFor(InodeId ino, bool write);
   Got readdirPlus(InodeId dir);
-  // Returns the lease, with the largest serial seen.
+  // Gives the lease back to the MDS, using the largest serial seen for it.
   Got giveBack(InodeId ino, bool keepRead = false);
   Got giveBackAs(InodeId ino, uint64_t serial, bool keepRead = false);
 
@@ -50,7 +50,7 @@ class LeaseClient : public Client {
   uint64_t barrier = 0;     // the largest seen
   TimePoint renewedAt;      // send time of the last acknowledged keepalive
   size_t reclaims = 0;
-  uint64_t lastSerial = 0;  // the greatest that was seen
+  uint64_t lastSerial = 0;            // the greatest that was seen
   std::vector<InodeId> readByOthers;  // as pushed by the MDS
 
  protected:

@@ -139,7 +139,7 @@ class Mds {
   std::vector<Chunk> chunks(InodeId ino);
   std::vector<Garbage> garbage();
   std::vector<Orphan> orphans();
-  // All stored records except the counters, which failed commands change too.
+  // All stored records except the counters, because even a failed command changes those.
   std::string records();
 
   int64_t now = 1'700'000'000'000'000'000;

@@ -53,8 +53,8 @@ struct Node {
   std::map<std::string, std::string> xattrs;
   std::set<uint32_t> chunks;
   bool tailUnclean = false;
-  // Once the file has a chunk, every session but this one must assume unreported data past the end.
-  // 0: a session unknown to the state machine.
+  // Once the file has a chunk, all other sessions must assume that unreported data lies past the
+  // end of the file. 0: a session unknown to the state machine.
   uint64_t trusted = 0;
   int64_t mtimeNs = 0, ctimeNs = 0;
   std::optional<std::set<uint64_t>> holders;  // set: unlinked
@@ -104,7 +104,7 @@ class Model {
   const uint64_t firstEpoch_;
   uint64_t nextIno_ = 2, nextSession_ = 1;
   int64_t timeNs_;
-  std::set<const Node*> dated_;  // ctime moves once with each operation
+  std::set<const Node*> dated_;  // nodes whose ctime this operation has already advanced
 };
 
 }  // namespace cairn::mds::statetest

@@ -21,8 +21,8 @@ inline constexpr PoolId kPool{1};
 inline constexpr ChunkId kChunk{42};
 inline constexpr uint32_t kB = kBlockSize;
 
-// Answers registrations, heartbeats and map requests from a map that the test sets. Changes group
-// members on reports, but never marks an OSD down by itself.
+// Answers registrations, heartbeats and map requests from a map that the test sets. Updates a
+// group's members when it gets a report, but never marks an OSD down by itself.
 class FakeMds final : public RpcHandler {
  public:
   Identity identity() override { return {schema::Hello::Role::MDS, cluster, 1}; }
@@ -75,8 +75,8 @@ class TestCluster {
  public:
   // `count` OSDs, one pool with one group of all of them, osd.1 its primary.
   explicit TestCluster(size_t count, uint64_t seed = 1);
-  // `data` + `parity` OSDs, one erasure-coded pool with one group: osd.i holds shard i - 1. The
-  // unit of its stripes is in blocks.
+  // `data` + `parity` OSDs, one erasure-coded pool with one group: osd.i holds shard i - 1.
+  // `unit` is the stripe unit, in blocks.
   struct Stripes {
     uint16_t data, parity;
     uint32_t unit;

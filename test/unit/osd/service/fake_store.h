@@ -1,5 +1,5 @@
 // A chunk store in memory that keeps the contract of osd/store.h and can be told to misbehave. Its
-// contents outlive the process that uses it: a "disk".
+// contents are kept in a FakeDisk, which outlives the process.
 #pragma once
 
 #include <array>

@@ -28,7 +28,7 @@ inline StoreOptions smallStore() {
   return o;
 }
 
-// The default group of mutations.
+// Mutations use kGroup by default.
 inline constexpr GroupId kGroup{PoolId(1), PgIndex(0)};
 inline constexpr GroupId kOther{PoolId(1), PgIndex(1)};
 
@@ -43,7 +43,7 @@ inline std::vector<uint32_t> crcsOf(const Buffer& data) {
   return crcs;
 }
 
-// The bytes of a block that carries `tag`; of tag 0, zeros.
+// Fills a block with a pattern derived from `tag`. Tag 0 gives zeros.
 inline void fillBlock(uint64_t tag, MutBytes block) {
   uint64_t words[kBlockSize / sizeof(uint64_t)];
   uint64_t x = tag;
