@@ -145,9 +145,9 @@ class RpcHandler {
   // reply.
   virtual Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) = 0;
   virtual void onConnected(RpcPeer& peer) { (void)peer; }
-  // Called when the connection is gone. Replies to its running requests will be dropped. The
-  // handler should at once end those that wait for another peer, because they delay this peer's
-  // next handshake.
+  // Called when the connection is gone. Replies to its running requests will be dropped. Requests
+  // that wait for another peer delay this peer's next handshake, so the handler should end them at
+  // once.
   virtual void onClosing(RpcPeer& peer) { (void)peer; }
   virtual void onDisconnected(RpcPeer& peer) { (void)peer; }  // last call for this peer
 };

@@ -37,7 +37,7 @@ class AuditArchive {
       : files_(files), directory_(std::move(directory)), fileBytes_(fileBytes) {}
 
   // Opens the archive and returns the summary of its newest block. The database must hold the
-  // records from `archived` + 1 to `last`. If the last block contains only such records, it may be
+  // records from `archived` + 1 to `last`. A final block that contains only such records may be
   // torn or unsynced, so it is discarded first.
   Result<audit::Summary> open(uint64_t archived, uint64_t last);
   // Appends `run` as one block. Durable when it returns. After an error the same run may be

@@ -21,7 +21,7 @@ std::vector<Candidate> candidates(const ClusterMap& map, const Pool& pool);
 // them.
 size_t usableDomains(const ClusterMap& map, const Pool& pool);
 
-// Host if the pool could be placed over distinct hosts now, otherwise OSD.
+// Returns HOST if each member of a group could now be on a different host, otherwise OSD.
 schema::FailureDomain chooseFailureDomain(const ClusterMap& map, const Pool& pool);
 
 // Number of groups for a new pool: a power of two in [128, 8192], chosen so that each OSD holds

@@ -15,8 +15,8 @@
 // OSDs of the usual target whose failure domain the group does not use yet. So a group with all its
 // members stays in place, and a short absence moves no data. An OSD that was joining only to
 // rebalance leaves the group and deletes the data that it received. An interrupted move therefore
-// restarts from the beginning. Keeping that OSD as a member would mean sending it every write
-// anyway, or comparing all its data at the end.
+// restarts from the beginning. To keep that OSD, the group would have to send it every write during
+// the pause, or compare all its data afterwards.
 //
 // An OSD enters `osds` when the group gets its first member list, or when the primary reports it as
 // synced (group_report.cc). So every member holds every acknowledged write, or its shard of it.
@@ -59,10 +59,10 @@
 namespace cairn::mds::ops {
 
 // Starts the next epoch of `cluster`: corrects the targets (mds/cluster/targets.h) and applies the
-// rule to all groups. A group without a list gets its target as the list only when the target has
-// full width, so that clients cannot write to a partial group. A group that was given up as lost
-// needs only enough members for writes. Until the first chunk is allocated, all groups are reset to
-// their targets, so every new OSD gets its share at once.
+// rule to all groups. A group gets its first member list, a copy of its target, only when the
+// target has full width. This keeps clients from writing to a partial group. A group that was given
+// up as lost needs only enough members for writes. Until the first chunk is allocated, all groups
+// are reset to their targets, so every new OSD gets its share at once.
 void newEpoch(ClusterState& cluster, const Counters& counters);
 
 // Applies the rule to one group that has a list; the caller updates the epochs. `placed` is the

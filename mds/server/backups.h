@@ -1,5 +1,5 @@
-// Writes periodic dumps of the database (mds/state/dump.h) while the server runs, and keeps as many
-// old ones as fit a size limit. Each dump reads every record, so it also finds damage. One reactor
+// Writes periodic dumps of the database (mds/state/dump.h) while the server runs, and keeps old
+// dumps up to a size limit. Each dump reads every record, so it also finds damage. One reactor
 // thread; the dump itself is written on a pool thread.
 #pragma once
 

@@ -1,6 +1,6 @@
 // Syncs the database and trims the log. Runs when the log is half full, and within a bounded time
-// after a change, so that the next start replays little. In between, it hands the changes
-// that wait in memory to the database once a second. One reactor thread.
+// after a change, so that the next start replays little. Between checkpoints, it writes buffered
+// changes to the database once a second. One reactor thread.
 #pragma once
 
 #include "common/base/env.h"

@@ -10,9 +10,9 @@
 // availability, not the data.
 //
 // A false accusation is harmless while Pool.minSize members remain: the accused OSD rejoins. But
-// suppose the primary reaches no other member, while they reach each other and the MDS reaches all.
-// The group would stop for as long as the network partition lasts, so it is better to remove the
-// primary.
+// suppose the primary cannot reach the other members, although they reach each other and the MDS
+// reaches every member. The group would stop for as long as the network partition lasts, so it is
+// better to remove the primary.
 //   - The primary cannot tell a partition from two machines dying together. If they are dead, the
 //     primary may be the only member left and must not be removed. So such a report waits for a
 //     *hearing*: the reporter and each accused OSD must send two more heartbeats, which proves that

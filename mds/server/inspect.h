@@ -1,4 +1,4 @@
-// cairn-mds --inspect: shows and checks the database of a metadata server that does not run.
+// cairn-mds --inspect: shows and checks the database of a stopped metadata server.
 #pragma once
 
 #include <functional>

@@ -57,8 +57,8 @@ class LeaseTable {
   // Called by each grant of a write lease. May be empty.
   std::function<void(InodeId)> onWriter;
 
-  // Records that all sessions but `except` must downgrade to `keep`. Returns the recalls to send,
-  // without those already sent.
+  // Records that all sessions but `except` must downgrade to `keep`. Returns only the recalls that
+  // have not been sent yet.
   std::vector<Recall> recall(InodeId ino, SessionId except, LeaseMode keep, TimePoint now);
 
   struct GivenBack {

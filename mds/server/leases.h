@@ -47,9 +47,10 @@ class Leases {
 
   // ---- claims ----
 
-  // A request's intent to change or acquire some inodes. While the claim exists, no other session
-  // is granted a lease on them. Once ready() is true, no other session holds a conflicting lease.
-  // Keep the claim until the reply is built and its leases are granted.
+  // A request's intent to change some inodes, or to acquire their leases or current attributes.
+  // While the claim exists, no other session is granted a lease on them. Once ready() is true, no
+  // other session holds a conflicting lease. Keep the claim until the reply is built and its leases
+  // are granted.
   class Claim {
    public:
     static constexpr size_t kMaxInodes = 4;
@@ -115,9 +116,9 @@ class Leases {
     Wait wait_;
     bool closed_ = false;
   };
-  // A move between directories can take an inode into or out of a freeze, so move() waits until no
-  // freeze is closed (Freeze::close). While the returned Moving exists, freezes wait for the move.
-  // During that time, the owner of the Moving may wait only for the log.
+  // A move between directories can take an inode into or out of a freeze, so move() waits while any
+  // freeze is blocking writers (Freeze::close). While the returned Moving exists, freezes wait for
+  // the move. During that time, the owner of the Moving may wait only for the log.
   class Moving {
    public:
     Moving() = default;

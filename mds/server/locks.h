@@ -44,8 +44,8 @@ class Locks {
   // kUnavailable, kBusyTryLater: see Caller. kInvalid: the session has not reclaimed, or already
   // has a wait with the id `wait`.
   Task<Result<Done>> set(Caller& caller, FileLock lock, std::optional<uint64_t> wait);
-  // Refuses the pending requests that `lock.owner` has on this inode, whatever they wait for. Call
-  // it when that owner is gone. Otherwise a lock without a live owner could block later requests.
+  // Refuses all pending requests of `lock.owner` on this inode. Call it when that owner is gone.
+  // Otherwise a lock without a live owner could block later requests.
   void abandon(const FileLock& lock);
   Task<Result<std::optional<FileLock>>> test(Caller& caller, FileLock lock);
   void cancel(SessionId session, uint64_t wait) { table_.cancel(session, wait); }

@@ -100,8 +100,8 @@ class OsdMonitor {
   [[nodiscard]] ScrubProgress scrub() const;
   // The disks for which bad blocks were reported.
   [[nodiscard]] std::map<OsdId, DiskDamage> damagedDisks() const;
-  // Groups with blocks that are damaged in every copy that is up. Errors: kBusy if an OSD that is
-  // up has not reported yet.
+  // Groups in which some block has no intact copy on an OSD that is up. Errors: kBusy if an OSD
+  // that is up has not reported yet.
   using GroupKey = std::pair<PoolId, PgIndex>;
   [[nodiscard]] Result<std::set<GroupKey>> damaged() const;
 

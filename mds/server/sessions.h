@@ -78,7 +78,7 @@ class Sessions {
   // The server was paused for `gap`, ending at `now`. That time does not count as silence.
   void forgive(Duration gap, TimePoint now);
 
-  // Records some of the session's open inodes. `last` completes the reclaim.
+  // Records one batch of the session's open inodes. If `last` is true, the reclaim is complete.
   void reclaim(SessionId id, const std::vector<InodeId>& inodes, bool leases, bool last);
   // After a restart: the session's mutation `seq` created and opened the inode, but the reply may
   // not have arrived.

@@ -4,8 +4,8 @@
 // When a remove or rename command is proposed, it lists the sessions that have the victim open. The
 // command is applied a little later. Two things must not change in between. The first is the inode
 // that the name refers to: NameLocks serializes commands that bind or unbind one name. The second
-// is the set of sessions that may hold the inode: RemovalGate blocks opens. Names and inodes that
-// are not being removed cause no waiting, with one exception. A move between pools also enters the
+// is the set of sessions that may hold the inode: RemovalGate blocks opens. Only names and inodes
+// that are being removed cause waits, with one exception: a move between pools also enters the
 // RemovalGate while it switches a file's chunks, so that a concurrent open cannot return the old
 // chunk ids (mds/tiering/moves.cc).
 //

@@ -47,9 +47,9 @@ struct Inode {
   std::string target;  // symlinks: the path that the link points to
   uint32_t xattrCount = 0, xattrListBytes = 0;
   std::vector<Condemned> condemned;  // regular files; ascending in both `from` and `below`
-  // Snapshot numbers (mds/state/versions.h), set when this record is written. `since`: the last
-  // snapshot taken anywhere; only later ones can contain this record. `seen`: the newest snapshot
-  // that contains the inode, or 0.
+  // Snapshot numbers (mds/state/versions.h), set when this record is written. `since`: the newest
+  // snapshot in the filesystem at that time; only later snapshots can contain this record. `seen`:
+  // the newest snapshot that contains the inode, or 0.
   uint64_t since = 0, seen = 0;
   bool linkable = false;  // made without a name (O_TMPFILE), and never got one
   // Regular files: may have holes inside chunks, or space reserved past the end.

@@ -1,6 +1,6 @@
-// An LRU cache of encoded inodes and dentries. A hit is ten times as fast as one in the database's
-// own cache (7 us). The cache is never stale: all writes pass through its owner (Txn), which
-// updates the cache when a batch is written. One thread.
+// An LRU cache of encoded inodes and dentries. A hit here is ten times as fast as a hit in the
+// database's own cache, which takes 7 us. The cache is never stale: all writes pass through its
+// owner (Txn), which updates the cache when a batch is written. One thread.
 #pragma once
 
 #include <list>

@@ -8,10 +8,10 @@
 //     its size is the number of its entries.
 //   - Every inode but the root has a dentry or is an orphan. Every dentry refers to an inode.
 //   - Every chunk id is in at most one of: an inode's chunk map, the chunks kept by snapshots, the
-//     garbage queue. It starts in a chunk map and moves only in this order. It also enters the
-//     queue if the leader finds it in none (mds/ops/chunks_leaked.cc). No id is reused. The new
-//     chunk of a move between pools is first *lent*, and is in none of these until the move ends
-//     (mds/tiering).
+//     garbage queue. An id starts in a chunk map and moves only forward through this list. If the
+//     leader finds a leaked id, which is in none of the three, it queues the id as garbage
+//     (mds/ops/chunks_leaked.cc). No id is reused. The new chunk of a move between pools is first
+//     *lent*, and is in none of these until the move ends (mds/tiering).
 //   - applied() grows by one for each command, in the same atomic batch as the command's effects.
 //     Replaying an index at or below it changes nothing.
 //   - Until a session acknowledges its mutation `seq`, that mutation is executed at most once.
@@ -52,8 +52,8 @@ struct Chunk {
   uint32_t index = 0;
   ChunkId id;
   PoolId pool;
-  // True if the chunk holds data. If it is then on no OSD, data is lost. Chunks are allocated ahead
-  // of the writer, so a chunk without this mark may never have reached an OSD.
+  // True if the chunk holds data. If no OSD has such a chunk, data has been lost. Chunks are
+  // allocated ahead of the writer, so a chunk without this mark may never have reached an OSD.
   bool written = false;
   bool frozen = false;  // a snapshot holds it
   ChunkId spare = {};   // the copy that will replace it (mds/ops/commit_write.cc)
@@ -161,9 +161,9 @@ class StateMachine {
                                                     StateOptions options = {});
 
   // Converts format 3 to 4; returns false if no conversion is needed. Call only after the whole log
-  // is applied. apply() refuses commands until the conversion, because replaying them could give
-  // other results than they gave in the program that logged them. Durable when it returns; after an
-  // interruption, the next call resumes.
+  // is applied. apply() refuses commands until the conversion, because their results could differ
+  // from those in the release that logged them. Durable when it returns; after an interruption, the
+  // next call resumes.
   virtual Result<bool> upgrade() = 0;
 
   [[nodiscard]] virtual LogIndex applied() const = 0;
@@ -174,7 +174,7 @@ class StateMachine {
   // them.
   virtual Result<std::vector<Applied>> apply(LogIndex first,
                                              std::span<const schema::Command::Reader> commands) = 0;
-  // Hands the changes that wait in memory (StateOptions::batchBytes) to the database.
+  // Writes the buffered changes (StateOptions::batchBytes) to the database.
   virtual Result<void> writeBack() = 0;
   // Makes all applied commands durable. The log may then be trimmed up to applied() as of the call.
   virtual Task<Result<void>> sync() = 0;

@@ -18,8 +18,7 @@
 namespace cairn::mds {
 
 inline constexpr uint32_t kViewShift = 48;
-// Snapshots use view numbers from 1 upwards. kListView holds the `.snap` directory of every
-// directory.
+// Snapshots use view numbers from 1 upwards. All `.snap` directories use the view number kListView.
 inline constexpr uint32_t kListView = 0x7fff;
 inline constexpr const char* kSnapshotsName = ".snap";
 

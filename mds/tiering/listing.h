@@ -1,4 +1,4 @@
-// Directory listings with all facts that decide which pool a file belongs in. A listing neither
+// Directory listings that include everything needed to choose each file's pool. A listing neither
 // takes nor recalls leases, so the times and sizes of files that are being written may be stale.
 // One reactor thread.
 #pragma once

@@ -50,8 +50,8 @@ class TierRecords {
   Result<std::vector<ChunkId>> lent();
   // The Switched records that may not be in the journal (journal.h) yet, the oldest first.
   Result<std::vector<Switched>> unjournaled();
-  // Chunks with ids below the returned one can no longer enter a chunk map. A search for leaked
-  // chunks must ignore this id and all higher ones, because a lent chunk may enter a chunk map that
+  // Returns a bound: chunks with lower ids can no longer enter a chunk map. A search for leaked
+  // chunks must ignore ids at or above the bound, because a lent chunk may enter a chunk map that
   // the search has already scanned.
   Result<ChunkId> settledBelow();
 
