@@ -124,8 +124,21 @@ OutMessage helloMessage(const Identity& self, const Handshake* handshake, Bytes 
   if (handshake == nullptr) return hello;
   body.setRandom({handshake->clientRandom.data(), kSecretBytes});
   body.setReached(handshake->reached);
+  body.setEncrypt(handshake->encrypt);
   if (!proof.empty()) body.setProof({proof.data(), proof.size()});
   return hello;
+}
+
+// Completes `h` from the server's challenge. Returns the TLS secret of the key that it proves.
+std::optional<TlsSecret> provenBy(schema::Hello::Reader challenge, Handshake& h,
+                                  ClusterKeys& keys) {
+  if (challenge.getRandom().size() != kSecretBytes) return std::nullopt;
+  std::ranges::copy(challenge.getRandom(), h.serverRandom.begin());
+  h.server = answeredIdentity(challenge);
+  h.required = challenge.getKeyRequired();
+  h.encrypt = challenge.getEncrypt();
+  const auto proof = challenge.getProof();
+  return keys.accepts(ClusterKeys::Side::kServer, h, {proof.begin(), proof.size()});
 }
 
 // Shuts the stream down if the peer stalls in the TLS handshake.
@@ -171,21 +184,22 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
         ". Check the address; if it is right, name the same key file on the server (mds.key, "
         "osd.key)");
   }
-  if (challenge.getRandom().size() != kSecretBytes)
-    co_return fail(Errc::kBadMessage, options_.to.text() + ": unreadable hello");
   const auto named = challenge.getKeyFile();
   const std::string file(named.begin(), named.size());
   if (auto found = keys->adopt(file); !found)
     co_return distrust("the cluster requires its key. " + found.error().message +
                        ". Run this as a user that may read it, or name a copy of it: client.key "
                        "or osd.key in the configuration, mount -o key=FILE, cairn --key FILE");
-  std::ranges::copy(challenge.getRandom(), h.serverRandom.begin());
-  h.server = answeredIdentity(challenge);
-  h.required = challenge.getKeyRequired();
-  h.encrypt = challenge.getEncrypt();
-  const auto proof = challenge.getProof();
   (void)keys->known();  // reloads the key file if it has changed
-  const auto matching = keys->accepts(ClusterKeys::Side::kServer, h, {proof.begin(), proof.size()});
+  auto matching = provenBy(challenge, h, *keys);
+  if (!matching && !h.encrypt) {
+    // In a container, two processes may see different boot ids. With `encrypt`, the proof does not
+    // include the boot id.
+    h.encrypt = true;
+    reply = co_await exchange(conn, helloMessage(h.client, &h, {}), timeout);
+    if (!reply && reply.error().code != Errc::kPermission) co_return fail(reply.error());
+    if (reply) matching = provenBy(reply->body<schema::Hello>(), h, *keys);
+  }
   if (!matching)
     co_return distrust("this server's key differs from " + keys->file() +
                        ", or another program relays its answers. Copy the key file of the "

@@ -124,7 +124,7 @@ Result<bool> RpcServer::checkKey(Conn& conn, const InMessage& message, const Ide
   }
   if (hello.getRandom().size() != kSecretBytes)
     return fail(Errc::kBadMessage, "the hello is not readable");
-  if (conn.challenge) {
+  if (conn.challenge && (conn.challenge->encrypt || !hello.getEncrypt())) {
     const Handshake& h = *conn.challenge;
     if (h.encrypt) return refuse("connections from other machines have to be encrypted");
     const auto proof = hello.getProof();
@@ -143,7 +143,7 @@ Result<bool> RpcServer::checkKey(Conn& conn, const InMessage& message, const Ide
   const auto reached = hello.getReached();
   h.reached.assign(reached.begin(), reached.size());
   const std::string here = conn.stream->local();
-  h.encrypt = !onOneMachine(here, conn.stream->peer());
+  h.encrypt = hello.getEncrypt() || !onOneMachine(here, conn.stream->peer());
   h.required = keys->required();
   // Another program may listen at the address that the client uses, and relay its frames. With TLS
   // such a relay can neither read nor change them.

@@ -285,6 +285,22 @@ TEST_CASE("a key is replaced machine by machine") {
   world.await(server.node, rpc.close());
 }
 
+TEST_CASE("ends on one machine that see different boot ids use TLS") {
+  ScratchDir dir;
+  const std::string a = keyFile(dir, "a", keyLine('a')), b = keyFile(dir, "b", keyLine('b'));
+  SimWorld world(1);
+  End server(world, "server", a), contained(world, "server", a), wrong(world, "server", b);
+  contained.keys = ClusterKeys({a, true, "another boot", [&] { return contained.random.next(); }});
+  REQUIRE(contained.keys.load());
+  Echo echo;
+  RpcServer rpc(server.env, echo);
+  REQUIRE(rpc.start({"0.0.0.0", 7000}));
+  CHECK(callOnce(world, contained, {"server", 7000}));
+  refused(callOnce(world, wrong, {"server", 7000}), Errc::kPermission, "key differs");
+  CHECK(echo.handled == 1);
+  world.await(server.node, rpc.close());
+}
+
 TEST_CASE("a program that passes a connection on is refused") {
   ScratchDir dir;
   const std::string a = keyFile(dir, "a", keyLine('a'));
