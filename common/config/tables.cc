@@ -17,6 +17,17 @@ constexpr int64_t kTi = 1024 * kGi;
 
 constexpr std::string_view kLogLevels = "debug|info|warning|error";
 
+constexpr Setting pollSetting(std::string_view name) {
+  return {name,
+          "How long the process polls for the next request or reply before it sleeps. Polling "
+          "lowers the latency of small requests, and keeps a CPU busy while they come. It stops "
+          "when requests are rare or other programs need that CPU. 0: never poll.",
+          Unit::kDuration,
+          "300us",
+          0,
+          10 * kMs};
+}
+
 constexpr Setting kMds[] = {
     {"mds.data",
      "Directory of the namespace, the cluster map and the command log. One daemon at a time uses "
@@ -39,6 +50,7 @@ constexpr Setting kMds[] = {
      Unit::kBool, "true"},
     {"mds.metrics_listen", "Address and port of /metrics and /healthz. Empty: none.",
      Unit::kEndpoint, "127.0.0.1:7701"},
+    pollSetting("mds.poll"),
     {"mds.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0, 0,
      kLogLevels},
     {"mds.replicas",
@@ -143,6 +155,7 @@ constexpr Setting kOsd[] = {
      "Address and port of /metrics and /healthz. Each OSD of a host needs its own port. "
      "Empty: none.",
      Unit::kEndpoint, "127.0.0.1:7900"},
+    pollSetting("osd.poll"),
     {"osd.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0, 0,
      kLogLevels},
     {"osd.class", "Class of the device. A pool can be restricted to one class.", Unit::kChoice,
@@ -185,8 +198,9 @@ constexpr Setting kClient[] = {
      "of a file that is no longer being written is sent after a sixth of this time.",
      Unit::kDuration, "3s", 10 * kMs, 10 * kMinute},
     {"client.readahead_bytes",
-     "How far ahead of a sequential reader data is fetched. 0: not at all.", Unit::kBytes, "16MiB",
-     0, 1 * kGi},
+     "How far ahead of a sequential reader data is fetched. 0: not at all; a program that reads "
+     "the files of a directory in turn then gets no files fetched ahead either.",
+     Unit::kBytes, "16MiB", 0, 1 * kGi},
     {"client.request_timeout",
      "How long an operation waits for unreachable servers before it fails with an error. 0: no "
      "limit.",
@@ -196,6 +210,7 @@ constexpr Setting kClient[] = {
      "it. `cairn key new FILE` creates one; each machine of the cluster needs a copy. Unset: the "
      "file that the metadata server names, if root or the caller owns it.",
      Unit::kPath, ""},
+    pollSetting("client.poll"),
     {"client.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0,
      0, kLogLevels},
 };
@@ -237,11 +252,7 @@ constexpr Setting kNbd[] = {
      16 * kMi, 1 * kTi},
     {"nbd.readahead_bytes", "How far ahead of a sequential reader data is fetched. 0: not at all.",
      Unit::kBytes, "16MiB", 0, 1 * kGi},
-    {"nbd.poll",
-     "How long the server polls for the next request or reply before it sleeps. Polling lowers the "
-     "latency of small requests, and keeps a CPU busy while they come. It stops when the volume is "
-     "idle or other programs need that CPU. 0: never poll.",
-     Unit::kDuration, "300us", 0, 10 * kMs},
+    pollSetting("nbd.poll"),
     {"nbd.metrics_listen",
      "Address and port of /metrics and /healthz. Each volume of a host needs its own port. Empty: "
      "none.",

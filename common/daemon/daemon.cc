@@ -104,6 +104,9 @@ Result<int> runIn(const DaemonSpec& spec, const CommandLine& line,
   auto made = UringReactor::create();
   TRY(made);
   UringReactor& reactor = **made;
+  if (const std::string poll = spec.section + ".poll";
+      std::ranges::count(spec.settings, poll, &Setting::name) != 0)
+    reactor.pollBeforeSleep(config->duration(poll));
   LogLevel level = LogLevel::kInfo;
   parseLogLevel(config->text(spec.section + ".log_level"), level);
   Log log(reactor.clock(), STDERR_FILENO, spec.section, level);

@@ -71,6 +71,7 @@ struct Serving {
   int readyFd = -1;          // -1 = no process waits for a line
   std::string logFile;       // "" = stay in the foreground, and log to standard error
   std::string keyFile = {};  // "" = the one that the servers name
+  Duration poll{};
   bool mounted = false;
 };
 
@@ -117,6 +118,7 @@ int serve(const client::MountOptions& options, Serving serving) {
   UringReactor::adoptSignals();
   return runInWorld(
       [&](Env& env, UringReactor& reactor) {
+        reactor.pollBeforeSleep(serving.poll);
         env.log.setComponent("client");
         // A mount in the background prints one line if it fails, and no log.
         env.log.setLevel(serving.logFile.empty() ? serving.level : LogLevel::kError);
@@ -178,6 +180,7 @@ Result<Serving> applyConfig(const MountArguments& a, client::MountOptions& o) {
   Serving serving{.readyFd = a.readyFd, .logFile = a.logFile};
   parseLogLevel(config->text("client.log_level"), serving.level);
   serving.keyFile = config->text("client.key");
+  serving.poll = config->duration("client.poll");
   return serving;
 }
 

@@ -5,7 +5,6 @@
 
 #include "common/daemon/daemon.h"
 #include "common/logging/log.h"
-#include "common/reactor/uring_reactor.h"
 #include "tools/nbd/listen.h"
 #include "tools/nbd/server.h"
 
@@ -45,8 +44,7 @@ Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
   auto options = volumeOptions(config);
   CO_TRY(options);
   options->takeOver = takeOver;
-  // runDaemon() makes the real reactor and network.
-  static_cast<UringReactor&>(daemon.env().reactor).pollBeforeSleep(config.duration("nbd.poll"));
+  // runDaemon() makes the real network.
   auto door = Door::open(static_cast<UringNetwork&>(daemon.env().network), config);
   CO_TRY(door);
   const std::string& file = options->file;
