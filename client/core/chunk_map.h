@@ -14,6 +14,11 @@
 
 namespace cairn::client {
 
+// The index of the chunk that holds this byte of a file.
+inline uint32_t chunkOf(uint64_t offset) {
+  return static_cast<uint32_t>(offset / kChunkSize);
+}
+
 class ChunkMap {
  public:
   ChunkMap(Reactor& reactor, MdsOps& mds, InodeId ino) : mds_(mds), ino_(ino), asking_(reactor) {}

@@ -186,7 +186,7 @@ Task<Result<void>> File::storeRun(const DirtyMap::Run& run, SessionId session) {
 }
 
 Task<Result<void>> File::store(uint64_t offset, std::vector<Buffer> parts, SessionId session) {
-  const auto index = static_cast<uint32_t>(offset / kChunkSize);
+  const auto index = chunkOf(offset);
   for (int tries = 0;;) {
     auto chunk = co_await ownChunk(index, session);
     CO_TRY(chunk);

@@ -130,6 +130,8 @@ class File : public std::enable_shared_from_this<File> {
 
   Task<Result<std::vector<Buffer>>> read(Handle& handle, uint64_t offset, uint32_t length,
                                          Reading how = {});
+  // Starts to read a small file into the cache, unless the kernel may have its pages.
+  void prefetch();
   Task<Result<void>> write(Handle& handle, uint64_t offset, Buffer data, Writing how = {});
   // Makes all earlier writes durable. With `sizeOnly` (fdatasync), commits at the MDS only if the
   // file has grown, a chunk was replaced, or a writer is not yet reported to the audit trail.

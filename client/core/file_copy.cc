@@ -15,10 +15,6 @@ constexpr uint64_t kMaxMoved = 128 * kMiB;
 // Less is not worth the requests to the MDS and the OSDs.
 constexpr uint64_t kMinCloned = 128 * kKiB;
 
-uint32_t chunkOf(uint64_t offset) {
-  return static_cast<uint32_t>(offset / kChunkSize);
-}
-
 // The bytes from `offset` to the end of its chunk.
 uint64_t toChunkEnd(uint64_t offset) {
   return kChunkSize - offset % kChunkSize;

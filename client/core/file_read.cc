@@ -120,7 +120,7 @@ Task<Result<Buffer>> File::readPiece(std::shared_ptr<File> self, uint64_t from, 
 
 // Whole blocks inside one piece, as the OSDs have them.
 Task<Result<Buffer>> File::readStored(uint64_t offset, uint64_t length, SessionId session) {
-  const auto index = static_cast<uint32_t>(offset / kChunkSize);
+  const auto index = chunkOf(offset);
   for (int tries = 0;;) {
     auto chunk = co_await chunks_.find(index);
     CO_TRY(chunk);

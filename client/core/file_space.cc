@@ -9,12 +9,6 @@
 
 namespace cairn::client {
 
-namespace {
-uint32_t chunkOf(uint64_t offset) {
-  return static_cast<uint32_t>(offset / kChunkSize);
-}
-}  // namespace
-
 // ---- Attributes and size ----
 
 // Commits earlier writes first, so that their commit cannot override the times set here.

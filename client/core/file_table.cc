@@ -16,6 +16,12 @@ constexpr size_t kFewestClosed = 4096;
 // a crash.
 constexpr size_t kMaxClosing = 64;
 constexpr Duration kLongestClosing = 100ms;
+// Files that are closed in quick succession are stored together, so that they share the flushes of
+// the servers' logs. A batch begins after this time, or with this many files.
+constexpr Duration kBatchTime = 10ms;
+constexpr size_t kBatchFiles = 24;
+// A file that was opened ahead is released if no program opens it within this time.
+constexpr Duration kAheadTime = 1s;
 // Releases within this time are sent to the MDS in one batch.
 constexpr Duration kReleaseDelay = 5ms;
 constexpr size_t kMaxReleases = 1024;
@@ -32,7 +38,12 @@ bool mappable(int flags) {
 }  // namespace
 
 FileTable::FileTable(Core& core)
-    : core_(core), releaseWanted_(core.env.reactor), released_(core.env.reactor) {
+    : core_(core),
+      batchFull_(core.env.reactor),
+      batchBegins_(core.env.reactor),
+      aheadReplied_(core.env.reactor),
+      releaseWanted_(core.env.reactor),
+      released_(core.env.reactor) {
   core_.onPending = [this](File& file) {
     pending_.try_emplace(file.ino(), file.shared_from_this());
   };
@@ -124,6 +135,7 @@ void FileTable::closed(const std::shared_ptr<File>& file, int flags) {
 Task<Result<Filesystem::Opened>> FileTable::open(InodeId ino, int flags, bool clearSuid,
                                                  Caller caller) {
   auto file = get(ino);
+  if (!file->loaded()) file->kernel().dropAtOpen();  // see openAhead()
   opening(file, flags);
   auto known = co_await openThere(file, flags);
   if (!known) {
@@ -159,8 +171,10 @@ Task<Result<Filesystem::Opened>> FileTable::open(InodeId ino, int flags, bool cl
 // client last saw it.
 Task<Result<bool>> FileTable::openThere(std::shared_ptr<File> file, int flags) {
   const bool write = writable(flags);
+  const bool ahead = ahead_.contains(file->ino()) && co_await takeAhead(file->ino());
   // Skip the request if the file is already open at the MDS and the cached state is current.
-  if (file->handles != 0 && file->currentUnder(write ? LeaseMode::kWrite : LeaseMode::kRead))
+  if ((ahead || file->handles != 0) &&
+      file->currentUnder(write ? LeaseMode::kWrite : LeaseMode::kRead))
     co_return true;
   // An earlier release must not reach the MDS after this open.
   while (releasing_.contains(file->ino())) co_await released_.wait();
@@ -212,9 +226,21 @@ void FileTable::startClosing(const std::shared_ptr<File>& file) {
   if (isNew) core_.scope.spawn(finishClosed(file));
 }
 
+Task<void> FileTable::nextBatch() {
+  const TimePoint now = core_.env.reactor.now();
+  if (now - std::exchange(lastClose_, now) > kBatchTime && batched_ == 0) co_return;
+  if (++batched_ == kBatchFiles) batchFull_.set();
+  if (batched_ > 1) co_return co_await batchBegins_.wait();
+  co_await batchFull_.waitFor(kBatchTime);
+  batchFull_.reset();
+  batched_ = 0;
+  batchBegins_.fire();
+}
+
 // An unlinked file goes with its last release, so its data has to be stored before that.
 Task<void> FileTable::finishClosed(std::shared_ptr<File> file) {
   Closing& closing = closing_.at(file->ino());
+  co_await nextBatch();
   while (!core_.stop.isSet() &&
          (std::exchange(closing.again, false) || (file->opens == 0 && file->holds()))) {
     closing.since = core_.env.reactor.now();
@@ -228,6 +254,7 @@ Task<void> FileTable::finishClosed(std::shared_ptr<File> file) {
 }
 
 void FileTable::queueRelease(InodeId ino) {
+  if (ahead_.contains(ino)) return;  // releaseAhead() does it
   if (auto file = find(ino); file && file->attr().nlink == 0 && !file->pending()) forget(ino);
   toRelease_.insert(ino);
   releaseWanted_.set();
@@ -243,7 +270,7 @@ void FileTable::forgotten(InodeId ino) {
 std::vector<InodeId> FileTable::openInodes() const {
   std::vector<InodeId> out(kept_.begin(), kept_.end());
   for (const auto& [ino, file] : files_)
-    if (file->opens != 0 || closing_.contains(ino)) out.push_back(ino);
+    if (file->opens != 0 || closing_.contains(ino) || ahead_.contains(ino)) out.push_back(ino);
   std::ranges::sort(out);
   return out;
 }
@@ -282,6 +309,7 @@ Task<void> FileTable::flushAging() {
   const Duration tick = std::clamp<Duration>(idle / 2, 10ms, 1s);
   while (!co_await core_.stop.waitFor(tick)) {
     const TimePoint now = core_.env.reactor.now();
+    releaseAhead(now - kAheadTime);
     for (auto it = pending_.begin(); it != pending_.end();) {
       const auto& file = it->second;
       if (!file->pending() && !file->settling() && !closing_.contains(it->first)) {
@@ -358,6 +386,7 @@ Task<Result<void>> FileTable::flushAll() {
 }
 
 void FileTable::stop() {
+  batchFull_.set();
   releaseWanted_.set();
   released_.fire();
 }

@@ -29,6 +29,9 @@ class FileTable {
   Task<Result<std::shared_ptr<File>>> fetch(InodeId ino);
 
   Task<Result<Filesystem::Opened>> open(InodeId ino, int flags, bool clearSuid, Caller caller);
+  // Opens the file at the MDS in the background, and fetches its data if it is small. An open() for
+  // reading within the next second then needs no request (file_ahead.cc).
+  void openAhead(InodeId ino);
   // Returns a handle for a file that the MDS has created and opened.
   Filesystem::Opened adopt(const ServerEntry& entry, int flags);
   // For close(2): starts storing the file in the background. If it returns false, the caller must
@@ -73,6 +76,9 @@ class FileTable {
   void opening(const std::shared_ptr<File>& file, int flags);
   void closed(const std::shared_ptr<File>& file, int flags);
   Task<Result<bool>> openThere(std::shared_ptr<File> file, int flags);
+  Task<void> askAhead(std::shared_ptr<File> file);
+  Task<bool> takeAhead(InodeId ino);
+  void releaseAhead(TimePoint openedBefore);
   Filesystem::Opened handOut(const std::shared_ptr<File>& file, int flags);
   void forget(InodeId ino);
   void evict();
@@ -81,6 +87,7 @@ class FileTable {
   void queueRelease(InodeId ino);
   [[nodiscard]] bool evictable(InodeId ino) const;
   void startClosing(const std::shared_ptr<File>& file);
+  Task<void> nextBatch();
   Task<void> finishClosed(std::shared_ptr<File> file);
   static Task<void> settle(std::shared_ptr<File> file);
 
@@ -94,6 +101,17 @@ class FileTable {
     bool again = false;  // the file was closed again while it was being stored
   };
   std::map<InodeId, Closing> closing_;  // files that finishClosed() is storing
+  TimePoint lastClose_{};
+  size_t batched_ = 0;  // closed files that wait in nextBatch()
+  Event batchFull_;
+  Pulse batchBegins_;
+  struct Ahead {
+    std::shared_ptr<File> file;
+    std::optional<TimePoint> openedAt;  // empty until the MDS has replied
+    SessionId session;                  // the session in which the request began
+  };
+  std::map<InodeId, Ahead> ahead_;  // see openAhead()
+  Pulse aheadReplied_;
   uint32_t syncs_ = 0;  // running flushAll() calls; each reports the errors that occur meanwhile
   TimePoint pushOutFrom_{};
   std::map<InodeId, std::shared_ptr<File>> pending_;  // files that may need a flush or commit

@@ -6,6 +6,7 @@ client_sources += files(
   'chunk_map.cc',
   'dirty_map.cc',
   'file.cc',
+  'file_ahead.cc',
   'file_copy.cc',
   'file_held.cc',
   'file_locks.cc',
@@ -30,4 +31,5 @@ client_sources += files(
   'read_pattern.cc',
   'retry.cc',
   'session.cc',
+  'walk_pattern.cc',
 )

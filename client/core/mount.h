@@ -7,6 +7,7 @@
 #include "client/core/file_table.h"
 #include "client/core/mount_kernel.h"
 #include "client/core/op_gate.h"
+#include "client/core/walk_pattern.h"
 
 namespace cairn::client {
 
@@ -125,6 +126,7 @@ class Mount final : public Filesystem {
   FileTable files_;
   FileLocks locks_;
   AccessTimes access_;
+  WalkPattern walks_;
   uint64_t readBytes_ = 0, writtenBytes_ = 0;
   bool ending_ = false;
   Result<void> lost_;  // an error if abandon() dropped unflushed changes

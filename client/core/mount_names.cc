@@ -250,6 +250,7 @@ Task<Result<DirPage>> Mount::readdir(InodeId dir, uint64_t cookie, uint32_t limi
   CO_TRY(page);
   auto& [out, attrs, directory] = *page;
   if (!quiet) access_.read(directory);
+  walks_.listed(dir, cookie, out.entries);
   for (size_t i = 0; i < attrs.size(); ++i)
     if (attrs[i].ino) out.entries[i].attr = see(attrs[i]);
   co_return std::move(out);

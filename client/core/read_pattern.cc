@@ -9,8 +9,6 @@ namespace cairn::client {
 namespace {
 // How far from the frontier a read may lie and still belong to the run.
 constexpr uint64_t kSlack = 2 * kMiB;
-// A file of up to so many bytes is read whole at its first touch.
-constexpr uint64_t kSmallFile = 256 * kKiB;
 // A reader is taken for sequential after so many bytes.
 constexpr uint64_t kConvinced = 128 * kKiB;
 constexpr uint64_t kLongStream = 16 * kMiB, kBehind = 2 * kSlack;

@@ -4,10 +4,14 @@
 
 #include <cstdint>
 
+#include "common/base/units.h"
+
 namespace cairn::client {
 
 class ReadPattern {
  public:
+  // A file of up to this size is read whole at its first read.
+  static constexpr uint64_t kSmallFile = 256 * kKiB;
   struct Plan {
     bool wholePieces = false;  // fetch and cache in full each 1 MiB piece that the read touches
     uint64_t aheadTo = 0;      // read ahead up to this file offset

@@ -275,6 +275,35 @@ def failed_at_the_end(a, b, _dice):
     os.close(fd)
 
 
+def walked(a, b, rng):
+    """files that a mount has fetched ahead of a reader are changed, replaced and removed"""
+    for _ in range(max(ROUNDS // 30, 2)):
+        for i in range(24):
+            write(f"{a}/{i}", rng.randbytes(5000))
+        files = {name: read(f"{a}/{name}") for name in os.listdir(b)}
+        order = list(files)
+        for at, name in enumerate(order):
+            if files[name] is None:
+                check(missing(f"{b}/{name}"), f"{name} was removed")
+            else:
+                check(read(f"{b}/{name}") == files[name], f"{name} is current")
+            if at < 4 or at + 1 == len(order):
+                continue
+            following, writer, how = order[at + 1], rng.choice((a, b)), rng.randrange(4)
+            if how == 0:
+                files[following] = None
+                os.unlink(f"{writer}/{following}")
+            elif how == 1:
+                files[following] = rng.randbytes(5000)
+                write(f"{writer}/new", files[following])
+                os.rename(f"{writer}/new", f"{writer}/{following}")
+            elif how == 2:
+                files[following] = rng.randbytes(5000)
+                with open(f"{writer}/{following}", "r+b") as f:
+                    f.write(files[following])
+        a, b = b, a
+
+
 def exclusive(a, b, dice):
     """O_EXCL: of two, exactly one."""
     won = [0, 0]
@@ -342,7 +371,7 @@ with Cluster("coherence") as c:
     try:
         say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
         for part in (names, attributes, privileges, closed, opened, mapped, appended, appended_later, failed_at_the_end, exclusive, unlinked,
-                     inside):
+                     inside, walked):
             say(part.__doc__.splitlines()[0] if part.__doc__ else part.__name__)
             os.mkdir(f"{c.mount}/{part.__name__}")
             part(f"{c.mount}/{part.__name__}", f"{second}/{part.__name__}", random.Random(f"{SEED} {part.__name__}"))

@@ -1,5 +1,6 @@
 #include "test/unit/client/core/fake_mds.h"
 
+#include <dirent.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -151,6 +152,18 @@ FakeMds::Answer FakeMds::answer(schema::MdsRequest::Reader r) {
       grant(it->second, schema::Lease::READ);
       return entry(it->second);
     }
+    case schema::MdsRequest::READDIR:  // one page, without attributes
+      return {Errc::kOk, [all = names](schema::MdsReply::Builder b) {
+                b.initReaddir().setEnd(true);
+                auto list = b.getReaddir().initEntries(static_cast<uint32_t>(all.size()));
+                for (uint32_t i = 0; const auto& [name, ino] : all) {
+                  auto entry = list[i];
+                  entry.setName(kj::StringPtr(name.c_str()).asBytes());
+                  entry.setIno(ino);
+                  entry.setType(DT_REG);
+                  entry.setCookie(++i);
+                }
+              }};
     case schema::MdsRequest::GETATTR:
       grant(r.getGetattr(), schema::Lease::READ);
       return attr(r.getGetattr());

@@ -20,5 +20,6 @@ client_tests += files(
   'read_test.cc',
   'session_test.cc',
   'space_test.cc',
+  'walk_test.cc',
   'write_test.cc',
 )
