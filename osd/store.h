@@ -159,8 +159,8 @@ class Store {
 
   // How to handle an overwrite of more than 512 KiB if there is no free space. kIfNeeded writes in
   // place, in several steps; a crash may leave the later steps undone. kNever returns kNoSpace.
-  // kNever also returns kNoSpace if overwriting blocks that are shared with a clone would need
-  // space from the reserve.
+  // With kNever, an overwrite of blocks shared with a clone may not use the reserve either: it
+  // returns kNoSpace instead.
   enum class InParts : uint8_t { kIfNeeded, kNever };
 
   // Below, "whole blocks" means that offsets and lengths are in bytes, and are multiples of 4 KiB.

@@ -9,8 +9,8 @@
 //   - Call supersede() before this mount sets a time itself.
 //   - Call hurry() before returning the lease under which the inode was read. The access is then
 //     applied before the change that caused the recall.
-//   - An access is not sent while its inode is `unsettled`. The MDS still has older times then, and
-//     might find that no update is due.
+//   - An access is not sent while its inode is `unsettled`. The MDS would check the access
+//     against outdated times, and might decide that no update is due.
 //
 // One reactor thread; the constructor's arguments outlive this object. Set `stop` and let run() end
 // before destruction.

@@ -131,7 +131,7 @@ class ChunkIo {
   Event& stop_;
   std::optional<SessionId> session_;
   MapEpoch barrier_;
-  // By pool: the expiry time of an OSD's report of little space, or of no space.
+  // By pool: when an OSD's report of little space (scarceUntil_) or no space (noneUntil_) expires.
   std::map<PoolId, TimePoint> scarceUntil_, noneUntil_;
   Buffer zeros_;
 };

@@ -40,9 +40,9 @@ class ChunkMap {
   // The chunk at `index`, allocated if missing. Allocates a few more ahead of a sequential writer.
   // `holder`, here and below, is the session that had the write lease, see MdsOps.
   Task<Result<ChunkAddr>> make(uint32_t index, SessionId holder);
-  // The chunk at `index`. If missing, it is allocated in the group of `near[0]`, and the following
-  // chunks in the groups of the rest of `near`. Set `replace` if the file has no visible data from
-  // `index` on. An existing chunk in another group may then be replaced.
+  // The chunk at `index`. If it is missing, allocates one chunk for each entry of `near`: the chunk
+  // at `index + i` goes in the group of `near[i]`. Set `replace` if the file has no visible data
+  // from `index` on. An existing chunk in another group may then be replaced.
   Task<Result<ChunkAddr>> makeNear(uint32_t index, std::vector<ChunkId> near, bool replace,
                                    SessionId holder);
   // Allocates the missing chunks of [first, first + count).

@@ -4,7 +4,7 @@
 //
 // A read needs a read lease on the inode, and a change of size or data needs a write lease
 // (lease_table.h). Each operation enters the lease first. While it uses the lease, the operation
-// waits for no MDS request except those that only the lease holder may send.
+// waits for an MDS request only if that request is restricted to the lease holder.
 //
 // Order of locks, outermost first:
 //   the lease
@@ -65,8 +65,8 @@ struct Core {
   std::function<void(File&)> onPending;          // the file has changes to flush or commit
   std::function<void(PoolId)> onScarceRoom;      // flush the data buffered for this pool
   std::function<Task<void>(InodeId)> dropPages;  // drops the file's pages in the kernel
-  // Grows before and after this client changes names or attributes, if the MDS's reply does not
-  // list the affected inodes.
+  // Incremented before and after each of this client's name or attribute changes whose MDS reply
+  // does not list the affected inodes.
   uint64_t nameChanges = 0;
 };
 

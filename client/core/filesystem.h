@@ -225,8 +225,8 @@ class Filesystem {
                                         bool quiet = false) = 0;
   virtual Task<Result<std::string>> getxattr(InodeId ino, std::string name) = 0;
   virtual Task<Result<std::vector<std::string>>> listxattr(InodeId ino) = 0;
-  // Set `dropSgid` to clear S_ISGID: the attribute is an access ACL, and the caller is not in the
-  // file's group.
+  // `dropSgid` clears S_ISGID. Set it if the attribute is an access ACL and the caller is not in
+  // the file's group.
   virtual Task<Result<void>> setxattr(InodeId ino, std::string name, std::string value,
                                       uint32_t flags, bool dropSgid, Caller caller = {}) = 0;
   virtual Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) = 0;
@@ -314,7 +314,7 @@ class Filesystem {
   // if this client dies first. They are the only attribute that is not exact between mounts.
   virtual void recordAccesses(AccessPolicy policy) = 0;
 
-  // ---- File locks, as exact as on one machine (common/schema/LOCKS.md) ----
+  // ---- File locks, with the same guarantees as on one machine (common/schema/LOCKS.md) ----
   // If locks are lost with the session, the handles that took them fail with kIo from then on.
 
   // Locks or unlocks. On a conflict it waits if `wait` is patient, else fails with kWouldBlock.

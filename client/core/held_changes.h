@@ -64,8 +64,8 @@ class HeldChanges {
 
  private:
   static constexpr size_t kMaxHeld = 8;
-  // Whether the two changes may be merged into one command. The audit trail must lose neither a
-  // caller nor a value.
+  // Whether the two changes may be merged into one command. Merging must not hide a caller or a
+  // value from the audit trail.
   [[nodiscard]] bool joins(const Held& older, const AttrChange& b) const {
     const AttrChange& a = older.change;
     return older.number > sealed_ && a.caller == b.caller && !(a.mode && b.mode) &&

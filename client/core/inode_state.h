@@ -23,7 +23,7 @@ class InodeState {
   // Applies the first reply under a new lease. Returns true if another client may have changed the
   // data since the previous lease.
   bool takeOver(const ServerAttr& a);
-  // Notes, until the next takeOver(), that the data may have changed without a new version.
+  // Records that the data may have changed without a new version. takeOver() clears the flag.
   void doubtData() { doubted_ = true; }
   // Whether `a` describes the same data that this client last saw.
   [[nodiscard]] bool knows(const ServerAttr& a) const {

@@ -57,9 +57,9 @@ class KernelFiles {
   // Called while a request for the inode is served, or when written data is lost.
   std::function<void(InodeId)> onDataChanged;
 
-  // Completes when Filesystem::release() has been called for every close of the file that returned
-  // before this call. The kernel may send a release after close(2) has returned. The hook must not
-  // wait for anything that could wait for a file lock.
+  // The kernel may send a release after close(2) has returned. This hook covers the file's closes
+  // that have already returned: it completes once Filesystem::release() has been called for each.
+  // The hook must not wait for anything that could wait for a file lock.
   std::function<Task<void>(InodeId)> onHearCloses;
 
  protected:

@@ -37,8 +37,8 @@ class KernelState {
   void attrsUntrue();
 
   // ---- Size: see KernelFiles::SizeDoubt ----
-  // The size can be in doubt only if the file was opened for writing here, because only then can a
-  // write race with a reply. The flag stays set after the close: a write may have been running when
+  // The size can be in doubt only if the file was opened for writing here. Otherwise no write can
+  // race with a reply. The flag stays set after the close: a write may have been running when
   // the kernel asked for the attributes.
   void openedToWrite() { writable_ = true; }
   // The file has grown, and the kernel did not write the new end itself.

@@ -5,9 +5,9 @@
 // Operations that rely on a lease run inside a Use. A recalled lease is returned once the last Use
 // has ended, buffered changes are written back, and the kernel's cache is invalidated. Meanwhile,
 // an operation may begin a new Use only if the invalidation has to wait for that operation (see
-// Urgency). Giving up a lease waits only for OSDs and for MDS requests that only the lease holder
-// may send, never for another operation's request to the MDS. So a lease is always given up in the
-// end, even if other requests are waiting at the MDS.
+// Urgency). Giving up a lease waits for just two things: OSDs, and MDS requests that only the lease
+// holder may send. It never waits for another operation's request to the MDS. So a lease is always
+// given up in the end, even if other requests are waiting at the MDS.
 #pragma once
 
 #include <functional>
@@ -116,8 +116,8 @@ class LeaseTable {
   // ---- For operations ----
   // The mode currently held; kNone if the session was not renewed in time.
   [[nodiscard]] LeaseMode held(InodeId ino) const;
-  // A number that changes whenever the inode comes under a lease again; 0 without a lease. State
-  // cached under the same number is still valid.
+  // A number that changes each time the inode goes from no lease to a lease; 0 without a lease.
+  // Cached state stays valid while the number is unchanged.
   [[nodiscard]] uint64_t since(InodeId ino) const;
   // Changes with since(), and when this client changes the inode (changed()). 0 without a lease.
   [[nodiscard]] uint64_t stamp(InodeId ino) const;
@@ -136,7 +136,8 @@ class LeaseTable {
   // Begins a Use if a lease of at least `mode` is valid and not being given up.
   [[nodiscard]] Use tryUse(InodeId ino, LeaseMode mode, Urgency urgency = Urgency::kCanWait);
   [[nodiscard]] bool givingUp(InodeId ino) const;
-  // Waits until the inode's lease is not being given up, or an operation of this urgency may begin.
+  // Waits while the inode's lease is being given up. Returns earlier if an operation of this
+  // urgency may begin.
   Task<void> settled(InodeId ino, Urgency urgency = Urgency::kCanWait);
   // Call after giving the kernel a page that a process is about to touch through a mapping. The
   // write lease is then kept for a moment. Otherwise two mounts could take the page from each other

@@ -1,5 +1,5 @@
-// The KernelCache and KernelFiles of a Mount. Answers from the leases and each file's KernelState.
-// One reactor thread.
+// The KernelCache and KernelFiles of a Mount. Its answers are based on the leases and on each
+// file's KernelState. One reactor thread.
 #pragma once
 
 #include "client/core/file_table.h"

@@ -1,6 +1,7 @@
-// Tracks a kernel read or write that keeps pages locked until the reply. When the file's pages are
-// dropped, the locked ones are skipped if the request is waiting for a lease. They are also skipped
-// if the leases have lapsed since the request began, because a server may then be slow to reply.
+// Tracks a kernel read or write that keeps pages locked until the reply. Dropping the file's pages
+// skips these locked pages in two cases:
+//   - The request is waiting for a lease.
+//   - The leases have lapsed since the request began, so a server may be slow to reply.
 // Skipped pages could end up with stale data. So after a lapse, a read is repeated before it fills
 // its pages, and a write drops its pages when it ends.
 //

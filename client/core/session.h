@@ -79,8 +79,8 @@ class Session {
   // After that, the next request that the MDS gets is a reclaim. Setting the event `early` ends the
   // wait between attempts.
   Task<Result<InMessage>> query(Fill fill, std::function<bool()> givenUp, Event* early);
-  // For a request that is reserved for a lease holder, `only` is the session that had the lease.
-  // The request is sent in no other session.
+  // If the request needs a lease, set `only` to the session that had the lease. The request is sent
+  // in no other session.
   // Errors: kLeaseLost if that session has ended; the mutation then either was not applied or is
   // safe to repeat. kCanceled when stopping, or if the caller gave up (task.h) and the mutation was
   // not applied.

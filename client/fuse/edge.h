@@ -29,10 +29,9 @@
 // yet. So a recall does not invalidate an open file if the kernel caches nothing of it
 // (KernelState::keepsAttrs).
 //
-// The kernel also ignores the size if the reply arrives during a write(2) to the inode, or was
-// requested before such a write ended. A mount that is writing could then fail to see another
-// mount's appends. Where that can happen, the edge raises the kernel's size before it replies
-// (raiseSize).
+// The kernel also ignores the size if a write(2) to the inode runs at any time between the request
+// and its reply. A mount that is writing could then fail to see another mount's appends. Where that
+// can happen, the edge raises the kernel's size before it replies (raiseSize).
 //
 // The kernel may send RELEASE after close(2) has returned. hearCloses() fetches outstanding
 // releases on demand, so that a closed file no longer holds locks.

@@ -19,8 +19,8 @@ namespace cairn::client {
 
 class FailedWrites {
  public:
-  // `caller`: the thread. `size`: the file size, or 0 if unknown; the kernel's cached size is at
-  // least this.
+  // `caller`: the thread.
+  // `size`: the file size, or 0 if unknown. The kernel's cached size is at least `size`.
   // `end`: where the write would have ended.
   void failed(uint32_t caller, uint64_t size, uint64_t end, TimePoint now) {
     std::erase_if(all_, [&](const Failed& f) { return now - f.at > kFollows; });

@@ -89,7 +89,7 @@ inline constexpr MountOption kRows[] = {
 };
 }  // namespace option_table
 
-// Calls `f` with each name of the row, and with whether text follows that name.
+// Calls `f(name, takesText)` for each name of the row. `takesText`: text may follow the name.
 template <class F>
 void forEachName(const MountOption& row, F f) {
   for (std::string_view rest = row.names; !rest.empty();) {

@@ -27,8 +27,8 @@ class Sink {
   Task<Result<void>> send(std::string run);
   // Ends a send() that waits for a slow server.
   void stop();
-  // True if the last send() failed because the server had closed the connection after reading all
-  // the data that it had received.
+  // True if the last send() failed because the server had closed the connection cleanly. A clean
+  // close means that the server read all the data that it received.
   [[nodiscard]] bool closedInOrder() const { return closedInOrder_; }
 
  private:

@@ -16,7 +16,8 @@ struct Verdict {
   uint64_t unsealed = 0;  // records not covered by the newest seal
   int64_t oldestUs = 0, newestUs = 0;
   std::optional<Seal> newestSeal;
-  // If any seals given to Verifier::expect() predate the first record, describes the newest one.
+  // Describes the newest expected seal (Verifier::expect()) that predates the first record. Empty
+  // if there is none.
   std::string expiredSeal;
 };
 

@@ -19,9 +19,9 @@ uint64_t roomOn(const OsdEntry& osd);
 bool isFull(const OsdEntry& osd);
 
 // The space on the eligible OSDs, divided by the pool's redundancy. Data is spread evenly over the
-// placement groups, so the pool is full as soon as one OSD is full. If an OSD is over 80 % full
-// or has too many groups for its size, the pool's free space is thus at most roomOn(osd) divided by
-// that OSD's share of the pool's data.
+// placement groups, so the pool is full as soon as one OSD is full. An OSD that is over 80 % full,
+// or has too many groups for its size, therefore limits the pool's free space. The limit is
+// roomOn(osd) divided by that OSD's share of the pool's data.
 Capacity capacity(const ClusterMap& map, const Pool& pool);
 
 }  // namespace cairn

@@ -39,8 +39,8 @@ struct PlacementGroup {
   MapEpoch epoch;              // the epoch in which `osds` or `joining` last changed
   std::vector<OsdId> osds;     // in sync: each holds every acknowledged write; first = primary
   std::vector<OsdId> joining;  // up, and being brought up to date; disjoint from `osds`
-  // OSDs that left `osds` because they were down. They still hold every acknowledged write, because
-  // the group has had too few members to acknowledge any write after they left.
+  // OSDs that went down and left `osds`, but still hold every acknowledged write. Since they left,
+  // the group has had too few members to acknowledge a write.
   std::vector<OsdId> complete;
   // Erasure-coded pools: the shard of each member. The MDS also lists non-members that are known to
   // hold a shard, so that a returning OSD can reuse its data. Empty in a replicated pool, whose

@@ -44,5 +44,5 @@ struct Hello {
   reached @9 :Text;         # of the client: the address of the server, HOST:PORT with a numeric host
   keyFile @10 :Text;        # of the server: where a client on the same machine finds the key
   keyRequired @11 :Bool;    # of the server: it refuses peers without the key
-  encrypt @12 :Bool;        # of the server: connect again with TLS
+  encrypt @12 :Bool;        # of the server: connect again with TLS; of the client: asks for that answer
 }

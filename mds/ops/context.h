@@ -63,8 +63,8 @@ class OpContext {
   void dropInode(Inode& inode);
 
   // ---- snapshots (mds/state/versions.h) ----
-  // The newest snapshot that sees the inode or its contents, as they were before this command.
-  // Returns 0 if there is none.
+  // The newest snapshot that sees the inode or its contents, or 0 if there is none. Ignores the
+  // changes made by this command.
   uint64_t snapshotOf(InodeId ino);
   // Whether a snapshot holds the chunk: then the chunk must not change.
   bool isFrozen(const Inode& file, ChunkId chunk) {

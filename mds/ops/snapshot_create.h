@@ -6,7 +6,7 @@
 namespace cairn::mds::ops {
 
 // kExists if the existing snapshot `there` conflicts with a new snapshot called `name`. The new
-// snapshot covers `dir`, or only the file named `file` in `dir` if that name is not empty.
+// snapshot covers `dir` if `file` is empty. Otherwise it covers only that file in `dir`.
 // Snapshots of different files may have the same name.
 Result<void> checkNameFree(const Snapshot& there, InodeId dir, std::string_view file,
                            std::string_view name);

@@ -86,10 +86,10 @@ class Leases {
     Wait wait_;
   };
 
-  // Establishes a moment at which the MDS knows all writes to the files that `covers` selects.
-  // First clients write back their buffered data while they keep running; then they stop writing
-  // until the Freeze is destroyed. A Freeze waits only for lease returns, and blocks only claims
-  // that acquire a write lease.
+  // Pauses writes to the files that `covers` selects, so that the MDS knows of all writes to them.
+  // In flush(), clients write back their buffered data but keep running. After close(), they stop
+  // writing until the Freeze is destroyed. A Freeze waits only for lease returns, and blocks only
+  // claims that acquire a write lease.
   class Freeze {
    public:
     using Covers = std::function<bool(InodeId)>;

@@ -6,7 +6,8 @@
 // reply counts only for the requests that arrived before the probe was sent. Later requests need
 // the next probe, which is sent as soon as that reply arrives.
 //
-// Once a probe times out, no request for that inode waits for the session until the reply arrives.
+// After a probe times out, requests for that inode stop waiting for the session. This lasts until
+// the probe's reply arrives.
 #pragma once
 
 #include <functional>

@@ -76,7 +76,7 @@ class LockTable {
   // The serial of the last change.
   [[nodiscard]] uint64_t serial() const { return serial_; }
 
-  // A holder that blocks waiters on the inode, and when the first of them started waiting.
+  // A lock holder that blocks waiters on the inode. `since` is when the earliest wait began.
   struct Blocker {
     SessionId session;
     uint32_t pid = 0;

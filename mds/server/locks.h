@@ -63,9 +63,10 @@ class Locks {
   void dropInode(InodeId ino);
 
   // Returns the sessions to expire: those that have been silent for `silence` and block another
-  // session. Blocking means that the other session waits for the silent session's lock, reclaim or
-  // probe reply, or was just refused because of the silent session's lock. Probes to sessions that
-  // are not in the result time out after `silence`.
+  // session. A session blocks another if:
+  //   - the other waits for its lock, reclaim or probe reply, or
+  //   - its lock has just caused the other's request to be refused.
+  // Probes to sessions that are not in the result time out after `silence`.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence);
   // The server was paused for `gap`; that time does not count towards timeouts.
   void forgive(Duration gap) {

@@ -5,9 +5,9 @@
 // command is applied a little later. Two things must not change in between. The first is the inode
 // that the name refers to: NameLocks serializes commands that bind or unbind one name. The second
 // is the set of sessions that may hold the inode: RemovalGate blocks opens. Only names and inodes
-// that are being removed cause waits, with one exception: a move between pools also enters the
-// RemovalGate while it switches a file's chunks, so that a concurrent open cannot return the old
-// chunk ids (mds/tiering/moves.cc).
+// that are being removed cause waits, with one exception: a move between pools enters the
+// RemovalGate while it switches a file's chunks. This keeps a concurrent open from returning the
+// old chunk ids (mds/tiering/moves.cc).
 //
 // A name lock may be held for a long time, because its holder waits for other clients to return
 // leases. So a wait for a name lock ends if the caller's connection closes. A removal or move

@@ -54,7 +54,7 @@ struct Inode {
   bool linkable = false;  // made without a name (O_TMPFILE), and never got one
   // Regular files: may have holes inside chunks, or space reserved past the end.
   bool sparse = false;
-  std::optional<uint64_t> blocks;
+  std::optional<uint64_t> blocks;  // stored 4 KiB blocks of a sparse file; empty if not counted
   bool view = false;  // true for a directory with the xattr user.cairn.kind (client/views)
 
   // True if the chunk only waits to be freed. Queries hide such chunks.

@@ -68,7 +68,7 @@ struct Chunk {
 struct FileChunk {
   InodeId ino;
   Chunk chunk;
-  // If only snapshots hold the chunk: the view of the newest of them (versions.h).
+  // Set if only snapshots hold the chunk. It is the view of the newest such snapshot (versions.h).
   uint32_t view = 0;
 };
 
@@ -252,8 +252,8 @@ class StateMachine {
   // All records as they are now; later changes do not show. The iterator may be handed to another
   // thread, but only one thread may use it (mds/state/dump.h).
   virtual Result<std::unique_ptr<KvIterator>> records() = 0;
-  // Ids below nextChunk() that this metadata never allocated. Chunks with such ids belong to newer
-  // metadata, of which this is an older copy (mds/ops/started.cc).
+  // Ids below nextChunk() that this metadata never allocated. They occur if this metadata is an old
+  // copy: chunks with such ids belong to the newer metadata (mds/ops/started.cc).
   virtual Result<IntervalSet> foreignChunks() = 0;
 };
 

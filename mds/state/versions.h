@@ -9,8 +9,8 @@
 // exist in s.
 //
 // An inode is seen by its own snapshots and by those of the directories above it (State::newestOf).
-// When the inode's record is written after a snapshot, the record stores the newest snapshot that
-// has seen the inode (`seen`). That value stays valid wherever the inode moves.
+// When the inode's record is written after a snapshot, its field `seen` is set to the newest
+// snapshot that has seen the inode. That value stays valid wherever the inode moves.
 #pragma once
 
 #include "common/base/ids.h"

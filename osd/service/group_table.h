@@ -64,7 +64,7 @@ struct Joiner {
   }
 };
 
-// How many mutations are under way in a group, whichever primaryship they began in.
+// Counts a group's mutations in flight, including those from earlier primaryships.
 struct UnderWay {
   explicit UnderWay(Reactor& reactor) : ended(reactor) {}
   size_t count = 0;
@@ -99,7 +99,7 @@ class Group {
   // since activation. While this is false, an unacknowledged change may exist only on this OSD, and
   // would be lost if this OSD failed.
   bool committable = false;
-  // No absent OSD can become in-sync again without first being compared.
+  // Every absent OSD must have its data compared before it can be in sync again.
   bool alone = false;
   bool over = false;
   // The members that were made equal at activation, or have been recovered since.

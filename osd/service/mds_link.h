@@ -55,8 +55,8 @@ struct ScrubProgress {
 class MapSource {
  public:
   virtual ~MapSource() = default;
-  // Returns once our map has at least epoch `atLeast`. Also returns after one attempt to fetch the
-  // map; only an attempt begun after this call counts.
+  // Returns once our map has at least epoch `atLeast`, or once an attempt to fetch the map has
+  // ended. That attempt must have begun after this call.
   virtual Task<Result<void>> refresh(MapEpoch atLeast) = 0;
   // Sends a heartbeat at once, to learn which epoch the other OSDs have adopted.
   virtual void poke() = 0;

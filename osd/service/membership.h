@@ -20,9 +20,9 @@ class Membership {
   Membership(const Membership&) = delete;
   Membership& operator=(const Membership&) = delete;
 
-  // Returns once the MDS does not count `member` as in sync and no earlier announce() can change
-  // that. kStaleEpoch: the primaryship has ended. kUnavailable: the lease has expired, or the group
-  // would be unreadable without the member.
+  // Waits until the MDS no longer counts `member` as in sync, and no earlier announce() of it can
+  // still take effect. kStaleEpoch: this OSD is no longer the primary. kUnavailable: the lease has
+  // expired, or the group would be unreadable without the member.
   Task<Result<void>> exclude(GroupRef group, OsdId member);
   // Excludes all OSDs that could return without recovery (PlacementGroup::complete).
   Task<Result<void>> excludeComplete(GroupRef group);

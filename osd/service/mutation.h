@@ -14,8 +14,8 @@
 namespace cairn::osd {
 
 // A change of whole blocks of one chunk, or the removal of chunks.
-//  - kLose: no member has a valid copy. Members that lack the blocks store unreadable ones, so all
-//    members are equal and reads fail instead of returning zeros.
+//  - kLose: no member has a valid copy. A member that lacks the blocks stores unreadable blocks in
+//    their place. So all members are equal, and reads fail instead of returning zeros.
 //  - kFill: a write into holes, which kUnfill can roll back.
 //  - kNone: carries only the committed number.
 struct Mutation {

@@ -1,6 +1,6 @@
-// Decides from the cluster map, before anything is written, whether an OSD without a store may
-// create one. Creating one would be wrong if the OSD's disk is just not mounted, or if another OSD
-// has the same address.
+// Decides whether an OSD without a store may create one. The check uses the cluster map and runs
+// before anything is written. Creating a store would be wrong if the OSD's disk is just not
+// mounted, or if another OSD has the same address.
 #pragma once
 
 #include <string>
@@ -14,7 +14,7 @@ namespace cairn::osd {
 
 // Whether a new store may be created if an OSD in the map had the same address.
 enum class Replace : uint8_t {
-  kNever,   // not before an administrator has removed that OSD
+  kNever,   // no; an administrator must remove that OSD first
   kSpared,  // if other OSDs have all the data of that OSD
   kAlways,
 };

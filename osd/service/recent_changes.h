@@ -1,6 +1,6 @@
 // A bounded in-memory log of each group's latest mutations: their numbers, and the blocks that they
 // changed. After a member's short absence, only these blocks are compared. (The store's history is
-// permanent, but records only chunks.)
+// permanent, but records only chunks.) In an erasure-coded group, the log holds rows, not blocks.
 //
 // Recovery and peering rely on this invariant: each mutation above `since` that affected our store
 // is listed, with all blocks that it may have changed. To keep this true, `since` advances in these
@@ -10,16 +10,16 @@
 //  - We are joining the group. Recovery's writes stand in for mutations that we never received, and
 //    omit blocks that are already equal. These writes carry the chunk's version or a greater
 //    number.
-//  - A primaryship of an erasure-coded group begins. A change affects only some shards, so only the
-//    primary that made the changes knows them all. In such groups, blocks mean rows.
+//  - We become the primary of an erasure-coded group. A change reaches only some shards, so our log
+//    may lack changes that an earlier primary made.
 //
 // A member that was in sync up to number K (GroupState::committed) can differ from us only in:
 //  1. blocks listed after K;
 //  2. blocks of mutations after K that reached the member but not us;
 //  3. blocks that it changed while joining; 1 and 2 already include these.
-// The numbers of the mutations in case 2 are not listed in this log. Suppose that a chunk has
-// version N on the member. If all numbers from K+1 to N are listed, we know which of its blocks
-// changed.
+// A mutation of case 2 leaves its number missing from this log. So if a chunk has version N on the
+// member and every number from K+1 to N is listed, only its listed blocks can differ. Otherwise the
+// whole chunk is compared.
 //
 // One reactor thread.
 #pragma once

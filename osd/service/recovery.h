@@ -8,8 +8,8 @@
 // its chunks are listed, and those that exist nowhere else are removed. When the whole backlog has
 // been made equal, the MDS is told to count the joiner as in sync.
 //
-// The groups closest to losing data always come first. Moves, and joiners that keep failing, get a
-// small share of the recovery work. One reactor thread.
+// The groups closest to losing data always come first. A small share of the recovery work goes to
+// groups that are only being moved, and to joiners that keep failing. One reactor thread.
 #pragma once
 
 #include <functional>

@@ -6,8 +6,8 @@
 //  - A place that has an entry here is read from here, never from the file.
 //  - At most one write per place is in flight: only one flush runs at a time, and it visits each
 //    place once.
-//  - An entry is removed only when it has been written, or when its place is freed. If it replaced
-//    an entry that was being written, it stays when that write ends.
+//  - An entry is removed only when it has been written, or when its place is freed. If put()
+//    replaces an entry while it is being written, the new entry stays after that write ends.
 #pragma once
 
 #include <map>

@@ -20,13 +20,13 @@ class FileModel {
   // The expected result of a read, cut at the end of the file.
   [[nodiscard]] std::string read(uint64_t offset, uint64_t length) const;
 
-  // ---- Changes: record each before it begins, and its durability after it has ended ----
+  // ---- Changes. Record a change before it begins. Mark it as durable after it has ended. ----
   void write(uint64_t offset, const std::string& data);
   void written(uint64_t offset, const std::string& data);  // durable: O_DIRECT
   void truncate(uint64_t size);
   void truncated(uint64_t size);  // durable
   void zero(uint64_t offset, uint64_t length);
-  void extend(uint64_t size);  // no effect when shorter
+  void extend(uint64_t size);  // no effect if `size` is below the current size
   void synced();               // all of it is durable
 
   // Whether the file could differ from the model after a crash.

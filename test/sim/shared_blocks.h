@@ -1,9 +1,9 @@
-// Applications on all mounts that concurrently write, zero, copy and read the same few blocks:
-// whole, in part, or several together. Each block's history (block_history.h) must be linearizable,
-// and writes acknowledged as durable must survive a crash.
+// Applications on all mounts concurrently write, zero, copy and read the same few blocks. An
+// operation covers one block, part of a block, or several blocks. Each block's history
+// (block_history.h) must be linearizable, and writes acknowledged as durable must survive a crash.
 //
-// There are two files. Both are written; the first is also copied to the second, and the second
-// truncated.
+// There are two files, and both are written. The first is also copied to the second. Only the
+// second is truncated.
 #pragma once
 
 #include <array>

@@ -1,7 +1,8 @@
-// Applications on all mounts that lock the same file, with range locks and flock. Some requests
-// wait, and some are interrupted. A global table records each agent's locks, from the reply that
-// grants a lock to the request that releases it. No two agents may hold conflicting locks, a failed
-// request must keep the locks that it does not touch, and every wait must end.
+// Applications (agents) on all mounts lock the same file, with range locks and flock. Some requests
+// wait, and some are interrupted. A global table records each agent's locks. A lock counts as held
+// from the reply that grants it until the request that releases it. No two agents may hold
+// conflicting locks, a failed request must keep the locks that it does not touch, and every wait
+// must end.
 #pragma once
 
 #include <array>

@@ -44,7 +44,7 @@ class TierAdmin {
   SimCluster& cluster_;
 };
 
-// Runs from its construction; its destruction is a SIGKILL.
+// A simulated cairn-tierd. The constructor starts it; the destructor kills it as SIGKILL would.
 class SimTierd {
  public:
   explicit SimTierd(SimCluster& cluster, unsigned sharePercent = 100);

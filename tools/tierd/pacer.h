@@ -1,6 +1,6 @@
 // Slows moves down so that they do not disturb clients. If the cluster is idle, moves run at full
-// speed. While clients are active, all movers together move one file at a time per OSD host, and
-// work only for a share of the time.
+// speed. While clients are active, moves run only for a share of the time, and all movers share a
+// limit of one file at a time per OSD host.
 #pragma once
 
 #include "tools/tierd/link.h"

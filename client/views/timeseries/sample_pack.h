@@ -1,5 +1,5 @@
-// Samples in memory, in about as many bytes as they take in a log. The points of one series form a
-// group. Immutable.
+// Holds samples in memory. They take about as much space here as in a log. The points of one series
+// form a group. Immutable.
 #pragma once
 
 #include "client/views/timeseries/series.h"

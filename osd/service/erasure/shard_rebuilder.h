@@ -32,9 +32,9 @@ class ShardRebuilder {
         reader_(reader),
         probe_(probe) {}
 
-  // Brings another member's shard up to date. Requires: only `rows` and the version can differ. If
-  // no in-sync member has the chunk, removes it on `member`. Each stretch waits for a
-  // Throttle::Turn. Returns the bytes sent.
+  // Brings another member's shard up to date. Requires: the shard is already correct, except for
+  // `rows` and its version. If no in-sync member has the chunk, removes it on `member`. Waits for a
+  // Throttle::Turn before each batch of rows. Returns the bytes sent.
   Task<Result<uint64_t>> rows(GroupRef group, ChunkId chunk, Holder member, BlockSet rows,
                               Throttle& throttle);
   // True if any in-sync member has the chunk.

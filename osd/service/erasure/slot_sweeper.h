@@ -1,5 +1,6 @@
-// When a chunk has not changed for a second, removes its staged chunk from every member. This frees
-// the used slots (staged_slots.h). Runs on the primary.
+// A chunk's slots are kept in a separate chunk, its staged chunk (staged_slots.h). After a second
+// without changes, the sweeper removes the staged chunk from every member, which frees the slots.
+// Runs on the primary.
 //
 // One reactor thread.
 #pragma once
@@ -30,7 +31,8 @@ class SlotSweeper {
   // may still have the slots, and the sweep is retried later.
   Task<Result<void>> sweep(GroupRef group, std::vector<ChunkId> chunks);
 
-  // Returns soon after the primaryships end. Requires: no change is in flight.
+  // Stops the periodic sweeps and waits for the running one. Requires: no change is in flight, and
+  // the GroupTable is closed, which ends that sweep's waits.
   Task<void> close() {
     stop_.set();
     return scope_.join();

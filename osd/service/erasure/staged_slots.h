@@ -1,7 +1,7 @@
 // Allocates the slots of staged chunks (staged_op.h), on the group's primary.
 //
-// Slots have fixed sizes and positions. So a slot's head block never lies where another slot had
-// its rows, and rows left over from an older, longer change are harmless.
+// Slots have fixed sizes and positions, so a block that held rows never becomes a slot's head
+// block. Rows left over from an older, longer change are therefore harmless.
 //
 // A slot stays on disk after its change is applied everywhere. Usually a later change overwrites
 // it, at no extra cost. The mutation that overwrites or removes a slot also tells the member that

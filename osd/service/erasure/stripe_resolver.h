@@ -38,7 +38,7 @@ class StripeResolver {
     std::vector<Changed> changed;
   };
   // Before it resolves any change, resolve() runs the callback `alone`. The callback must ensure
-  // that no absent OSD can return without recovery, because such an OSD may lack the change. If a
+  // that every absent OSD goes through recovery if it returns, because it may lack the change. If a
   // member causes an error, `failed` names it. The call is safe to retry.
   using Alone = std::function<Task<Result<void>>()>;
   Task<Result<void>> resolve(GroupRef group, Known known, const Alone& alone,

@@ -1,5 +1,5 @@
-// The shards of one stripe for tests of erasure codes: data from a fixed sequence, parity made by
-// the code under test, each shard at an alignment of its own.
+// The shards of one stripe, for tests of erasure codes. The data comes from a fixed sequence, and
+// the code under test computes the parity. Each shard can have a different alignment.
 #pragma once
 
 #include <bit>
@@ -13,7 +13,7 @@
 
 namespace cairn::test {
 
-// Steele and Vigna's mixing of a counter (SplitMix64): any seed gives good bits.
+// SplitMix64 (Steele and Vigna): a generator that hashes a counter. Any seed gives good bits.
 class Sequence {
  public:
   explicit Sequence(uint64_t seed) : state_(seed) {}

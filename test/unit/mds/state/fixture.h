@@ -24,7 +24,7 @@ struct By {
   uint64_t session = 0, seq = 0, acked = 0;
   std::vector<std::pair<uint64_t, uint64_t>> answered = {};  // [from, to)
   std::vector<uint64_t> openBy = {};
-  int64_t timeNs = 0;  // 0: a second after the command before
+  int64_t timeNs = 0;  // 0: advance Mds::now by one second and use that
 };
 
 using Build = std::function<void(schema::Mutation::Builder)>;
@@ -72,7 +72,7 @@ class Mds {
  public:
   static constexpr Uuid kCluster{0x1111222233334444, 0x5555666677778888};
 
-  // Bootstrapped, and with `osds` OSDs of 1 TiB on hosts of their own.
+  // Bootstraps the cluster and adds `osds` OSDs of 1 TiB, each on its own host.
   explicit Mds(uint32_t osds = 3, StateOptions options = {}, uint16_t replicas = 2);
   ~Mds();
 

@@ -53,8 +53,8 @@ struct Node {
   std::map<std::string, std::string> xattrs;
   std::set<uint32_t> chunks;
   bool tailUnclean = false;
-  // Once the file has a chunk, all other sessions must assume that unreported data lies past the
-  // end of the file. 0: a session unknown to the state machine.
+  // The trusted session. Once the file has a chunk, every other session must assume that unreported
+  // data lies past the end of the file. 0: a session unknown to the state machine.
   uint64_t trusted = 0;
   int64_t mtimeNs = 0, ctimeNs = 0;
   std::optional<std::set<uint64_t>> holders;  // set: unlinked

@@ -63,7 +63,7 @@ inline uint64_t tagOf(Bytes block) {
   return tag;
 }
 
-// Blocks with tags from `tag` on.
+// Returns `blocks` blocks with the tags `tag`, `tag` + 1, and so on.
 inline Buffer tagged(BufferPool& pool, uint64_t tag, size_t blocks) {
   Buffer data = pool.get(blocks * kBlockSize);
   for (size_t i = 0; i < blocks; ++i)
@@ -81,7 +81,7 @@ class StoreHost {
     stop();
   }
 
-  // A new process, without a store yet. The old one has ended.
+  // Starts a new process, but does not open the store. Requires: the old process has ended.
   void restart() {
     node = &world.addNode(kHost);
     env_ = std::make_unique<Env>(node->env());
