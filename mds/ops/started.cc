@@ -42,6 +42,7 @@ Result<void> started(OpContext& ctx) {
   const int64_t since = std::max<int64_t>(ctx.timeNs() - kYear2020Ns, 0);
   const auto seconds = static_cast<uint64_t>(since / kSecondNs);
   TRY(skipChunks(ctx, seconds << kChunkBits));
+  ctx.state().markDentriesEnd();
   uint64_t& session = ctx.counters().nextSession;
   session = std::max(session, seconds << kSessionBits);
 

@@ -110,6 +110,12 @@ void State::setParentsFilled() {
   parentsFilled = true;
 }
 
+// LevelDB's iterator steps over deleted keys until it finds a live one. Without this key, listing
+// the newest directories would step over every deleted record of the garbage queue.
+void State::markDentriesEnd() {
+  txn.put(std::string(1, keys::kDentriesEnd), encodeMark());
+}
+
 // Writes the records that differ, so that an epoch costs what it changed.
 void State::setCluster(ClusterState next) {
   const ClusterMap& before = cluster.map;

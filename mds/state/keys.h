@@ -20,7 +20,7 @@ namespace keys {
 
 inline constexpr char kInode = 'I', kDentry = 'D', kChunk = 'C', kXattr = 'X', kOrphan = 'O',
                       kGarbage = 'G', kSession = 'S', kReply = 'R', kMap = 'M', kPoolUse = 'U',
-                      kCounters = 'N', kVersion = 'V';
+                      kCounters = 'N', kVersion = 'V', kDentriesEnd = 'E';
 
 std::string inode(InodeId ino);
 std::string dentry(InodeId parent, uint64_t cookie, std::string_view name);

@@ -130,6 +130,7 @@ struct State {
   void setSchedule(InodeId dir, Schedule schedule);
   void dropSchedule(InodeId dir);
   void setParentsFilled();
+  void markDentriesEnd();
   void setCluster(ClusterState next);
 
   // ---- versions.cc: records as seen by snapshots ----

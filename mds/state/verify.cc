@@ -67,6 +67,8 @@ class Verifier {
       case keys::kDentry:
         with(decodeDentry(key, value), [&](DentryRecord d) { dentry(key, d); });
         break;
+      case keys::kDentriesEnd:
+        break;
       case keys::kChunk:
         with(decodeChunk(key, value), [&](ChunkRecord c) {
           ++inodes_[InodeId(keys::be64(key, 1))].chunks;

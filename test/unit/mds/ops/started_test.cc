@@ -1,6 +1,7 @@
 #include <map>
 #include <set>
 
+#include "mds/state/keys.h"
 #include "test/unit/mds/state/fixture.h"
 
 using namespace cairn;
@@ -82,4 +83,19 @@ TEST_CASE("started: groups may still be placed anew as long as no chunk was give
   bool joins = false;
   for (const auto& group : mds->map().pool(PoolId(1))->pgs) joins = joins || !group.joining.empty();
   CHECK(joins);
+}
+
+TEST_CASE("started: an iterator that leaves the dentries stops before the garbage queue") {
+  Mds mds;
+  REQUIRE(start(mds, 5).ok());
+  const auto f = mds.file("f");
+  REQUIRE(mds.alloc(f, 0, 1).ok());
+  REQUIRE(mds.unlink("f").ok());
+  REQUIRE(mds.garbage().size() == 1);
+  const auto newest = mds.dir("newest");
+  mds.reopen();
+  auto it = mds.kv().iterate();
+  it->seek(keys::dentries(newest));
+  REQUIRE(it->valid());
+  CHECK(it->key() < keys::garbage(0));
 }
