@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""A block volume through cairn-nbd, beside a file on the mount with O_DIRECT and qemu-nbd on that file: medians of seven rounds.
+"""A block volume through cairn-nbd, beside the same file through the mount with O_DIRECT and through qemu-nbd.
+
+Prints the medians of 15 rounds, and the median of each round's ratio of cairn-nbd to the mount.
 
 usage: test/bench/volumes.py BUILD-DIR [SECONDS-A-RUN]
 """
@@ -24,19 +26,21 @@ def iops(*options: str) -> float:
 
 with Cluster("volumes", replicas=2, osd_size="3GiB") as c:
     c.admin("volume", "create", "bench", "512MiB")
-    file, socket = f"{c.mount}/file", f"{c.root}/qemu.sock"
+    file, socket = f"{c.mount}/.volumes/bench", f"{c.root}/qemu.sock"
     ways = {"cairn-nbd": ["--ioengine=nbd", "--uri=" + c.admin("volume", "export", "bench").splitlines()[0]],
             "mount": ["--ioengine=libaio", "--direct=1", f"--filename={file}"]}
-    for way in ways.values():
-        iops(*way, "--rw=write", "--bs=1M", "--iodepth=8")
+    iops(*ways["cairn-nbd"], "--rw=write", "--bs=1M", "--iodepth=8")
     ways["qemu-nbd"] = ["--ioengine=nbd", f"--uri=nbd+unix:///?socket={socket}"]
-    with subprocess.Popen(["qemu-nbd", "--cache=none", "--persistent", "--format=raw", f"--socket={socket}", file]) as qemu:
+    image = f"driver=raw,file.filename={file},file.locking=off"  # cairn-nbd holds the lock
+    with subprocess.Popen(["qemu-nbd", "--cache=none", "--persistent", f"--socket={socket}", "--image-opts", image]) as qemu:
         try:
             eventually(lambda: os.path.exists(socket), "qemu-nbd listens")
-            print(f"{'IOPS':24}" + "".join(f"{name:>12}" for name in ways))
+            print(f"{'IOPS':24}" + "".join(f"{name:>12}" for name in (*ways, "ratio")))
             for rw, block, depth in LOADS:
                 load = [f"--rw={rw}", f"--bs={block}", f"--iodepth={depth}", f"--runtime={SECONDS}", "--time_based"]
-                rounds = [[iops(*way, *load) for way in ways.values()] for _ in range(7)]
-                print(f"{f'{rw} {block} depth {depth}':24}" + "".join(f"{statistics.median(v):12.0f}" for v in zip(*rounds)), flush=True)
+                rounds = [[iops(*way, *load) for way in ways.values()] for _ in range(15)]
+                ratio = statistics.median(nbd / mount for nbd, mount, _ in rounds)
+                print(f"{f'{rw} {block} depth {depth}':24}" + "".join(f"{statistics.median(v):12.0f}" for v in zip(*rounds))
+                      + f"{ratio:12.2f}", flush=True)
         finally:
             qemu.terminate()
