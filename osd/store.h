@@ -53,8 +53,8 @@ struct Space {
   uint64_t reservedBytes = 0;  // the part of totalBytes that new data may not use
   uint64_t usedBytes = 0;      // shared blocks count once
   uint64_t chunks = 0;
-  // Warns writers that free space, not counting the reserve, is low. The threshold is 2% of the
-  // store or 1 GiB, whichever is more, but at most 25% of the store.
+  // True if free space, not counting the reserve, is low; used to warn writers. The threshold is 2%
+  // of the store or 1 GiB, whichever is more, but at most 25% of the store.
   bool nearlyFull = false;
 };
 
@@ -120,7 +120,7 @@ struct ChunkInfo {
 
 struct ReadData {
   ChunkVersion version;
-  bool hole = false;           // nothing stored in the whole range: `data` and `crcs` are empty
+  bool hole = false;           // true if the whole range is a hole; `data` and `crcs` are empty
   Buffer data;                 // the range, holes as zeros
   std::vector<uint32_t> crcs;  // one per block
 };
@@ -129,7 +129,7 @@ struct ReadData {
 struct PlacedRun {
   uint32_t first = 0, count = 0;
   uint64_t place = 0;   // the physical block that holds block `first`
-  bool shared = false;  // other blocks reference the same physical blocks
+  bool shared = false;  // true if other blocks reference the same physical blocks
 };
 
 struct ListedChunk {
@@ -193,10 +193,10 @@ class Store {
   // Chunk i gets number stamp.version + i. The removal is recorded even if the chunk is absent.
   virtual Task<Result<void>> remove(std::vector<ChunkId> chunks, Stamp stamp) = 0;
   // Whole blocks. Gives the target range the contents of the source range without copying data:
-  // both reference the same places until one is changed. Creates the target. Reservations are not
-  // cloned. For locking, this is a read of the source and a mutation of the target. Both ranges may
-  // be in one chunk. Errors: kInvalid if the ranges overlap; kNotFound if the source chunk does not
-  // exist.
+  // both reference the same places (physical blocks) until one is changed. Creates the target.
+  // Reservations are not cloned. For locking, this is a read of the source and a mutation of the
+  // target. Both ranges may be in one chunk. Errors: kInvalid if the ranges overlap; kNotFound if
+  // the source chunk does not exist.
   virtual Task<Result<void>> clone(ChunkId source, uint32_t sourceOffset, ChunkId target,
                                    uint32_t targetOffset, uint32_t length, Stamp stamp) = 0;
 

@@ -32,9 +32,9 @@ class AccessTimes {
   struct Hooks {
     // Whether the inode has times that the MDS does not know yet.
     std::function<bool(InodeId)> unsettled;
-    // The MDS has stored this atime.
+    // Called when the MDS has stored this atime.
     std::function<void(InodeId, int64_t)> taken;
-    // The inode's cached atime may be stale.
+    // Called when the inode's cached atime may be stale.
     std::function<void(InodeId)> doubted;
   };
   AccessTimes(Env& env, Event& stop, TaskScope& scope, MdsOps& mds, AccessPolicy policy,

@@ -44,7 +44,7 @@ class BlockCache {
   std::shared_ptr<Fill> begin(InodeId ino, uint64_t index);
   void finish(const std::shared_ptr<Fill>& fill, Result<Buffer> result);
 
-  // Bytes [from, to) of the file have changed.
+  // Call when bytes [from, to) of the file have changed.
   void invalidate(InodeId ino, uint64_t from, uint64_t to);
   void drop(InodeId ino) { invalidate(ino, 0, UINT64_MAX); }
 

@@ -33,10 +33,10 @@ namespace cairn::client {
 struct ChunkAddr {
   ChunkId chunk;
   PoolId pool;
-  // Data was stored in the chunk, so if the OSDs do not have the chunk, data has been lost.
+  // True if data was stored in the chunk. If the OSDs lack such a chunk, data has been lost.
   bool written = false;
-  // A snapshot holds the chunk, so it is replaced instead of changed (File::ownChunk). The flag is
-  // valid while the write lease is held.
+  // True if a snapshot holds the chunk. Such a chunk is replaced instead of changed
+  // (File::ownChunk). The flag is valid while the write lease is held.
   bool frozen = false;
   bool operator==(const ChunkAddr& o) const { return chunk == o.chunk && pool == o.pool; }
 };

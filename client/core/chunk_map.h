@@ -80,7 +80,7 @@ class ChunkMap {
 
   // The file was truncated to end before `index`. Preallocated chunks may remain beyond it.
   void truncated(uint32_t index);
-  // [first, first + count) is a hole now.
+  // Call when the chunks [first, first + count) have been removed, leaving a hole.
   void removed(uint32_t first, uint32_t count);
   // Call when an OSD reports `addr` as removed, perhaps because another client has truncated the
   // file. The next lookup of `index` then asks the MDS.

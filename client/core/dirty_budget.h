@@ -1,5 +1,6 @@
 // The memory that all files of a mount together may hold as dirty data. Writers wait for room. A
-// single write may exceed the limit; otherwise a write larger than the budget could never proceed.
+// write of any size is admitted while usage is below the limit, so usage may exceed the limit.
+// Without this, a write larger than the limit would wait forever.
 // One reactor thread.
 #pragma once
 
@@ -40,7 +41,8 @@ class DirtyBudget {
   [[nodiscard]] uint64_t idleBytes() const { return idle_; }
   [[nodiscard]] uint64_t limitBytes() const { return limit_; }
 
-  // Called when half of the budget is used, to start flushing idle data.
+  // Starts flushing idle data (see idleBytes()). admit() calls this hook if there is idle data and
+  // at least half of the budget is used.
   std::function<void()> onPressure;
 
  private:

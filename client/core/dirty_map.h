@@ -2,9 +2,8 @@
 //
 // The file is divided into windows of 1 MiB. Inside a window, adjacent or overlapping bytes form
 // one extent in one buffer, aligned like the file. A sequential writer's bytes are thus copied once
-// and sent as whole windows. Windows that have accumulated are sent together. An extent is
-// immutable while it is being flushed: an overwrite starts a new extent, which is flushed after the
-// old one.
+// and sent as whole windows. Adjacent queued windows are sent together. An extent is immutable
+// while it is being flushed: an overwrite starts a new extent, which is flushed after the old one.
 //
 // Invariants
 //   - Idle and queued extents do not overlap each other. Extents that are being flushed do not

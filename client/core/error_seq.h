@@ -31,9 +31,9 @@ class ErrorSeq {
     const uint64_t from = unseen_ ? count_ - 1 : count_;
     return {from, from};
   }
-  // For a write or copy: returns an error newer than `seen`, once. The kernel splits a large
-  // write(2) into several requests; if one fails, write(2) returns a short count instead of the
-  // error.
+  // For a write or copy: returns an error newer than `seen`, once. The application may never see
+  // that error: the kernel splits a large write(2) into requests, and returns a short count if a
+  // later one fails. So atSync() still reports the error.
   std::optional<Error> atWrite(Seen& seen) const {
     if (seen.byWrite == count_) return std::nullopt;
     seen.byWrite = count_;

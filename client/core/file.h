@@ -4,7 +4,7 @@
 //
 // A read needs a read lease on the inode, and a change of size or data needs a write lease
 // (lease_table.h). Each operation enters the lease first. While it uses the lease, the operation
-// waits for an MDS request only if that request is restricted to the lease holder.
+// may wait for only one kind of MDS request: the kind that only the lease holder may send.
 //
 // Order of locks, outermost first:
 //   the lease
@@ -81,7 +81,7 @@ class Handle {
   Caller opener;
   bool wrote = false;  // see File::noteWriter
   bool released = false;
-  bool broken = false;  // locks that were taken through it are lost, see FileLocks
+  bool broken = false;  // set once locks taken through this handle are lost, see FileLocks
   // Call under a lease: the session is then alive, so no other client has taken over the locks.
   [[nodiscard]] Result<void> usable() const {
     if (broken) return fail(Errc::kIo, "the file locks of this handle were lost");
@@ -154,8 +154,8 @@ class File : public std::enable_shared_from_this<File> {
 
   // The two steps of a copy by reference (file_copy.h), each under the lease of one file.
   // Step 1, on the source: makes the whole blocks of [from, to) durable and returns their chunks.
-  // Limits `to` to the end of the file's last whole block. If the range is then too short to clone,
-  // sets `to` to `from`.
+  // Lowers `to` if it lies past the file's last whole block. If the range is then too short to
+  // clone, makes it empty (`to = from`).
   Task<Result<std::vector<std::optional<ChunkAddr>>>> lookToClone(const Handle& handle,
                                                                   uint64_t from, uint64_t& to);
   // Step 2, on the target: clones [offset, offset + length), whole blocks of one chunk, from the
@@ -188,7 +188,8 @@ class File : public std::enable_shared_from_this<File> {
   // Flushes and commits everything before the write lease is returned. Errors are kept for the
   // handles.
   Task<void> writeBack();
-  // The session has expired: drops uncommitted changes and records an error for the handles.
+  // Call when the session has expired. Drops uncommitted changes and records an error for the
+  // handles.
   void loseUnflushed();
   KernelState& kernel() { return kernel_; }
   [[nodiscard]] bool mapped() const { return mappable != 0; }
@@ -329,7 +330,7 @@ class File : public std::enable_shared_from_this<File> {
   bool wasPending_ = false;
   bool settling_ = false;
   bool readyToMap_ = false;
-  // The file may have holes, or space reserved past its end. The MDS may not know that yet.
+  // True if the file may have holes, or space reserved past its end. The MDS may not know that yet.
   bool holes_ = false;
   bool counting_ = false;
 };

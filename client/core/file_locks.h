@@ -51,7 +51,7 @@ class FileLocks {
   // Call on a new connection. Returns the held locks; waiters will repeat their requests.
   std::vector<HeldLock> reclaim();
   void granted(uint64_t id, uint64_t serial);
-  // The locks are gone; the handles through which they were taken are broken.
+  // Forgets all locks, and marks the handles that took them as broken (Handle::broken).
   void sessionLost();
   // Call after setting `stop`.
   void wake();
@@ -89,7 +89,7 @@ class FileLocks {
   };
   using Asks = std::list<Ask*>;
 
-  // While this object lives, closesTold() waits for it.
+  // Stands for one close in progress. closesTold() waits until this object is destroyed.
   class Closing {
    public:
     Closing(FileLocks& locks, InodeId ino) : locks_(locks), at_(ino, ++locks.lastClosing_) {
@@ -123,9 +123,9 @@ class FileLocks {
   [[nodiscard]] bool weakens(const Ask& ask) const;
   [[nodiscard]] bool persists(const Ask& ask) const;
   [[nodiscard]] bool nothingThere(const Key& key, const LockPiece& piece) const;
-  // The caller has stopped waiting for the request.
+  // Whether the caller has stopped waiting for the request.
   [[nodiscard]] static bool abandoned(const Ask& ask) { return ask.wait && ask.wait->interrupted_; }
-  // The request is abandoned and is not an unlock, so it may be dropped.
+  // Whether the request is abandoned and is not an unlock. Such a request may be dropped.
   [[nodiscard]] static bool interrupted(const Ask& ask) {
     return abandoned(ask) && ask.piece.type != LockType::kNone;
   }

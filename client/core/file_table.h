@@ -34,8 +34,8 @@ class FileTable {
   void openAhead(InodeId ino);
   // Returns a handle for a file that the MDS has created and opened.
   Filesystem::Opened adopt(const ServerEntry& entry, int flags);
-  // For close(2): starts storing the file in the background. If it returns false, the caller must
-  // store the file and wait.
+  // For close(2): starts storing the file in the background, if possible. If the result is false,
+  // nothing was started: the caller must store the file and wait.
   bool closeEarly(const std::shared_ptr<File>& file);
   void release(Handle& handle);
   // The inodes that this mount counts as open.

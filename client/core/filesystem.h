@@ -247,9 +247,10 @@ class Filesystem {
   struct Opened {
     Attr attr;
     std::shared_ptr<Handle> handle;
-    // The data is unchanged since this client's last open, so the kernel may keep the file's pages.
+    // True if the data is unchanged since this client's last open. The kernel may then keep the
+    // file's pages.
     bool dataUnchanged = false;
-    // The kernel must not cache pages of this open file.
+    // If true, the kernel must not cache pages of this open file.
     bool direct = false;
   };
   // `flags` are those of open(2); O_TRUNC, O_APPEND, O_DIRECT, O_SYNC and O_DSYNC have an effect
@@ -329,9 +330,9 @@ class Filesystem {
   // the handle are unlocked by release().
   virtual Task<void> unlockRanges(std::shared_ptr<Handle> h, uint64_t owner) = 0;
 
-  // The session has expired, and its leases and file locks with it. Other clients may hold them
-  // now. The hook may be empty. Called on the reactor's thread, before a new session is opened; it
-  // must not wait.
+  // Called when the session has expired. Its leases and file locks are lost, and other clients may
+  // already hold them. The hook runs on the reactor's thread, before a new session is opened, and
+  // must not wait. May be empty.
   std::function<void()> onSessionLost;
 
   // Only for the FUSE edge and for layers that wrap this filesystem: see kernel_cache.h.

@@ -38,9 +38,10 @@ class InodeState {
 
   // A write was accepted at `nowNs`.
   void wrote(int64_t nowNs);
-  // Bytes up to `end` of the file are durable on the OSDs (0: bytes changed, none were added).
+  // Call when written bytes are durable on the OSDs. `end` is their end offset in the file; pass 0
+  // if bytes were changed but none were added.
   void stored(uint64_t end);
-  // This client has set the size at the MDS, so no size or mtime is left to commit.
+  // Call when this client has set the size at the MDS. No size or mtime is then left to commit.
   void resized();
 
   // Holds the change, so that merged() includes it from now on; see HeldChanges.

@@ -29,7 +29,7 @@ class KernelFiles {
     uint64_t size = 0;
   };
   [[nodiscard]] virtual SizeDoubt sizeDoubt(InodeId ino) const = 0;
-  // The kernel's size has been raised to at least `doubt.size`.
+  // Call when the kernel's size has been raised to at least `doubt.size`.
   virtual void sizeRaised(InodeId ino, SizeDoubt doubt) = 0;
 
   // A kernel read or write that keeps pages locked and waits for a lease. Includes requests that
@@ -53,12 +53,13 @@ class KernelFiles {
   // attributes wait for that drop.
   std::function<void(InodeId, PageWait)> onLateWrite;
 
-  // The file's cached pages are stale; replies with its attributes wait until they are dropped.
-  // Called while a request for the inode is served, or when written data is lost.
+  // Called when the file's cached pages have become stale: while a request for the inode is served,
+  // or when written data is lost. Replies with the file's attributes wait until the pages are
+  // dropped.
   std::function<void(InodeId)> onDataChanged;
 
-  // The kernel may send a release after close(2) has returned. This hook covers the file's closes
-  // that have already returned: it completes once Filesystem::release() has been called for each.
+  // The kernel may send a release after close(2) has returned. This hook completes once
+  // Filesystem::release() has been called for every close of the file that has already returned.
   // The hook must not wait for anything that could wait for a file lock.
   std::function<Task<void>(InodeId)> onHearCloses;
 
@@ -77,7 +78,7 @@ class KernelCache {
   // referenced inode, the inode stays usable until forgotten() is called. For example, a process
   // may be inside a removed directory, or wait at a FIFO. (Regular files live while they are open.)
   std::function<bool(InodeId)> hasInode;
-  // The kernel has dropped its last reference to the inode.
+  // Call when the kernel has dropped its last reference to the inode.
   virtual void forgotten(InodeId ino) = 0;
 
   // A reply about an inode stays valid while the inode is under a lease and its stamp is unchanged;

@@ -33,7 +33,7 @@ class KernelState {
   // Each change of the file by another client restarts this delay.
   bool keepsAttrs();
   void attrsKept() { attrsKept_ = true; }
-  // The kernel's cached attributes are stale.
+  // Call when the kernel's cached attributes have become stale.
   void attrsUntrue();
 
   // ---- Size: see KernelFiles::SizeDoubt ----
@@ -41,7 +41,7 @@ class KernelState {
   // race with a reply. The flag stays set after the close: a write may have been running when
   // the kernel asked for the attributes.
   void openedToWrite() { writable_ = true; }
-  // The file has grown, and the kernel did not write the new end itself.
+  // Call when the file has grown, unless the kernel wrote the new end itself.
   void grewUnseen() { ++foreignGrowth_; }
   [[nodiscard]] KernelFiles::SizeDoubt sizeDoubt(uint64_t size) const {
     return {writable_ && sizeRaised_ != foreignGrowth_ ? foreignGrowth_ : 0, size};
@@ -53,8 +53,8 @@ class KernelState {
   void show(uint64_t bytes) { shown_ += bytes; }
   // An upper bound on the bytes in the page cache, for a file of this size.
   [[nodiscard]] uint64_t shownBytes(uint64_t size) const { return std::min(shown_, size); }
-  // The kernel's cached pages are stale. They are dropped at once if the file is `open`, else at
-  // its next open.
+  // Call when the kernel's cached pages have become stale. They are dropped at once if the file is
+  // `open`, else at its next open.
   void pagesUntrue(bool open);
   void dropAtOpen() { stale_ = true; }
   // Whether an open must drop the kernel's pages, because they became stale while the file was
@@ -64,7 +64,8 @@ class KernelState {
   // pagesDropped() when the kernel has dropped them.
   uint64_t forgetPages();
   void pagesDropped(uint64_t losses);
-  // The write lease is lost. Stores into mapped pages are lost too, unless already written back.
+  // Call when the write lease is lost. Stores into mapped pages are then lost too, unless they were
+  // already written back.
   void losePages() { ++losses_; }
   [[nodiscard]] uint64_t losses() const { return losses_; }
   // Whether a write-back that began when losses() was `before` may contain such lost stores.

@@ -64,13 +64,13 @@ class LeaseTable {
     // Whether dropping pages would take so long that lapsed() must also be called halfway through
     // the lease period.
     std::function<bool()> lapsesEarly;
-    // The MDS has not replied for a whole lease period. The leases become valid again with the
-    // MDS's next reply, unless the session has expired. Until that reply, nothing cached may be
-    // served. The kernel's attributes and names time out by themselves, but mapped pages must be
-    // dropped. Their dirty data arrives as Urgency::kFromMapping and joins the write buffer. The
-    // hook must not wait.
+    // Called when the leases lapse: the MDS has not replied for a whole lease period. The leases
+    // become valid again with the MDS's next reply, unless the session has expired. Until that
+    // reply, nothing cached may be served. The kernel's attributes and names time out by
+    // themselves, but mapped pages must be dropped. Their dirty data arrives as
+    // Urgency::kFromMapping and joins the write buffer. The hook must not wait.
     std::function<void()> lapsed;
-    // The lease of the inode has left the table. May be empty.
+    // Called when the inode's lease has left the table. May be empty.
     std::function<void(InodeId)> dropped = {};
   };
   LeaseTable(Env& env, Event& stop, TaskScope& scope, Hooks hooks);
@@ -123,8 +123,8 @@ class LeaseTable {
   [[nodiscard]] uint64_t stamp(InodeId ino) const;
   void changed(InodeId ino);
   // Whether the inode is known to have no extended attributes and no ACL. Call inside a Use.
-  // Changes of data or of other attributes do not clear the flag, because the kernel asks for an
-  // extended attribute before each write(2).
+  // The result stays true when data or other attributes change. That saves a request for each
+  // write(2), because the kernel asks for an extended attribute before every write.
   [[nodiscard]] bool bare(InodeId ino) const;
   // Grows when a session is lost with all its leases.
   [[nodiscard]] uint64_t session() const { return session_; }
@@ -199,7 +199,7 @@ class LeaseTable {
   bool sending_ = false;
   TimePoint validUntil_{};
   Duration lease_{};
-  bool lapsed_ = true;  // the lapse was reported, or there is none to report
+  bool lapsed_ = true;  // true if the lapse was reported, or there is none to report
   uint64_t session_ = 0, lapses_ = 0;
   uint64_t lastSince_ = 0, lastSerial_ = 0;
   Pulse changed_;  // fires when a Use ends or a lease is given up

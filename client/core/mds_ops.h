@@ -87,8 +87,8 @@ class MdsOps {
   // lookup() and getattr() answer from names() if they can.
   Task<Result<ServerAttr>> lookup(InodeId parent, std::string name);
   Task<Result<ServerAttr>> getattr(InodeId ino);
-  // `holder` (see removeChunks) is required if the size changes, or if `heldNs` is set (see
-  // mds.capnp).
+  // `heldNs`: for a change that was held back (held_changes.h), the time at which it was made.
+  // `holder` (see removeChunks) is required if the size changes, or if `heldNs` is set.
   Task<Result<ServerAttr>> setattr(InodeId ino, AttrChange change, SessionId holder = {},
                                    int64_t heldNs = 0);
   Task<Result<ServerEntry>> make(MakeRequest what);

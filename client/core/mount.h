@@ -88,7 +88,7 @@ class Mount final : public Filesystem {
   Attr see(const ServerAttr& a) { return access_.shown(files_.see(a)); }
   Task<Result<Attr>> make(MakeRequest what);
   bool hasNoXattrs(InodeId ino);
-  // The session that holds the file locks of a handle; null without a handle.
+  // The session that holds the file locks of the handle `lock`; empty if `lock` is null.
   Result<std::optional<SessionId>> sessionOf(const std::shared_ptr<Handle>& lock) const;
   Task<Result<void>> sendHeld(InodeId ino);
   Task<Result<void>> storeReplacement(InodeId parent, std::string name, InodeId newParent,

@@ -1,5 +1,5 @@
-// Tracks a kernel read or write that keeps pages locked until the reply. Dropping the file's pages
-// skips these locked pages in two cases:
+// Tracks a kernel read or write that keeps pages locked until the reply. When the mount drops the
+// file's pages from the kernel's cache, it skips this request's pages in two cases:
 //   - The request is waiting for a lease.
 //   - The leases have lapsed since the request began, so a server may be slow to reply.
 // Skipped pages could end up with stale data. So after a lapse, a read is repeated before it fills

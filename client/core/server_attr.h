@@ -16,7 +16,7 @@ struct ServerAttr : Attr {
   LeaseMode lease = LeaseMode::kNone;  // the lease that the session holds from this reply on
   uint64_t leaseSerial = 0;
   bool bare = false;  // no extended attributes, no access control list
-  // The file may have holes inside its chunks, or space reserved past its end.
+  // True if the file may have holes inside its chunks, or space reserved past its end.
   bool sparse = false;
   // The stored 4 KiB blocks of a sparse file; empty if not counted since the last change.
   std::optional<uint64_t> blocks;

@@ -55,8 +55,8 @@ class Session {
     // Called when this mount reads a lock grant that the MDS pushed. Replies that arrived with the
     // grant may be processed before or after this call.
     std::function<void(uint64_t id, uint64_t serial)> onLockGranted;
-    // Before the MDS refuses a conflicting lock request, it asks whether this mount still holds its
-    // locks on the inode.
+    // Called when the MDS asks whether this mount still holds its locks on the inode. The MDS asks
+    // before it refuses a conflicting lock request.
     std::function<void(InodeId, uint64_t serial)> onLockProbe;
     // Other clients have read inodes on which this mount holds leases.
     std::function<void(std::vector<InodeId>)> onAccessed;
@@ -76,8 +76,8 @@ class Session {
   Task<Result<void>> open(Duration patience);
   Task<Result<InMessage>> query(Fill fill);
   // The same, but stops retrying once `givenUp` returns true, and returns the last attempt's error.
-  // After that, the next request that the MDS gets is a reclaim. Setting the event `early` ends the
-  // wait between attempts.
+  // If the query gives up, the next request that the MDS gets is a reclaim. Setting the event
+  // `early` ends the wait between attempts.
   Task<Result<InMessage>> query(Fill fill, std::function<bool()> givenUp, Event* early);
   // If the request needs a lease, set `only` to the session that had the lease. The request is sent
   // in no other session.

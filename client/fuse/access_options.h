@@ -13,7 +13,7 @@
 
 namespace cairn::client {
 
-// The policy that flags of mount(2) ask for.
+// The policy selected by these mount(2) flags.
 AccessPolicy accessPolicyOf(unsigned long flags);
 
 // The policy that a mount's options in /proc/self/mountinfo ask for.

@@ -31,7 +31,7 @@ class Callers {
   // Records a request. `request` holds the bytes read from the kernel.
   void asked(std::span<const uint8_t> request, TimePoint now);
   // Call swallowed() before writing a reply. It returns a value if the reply must be discarded.
-  // `changed`: the request was a mutation, so any attribute or name in the kernel may be stale.
+  // `changed`: true for a mutation. Any attribute or name in the kernel may then be stale.
   // `files`: the files whose pages may be stale (or zero).
   struct Swallowed {
     bool changed = false;

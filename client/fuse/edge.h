@@ -178,7 +178,8 @@ class FuseEdge {
   void entriesForgotten(uint64_t ino, uint64_t count);
   // An entry reply with a timeout for its attributes.
   [[nodiscard]] fuse_entry_param entryOf(const Attr& attr);
-  // The same, with a timeout for the name too. Send the result to `request` without waiting.
+  // The same, with a timeout for the name too. The caller must reply to `request` with the result
+  // at once.
   [[nodiscard]] fuse_entry_param entryOf(fuse_req_t request, InodeId dir, const std::string& name,
                                          const Attr& attr);
   // Call before replying to a rename. The kernel will move a name, with its timeout, from the
@@ -217,7 +218,8 @@ class FuseEdge {
   Task<void> forget(InodeId ino, KernelCache::Cached what);
   // On completion, the kernel's cached size is at least `size`.
   Task<void> raiseSize(InodeId ino, uint64_t size);
-  // False: the kernel does not have the inode.
+  // Invalidates the kernel's cached attributes. Returns false if the kernel does not have the
+  // inode.
   [[nodiscard]] bool forgetAttr(InodeId ino);
   // On completion, the kernel's cached attributes are invalid.
   Task<void> attrForgotten(InodeId ino);

@@ -26,9 +26,9 @@ class FailedWrites {
     std::erase_if(all_, [&](const Failed& f) { return now - f.at > kFollows; });
     all_.push_back({caller, size, std::max(end, size + 1), now});
   }
-  // The caller was killed during a write: the kernel's cached size may have any value.
+  // Call when the thread was killed during a write. The kernel's cached size is then unknown.
   void killed(uint32_t caller, TimePoint now) { failed(caller, 0, UINT64_MAX, now); }
-  // The caller writes again, so any truncation for its earlier write has already arrived.
+  // Call when the thread writes again. Any truncation for its earlier write has arrived by then.
   void writes(uint32_t caller) {
     std::erase_if(all_, [&](const Failed& f) { return f.caller == caller; });
   }

@@ -31,12 +31,12 @@ class KernelNames {
   KernelNames(Reactor& reactor, TaskScope& scope, Event& unmounted, Probe probe = threadState)
       : reactor_(reactor), scope_(scope), unmounted_(unmounted), probe_(std::move(probe)) {}
 
-  // Returns the timeout for a name in `dir`. Send the reply to `thread` without waiting.
+  // Returns the timeout for a name in `dir`. The caller must then reply to `thread` at once.
   Duration give(InodeId dir, uint32_t thread);
   // Call when the thread has sent a synchronous request. The thread has then consumed its earlier
   // replies.
   void asked(uint32_t thread);
-  // The kernel moves a name with its timeout to another directory.
+  // Call when the kernel is about to move a name, with its timeout, to another directory.
   void moved(InodeId from, InodeId to);
   // Completes when the kernel keeps no name of the directory.
   Task<void> runOut(InodeId dir);

@@ -14,7 +14,7 @@ struct MountLine {
   std::string device;     // MAJ:MIN
   std::string root;       // the subtree that is mounted (bind mounts)
   std::string directory;  // where it is mounted
-  std::string options;    // those of the mount, then those of the filesystem
+  std::string options;    // the mount's options, then the filesystem's options
   std::string type, source;
 
   [[nodiscard]] bool isCairn() const { return type == "fuse.cairn"; }

@@ -30,7 +30,7 @@ class UnderWay {
   [[nodiscard]] bool full() const { return requests_.size() >= limit_; }
   // Waits for the next reply.
   Task<void> nextAnswer() { return answered_.wait(); }
-  // Waits until the inode's reads and writes that are now in flight have their replies.
+  // Waits for the replies to all reads and writes of the inode that arrived before this call.
   Task<void> ended(InodeId ino);
 
  private:

@@ -3,7 +3,8 @@
 // close(2) can be called several times for one open file: a shell closes a duplicate before the
 // command writes, and each child process closes its copy. So a close commits only if there was a
 // write since the last attempt to commit. If the content is incomplete, the commit may be put off
-// until a later close. The last close cannot put the commit off, and cannot return an error.
+// until a later close. After the last close, released() commits any content that is still unsaved.
+// It cannot put the commit off, and cannot return an error.
 //
 // One reactor thread.
 #pragma once
@@ -61,7 +62,7 @@ class Draft : public OpenItem {
   std::string bytes_;
   uint64_t changes_ = 0, changesTried_ = 0;
   bool unsaved_;
-  bool broken_ = false;   // bytes were lost, so nothing more is committed
+  bool broken_ = false;   // set once bytes are lost; nothing more is committed after that
   Result<void> outcome_;  // the result of the last commit or write
 };
 

@@ -1,6 +1,6 @@
-// One kind of view: the files that it derives from its data, and the files whose changes it
-// commits. A path is relative to the view's directory ("" is that directory), with names joined by
-// '/'. The mechanism (views.h) adds inode numbers, owners and modes, and answers the system calls.
+// An engine implements one kind of view. It derives files from the view's data, and commits changes
+// to files. A path is relative to the view's directory ("" is that directory), with names joined by
+// '/'. The layer above (views.h) adds inode numbers, owners and modes, and answers system calls.
 //
 // One reactor thread. An engine lives as long as the mount knows its view. All changes are durable
 // when they complete.
@@ -61,7 +61,7 @@ class Engine {
   virtual Task<Result<std::vector<Listed>>> list(std::string path) = 0;
   // Requires: find() has found a file at `path`, and the path is not managed.
   virtual Task<Result<std::shared_ptr<OpenItem>>> open(std::string path) = 0;
-  // unlink(2) and rmdir(2) of an item that is not a stored file.
+  // unlink(2) and rmdir(2) of a derived item. For a stored file (Item::file), see removeStored().
   virtual Task<Result<void>> remove(std::string path, bool directory) = 0;
 
   // True if the hidden directory holds data that removing the view would delete.

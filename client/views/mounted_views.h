@@ -92,8 +92,8 @@ class MountedViews final : public Filesystem, private KernelCache {
     const std::string kind;
     std::unique_ptr<Engine> engine;      // null if the kind or version is unknown to this program
     std::unordered_set<InodeId> cached;  // derived directories whose attributes the kernel may keep
-    // close(2) does not wait for the release of a draft. The release holds this mutex, so that
-    // lookups and listings wait for it.
+    // close(2) does not wait for the release of a draft (draft.h). The release holds this mutex, so
+    // that lookups and listings wait until the draft is committed or refused.
     AsyncMutex releasing;
   };
   using ViewPtr = std::shared_ptr<View>;
@@ -102,7 +102,8 @@ class MountedViews final : public Filesystem, private KernelCache {
     ViewPtr view;
     std::string path;
     Item item = {};
-    bool created = false;  // the inode belongs to one open file; its path may not exist yet
+    // True if create() made the inode for one open file. The path may not exist yet.
+    bool created = false;
   };
   struct OpenShown {
     InodeId ino;
@@ -132,7 +133,8 @@ class MountedViews final : public Filesystem, private KernelCache {
   [[nodiscard]] bool inView(InodeId parent) const { return isDerived(parent) || viewAt(parent); }
 
   // view_lifecycle.cc
-  // Loads or retires the view of a directory whose attributes were just learned.
+  // Returns the result of `task`. If that result is a directory with kViewMark, loads its view. If
+  // it is a directory without the mark, retires any view that is loaded for the directory.
   Task<Result<Attr>> noted(Task<Result<Attr>> task);
   Task<Result<void>> load(Attr directory);
   void retire(InodeId directory);

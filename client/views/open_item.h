@@ -12,7 +12,7 @@ namespace cairn::client::views {
 // A file or directory that an engine shows.
 struct Item {
   bool directory = false;
-  bool takesInput = false;  // the item can be written
+  bool takesInput = false;  // true if the item can be written
   uint64_t size = 0;        // must be exact, because tools ask for the size before they read
   int64_t mtimeNs = 0;
   // If not 0, the attributes and bytes of this item never change. The next version of the path gets
@@ -21,7 +21,7 @@ struct Item {
   // Set if the item is a stored file in the view's directory. Such a file is shown under its own
   // name and inode.
   std::optional<Attr> file = {};
-  bool permanent = false;  // a derived directory that exists for as long as its view
+  bool permanent = false;  // true for a derived directory that exists as long as its view does
 };
 
 class OpenItem {

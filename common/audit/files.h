@@ -1,5 +1,5 @@
 // Plain files on the filesystem of KvFactory::files(), which the simulator replaces. Every call
-// blocks, so a daemon must make it on a pool thread. Errors name the file.
+// blocks, so a daemon must call these functions on its thread pool. Error messages name the file.
 #pragma once
 
 #include "common/base/result.h"

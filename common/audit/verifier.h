@@ -1,5 +1,6 @@
 // Checks the files of an audit trail: the checksums, the hash chain, the search filters and the
-// seals. Also checks that each seal kept outside the trail appears in the trail. One thread.
+// seals (seal.h). Copies of seals may be kept elsewhere; the trail must contain those seals too.
+// One thread.
 #pragma once
 
 #include <deque>
@@ -41,7 +42,8 @@ class Verifier {
 
   const uint64_t from_;
   uint64_t next_;
-  std::deque<Digest> heads_;  // the chain's head after each of the latest records before `next_`
+  // For each recently checked record, oldest first: the head of the hash chain after that record.
+  std::deque<Digest> heads_;
   std::optional<Seal> previous_;
   // The first and last number of each range of missing records.
   std::vector<std::pair<uint64_t, uint64_t>> gaps_;

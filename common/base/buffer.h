@@ -30,7 +30,7 @@ namespace detail {
 struct BufferBlock {
   std::atomic<uint32_t> references{0};
   uint8_t sizeClass = 0;  // log2 of the block's size; 0: larger than any class
-  uint32_t slab = 0;      // the arena's 4 MiB slab that holds the block, from 1; 0: heap memory
+  uint32_t slab = 0;      // which 4 MiB slab of the arena holds the block, counted from 1; 0: heap
   uint8_t* memory = nullptr;
   class BufferStore* store = nullptr;
 };

@@ -42,8 +42,8 @@ class Encoder {
   std::string out_;
 };
 
-// Reads what Encoder wrote. After a malformed or missing field every further read gives zero and
-// done() is false.
+// Reads what Encoder wrote. After a malformed or missing field, done() is false and further fields
+// read as zero or empty. Only rest() still returns the remaining input.
 class Decoder {
  public:
   explicit Decoder(std::string_view in) : in_(in) {}

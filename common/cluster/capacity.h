@@ -14,8 +14,8 @@ uint64_t dataBytes(uint64_t raw, const Pool& pool);
 
 // The bytes that are free for new data on the OSD.
 uint64_t roomOn(const OsdEntry& osd);
-// True if new data for the OSD may be refused (ENOSPC), because less than 1 % of its usable space
-// is free.
+// True if less than 1 % of the OSD's usable space is free. New data for such an OSD may be refused
+// (ENOSPC).
 bool isFull(const OsdEntry& osd);
 
 // The space on the eligible OSDs, divided by the pool's redundancy. Data is spread evenly over the

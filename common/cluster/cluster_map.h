@@ -25,14 +25,17 @@ struct OsdEntry {
   schema::DeviceClass deviceClass = schema::DeviceClass::SSD;
   uint32_t weight = 0;  // 65536 = 1 TiB
   bool up = false, in = false;
-  // As the OSD last reported them. A change of these values creates no new epoch.
+  // The values in the OSD's latest report. A change of these values creates no new epoch.
   uint64_t bytesUsed = 0, bytesTotal = 0;
   // The part of bytesTotal that new data cannot use. As last reported; never stored on disk.
   uint64_t bytesReserved = 0;
   uint32_t pid = 0;
   uint64_t incarnation = 0;
-  bool autoOut = false;      // marked out after a long downtime; marked in when it is up again
-  bool fixedWeight = false;  // an administrator set `weight`; it is not derived from the size
+  // True if the OSD was marked out because it was down for a long time. Such an OSD is marked in
+  // when it is up again.
+  bool autoOut = false;
+  // True if an administrator set `weight`. Otherwise the weight is derived from the OSD's size.
+  bool fixedWeight = false;
 };
 
 struct PlacementGroup {
@@ -100,7 +103,7 @@ struct ClusterMap {
   std::map<OsdId, OsdEntry> osds;
   std::map<PoolId, Pool> pools;
   Fence fence;
-  bool rebalancePaused = false;  // data moves only where copies or shards are missing
+  bool rebalancePaused = false;  // if true, data moves only to restore missing copies or shards
   PoolId poolsEnd;               // greater than every pool id ever used
 
   // True if data requests of this session are refused. Always false for session 0 (daemons and

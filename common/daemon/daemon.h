@@ -49,8 +49,8 @@ struct DaemonSpec {
   // Called after parsing. True if this run does a one-off job instead of serving; then no metrics
   // port is opened. May be empty.
   std::function<bool()> isErrand;
-  // Buffer pool memory to register with io_uring, if the memory can be locked. For daemons
-  // that move data between disk and network.
+  // How much of the buffer pool's memory to register with io_uring, if that memory can be locked.
+  // For daemons that move data between disk and network.
   size_t registeredBytes = 0;
 };
 

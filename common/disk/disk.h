@@ -37,8 +37,8 @@ struct OpenOptions {
   // change the file's extent metadata.
   uint64_t zeroBytes = 0;
   bool writable = true;
-  // Fails with kBusy when another process has the file open exclusively (flock on files, O_EXCL on
-  // block devices).
+  // If true, the file is opened exclusively (flock on files, O_EXCL on block devices). open() then
+  // fails with kBusy if another process has the file open exclusively.
   bool exclusive = true;
 };
 

@@ -2,9 +2,9 @@
 //
 // Latency alone is a poor measure: even on a good disk, the last of many operations waits for all
 // the others. Instead, this class measures "lost time". Lost time grows while the oldest operation
-// has been waiting for longer than kSlow. When an operation completes, the time it would take on a
-// slow hard disk is subtracted. So a burst of large writes leaves no lost time, while a disk that
-// takes a second per operation loses most of its time.
+// has been waiting for longer than kSlow. Each completed operation reduces the lost time by that
+// operation's expected duration on a slow hard disk. So a burst of large writes leaves no lost
+// time. But if a disk takes a second per operation, much of the elapsed time counts as lost.
 //
 // Opening and removing are not watched. One reactor thread.
 #pragma once

@@ -48,10 +48,10 @@ class ErasureCode {
               size_t length) const;
 
   // Rebuilds the `wanted` shards (data or parity) from the `present` ones. Shard i goes to into[i].
-  // Both spans are indexed by shard number and may be the same; pointers of shards in neither set
-  // are ignored. `wanted` and `present` are disjoint. If more than k shards are present, the k
-  // shards with the lowest numbers are read. Allocates no memory if the same shards were read and
-  // rebuilt in a recent call.
+  // `from` and `into` are indexed by shard number and may be the same array. If a shard is neither
+  // wanted nor present, its pointers are ignored. `wanted` and `present` are disjoint. If more than
+  // k shards are present, the k shards with the lowest numbers are read. Allocates no memory if a
+  // recent call had the same source shards and the same `wanted`.
   // Errors: kUnavailable if fewer than k shards are present; nothing is written then.
   Result<> reconstruct(std::span<const uint8_t* const> from, ShardSet present,
                        std::span<uint8_t* const> into, ShardSet wanted, size_t length) const;

@@ -16,8 +16,8 @@ namespace cairn {
 // listed in that MANIFEST. Requires: no process has the database open. The call blocks.
 //
 // If CURRENT is missing, the call tries to recreate it durably. That requires exactly one MANIFEST
-// in the directory; it must be readable, and all files that it lists must exist. Returns true if
-// CURRENT was recreated. Nothing else is ever changed.
+// in the directory. This MANIFEST must be readable, and all files that it lists must exist. Returns
+// true if CURRENT was recreated. Nothing else is ever changed.
 //
 // Errors: kNotFound or kCorrupt, with the name of the missing or damaged file and the remedy.
 Result<bool> completeDatabaseFiles(const std::string& path);

@@ -72,8 +72,8 @@ struct KvOptions {
   size_t cacheBytes = 64u << 20;
   bool createIfMissing = true;
   bool errorIfExists = false;
-  // No file is changed or created. Written batches last only as long as the Kv. The caller must
-  // ensure that no other process has the database open.
+  // If true, no file is changed or created. Batches can still be written, but they last only as
+  // long as the Kv. The caller must ensure that no other process has the database open.
   bool readOnly = false;
 };
 

@@ -19,7 +19,7 @@ struct LogPart {
   size_t begin = 0, end = 0;  // offsets in the log, including the header
   uint8_t type = 0;
   std::string_view payload;
-  bool whole = false;  // the checksum matches
+  bool whole = false;  // true if the length and the type are valid and the checksum matches
 };
 // The next part at or after `pos`; nullopt if the log ends before or within that part.
 std::optional<LogPart> nextLogPart(std::string_view log, size_t pos);

@@ -19,8 +19,8 @@
 
 namespace cairn {
 
-// Durations in exponential buckets, four per power of two from 1 us to 113 s, so quantiles are
-// accurate to 19 %. Longer durations count in the last bucket.
+// Counts durations in exponential buckets from 1 us to 113 s. There are four buckets per power of
+// two, so quantiles are accurate to within 19 %. Durations above 113 s count in the last bucket.
 class LatencyHistogram {
  public:
   void record(Duration d);

@@ -1,6 +1,7 @@
-// Reads an exact number of bytes from a Stream. Small reads share system calls. A large read copies
-// at most 64 KiB and receives the rest directly into its destination. One reactor thread; the
-// stream and the pool must outlive the reader.
+// Reads an exact number of bytes from a Stream. The reader buffers up to 64 KiB, so one system call
+// can serve several small reads. For a large read, it copies the buffered bytes and receives the
+// rest directly into the destination. One reactor thread; the stream and the pool must outlive the
+// reader.
 #pragma once
 
 #include "common/base/buffer.h"

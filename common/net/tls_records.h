@@ -45,8 +45,9 @@ class TlsRecords {
     TlsContent type;
     size_t bytes;  // length of the decrypted content
   };
-  // Decrypts one whole record. `to` needs room for the record without its header and tag; it may be
-  // the record's own body. Empty if the record is not authentic; `to` then holds only zeros.
+  // Decrypts one whole record. `to` needs room for the record's body: the bytes between the header
+  // and the tag. `to` may point at that body, to decrypt in place. Returns nullopt if the record is
+  // not authentic; `to` then holds only zeros.
   std::optional<Opened> open(Bytes record, uint8_t* to);
 
  private:

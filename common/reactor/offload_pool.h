@@ -25,8 +25,8 @@ class OffloadPool {
   OffloadPool& operator=(const OffloadPool&) = delete;
 
   void submit(std::function<void()> work, Blocks on, Completion& done);
-  // Appends to `out` the Completions of the jobs that finished since the last call. The pool has
-  // written to the eventfd at least once for these jobs.
+  // Appends to `out` the Completions of the jobs that finished since the last call. The pool writes
+  // to the eventfd when the first of these jobs finishes, not once per job.
   void takeDone(std::vector<Completion*>& out);
 
  private:

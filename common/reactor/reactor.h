@@ -45,8 +45,8 @@ class Timer {
   bool armed_ = false;
 };
 
-// Where offloaded work blocks: on local disks and processors, or on other machines. Remote work may
-// take arbitrarily long, and never holds up local work.
+// What offloaded work waits for: local disks and processors (kHere), or other machines
+// (kElsewhere). Remote work may take arbitrarily long, and never holds up local work.
 enum class Blocks : uint8_t { kHere, kElsewhere };
 
 class Reactor {

@@ -72,7 +72,7 @@ class UringReactor final : public Reactor {
   UringReactor(const UringReactor&) = delete;
   UringReactor& operator=(const UringReactor&) = delete;
 
-  // Runs the loop, including all other posted work, until `main` ends. May be called again
+  // Runs `main` and all other work of the loop until `main` ends. May be called again
   // afterwards. Rethrows an exception that escapes `main`. Stops the process if `main` can never
   // end because no operation is in flight, nothing is posted and no timer is armed.
   void run(Task<void> main);

@@ -25,8 +25,9 @@ struct Attr {
   btimeNs @11 :Int64;
   pool @12 :UInt32;           # files: the pool for new chunks; directories: the pool that new files inherit
   chunkCount @13 :UInt32;     # chunks that exist
-  tailUnclean @14 :Bool;      # the file shrank: bytes from `size` to the end of that chunk may still hold old data. A
-                              # client zeroes them before it extends the file, then sends tailCleaned.
+  tailUnclean @14 :Bool;      # bytes from `size` to the end of that chunk may hold old data, because the file shrank
+                              # or another session wrote last. A client zeroes them before it extends the file, then
+                              # sends tailCleaned.
   parent @15 :UInt64;         # directories only: the directory that holds it
   changeVersion @16 :UInt64;  # grows with every change of the inode except its atime (i_version)
   dataVersion @17 :UInt64;    # grows with every data change that is reported to the MDS

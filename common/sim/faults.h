@@ -53,14 +53,14 @@ struct DiskFaults {
   double tornBlock = 0.25;  // on power loss: an unsynced block mixes old and new 512-byte sectors
   // Creating a file gives kNoSpace if the total size of all files would exceed this limit.
   std::optional<uint64_t> capacityBytes = {};
-  bool noSpace = false;  // every write gives kNoSpace, as a thin-provisioned device does
+  bool noSpace = false;  // if true, every write gives kNoSpace, as on a full thin-provisioned disk
   struct BadRange {
     std::string path = {};
     uint64_t offset = 0;
     uint64_t bytes = 0;
     bool reads = true;
     bool writes = true;
-    bool untilWritten = false;  // a write heals it, like a remapped sector
+    bool untilWritten = false;  // if true, a write heals the range, like a remapped sector
   };
   std::vector<BadRange> bad = {};  // ranges in which the selected accesses always give kIo
 };

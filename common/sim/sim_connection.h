@@ -31,7 +31,7 @@ struct Pipe {
   size_t inFlightBytes = 0;
   TimePoint lastDelivery;
   uint64_t generation = 0;  // deliveries scheduled in another generation are ignored
-  bool stalled = false;     // nothing gets through; the segments wait
+  bool stalled = false;     // true while nothing gets through and the segments wait
   // At the receiver: arrived and not read.
   std::deque<std::vector<uint8_t>> unread;
   size_t frontUsed = 0;
@@ -48,7 +48,7 @@ struct Pipe {
 struct Side {
   SimNode* node = nullptr;
   std::string name;             // its endpoint, as the other side sees it
-  bool closed = false;          // this side called shutdown(), or its process is gone
+  bool closed = false;          // set once this side calls shutdown() or its process dies
   std::optional<Error> broken;  // set after a reset or a timeout
 };
 

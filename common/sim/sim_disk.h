@@ -4,9 +4,9 @@
 // Every block keeps its durable version and the versions written since. A write completes after the
 // disk's latency, and its data is then readable. Operations in flight complete in any order. On
 // power loss, each unsynced block ends up as its durable version, any later version, or a mix of
-// 512-byte sectors from two versions. A write in flight adds such a later version to a random
-// subset of its blocks. When only the process dies, its writes in flight are stored whole, in part
-// or not at all.
+// 512-byte sectors from two versions. A write that is in flight at the power loss counts as a later
+// version for a random subset of its blocks. When only the process dies, its writes in flight are
+// stored whole, in part or not at all.
 #pragma once
 
 #include <array>

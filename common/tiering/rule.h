@@ -31,7 +31,7 @@ uint64_t bytesAtMark(const OsdEntry& osd, unsigned percent);
 struct Stage {
   PoolId pool;
   Duration after{};          // files of at least this age belong in this stage
-  bool byMtime = false;      // reads do not reset a file's age
+  bool byMtime = false;      // if true, reads do not reset a file's age
   uint64_t largerBytes = 0;  // only files above this size move to this stage
   bool operator==(const Stage&) const = default;
 };
@@ -41,7 +41,7 @@ struct Rule {
   // If a pool is fuller than `highPercent` (the high mark), files move to a later stage until the
   // pool is down to `lowPercent` (the low mark).
   uint8_t highPercent = 80, lowPercent = 70;
-  bool overflow = false;  // new chunks go to a later stage while their pool is full
+  bool overflow = false;  // if true, new chunks go to a later stage while their pool is full
   // A file is hot if one of its chunks was read in at least this many periods. 0: no file is hot.
   uint8_t heatReads = 3;
   Duration heatPeriod = 10min;

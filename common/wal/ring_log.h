@@ -4,8 +4,9 @@
 // Invariants
 //   - append() completes only when the record, and every record with a smaller Lsn, is durable.
 //   - After a crash, open() replays exactly the records from the trim point to the last durable
-//     one, in order. An unfinished batch at the end is dropped. A damaged batch *before* a valid
-//     one is treated as corruption, not as the end of the log, so open() fails.
+//     one, in order. Records are written in batches. An unfinished batch at the end is dropped. A
+//     damaged batch *before* a valid one is treated as corruption, not as the end of the log, so
+//     open() fails.
 //   - A record is overwritten only after a trim() has covered it and that trim is durable.
 //
 // One reactor thread. The caller owns the Env, the File and the objects that `replay` uses. They

@@ -29,7 +29,7 @@ struct Handshake {
   Identity client, server;
   Secret clientRandom{}, serverRandom{};
   std::string reached;    // HOST:PORT of the server, as seen by the client
-  bool required = false;  // the server refuses peers that prove no key
+  bool required = false;  // true if the server refuses peers that do not prove the key
   // True if the client must reconnect with TLS, because it is or may be on another machine.
   bool encrypt = false;
 };
@@ -38,7 +38,7 @@ class ClusterKeys {
  public:
   struct Options {
     std::string file;                  // empty: use the key file that a server names
-    bool required = true;              // with `file`: peers without a key are refused
+    bool required = true;              // if true and `file` is set, refuse peers without a key
     std::string machine;               // identifies this machine and its network namespace
     std::function<uint64_t()> random;  // must be unpredictable, like systemRandom64()
   };

@@ -145,9 +145,9 @@ class RpcHandler {
   // reply.
   virtual Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) = 0;
   virtual void onConnected(RpcPeer& peer) { (void)peer; }
-  // Called when the connection is gone. Replies to its running requests will be dropped. Requests
-  // that wait for another peer delay this peer's next handshake, so the handler should end them at
-  // once.
+  // Called when the connection is gone. Replies to its running requests will be dropped. This
+  // peer's next handshake waits until those requests have ended. So if a request is waiting for
+  // another peer, the handler should end that request at once.
   virtual void onClosing(RpcPeer& peer) { (void)peer; }
   virtual void onDisconnected(RpcPeer& peer) { (void)peer; }  // last call for this peer
 };
@@ -159,7 +159,7 @@ class RpcServer {
   // Listens and serves until close(). Fails with the listener's error.
   Result<void> start(Endpoint at);
   [[nodiscard]] uint16_t port() const;
-  // Stops accepting, closes every connection, waits for the handlers that run.
+  // Stops accepting, closes every connection, and waits until the running handlers have ended.
   Task<void> close();
 
  private:

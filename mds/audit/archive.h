@@ -1,9 +1,9 @@
 // The directory that holds the files of the audit trail. Every call blocks. Any thread may call,
 // but only one at a time.
 //
-// Invariant: bytes are cut from a file only if the database has their records, or after they were
-// copied to NAME.damaged. Damaged archived records stay in place, so that `cairn audit verify` can
-// report them.
+// Invariant: bytes are cut from a file only if the database has the records in those bytes, or
+// after the bytes were copied to NAME.damaged. Damaged archived records stay in place, so that
+// `cairn audit verify` can report them.
 #pragma once
 
 #include <map>
@@ -63,7 +63,7 @@ class AuditArchive {
  private:
   struct TrailFile {
     uint64_t bytes = 0;
-    bool dated = false;  // `oldestUs` and `newestUs` are known
+    bool dated = false;  // set once `oldestUs` and `newestUs` are known
     int64_t oldestUs = INT64_MAX, newestUs = INT64_MIN;
   };
   [[nodiscard]] std::string pathOf(uint64_t file) const;
@@ -80,7 +80,7 @@ class AuditArchive {
   std::map<uint64_t, TrailFile> all_;  // all files, by the number of their first record
   uint64_t current_ = 0;               // the file that takes the next block, or 0
   uint64_t next_ = 0;                  // the record number that must come next in `current_`
-  bool torn_ = false;                  // `current_` has extra bytes after TrailFile::bytes
+  bool torn_ = false;                  // true if `current_` may extend past TrailFile::bytes
 };
 
 }  // namespace cairn::mds

@@ -1,5 +1,6 @@
-// The leader's work on the audit trail: it moves records from the database to files, seals them,
-// keeps the files within their bounds, and answers searches. See README.md. One reactor thread.
+// The leader's work on the audit trail: it moves records from the database to files, seals (signs)
+// the records, keeps the files within their size and age limits, and answers searches. See
+// README.md. One reactor thread.
 #pragma once
 
 #include "mds/audit/archive.h"

@@ -2,7 +2,7 @@
 // not on what is cached. One thread.
 //
 // The index is updated only while the trail is on. After the trail is turned on, fill() brings the
-// index up to date in steps. Until that is done, each entry is checked against its directory.
+// index up to date in steps. Until that is done, queries check each entry against its directory.
 #pragma once
 
 #include <optional>

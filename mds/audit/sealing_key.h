@@ -8,7 +8,9 @@
 namespace cairn::mds {
 
 // Returns the secret key for the seal after `previous`. When it returns, the file durably holds
-// this key and no other. If the key cannot be obtained from the file, `fresh` is used instead.
+// this key and no other. Uses the argument `fresh` as the key if there is no previous seal, if the
+// file is missing, or if the file's key does not match `previous`. Any other failure to read the
+// file is an error.
 Result<audit::Digest> advanceSealingKey(leveldb::Env& files, const std::string& path,
                                         const std::optional<audit::Seal>& previous,
                                         const audit::Digest& fresh);

@@ -14,9 +14,9 @@ struct Claim {
 };
 
 // Divides `total` by weight. Each share is capped at `most`, and the excess goes to the others by
-// weight. Shares are rounded down or up. Claims that already hold more units (`has`) than their
-// rounded-down share are rounded up first, so that rounding moves no units. Distributes all of
-// `total` unless every share reaches the cap. Requires: all weights are above 0.
+// weight. Shares are rounded down or up. Rounding up favors the claims that already hold more units
+// (`has`) than their rounded-down share, so that rounding moves no units needlessly. Distributes
+// all of `total` unless every share reaches the cap. Requires: all weights are above 0.
 std::vector<uint32_t> divide(uint64_t total, uint32_t most, const std::vector<Claim>& claims);
 
 }  // namespace cairn::mds

@@ -16,10 +16,9 @@ inline void clearSuid(Inode& inode) {
   if ((inode.mode & S_IXGRP) != 0) inode.mode &= ~static_cast<uint32_t>(S_ISGID);
 }
 
-// Called when `session` changes a file's data or size. Records `session` as the one that may leave
-// bytes past the end (Inode::writer). If `session` has not yet cleaned the tail, the previous
-// writer stays recorded. `cleaned`: the session has zeroed the tail, or this change leaves the tail
-// clean.
+// Called when `session` changes a file's data or size. Sets Inode::writer to `session`, unless
+// `session` still has to clean the tail. The writer may leave bytes past the end of the file.
+// `cleaned` is true if the session has zeroed the tail, or if this change leaves the tail clean.
 inline void noteWriter(Inode& file, SessionId session, bool cleaned) {
   if (cleaned || !file.tailUncleanFor(session)) file.writer = session;
 }

@@ -19,7 +19,7 @@ inline constexpr size_t kMaxCondemned = 16;
 // Maximum number of chunks that one command may request with `near` (see allocate()).
 inline constexpr uint32_t kMaxNear = 64;
 
-// Allocates a chunk at `index`, which must have no record. Prefers a group that accepts writes.
+// Allocates a chunk at `index`, where the file must have none. Prefers a group that accepts writes.
 // If `near` is set, uses the group of that chunk, provided that the group accepts writes and is in
 // the file's pool.
 Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near = {});

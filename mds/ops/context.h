@@ -34,7 +34,7 @@ class OpContext {
   [[nodiscard]] int64_t timeNs() const { return command_.getTimeNs(); }
 
   // ---- inodes ----
-  // kStale if the inode is gone, or is unlinked and has no holder.
+  // kStale if the inode is gone, or is unlinked and has no holder (a session that keeps it open).
   Result<Inode*> inode(InodeId ino);
   // Like inode(), but also returns an inode that only waits to be purged. nullptr if there is no
   // record.
@@ -53,9 +53,10 @@ class OpContext {
   // Stores the changed record and raises its change version, once per command. Keeps the old record
   // if a snapshot sees it.
   void touch(Inode& inode);
-  // The inode changed in a way that stat(2) shows: touch() and ctime.
+  // Call when the inode changed in a way that stat(2) shows. Calls touch() and sets ctime.
   void changed(Inode& inode);
-  // The contents changed, or a directory gained or lost an entry: changed() and mtime.
+  // Call when the contents changed, or a directory gained or lost an entry. Calls changed() and
+  // sets mtime.
   void modified(Inode& inode);
   // Sets the pool for the inode's new chunks or files.
   void setPool(Inode& inode, PoolId pool);
@@ -130,8 +131,8 @@ class OpContext {
   struct Loaded {
     Inode inode;
     bool dirty = false, gone = false;
-    bool changed = false;  // more than atime changed
-    bool dated = false;    // this command has set its ctime
+    bool changed = false;  // true if anything other than atime changed
+    bool dated = false;    // true if this command has set the inode's ctime
   };
   Inode& add(InodeId ino, uint32_t mode);
   Loaded& loaded(const Inode& inode);
@@ -150,7 +151,7 @@ class OpContext {
   bool parentsFilled_ = false;
   std::map<InodeId, uint64_t> snapshotOf_;
   KeptVersions versions_{state_};
-  std::optional<Error> failure_;  // a read for snapshots or the audit trail failed
+  std::optional<Error> failure_;  // set if a read for snapshots or the audit trail failed
   kj::ArrayPtr<capnp::word> scratch_;
   std::optional<capnp::MallocMessageBuilder> message_;
 };

@@ -1,14 +1,15 @@
 // Maintains the membership of placement groups: in-sync members, joining members and their shards.
 //
-// The rule, for a group that has a member list:
+// A group's *target* is the list of OSDs that the group should be on (mds/cluster/targets.h). Its
+// member list, `osds`, holds the in-sync members. The rule, for a group that has a member list:
 //   1. An OSD that is down leaves `osds`. If all members are down, the list stays, because other
 //      OSDs may lack acknowledged writes. The exception is `complete`, below.
 //   2. Once a full-width target is entirely in `osds`, `osds` becomes the target, in its order:
 //      surplus members leave, and the target's first OSD is the primary again. With fewer failure
 //      domains than copies, no in-sync member leaves.
 //   3. Each target OSD that is up and not in `osds` is `joining`.
-// Any change of either list, or of a member's shard, sets the group's epoch to the map's. The rule
-// changes nothing else.
+// Any change of `osds`, `joining`, `complete` or a member's shard sets the group's epoch to the
+// map's epoch. The rule changes nothing else.
 //
 // While rebalancing is paused, a group's target is its in-sync members (pausedTarget). If these are
 // too few, the group's `away` OSDs are added, except those marked out. Any remaining places go to
@@ -31,9 +32,9 @@
 //     `osds` once they are up.
 //   - A member removed by a report lacks a mutation and is never `complete`.
 //   - In a replicated pool, the returning OSDs replace the missing members. In an erasure-coded
-//     pool they join the remaining members, and may lack a mutation that was started but not
-//     acknowledged. So before the primary finishes such a mutation, it sends a report that removes
-//     these OSDs from `complete`.
+//     pool they are added to the remaining members. A `complete` OSD may lack a mutation that was
+//     started but not acknowledged. So before the primary finishes such a mutation, it sends a
+//     report that removes these OSDs from `complete`.
 //
 // Shards. In an erasure-coded pool members are not interchangeable, and only distinct shards count
 // as in sync (PlacementGroup::inSync).
@@ -60,9 +61,10 @@ namespace cairn::mds::ops {
 
 // Starts the next epoch of `cluster`: corrects the targets (mds/cluster/targets.h) and applies the
 // rule to all groups. A group gets its first member list, a copy of its target, only when the
-// target has full width. This keeps clients from writing to a partial group. A group that was given
-// up as lost needs only enough members for writes. Until the first chunk is allocated, all groups
-// are reset to their targets, so every new OSD gets its share at once.
+// target has full width. This keeps clients from writing to a partial group. A group whose data was
+// declared lost gets a new list as soon as its target has enough OSDs for writes. Until the first
+// chunk is allocated, all groups are reset to their targets, so every new OSD gets its share at
+// once.
 void newEpoch(ClusterState& cluster, const Counters& counters);
 
 // Applies the rule to one group that has a list; the caller updates the epochs. `placed` is the

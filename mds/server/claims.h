@@ -1,8 +1,9 @@
 // Per-inode FIFO queues of claims, which decide whether a claim proceeds or waits. A plain data
 // structure, used by leases.h. One reactor thread.
 //
-// Changes run concurrently. An acquiring claim asks for a lease, or for the current attributes of a
-// file that another session writes. Such a claim excludes the claims of other sessions. There is no
+// A claim is a session's request to change an inode or to acquire something on it. Changes run
+// concurrently. An acquiring claim asks for a lease, or for the current attributes of a file that
+// another session writes. Such a claim excludes the claims of other sessions. There is no
 // overtaking: a claim is admitted when it is compatible with all earlier claims on its inode.
 #pragma once
 
@@ -24,7 +25,7 @@ class Claims {
     InodeId ino;
     SessionId session;
     ClaimKind kind = ClaimKind::kChange;
-    bool admitted = false;  // the claim may proceed; never reset
+    bool admitted = false;  // set once the claim may proceed; never reset
     Entry *previous = nullptr, *next = nullptr;
     void* owner = nullptr;  // for the claimant's own use
   };

@@ -36,7 +36,7 @@ class GarbageCollector {
   };
   // Goes through the queue once.
   Task<void> pass();
-  Task<bool> collect(std::vector<Group> groups);  // whether any chunk left the queue
+  Task<bool> collect(std::vector<Group> groups);  // true if any chunk left the queue
   Task<void> removeGroup(Group group, std::vector<uint64_t>& done);
   Task<Result<void>> removeAt(OsdId osd, PoolId pool, PgIndex pg, MapEpoch epoch,
                               std::vector<ChunkId> chunks);

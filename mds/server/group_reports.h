@@ -23,8 +23,10 @@
 //     members are up (in sync or joining). Second, the reporter has accused all of them in the last
 //     few seconds. With only one other member, either of the two may be the one that is cut off.
 //     The primary then stays, because it at least serves reads and nothing has to move.
-// A member is never removed if the group could not be read without it (group_report.cc). Pools of
-// two copies have minSize 1, so the primary's report is accepted.
+// A member is never removed if the group could not be read without it (group_report.cc).
+//
+// A pool of two copies has minSize 1 by default. The primary alone is then enough, so its report is
+// accepted without a hearing.
 //
 // A hearing is kept in memory only: the primary repeats its report until the group's epoch changes.
 #pragma once

@@ -62,7 +62,7 @@ class LeaseTable {
   std::vector<Recall> recall(InodeId ino, SessionId except, LeaseMode keep, TimePoint now);
 
   struct GivenBack {
-    bool less = false;                    // the lease was downgraded or dropped
+    bool less = false;                    // true if the lease was downgraded or dropped
     std::optional<TimePoint> recalledAt;  // send time of the recall, if fully answered
   };
   // Downgrades the lease to at most `keep` (kNone or kRead). No effect if the session holds no
@@ -82,13 +82,13 @@ class LeaseTable {
 
   // The unanswered recalls of a session, by inode.
   [[nodiscard]] std::vector<Recall> owedBy(SessionId session) const;
-  // Sessions with unanswered recalls, and when the oldest of these was sent.
+  // Sessions with unanswered recalls, and when each session's oldest such recall was sent.
   struct Debtor {
     SessionId session;
     TimePoint since;
   };
   [[nodiscard]] std::vector<Debtor> debtors() const;
-  // Sessions with an unanswered recall on this inode, and when it was sent.
+  // Sessions with an unanswered recall on this inode, and when each recall was sent.
   [[nodiscard]] std::vector<Debtor> debtors(InodeId ino) const;
   // The server was paused for `gap`; recalls do not age during that time.
   void forgive(Duration gap);

@@ -41,8 +41,8 @@ class Leases {
   using Push = std::function<void(const Recall&)>;
   Leases(Env& env, const Sessions& sessions, Push push);
 
-  // Until a session from an earlier run has reclaimed, it might hold any lease. `serial` must
-  // exceed all serials of earlier runs.
+  // A session from an earlier run of the server might hold any lease until it has *reclaimed*, that
+  // is, listed its leases again. `serial` must exceed all lease serials of earlier runs.
   void start(TimePoint now, uint64_t serial);
 
   // ---- claims ----
@@ -65,7 +65,7 @@ class Leases {
     [[nodiscard]] bool ready();
     // Waits until ready(). Errors: kUnavailable, kBusyTryLater (see Caller).
     Task<Result<void>> wait();
-    // True if the acquired lease can be granted without a conflict.
+    // True if this claim asks for a lease on `ino`, and that lease can be granted without conflict.
     [[nodiscard]] bool acquired(InodeId ino) const;
 
    private:
@@ -103,7 +103,7 @@ class Leases {
     // Blocks new write leases and moves between directories, and recalls the write leases. False if
     // a session still holds a write lease after `patience`.
     Task<Result<bool>> close(Duration patience);
-    // Waits until `done` returns true; it is checked at every lease return and every look(). False
+    // Waits until `done` returns true. Calls `done` at every lease return and every look(). False
     // if `patience` runs out first.
     Task<Result<bool>> until(std::function<bool()> done, Duration patience);
 
@@ -173,7 +173,7 @@ class Leases {
     // a ready, acquiring claim of this session. At least the acquired mode is then granted.
     void attr(const Inode& inode, schema::Attr::Builder attr, LeaseMode wanted = LeaseMode::kRead,
               const Claim* claim = nullptr);
-    // Whether the session now has a read lease on the directory.
+    // Grants a read lease on the directory if possible. True if it was granted.
     bool directory(InodeId dir);
     // The serial of the granted leases; 0: none was granted.
     [[nodiscard]] uint64_t serial() const { return serial_; }
@@ -200,10 +200,10 @@ class Leases {
   // The inode is gone.
   void dropInode(InodeId ino);
 
-  // Returns the sessions to expire. A session is checked if it has not answered a recall, or if a
-  // request is waiting for it to reclaim. It is expired if it has been silent for `silence`, or is
-  // late by more than `patience`. `patience` counts from `ableSince` at the earliest, because the
-  // session may have been unable to write back before then.
+  // Returns the sessions to expire. A session is a candidate if it has not answered a recall, or if
+  // a request is waiting for its reclaim. A candidate is returned if it has been silent for
+  // `silence`, or is late by more than `patience`. `patience` counts from `ableSince` at the
+  // earliest, because the session may have been unable to write back before then.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence, Duration patience,
                                                TimePoint ableSince) const;
   // The server was paused for `gap`; that time does not count towards timeouts.

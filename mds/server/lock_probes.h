@@ -1,6 +1,6 @@
-// Before a lock request is refused, asks the conflicting sessions whether they still hold their
-// locks (common/schema/LOCKS.md). A session's kernel may have seen a close that has not reached the
-// MDS. One reactor thread.
+// Before a lock request is refused, sends each conflicting session a *probe*, which asks whether
+// the session still holds its locks (common/schema/LOCKS.md). A session's kernel may have seen a
+// close that has not reached the MDS. One reactor thread.
 //
 // At most one probe per session and inode is in flight, however many requests need one. A probe's
 // reply counts only for the requests that arrived before the probe was sent. Later requests need
@@ -61,7 +61,7 @@ class LockProbes {
   void drop(SessionId session);
   // True if the server is waiting for this session to answer a probe.
   [[nodiscard]] bool awaits(SessionId session) const;
-  // Stops waiting for probes sent before `sentBefore`, except those to the `ending` sessions.
+  // Stops waiting for probes sent before `sentBefore`, except probes to the sessions in `ending`.
   void giveUp(TimePoint sentBefore, const std::vector<SessionId>& ending);
   // The server was paused for `gap`; probes do not age during that time.
   void forgive(Duration gap);

@@ -60,7 +60,7 @@ class LockTable {
   [[nodiscard]] std::optional<FileLock> test(const FileLock& lock) const;
   // The sessions that hold conflicting locks.
   [[nodiscard]] std::set<SessionId> inTheWay(const FileLock& lock) const;
-  // True if the wait existed.
+  // Removes the waiting request with the id `wait`. True if there was one.
   bool cancel(SessionId session, uint64_t wait);
   [[nodiscard]] bool waits(SessionId session, uint64_t wait) const;
 
@@ -116,7 +116,8 @@ class LockTable {
 
   [[nodiscard]] static Key keyOf(const FileLock& l) { return {l.ino, l.owner.space}; }
   [[nodiscard]] const File* find(const Key& key) const;
-  // Calls `f(owner, piece)` for each conflicting piece until it returns true. True if it did.
+  // Calls `f(owner, piece)` for each conflicting piece. If `f` returns true, stops and returns
+  // true.
   template <class F>
   bool forEachInTheWay(const File& file, const FileLock& lock, F f) const;
   [[nodiscard]] bool blocked(const File& file, const FileLock& lock) const;

@@ -3,9 +3,10 @@
 // thread.
 //
 // A request does not block on a conflicting lock: the reply says that it is queued, and the grant
-// is pushed later. A request waits in only two cases. After a restart, it waits for other sessions
-// to reclaim. Before it is refused, it waits for the conflicting sessions to answer probes. Both
-// waits are short (overdue()), and end early if the caller leaves.
+// is pushed later. A reply is delayed in only two cases. After a restart, a request waits for other
+// sessions to reclaim their locks. Before a request is refused, it waits for the conflicting
+// sessions to answer probes (lock_probes.h). Both waits are short (overdue()), and end early if the
+// caller leaves.
 #pragma once
 
 #include <functional>
@@ -63,9 +64,9 @@ class Locks {
   void dropInode(InodeId ino);
 
   // Returns the sessions to expire: those that have been silent for `silence` and block another
-  // session. A session blocks another if:
-  //   - the other waits for its lock, reclaim or probe reply, or
-  //   - its lock has just caused the other's request to be refused.
+  // session. Session A blocks session B if:
+  //   - B waits for A's lock, reclaim or probe reply, or
+  //   - A's lock has just caused a request of B to be refused.
   // Probes to sessions that are not in the result time out after `silence`.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence);
   // The server was paused for `gap`; that time does not count towards timeouts.

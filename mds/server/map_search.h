@@ -10,7 +10,7 @@
 // OSDs are down in that map and need not answer: they have held no lease since they went down, and
 // so have acted on no newer map.
 //
-// An OSD of an older release stores no map. It counts as having answered.
+// An OSD of an older release stores no map. Such an OSD counts as having answered.
 #pragma once
 
 #include <optional>

@@ -1,9 +1,11 @@
-// Cleans up orphans. Releases stale holders in the state machine. An orphan with no holder is
-// purged completely. If it has holders, only its condemned chunks (those cut off by truncation) are
-// purged. Purging is done in steps. One reactor thread.
+// Cleans up orphans: inodes that are unlinked, or have *condemned* chunks (cut off by truncation,
+// but not freed yet). An orphan's *holders* are the sessions that may have it open. The keeper
+// removes stale holders from the state machine. An unlinked orphan with no holder is purged
+// completely. Other orphans lose only their condemned chunks. Purging is done in steps. One reactor
+// thread.
 //
-// It compares the state machine's orphans with the open table instead of tracking single releases,
-// so the next pass finds any release that was missed or lost in a crash.
+// The keeper compares the state machine's orphans with the open table instead of tracking single
+// releases. So the next pass finds any release that was missed or lost in a crash.
 #pragma once
 
 #include "common/base/env.h"

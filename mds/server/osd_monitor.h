@@ -59,7 +59,7 @@ class OsdMonitor {
 
   // Call after the log is replayed. Restarts the timers of all OSDs.
   void start();
-  // A registration was applied.
+  // Call after the OSD's registration has been applied.
   void registered(OsdId id);
   // Marks the OSD up if the map has it down. The caller must reply with the map and a lease without
   // suspending first. Errors: kNotFound if the OSD must register (again).
@@ -67,8 +67,8 @@ class OsdMonitor {
   // Call when an OSD has given up its lease in order to rest (unfit_osds.h). The next check() marks
   // it down.
   void resigned(OsdId id);
-  // Marks an OSD down if it has been silent for too long. Marks it lost if it has been down for too
-  // long.
+  // Marks an OSD down if it has been silent for too long. Marks it lost (puts it out, so that its
+  // data is rebuilt on other OSDs) if it has been down for too long.
   Task<void> check();
   // The server was paused for `gap`, ending at `now`. That time does not count as silence.
   void forgive(Duration gap, TimePoint now);
@@ -110,11 +110,11 @@ class OsdMonitor {
     TimePoint last, downSince;
     uint64_t incarnation = 0;
     std::optional<MapEpoch> actsOn;
-    bool judged = false;  // a command that marks it down is in flight
+    bool judged = false;  // true while a command that marks the OSD down is in flight
     uint64_t beats = 0;
     uint64_t bytesUsed = 0, bytesTotal = 0, bytesReserved = 0;
     bool nearlyFull = false;
-    bool told = false;  // this incarnation has sent a heartbeat
+    bool told = false;  // set once this incarnation has sent a heartbeat
     uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0;
     ScrubProgress scrub;
     std::set<GroupKey> damaged;

@@ -21,7 +21,7 @@ struct Restored {
 
 // Durable when it completes. The new database is made beside the old one: an error, or a crash,
 // leaves the old one in place. Errors: kBusy (a daemon uses the directory), kWrongCluster,
-// kCorrupt (the dump is damaged), those of the file system.
+// kCorrupt (the dump is damaged), any file system error.
 Task<Result<Restored>> restoreMetadata(Env& env, RestoreOptions options);
 
 }  // namespace cairn::mds

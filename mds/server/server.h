@@ -223,8 +223,8 @@ class Server final : public RpcHandler {
   Backups backups_;
   MapSearch search_;
   std::unique_ptr<Auditor> auditor_;
-  // The newest map epoch before this server started. If an OSD's first heartbeat shows a newer map,
-  // the OSD got it from newer metadata. Our metadata is then an old copy.
+  // The map epoch in our metadata when this server started. If an OSD's first heartbeat shows a
+  // newer map, the OSD got that map from newer metadata. Our metadata is then an old copy.
   MapEpoch before_;
   std::set<OsdId> met_;
   CommandLog* log_ = nullptr;

@@ -1,5 +1,6 @@
 // Volatile state of the live sessions: when each was last heard, which inodes it has open, and
-// whether it has reclaimed since this server started. One reactor thread.
+// whether it has *reclaimed* (listed its open files and leases) since this server started. One
+// reactor thread.
 //
 // After a restart no open files or leases are known. Until a session has reclaimed, it counts as a
 // holder of every inode, so a removed file stays as an orphan. Requests that could conflict with
@@ -28,8 +29,8 @@ class Sessions {
  public:
   struct State {
     TimePoint heard;
-    bool leases = false;                    // answers recalls, so it may be granted leases
-    bool snapshots = false;                 // replaces frozen chunks before it changes them
+    bool leases = false;                    // true if it answers recalls and so may hold leases
+    bool snapshots = false;                 // true if it replaces frozen chunks before a change
     bool refused = false;                   // see refuse()
     std::optional<Activity> activity = {};  // nullopt: no report since this MDS started
   };
@@ -91,7 +92,7 @@ class Sessions {
   void release(SessionId id, InodeId ino) { opens_.remove(id, ino); }
   // All sessions that have, or may have, the inode open.
   [[nodiscard]] std::vector<SessionId> mayHold(InodeId ino) const;
-  // Whether the session certainly does not hold the inode (any more).
+  // True if it is certain that the session does not hold the inode.
   [[nodiscard]] bool surelyNotHolding(SessionId id, InodeId ino) const;
 
   [[nodiscard]] size_t size() const { return sessions_.size(); }

@@ -4,7 +4,7 @@
 //   - encodeInode() and decodeInode() in records.cc. Records of earlier releases must still decode.
 //   - mds/FORMAT.md, which describes the record.
 //   - Attr in common/schema/types.capnp and Inode::write() in machine.cc, if clients need it.
-//     Clients read it in client/core/mds_codec.cc.
+//     Clients read it in client/core/mds_codec.cc, into ServerAttr (client/core/server_attr.h).
 //   - record_text.cc, if `cairn-mds --inspect` should show it.
 #pragma once
 
@@ -34,8 +34,8 @@ struct Inode {
   int64_t atimeNs = 0, mtimeNs = 0, ctimeNs = 0, btimeNs = 0;
   PoolId pool;
   uint32_t chunkCount = 0;  // records in the chunk map, condemned ones included
-  // Regular files: there may be nonzero bytes past the end of the file, in the chunk that contains
-  // the end or in later chunks.
+  // Regular files: true if there may be nonzero bytes past the end of the file, in the chunk that
+  // contains the end or in later chunks.
   bool tailUnclean = false;
   // Regular files: the only session that may have uncommitted data past the end. A session becomes
   // the writer when it creates and opens the file, cleans the tail, or changes the size. 0: no
@@ -51,8 +51,8 @@ struct Inode {
   // snapshot in the filesystem at that time; only later snapshots can contain this record. `seen`:
   // the newest snapshot that contains the inode, or 0.
   uint64_t since = 0, seen = 0;
-  bool linkable = false;  // made without a name (O_TMPFILE), and never got one
-  // Regular files: may have holes inside chunks, or space reserved past the end.
+  bool linkable = false;  // true if made without a name (O_TMPFILE) and never linked since
+  // Regular files: true if the file may have holes inside chunks, or space reserved past the end.
   bool sparse = false;
   std::optional<uint64_t> blocks;  // stored 4 KiB blocks of a sparse file; empty if not counted
   bool view = false;  // true for a directory with the xattr user.cairn.kind (client/views)

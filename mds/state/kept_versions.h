@@ -11,7 +11,8 @@ class KeptVersions {
   // `state` must outlive this object.
   explicit KeptVersions(State& state) : state_(state) {}
 
-  // Each saves the stored record as a version. `last` is the newest snapshot that sees the record.
+  // Each of these methods saves the stored record as a version. `last` is the newest snapshot that
+  // sees the record.
   void keepInode(InodeId ino, uint64_t last);
   void keepDentry(InodeId dir, std::string_view name, uint64_t last);
   void keepXattr(InodeId ino, std::string_view name, uint64_t last);
@@ -20,7 +21,7 @@ class KeptVersions {
 
   struct Purged {
     std::vector<ChunkRecord> freed;  // chunks that no snapshot sees any more
-    bool all = false;                // the snapshot has no versions left
+    bool all = false;                // true if the snapshot has no versions left
   };
   // Handles up to `budget` versions of snapshot `number`. Each version passes to the next older
   // snapshot that sees it. If there is no such snapshot, the version is deleted.

@@ -8,8 +8,9 @@
 
 namespace cairn::mds {
 
-// One line, no newline: the kind, the key, and the main fields as name=value. Records other
-// than those of files, snapshots and counters are shown in hexadecimal. Errors: those of records.h.
+// One line, no newline: the kind, the key, and the main fields as name=value. This applies to
+// inodes, dentries, xattrs, chunks and their old versions, and to garbage, sessions, snapshots and
+// counters. Other records are shown in hexadecimal. Errors: kCorrupt, kVersion (see records.h).
 Result<std::string> recordText(std::string_view key, std::string_view value);
 
 }  // namespace cairn::mds

@@ -22,7 +22,7 @@ struct Counters {
   Counts counts;
   // True once a chunk has been allocated. Until then, groups may be placed from scratch.
   bool stored = false;
-  bool old = false;  // the database has format 3 (StateMachine::upgrade)
+  bool old = false;  // true if the database has format 3 (StateMachine::upgrade)
   bool operator==(const Counters&) const = default;
 };
 
@@ -76,7 +76,7 @@ struct FenceRecord {
 // A pool without its groups, which have records of their own.
 struct PoolRecord {
   Pool pool;
-  bool autoDomain = false;  // the failure domain is chosen when the first group is placed
+  bool autoDomain = false;  // true while the failure domain still adapts to the registered OSDs
   uint32_t pgCount = 0;
 };
 
@@ -107,7 +107,7 @@ std::string encodeGroup(const PlacementGroup& group);
 
 Result<Inode> decodeInode(std::string_view key, std::string_view value);
 Result<DentryRecord> decodeDentry(std::string_view key, std::string_view value);
-// `old`: the record comes from a database of format 3.
+// Pass `old` = true if the record comes from a database of format 3.
 Result<ChunkRecord> decodeChunk(std::string_view key, std::string_view value, bool old = false);
 Result<XattrRecord> decodeXattr(std::string_view key, std::string_view value);
 Result<Snapshot> decodeSnapshot(std::string_view key, std::string_view value);

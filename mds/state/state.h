@@ -28,7 +28,7 @@ struct ClusterState {
   ClusterMap map;
   std::set<PoolId> autoDomain;  // pools whose failure domain is not final yet
   MapEpoch fenceEpoch;          // the epoch of the last change of map.fence
-  // The map comes from an old copy of the metadata, and OSDs hold newer maps
+  // True if the map comes from an old copy of the metadata, and OSDs hold newer maps
   // (mds/server/map_search.h).
   bool mapLost = false;
   // The targets of each pool's groups (mds/cluster/targets.h), including groups that have no member
@@ -134,8 +134,9 @@ struct State {
   void setCluster(ClusterState next);
 
   // ---- versions.cc: records as seen by snapshots ----
-  // The record's first version whose number is at least `number`, or else the live record; nullopt
-  // if neither exists. The caller must check that the record predates snapshot `number`.
+  // Returns the record as snapshot `number` sees it: the oldest version saved for that snapshot or
+  // a later one. Without such a version, returns the live record, or nullopt if that is missing.
+  // The caller must check that the record predates the snapshot.
   Result<std::optional<std::string>> recordAt(std::string_view key, uint64_t number);
   Result<std::optional<Inode>> inodeAt(InodeId ino, uint64_t number);
   Result<std::optional<DentryRecord>> dentryAt(InodeId dir, std::string_view name, uint64_t number);

@@ -52,10 +52,10 @@ struct Chunk {
   uint32_t index = 0;
   ChunkId id;
   PoolId pool;
-  // True if the chunk holds data. If no OSD has such a chunk, data has been lost. Chunks are
-  // allocated ahead of the writer, so a chunk without this mark may never have reached an OSD.
+  // True if the chunk holds data. If a chunk with this mark is on no OSD, data has been lost.
+  // Chunks are allocated ahead of the writer, so an unmarked chunk may never have reached an OSD.
   bool written = false;
-  bool frozen = false;  // a snapshot holds it
+  bool frozen = false;  // true if a snapshot holds it
   ChunkId spare = {};   // the copy that will replace it (mds/ops/commit_write.cc)
   ChunkId first = {};   // its id before it first moved to another pool; none: it never moved
 
@@ -68,7 +68,7 @@ struct Chunk {
 struct FileChunk {
   InodeId ino;
   Chunk chunk;
-  // Set if only snapshots hold the chunk. It is the view of the newest such snapshot (versions.h).
+  // If only snapshots hold the chunk: the view of the newest such snapshot (versions.h). Else 0.
   uint32_t view = 0;
 };
 
@@ -85,8 +85,8 @@ struct Snapshot {
   uint32_t view = 0;  // the upper bits of the inode numbers in it (mds/state/versions.h)
   int64_t timeNs = 0;
   uint64_t bound = 0;      // all chunk ids allocated before the snapshot are below this
-  bool removed = false;    // only its versions are left, to be purged
-  bool scheduled = false;  // taken by the directory's schedule, which also removes it later
+  bool removed = false;    // set once it is removed; its versions remain until they are purged
+  bool scheduled = false;  // true if taken by the directory's schedule, which removes it later
   std::string name;
   // For a snapshot of one file: the file's directory and name when the snapshot was taken.
   InodeId fileDir = {};
@@ -121,7 +121,7 @@ struct SessionInfo {
 struct Orphan {
   InodeId ino;
   std::vector<SessionId> holders;  // empty: purge the inode if it is unlinked
-  bool condemned = false;          // truncations left condemned chunks to purge
+  bool condemned = false;          // true if truncations left condemned chunks to purge
 };
 
 // The result of one command: an error, or the serialized MdsReply (one flat Cap'n Proto segment).
@@ -160,10 +160,10 @@ class StateMachine {
   static Result<std::unique_ptr<StateMachine>> open(std::unique_ptr<Kv> kv,
                                                     StateOptions options = {});
 
-  // Converts format 3 to 4; returns false if no conversion is needed. Call only after the whole log
-  // is applied. apply() refuses commands until the conversion, because their results could differ
-  // from those in the release that logged them. Durable when it returns; after an interruption, the
-  // next call resumes.
+  // Converts format 3 to 4; returns false if no conversion is needed. The older release must have
+  // applied the whole log, so call this only after a successful replay. On format 3, apply()
+  // refuses all commands, because this release could give them different results. Durable when it
+  // returns; after an interruption, the next call resumes.
   virtual Result<bool> upgrade() = 0;
 
   [[nodiscard]] virtual LogIndex applied() const = 0;

@@ -1,8 +1,11 @@
 // Moves that are under way (README.md, "One move"). They live in memory only: a restart of the MDS
 // ends them all. One reactor thread.
 //
-// Invariant: a copy replaces its source only if two conditions hold. First, no session has had the
-// file's write lease since the move began. Second, no session has any lease on the file now.
+// A move copies chunks of a file to another pool. It completes with the *switch*, in which the
+// copies replace their sources in the file's chunk map.
+//
+// Invariant: the switch happens only if two conditions hold. First, no session has had the file's
+// write lease since the move began. Second, no session has any lease on the file at the switch.
 #pragma once
 
 #include <map>
@@ -50,8 +53,8 @@ class Moves {
     InodeId ino;
     PoolId pool;
     bool pausable = false;
-    bool inRequest = true;  // begin() or finish() is running; only that call may end the move
-    bool spoiled = false;   // a session got the write lease after the move began
+    bool inRequest = true;  // true while begin() or finish() runs; only that call may end the move
+    bool spoiled = false;   // set if a session gets the write lease after the move has begun
     uint64_t dataVersion = 0;
     // The map epoch in which the target chunks were lent.
     MapEpoch epoch;

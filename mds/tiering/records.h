@@ -20,7 +20,7 @@ std::string lent(ChunkId chunk);
 std::string switched(ChunkId copy);
 }  // namespace keys
 
-// A copy has replaced its source.
+// Records that, in a move between pools, the copy of a chunk has replaced its source.
 struct Switched {
   InodeId ino;
   ChunkId from;
@@ -50,9 +50,10 @@ class TierRecords {
   Result<std::vector<ChunkId>> lent();
   // The Switched records that may not be in the journal (journal.h) yet, the oldest first.
   Result<std::vector<Switched>> unjournaled();
-  // Returns a bound: chunks with lower ids can no longer enter a chunk map. A search for leaked
-  // chunks must ignore ids at or above the bound, because a lent chunk may enter a chunk map that
-  // the search has already scanned.
+  // Returns the lowest id of a lent chunk or, if none is lent, the next id to be allocated. Chunks
+  // with lower ids cannot newly enter a chunk map. A search for leaked chunks must ignore ids at or
+  // above the result, because a lent chunk may enter a chunk map that the search has already
+  // scanned.
   Result<ChunkId> settledBelow();
 
  private:

@@ -16,8 +16,8 @@ inline constexpr uint64_t kNoPlace = UINT64_MAX;  // the place of a hole
 // Where one member stores a range of a chunk.
 struct ChunkPlaces {
   ChunkVersion version;
-  // True if some block of the range is shared. Sharing with the chunk's own staged chunk does not
-  // count.
+  // True if some block of the range is shared. Sharing with the chunk that holds this chunk's slots
+  // (its staged chunk, see erasure/shard_ids.h) does not count.
   bool shares = false;
   std::vector<PlacedRun> runs;
 
@@ -38,8 +38,8 @@ class PlaceIndex {
  public:
   void add(ChunkId chunk, const std::vector<PlacedRun>& runs);
 
-  // Called for each match. `blocks` is a part of the run. It has the same places as the blocks of
-  // `chunk` that begin at `first`.
+  // Called for each match. `blocks` is a part of the `run` passed to find(). These blocks have the
+  // same places as the blocks of `chunk` from block `first` on.
   using Visit = std::function<void(BlockRange blocks, ChunkId chunk, uint32_t first)>;
   void find(const PlacedRun& run, const Visit& visit) const;
 

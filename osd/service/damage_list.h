@@ -58,8 +58,8 @@ class DamageList {
   void suspect(GroupId group, ChunkId chunk, BlockRange blocks);
   // Reports that the chunk was written, zeroed or removed.
   void changed(ChunkId chunk);
-  // Records the result of the primary's check of the whole chunk. True if the chunk has lost blocks
-  // now and was not listed as lost before.
+  // Records the result of the primary's check of the whole chunk. True if the check found lost
+  // blocks and the chunk was not in lost() before.
   bool looked(GroupId group, ChunkId chunk, std::vector<BlockRange> lost);
   // Forgets the group's chunks for which `exists` returns false.
   void forgetOthers(GroupId group, const std::function<bool(ChunkId)>& exists);
@@ -73,8 +73,8 @@ class DamageList {
  private:
   struct Suspect {
     GroupId group;
-    bool kept = false;  // the suspect is to be saved in the store
-    bool due = true;    // needs a check
+    bool kept = false;  // true if the suspect is to be saved in the store
+    bool due = true;    // true if the chunk needs a check
     TimePoint notBefore{};
   };
   Task<Result<void>> askMembers(GroupRef group);
@@ -93,13 +93,14 @@ class DamageList {
   Throttle& throttle_;
   std::map<ChunkId, Suspect> suspects_;
   std::map<ChunkId, Lost> lost_;
-  // The members that were last asked for their suspects, and the primaryship that asked them.
+  // The members that were last asked for their suspects. `group` identifies this OSD's term as
+  // primary in which they were asked.
   struct Asked {
     std::weak_ptr<Group> group;
     std::vector<OsdId> members;
   };
   std::map<GroupId, Asked> asked_;
-  // The list of suspects saved in the store (Store::keepNote) is out of date.
+  // True if the list of suspects saved in the store (Store::keepNote) is out of date.
   bool unrecorded_ = false;
   TimePoint recordAt_{};  // earliest time to save that list again
   bool stopped_ = false;

@@ -50,9 +50,9 @@ class Equalizer {
 
   struct Progress {
     uint64_t sent = 0;          // bytes sent to the member
-    bool changed = false;       // the member got a mutation, and with it our version
+    bool changed = false;       // true if the member got a mutation, which carries our version
     uint32_t theirEnd = 0;      // end of the member's last stored block, in bytes
-    ChunkVersion theirVersion;  // the member's, before the call; 0 if it lacked the chunk
+    ChunkVersion theirVersion;  // the member's version before the call; 0 if it lacked the chunk
 
     Progress& operator+=(const Progress& more) {
       sent += more.sent;
@@ -66,9 +66,9 @@ class Equalizer {
   Task<Result<Progress>> level(const GroupRef& group, ChunkId chunk, Holder member,
                                BlockRange range, const ReadData& ours, ChunkVersion version);
   // Marks a locked block as lost on `member`. Call it if no in-sync member has a valid copy; `why`
-  // is the read error. A member in PlacementGroup::complete keeps its copy. For any other member
-  // that has readable data in the block, the call fails with `why`: that data may be stale, or may
-  // be the last valid copy.
+  // is the read error. A member in PlacementGroup::complete keeps its copy. Otherwise, if `member`
+  // has readable data in the block, the call fails with `why`. That data may be stale, but it may
+  // also be the last valid copy, so it must not be overwritten.
   Task<Result<Progress>> lose(const GroupRef& group, ChunkId chunk, Holder member, uint32_t block,
                               ChunkVersion version, Error why);
   // Gives the member's chunk our version without changing data. Requires: the first block is
@@ -83,7 +83,7 @@ class Equalizer {
   Task<Throttle::Turn> turn(GroupRef group, Throttle& throttle);
   struct Compared {
     Progress progress;
-    bool told = false;  // the member has our version
+    bool told = false;  // true if the member has our version
   };
   // Locks one stretch and makes it equal. nullopt if we lack the chunk.
   Task<Result<std::optional<Compared>>> stretch(GroupRef group, ChunkId chunk, OsdId member,

@@ -43,21 +43,22 @@ struct Joiner {
   uint8_t shard = 0;  // its assigned shard; if that changes, recovery restarts
   // Once `tracked` is set, every mutation either reaches the joiner or adds its chunk to `behind`.
   bool tracked = false;
-  bool following = false;  // it receives new mutations
-  bool listed = false;     // the initial backlog has been added to `behind`
+  bool following = false;  // true while new mutations are sent to the joiner
+  bool listed = false;     // set once the initial backlog has been added to `behind`
   // The blocks in which the joiner may differ from the primary. Complete once `listed` is set.
   Backlog behind;
   std::multiset<ChunkId> working;  // chunks taken from `behind` and now being made equal
   std::set<ChunkId> cloned;        // source chunks of the clones that were not sent to it
   std::shared_ptr<Sharing> sharing;
-  size_t fills = 0;  // fills sent to it that it still treats as uncommitted (Store::fill)
+  // The number of fills (Store::fill) that the joiner was sent and still treats as uncommitted.
+  size_t fills = 0;
   // Mutations in flight with numbers below this one may not have been sent to the joiner.
   ChunkVersion followsFrom;
-  // The MDS may already count the joiner as in sync. So a mutation is acknowledged only if it is
-  // durable on the joiner, or if the MDS has confirmed the joiner's exclusion.
+  // True if the MDS may already count the joiner as in sync. A mutation is then acknowledged only
+  // if it is durable on the joiner, or if the MDS has confirmed the joiner's exclusion.
   bool announced = false;
   TimePoint failedAt{};  // when its recovery last failed
-  bool over = false;     // it left the group, or is in sync
+  bool over = false;     // set once the joiner leaves or is in sync, or the primaryship ends
 
   [[nodiscard]] bool lacks(ChunkId chunk) const {
     return behind.contains(chunk) || working.contains(chunk);
@@ -93,13 +94,15 @@ class Group {
       : id(group), mutations(std::move(underWay)), changed(reactor) {}
 
   const GroupId id;
-  // All in-sync members hold the same data, and no other OSD serves the group.
+  // Set once all in-sync members hold the same data and no other OSD can serve the group. Cleared
+  // when the primaryship ends.
   bool active = false;
-  // The members' data counts as committed, because enough members have been in sync at some time
-  // since activation. While this is false, an unacknowledged change may exist only on this OSD, and
-  // would be lost if this OSD failed.
+  // Set once the active group has enough in-sync members (PoolKind::commits). From then on, the
+  // members' data counts as committed. Until then, this OSD may have the only copy of an
+  // unacknowledged change. That change would be lost if this OSD failed.
   bool committable = false;
-  // Every absent OSD must have its data compared before it can be in sync again.
+  // True if `committable` is set and every absent OSD must go through recovery before it can be in
+  // sync again (PoolKind::mayReturn is empty).
   bool alone = false;
   bool over = false;
   // The members that were made equal at activation, or have been recovered since.
@@ -127,9 +130,9 @@ class Group {
   void settle(ChunkVersion first, uint64_t count);
   // All mutations up to this number are durable on all in-sync members.
   [[nodiscard]] ChunkVersion committed() const;
-  // The committed number to send to members. Changes below it are never rechecked. So told() is 0
-  // until `alone` is set: until then, an absent OSD with extra or missing changes could become
-  // in-sync.
+  // The committed number to send to members. Changes up to that number are never rechecked. So the
+  // result is 0 unless `alone` is set. Without `alone`, an absent OSD with extra or missing changes
+  // could return as an in-sync member.
   [[nodiscard]] ChunkVersion told() const { return alone ? committed() : ChunkVersion{}; }
 
   // True if `member` may lack committed changes, as a joiner may. If false, each mutation sent to
@@ -139,7 +142,7 @@ class Group {
   // kUnavailable if `member` is not in sync. Such a member may lack acknowledged writes, whatever
   // version its chunk has. Requires: the chunk is locked.
   [[nodiscard]] Result<void> counts(OsdId member) const;
-  // `joiner` is sent every mutation that begins from now on.
+  // Starts sending mutations to `joiner`: every mutation that begins after this call.
   void follow(Joiner& joiner) const;
   // True if the backlog is empty and all mutations that began before follow() have ended.
   [[nodiscard]] bool lacksNothing(const Joiner& joiner) const;
@@ -183,8 +186,9 @@ class GroupTable {
   [[nodiscard]] const Pool* pool(GroupId id) const;
   // If the pool is not in the map, returns the replicated kind. Its checks then refuse the group.
   [[nodiscard]] PoolKind& kind(GroupId id) const;
-  // False if too few members are in sync to read all of the group's data. The primaryship then
-  // restarts, because other OSDs that are equally up to date may return to the in-sync list.
+  // True if enough members are in sync to read all of the group's data. When an active group
+  // becomes unreadable, follow() restarts its primaryship, because the MDS may then return former
+  // members to the in-sync list.
   [[nodiscard]] bool readable(GroupId id) const;
   [[nodiscard]] bool readableWithout(GroupId id, OsdId member) const;
 

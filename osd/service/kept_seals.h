@@ -1,5 +1,5 @@
-// Keeps seals of the audit trail in the store. If the trail is later cut or rewritten, the seals
-// prove that (mds/audit/README.md). One reactor thread.
+// Keeps seals of the audit trail (mds/audit/README.md) in the store. The seals reveal whether the
+// trail was later cut or rewritten. One reactor thread.
 #pragma once
 
 #include "common/reactor/sync.h"
@@ -10,8 +10,8 @@ namespace cairn::osd {
 // The name of the note (Store::keepNote) that holds the seals, concatenated, the oldest first.
 inline constexpr const char* kSealsNote = "seals";
 
-// Returns `kept` with `seal` appended. If `seal` names the newest kept seal as its predecessor, it
-// replaces that seal.
+// Returns `kept` with `seal` appended. If the newest kept seal is the predecessor of `seal`, that
+// predecessor is dropped.
 std::string withSeal(std::string kept, std::string_view seal);
 
 class KeptSeals {

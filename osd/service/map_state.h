@@ -59,8 +59,8 @@ class MapState {
   [[nodiscard]] const std::shared_ptr<const ClusterMap>& map() const { return map_; }
   [[nodiscard]] bool leased() const { return map_ && clock_.now() < leaseUntil_; }
   [[nodiscard]] Duration leaseLeft() const;
-  // Counts the gaps in our lease. If the count is unchanged, no other OSD has taken over one of our
-  // groups, unless a map that we have seen says so.
+  // The number of gaps in our lease so far. While this number stays the same, another OSD can take
+  // over one of our groups only through a map that we have seen.
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
   // Every OSD that may serve has this epoch or a newer one.
   [[nodiscard]] MapEpoch adopted() const { return adopted_; }

@@ -135,7 +135,7 @@ class MdsLink final : public MapSource {
   size_t current_ = 0;                               // index of the MDS to call next
   HeldMap held_;
   KeptSeals seals_;
-  bool tellHeld_ = false;  // the MDS wants to know the newest map that we have acted on
+  bool tellHeld_ = false;  // true if the MDS has asked for the newest map that we have acted on
   bool enrolled_ = false, joined_ = false, closed_ = false;
   Duration interval_;
   uint64_t steps_ = 0;  // calls of step() begun so far

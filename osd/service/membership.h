@@ -26,7 +26,7 @@ class Membership {
   Task<Result<void>> exclude(GroupRef group, OsdId member);
   // Excludes all OSDs that could return without recovery (PlacementGroup::complete).
   Task<Result<void>> excludeComplete(GroupRef group);
-  // Reports `joiner` as in sync and sets its `announced`. Requires: the joiner lacks no data.
+  // Reports `joiner` as in sync and sets `joiner.announced`. Requires: the joiner lacks no data.
   void announce(const GroupRef& group, Joiner& joiner);
 
   // Sends the reports, until stop().

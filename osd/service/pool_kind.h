@@ -82,7 +82,7 @@ class PoolKind {
   [[nodiscard]] virtual std::vector<ChunkId> removedWith(std::vector<ChunkId> chunks) const = 0;
 
   // ---- Members ----
-  // True if every change goes to every member, so that one member's history is the group's.
+  // True if every change goes to every member. One member's history then covers the whole group.
   [[nodiscard]] virtual bool changesReachAll() const = 0;
   // True if `lists` has enough in-sync members for the data of an active group to count as
   // committed.

@@ -8,8 +8,8 @@
 //  - The process starts, or the group is new. `since` becomes the greatest number in the store.
 //  - Old entries are evicted.
 //  - We are joining the group. Recovery's writes stand in for mutations that we never received, and
-//    omit blocks that are already equal. These writes carry the chunk's version or a greater
-//    number.
+//    omit blocks that are already equal. Such a write cannot be listed, so `since` advances to
+//    the write's number. That number is at least the chunk's version on the primary.
 //  - We become the primary of an erasure-coded group. A change reaches only some shards, so our log
 //    may lack changes that an earlier primary made.
 //
@@ -17,9 +17,9 @@
 //  1. blocks listed after K;
 //  2. blocks of mutations after K that reached the member but not us;
 //  3. blocks that it changed while joining; 1 and 2 already include these.
-// A mutation of case 2 leaves its number missing from this log. So if a chunk has version N on the
-// member and every number from K+1 to N is listed, only its listed blocks can differ. Otherwise the
-// whole chunk is compared.
+// If a mutation reached the member but not us, its number is not in this log. So if a chunk has
+// version N on the member and every number from K+1 to N is listed, only its listed blocks can
+// differ. Otherwise the whole chunk is compared.
 //
 // One reactor thread.
 #pragma once
@@ -47,8 +47,8 @@ class RecentChanges {
   void note(const Mutation& mutation, const Stamp& stamp,
             const std::function<Result<ChunkVersion>()>& last);
 
-  // The blocks in which a member that was in sync up to `known` may differ from us. `here` and
-  // `there` are our history and the member's after `known`.
+  // The blocks in which a member may differ from us, given that it was in sync up to `known`.
+  // `here` is our history after `known`; `there` is the member's history after `known`.
   [[nodiscard]] Backlog differences(GroupId group, ChunkVersion known,
                                     const std::vector<Changed>& here,
                                     const std::vector<Changed>& there) const;

@@ -19,7 +19,7 @@ struct Context {
   TimePoint deadline;  // when the sender stops waiting
   SessionId session;   // unset unless the sender is a client
   MapEpoch mapEpoch;   // our map must be at least this new
-  bool written;        // the sender knows that data was stored in the chunk
+  bool written;        // true if the sender knows that data was stored in the chunk
 };
 
 // Where a request is served: the group in the map, and, for the primary, its primaryship.

@@ -122,7 +122,7 @@ class Service final : public RpcHandler {
   // The sender must be the group's primary or, with `admins`, an administrator.
   Task<Result<MemberRange>> lockForRead(const Context& ctx, ChunkId chunk, uint32_t offset,
                                         uint32_t length, Identity sender, bool admins);
-  // kStaleEpoch if the sender is not the group's primary, or if it is this OSD itself.
+  // kStaleEpoch if the sender is not the group's primary, or if the sender is this OSD.
   Result<void> checkPrimary(const Placement& at, const Identity& sender) const;
 
   // ---- Requests from any sender ----

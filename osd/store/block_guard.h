@@ -1,6 +1,6 @@
-// A freed block is reused only after all operations that were in flight when it was freed have
-// ended. Otherwise a read could return the data of the block's new owner, or a deferred write could
-// overwrite that data. One reactor thread.
+// Delays the reuse of freed blocks. Operations may be in flight when a block is freed; the block is
+// reused only after they have all ended. Otherwise a read could return the data of the block's new
+// owner, or a deferred write could overwrite that data. One reactor thread.
 #pragma once
 
 #include <deque>

@@ -45,8 +45,8 @@ class ChunkMap {
   struct Place {
     PhysBlock phys = 0;
     uint32_t crc = 0;
-    bool mapped = false;   // it has a place
-    bool written = false;  // it has a place and data
+    bool mapped = false;   // true if the block has a place (a physical block)
+    bool written = false;  // true if the block has a place and data
   };
   // Calls visit(run, block, extentGroup) for each run in [first, first+count), clipped to that
   // range. `block` is the index in the chunk of the run's first block.

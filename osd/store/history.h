@@ -1,13 +1,14 @@
-// The history of each placement group: its state, cached in memory, and the index of its chunks'
-// last changes, kept only in the metadata. ChunkMaps reports every change to this class. One
-// reactor thread; nothing here suspends.
+// The history of each placement group. A history has two parts: the group's state, and an index of
+// the last change of each chunk. The state is cached in memory; the index is only in the metadata.
+// ChunkMaps tells this class about every change. One reactor thread; nothing here suspends.
 //
 // Invariants
 //   - Each existing chunk and each remembered removal has exactly one entry. The entry is in the
 //     index of the chunk's group, under the chunk's version.
 //   - A group that has an entry also has a state. The state's `last` is at least the version of
 //     every entry.
-//   - Only removals above `trimmed` and fills above `committed` are remembered.
+//   - A removal is remembered only if its version is above the state's `trimmed`. A fill is
+//     remembered only if its version is above the state's `committed`.
 //
 // Errors: kIo from the database; kCorrupt, naming the group, when an entry does not match its
 // checksum.
@@ -47,10 +48,11 @@ class History {
   void filled(GroupId group, const Fill& fill);
   // Records the rollback of a fill. Idempotent.
   void unfilled(GroupId group, ChunkVersion version);
-  // The fill with that number, or null if it cannot be rolled back.
+  // The fill with this version. Null if the group has no such fill that can still be rolled back.
   [[nodiscard]] const Fill* fillOf(GroupId group, ChunkVersion version) const;
   void trimmed(GroupId group, ChunkVersion upTo);
-  // Resets the committed number, because chunks are about to be dropped without tombstones.
+  // Resets the state's `committed` and forgets the fills. Call it before the group's chunks are
+  // dropped, because dropping leaves no tombstones.
   void dropping(GroupId group);
   // The next three functions maintain the index entry of a chunk.
   void add(GroupId group, const Changed& change);

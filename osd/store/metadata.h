@@ -62,7 +62,8 @@ inline constexpr char kGroupPrefix = 'g';
 inline constexpr char kChangePrefix = 'i';
 inline constexpr char kRemovedPrefix = 'r';
 
-// A chunk's header sorts directly before its extent groups, because they are read together.
+// An extent group is the entry that describes kGroupBlocks blocks of a chunk. A chunk's header
+// sorts directly before its extent groups, because they are read together.
 std::string header(ChunkId chunk);
 std::string group(ChunkId chunk, uint32_t group);
 struct ChunkKey {
@@ -115,7 +116,7 @@ class Metadata {
  private:
   struct Buffered {
     std::optional<std::string> value;  // nullopt: deleted
-    bool isNew = false;                // the database has nothing under the key
+    bool isNew = false;                // true if the database has nothing under the key
   };
   using Buffer = std::map<std::string, Buffered, std::less<>>;
   Result<void> alive() const;

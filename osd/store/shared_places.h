@@ -1,7 +1,7 @@
-// Reference counts of the places that several blocks share after clone(). The first reference to a
-// place is not counted. Kept in memory only: open() rebuilds the counts from the chunk maps, so
-// they cannot leak places or disagree with the maps. Costs about 100 bytes per contiguous run with
-// equal counts. One reactor thread.
+// Reference counts of shared places. A place is a data block on disk; after clone(), several chunk
+// blocks can share one place. The first reference to a place is not counted. Kept in memory only:
+// open() rebuilds the counts from the chunk maps, so the counts cannot leak places or disagree with
+// the maps. Costs about 100 bytes per contiguous run with equal counts. One reactor thread.
 #pragma once
 
 #include <map>

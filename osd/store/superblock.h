@@ -53,8 +53,8 @@ struct DamagedSuperblock {
 Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string& path,
                                         std::optional<DamagedSuperblock>* damage);
 
-// If the data is on a raw device, the store's file `block` holds only a device record. That record
-// is one block long and names the device.
+// If the data is on a raw device, the store's file named "block" holds only a device record. That
+// record is one block long and names the device.
 void encodeDeviceRecord(const std::string& device, MutBytes block);
 // nullopt if `block` is not a device record.
 std::optional<std::string> decodeDeviceRecord(Bytes block);

@@ -20,7 +20,7 @@ struct KnownChunk {
   InodeId ino;
   uint32_t index = 0;
   PoolId pool;
-  bool written = false;  // data was stored in it, so some OSD must have it
+  bool written = false;  // true if data was stored in the chunk; some OSD must then have it
   // How many of the chunk's blocks belong to the file. No data may lie past them. kOpen: the number
   // is currently unknown.
   static constexpr uint32_t kOpen = UINT32_MAX;
@@ -35,7 +35,7 @@ struct StoredChunk {
   ChunkVersion version;
   uint32_t blocks = 0;  // allocated blocks
   uint8_t shard = 0;    // the shard number, if the pool is erasure-coded
-  bool staged = false;  // not the chunk itself, but stripe changes staged beside it
+  bool staged = false;  // true if this describes the chunk's staged stripe changes, not the chunk
   bool operator==(const StoredChunk&) const = default;
 };
 

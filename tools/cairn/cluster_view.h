@@ -35,7 +35,7 @@ struct ClusterView {
     std::string addr, mount, host;
     uint32_t pid = 0, leases = 0;
     Activity activity;
-    bool heard = false;  // the MDS has heard from it since the MDS started
+    bool heard = false;  // true if the MDS has heard from this client since the MDS started
   };
   ClusterMap map;
   std::vector<Mds> mds;

@@ -58,8 +58,8 @@ void nameThisProcess(schema::Caller::Builder caller);
 class MdsConnection {
  public:
   MdsConnection(Env& env, std::vector<Endpoint> servers);
-  // Tries the servers in turn. The message of kUnavailable lists all servers and suggests what to
-  // check.
+  // Tries the servers in turn. Fails with kUnavailable if none answers; the message then lists all
+  // servers and suggests what to check.
   Task<Result<InMessage>> ask(std::function<void(schema::MdsRequest::Builder)> fill,
                               Duration timeout = 5s);
   Task<void> close();

@@ -72,14 +72,14 @@ class EmbeddedLock {
   int fd_;
 };
 
-// A port that nothing listens on now.
+// Returns a port that is free at the time of the call.
 Result<uint16_t> freePort();
 
 // One daemon of an embedded cluster as a process.
 class DaemonProcess {
  public:
   DaemonProcess(const Embedded& cluster, std::string name);
-  // The process id if it runs.
+  // The daemon's process id; nullopt if the daemon is not running.
   [[nodiscard]] std::optional<int> running() const;
   // Starts `argv` with setsid(2), sends its output to the log, and waits for its "ready ..." line.
   // If the process exits first, the error is the last line that it wrote.

@@ -28,8 +28,8 @@ struct Repair {
 
 // Waits for the repairs and returns one outcome per finding. If an OSD cannot be asked to scrub,
 // its repairs are not `done`. Fails if an MDS request or a query of the current state fails.
-// `all` says that `findings` is complete. If it is false, no scrub starts, because a primary may
-// lack a chunk that is not in `findings`.
+// `all`: true if `findings` is complete. Otherwise no scrub starts, because a primary may lack a
+// chunk that is not in `findings`.
 Task<Result<std::vector<Repair>>> repairAll(Env& env, MdsConnection& connection, OsdCalls& calls,
                                             const std::vector<Finding>& findings, bool all);
 

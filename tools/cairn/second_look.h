@@ -36,7 +36,7 @@ class SecondLook {
   Task<Result<void>> look();
 
   [[nodiscard]] std::vector<Finding>& standing() { return standing_; }
-  // True if more than kMost findings were confirmed; the excess was dropped.
+  // True if more than kMost findings were confirmed. standing() then holds only the first kMost.
   [[nodiscard]] bool more() const { return more_; }
 
   static constexpr size_t kMost = 10'000;

@@ -57,9 +57,9 @@ std::pair<ChunkId, std::vector<StoredChunk>> takeNext(std::vector<StoredWalk>& w
 Task<Result<std::vector<StoredChunk>>> storedOf(Env& env, OsdCalls& calls, const ClusterMap& map,
                                                 ChunkId chunk);
 
-// Rechecks `earlier.chunk`, and returns the findings whose trouble is `earlier.trouble`. If some
-// members lack the chunk, it is reported only if another member holds nonzero data. This is because
-// a rebuild copies neither zeros nor reserved space.
+// Rechecks `earlier.chunk`, and returns the findings whose trouble is `earlier.trouble`. A chunk
+// that some members lack (kDiffers) is reported only if another member holds nonzero data in it.
+// This is because a rebuild copies neither zeros nor reserved space.
 Task<Result<std::vector<Finding>>> findAgain(Env& env, OsdCalls& calls, const ClusterMap& map,
                                              const Finding& earlier);
 

@@ -2,9 +2,9 @@
 // need not wait for the old session to expire. A gateway locks the file for as long as it lives. So
 // a new gateway that gets the lock knows that the process named in the file is dead.
 //
-// A copy of the file could name a live process. So the content is valid only in the inode to which
-// it was written, and only until the machine reboots. Because a reboot invalidates it, the file is
-// not synced.
+// A copy of the file could name a live process. So the content is valid only in the original file,
+// identified by its inode. The content also becomes invalid when the machine reboots, so the file
+// is not synced.
 #pragma once
 
 #include <memory>
@@ -25,7 +25,7 @@ class LastSession {
 
   // The previous gateway, as the file records it. Its session is 0 if the file names none.
   [[nodiscard]] client::Options::Predecessor predecessor() const;
-  // A failure is ignored: it only makes the next start slower.
+  // Writes the file. A failure is ignored: it only makes the next start slower.
   void record(SessionId session, uint32_t pid);
 
  private:

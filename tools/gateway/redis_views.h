@@ -14,8 +14,8 @@ class RedisViews {
   // `paths`: "PATH[,PATH...]", from the root of the filesystem.
   Task<Result<void>> open(std::string paths);
   [[nodiscard]] size_t size() const { return views_.size(); }
-  // Runs `step` on the view of database `number`. After kStale, the next call opens the view again,
-  // and so finds a view that was removed and recreated.
+  // Runs `step` on the view of database `number`. After kStale, the next call opens the view again.
+  // So if a view was removed and recreated, that call uses the new one.
   Task<Result<void>> run(size_t number, bool writes, client::views::kv::Database::Step step);
   Task<void> close();
 

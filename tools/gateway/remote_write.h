@@ -10,9 +10,10 @@ namespace cairn::gateway {
 
 namespace timeseries = client::views::timeseries;
 
-// Sets `to` to the samples of a request; Batch::name() checks their labels. The result describes
-// the samples that were refused. Errors: kInvalid if the body is not a WriteRequest; `to` is then
-// unchanged.
+// Replaces the contents of `to` with the samples of a request. The result describes the samples
+// that were refused. This call does not check labels; Batch::name() checks them later.
+// Errors: kInvalid if the body is not a WriteRequest, or is too large when uncompressed; `to` is
+// then unchanged.
 Result<timeseries::Refusals> readWriteRequest(std::string_view body, timeseries::Batch& to);
 
 }  // namespace cairn::gateway

@@ -19,7 +19,8 @@ struct Export {
 
 class Handshake {
  public:
-  // kServing: the last output of take() ends with the reply that starts the transmission phase.
+  // kServing: the negotiation has succeeded. The bytes that take() returned last end with the reply
+  // that starts the transmission phase.
   enum class State : uint8_t { kNegotiating, kServing, kEnded };
 
   explicit Handshake(Export what) : export_(std::move(what)) {}

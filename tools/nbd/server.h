@@ -37,7 +37,7 @@ class Server {
   Listener& listener_;
   Event& stopping_;
   std::unique_ptr<Volume> volume_;
-  bool attached_ = false;  // the volume is attached, so clients may be served
+  bool attached_ = false;  // true while the volume is attached; only then are clients served
   std::list<Connection*> clients_;
   size_t streams_ = 0;
   Pulse news_;  // signals a change of the fields above, or of `stopping`

@@ -23,7 +23,7 @@ struct VolumeOptions {
   std::string file;  // path in the cluster: "/.volumes/vm1"
   std::string host;
   bool readOnly = false;
-  bool shared = false;    // several hosts may attach the volume at once, for a live migration
+  bool shared = false;    // if true, several hosts may attach the volume at once (live migration)
   std::string machine;    // id of this machine; no blanks
   bool takeOver = false;  // attach even if another machine was the last writer
 };

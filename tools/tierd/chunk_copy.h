@@ -17,8 +17,8 @@ class ChunkCopy {
   struct Place {
     PoolId pool;
     ChunkId id;
-    // Data was stored in the chunk. If so, an OSD that lacks the chunk reports an error instead of
-    // returning zeros.
+    // True if data was stored in the chunk. An OSD that lacks the chunk then reports an error
+    // instead of returning zeros.
     bool written = false;
   };
 

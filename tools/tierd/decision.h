@@ -49,10 +49,10 @@ struct Move {
   Stage to;
   Reason reason = Reason::kAge;
   uint8_t lowPercent = 0;  // the low mark of the file's rule (Rule::lowPercent)
-  bool urgent = false;     // the move frees space in a pool that is above its high mark
+  bool urgent = false;     // true if the move frees space in a pool that is above its high mark
 };
 
-// The last stage whose conditions on age and size the file meets at `now`.
+// The index of the last stage for which the file is old enough and large enough at `now`.
 size_t stageByAge(const Rule& rule, const FileInfo& file, WallNs now);
 // If the file stays where it is, the result has no chunks. Age never moves a chunk to an earlier
 // stage.

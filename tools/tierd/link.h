@@ -28,7 +28,7 @@ schema::TierReply::Reader tierReply(const InMessage& message);
 
 class Link {
  public:
-  // Names the caller of each request, for the audit trail. May be null.
+  // Called for each MDS request to fill in the caller's identity, for the audit trail. May be null.
   void (*nameCaller)(schema::Caller::Builder) = nullptr;
 
   struct Cluster {

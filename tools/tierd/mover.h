@@ -14,8 +14,9 @@ class Mover {
  public:
   struct Options {
     unsigned sharePercent = 10;  // see Pacer
-    // Set by cairn-tierd. The mover then stops while tiering is paused. After a temporary error it
-    // leaves the file to the next pass, whereas `cairn tier run` waits and retries.
+    // True in cairn-tierd: the mover stops while tiering is paused, and after a temporary error it
+    // leaves the file to the next pass. False in `cairn tier run`: the mover ignores a pause, and
+    // after a temporary error it waits and retries.
     bool daemon = false;
     // Called before each file and each batch of chunks; false stops the moves. May be empty.
     std::function<bool()> wanted = {};
@@ -57,10 +58,11 @@ class Mover {
   size_t moving_ = 0;
   Event oneDone_;
   TimePoint progressed_;
-  // For each OSD, the bytes of this mover's copies that the cluster map may not show as used yet.
+  // For each OSD, the bytes reserved for this mover's copies. The cluster map may not show these
+  // bytes as used yet.
   std::map<OsdId, uint64_t> reserved_;
-  // For each finished batch: the time by which the cluster map will show its bytes as used, and its
-  // part of `reserved_`.
+  // For each finished batch: the time by which the cluster map will show the batch's bytes as used,
+  // and the batch's part of `reserved_`.
   std::deque<std::pair<TimePoint, std::map<OsdId, uint64_t>>> showing_;
 };
 

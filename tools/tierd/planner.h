@@ -33,9 +33,9 @@ class Planner {
   Planner(ClusterMap map, WallNs now, size_t limit = SIZE_MAX)
       : room_(std::move(map)), now_(now), limit_(limit) {}
 
-  // Call for each name of a file. `pinnedItself`: the pin is set on the file itself, so it applies
-  // to all names. Returns the earliest time at which the file may have to move, assuming that the
-  // file is not changed.
+  // Call for each name of a file. `pinnedItself`: true if the pin is set on the file itself, and so
+  // applies to all names. Returns the earliest time at which the file may have to move, assuming
+  // that the file is not changed.
   WallNs consider(const Policy& policy, const FileInfo& file, bool pinnedItself = false);
   Plan finish() &&;
 

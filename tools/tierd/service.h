@@ -54,7 +54,7 @@ class Service {
   Mover mover_;
   Result<void> health_ = fail(Errc::kUnavailable, "starting");
   Event reported_;
-  bool crowded_ = false;  // a pool is above its high mark
+  bool crowded_ = false;  // true while a pool is above its high mark
 
   // The last plan, and the policies and cluster state on which it was based.
   Plan plan_;

@@ -1,7 +1,7 @@
 // Walks the directory trees that have a rule or a pin, and passes each file and its effective
 // policy to a callback.
-// It remembers directories: a later walk lists only those that have changed or hold a file that is
-// due to move.
+// The walker remembers directories. A later walk lists a directory only if it has changed, or if
+// one of its files is due to move.
 // One reactor thread; one walk at a time.
 #pragma once
 

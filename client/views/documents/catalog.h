@@ -12,7 +12,7 @@ struct Record {
   // record.
   uint64_t sequence = 0;
   uint64_t savedMs = 0, fileBytes = 0, lineBytes = 0;
-  // The document violates the schema.
+  // True if the document violates the schema, has too many indexed values, or is not valid JSON.
   bool misfit = false;
   Strings terms = {};
   bool operator==(const Record&) const = default;

@@ -21,11 +21,11 @@ struct Change {
   bool renamed = false;                  // a stored document is renamed; it may violate the schema
   std::string label = {};                // prefix for error messages, such as "line 3: "
   // An empty unnamed file for the text. If none is given, commit() makes one. commit() releases the
-  // handle, except if it refuses the text before writing it.
+  // handle, unless the text is refused before being written.
   Filesystem::Opened file = {};
 
   // Set by commit().
-  bool incomplete = false;  // the text is invalid, but appending to it could make it valid
+  bool incomplete = false;  // true if the text is invalid, but appending could make it valid
   std::optional<uint64_t> examinedUnder = {};
   Findings findings = {};
 };

@@ -45,9 +45,9 @@ inline bool isShared(const Attr& directory) {
   return (directory.mode & (S_IWGRP | S_IWOTH)) != 0;
 }
 
-// Whether the caller has `right` (R_OK or W_OK) to `file`. Assumes that the caller has that right
-// to `directory`. The engine acts with the rights of the mount, so it must call this function
-// whenever the kernel has checked only the directory.
+// True if the caller has the permission `right` (R_OK or W_OK) on `file`. Assumes that the caller
+// has that permission on `directory`. The engine acts with the rights of the mount, so it must call
+// this function whenever the kernel has checked only the directory.
 bool mayAccess(const Caller& caller, const Attr& file, const Attr& directory, uint32_t right);
 
 // Runs `job` for 0 to count - 1, several at a time. Stops at the first error, and returns it.

@@ -16,7 +16,7 @@ inline constexpr size_t kMaxJsonDepth = 100;
 
 struct JsonError {
   std::string reason;
-  bool incomplete = false;  // more bytes can make the text valid
+  bool incomplete = false;  // true if appending more bytes could make the text valid
 };
 
 class Json {

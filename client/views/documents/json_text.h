@@ -22,7 +22,8 @@ std::string serialize(Json::Value value);
 // Returns identical text for values that are equal according to JSON Schema.
 std::string canonical(Json::Value value);
 
-// A valid JSON text without the white space between its tokens, and with a newline at its end.
+// Returns `text` without the white space between its tokens, and with a newline appended.
+// Requires: `text` is valid JSON.
 std::string asOneLine(std::string_view text);
 
 // `target` with `patch` applied (RFC 7396), serialized. New keys follow the old ones.

@@ -14,7 +14,7 @@ inline constexpr const char* kSettingsName = ".settings.json";
 inline bool isRulesName(std::string_view name) {
   return name == kSchemaName || name == kSettingsName;
 }
-// Editors begin the names of their lock files and automatic saves with '.' or '#'.
+// Excludes names that begin with '.' or '#': editors use them for lock files and automatic saves.
 inline bool isDocumentName(std::string_view name) {
   return name.ends_with(".json") && !name.starts_with('.') && !name.starts_with('#') &&
          !name.contains('/');
@@ -44,7 +44,7 @@ struct Rules {
   Settings settings;
 
   // Loads the file `name`, which is kSchemaName or kSettingsName. Pass an empty `text` if the file
-  // is absent. Errors: kInvalid, with what is wrong in the text.
+  // is absent. Errors: kInvalid, with what is wrong in the text; kTooBig above 1 MiB.
   Result<void> load(std::string_view name, std::string_view text);
 
   [[nodiscard]] std::expected<Findings, JsonError> examine(std::string_view text) const;

@@ -2,7 +2,7 @@
 // links its new files into `.cairn/staged` and appends a log record that lists the changed names.
 // It then renames the new files into place and unlinks the removed names. The append is the commit:
 // after a crash, the next holder of the lock completes the listed changes and removes all other
-// staged files. One reactor thread.
+// staged files, except notes (see removeUnlogged()). One reactor thread.
 #pragma once
 
 #include <set>
@@ -29,7 +29,7 @@ class Stage final : public kv::SideEffects {
 
   // Removes a document without appending to the log, because a full pool can refuse the append.
   // Leaves a *note*: an empty staged file with the document's name. The note means that the catalog
-  // still lists the document.
+  // (catalog.h) may still list the removed document.
   Task<Result<void>> removeUnlogged(std::string name, Caller caller, std::shared_ptr<Handle> lock);
   [[nodiscard]] const std::set<std::string>& notes() const { return notes_; }
   Task<Result<void>> dropNote(std::string name, std::shared_ptr<Handle> lock);

@@ -1,8 +1,8 @@
 // The data of one key-value view, for the mount and for the gateway.
 //
-// A key expires only when its removal is in the log. The first reader or writer whose clock has
-// passed the expiry time logs that removal. So one clock decides, and all mounts see the same keys
-// even if their clocks differ.
+// A key expires only when its removal is in the log. That removal is logged by the first reader or
+// writer whose clock has passed the expiry time. So one clock decides, and all mounts see the same
+// keys even if their clocks differ.
 //
 // One reactor thread. Call close() before the object is destroyed.
 #pragma once
@@ -22,7 +22,7 @@ class Database {
   // `path`: the view's path from the root of `fs`. Requires: `fs` does not show views.
   static Task<Result<std::shared_ptr<Database>>> open(Env& env, Filesystem& fs, std::string path);
 
-  // read(), write() and query() give the same guarantees as those of Store.
+  // read(), write() and query() give the same guarantees as Store's methods of the same names.
   Task<Result<void>> read(Step step);
   Task<Result<void>> write(Step step);
   template <class T>

@@ -46,7 +46,7 @@ class Keys {
   // Returns false if the key is absent.
   Task<Result<bool>> remove(std::string key) { return drop(std::move(key), "delete"); }
 
-  // Returns false only if no key expires at or before `timeMs`.
+  // True if a key may expire at or before `timeMs`. False positives are possible.
   [[nodiscard]] bool mayExpire(uint64_t timeMs) const {
     return nextExpiryMs_ != 0 && nextExpiryMs_ <= timeMs;
   }

@@ -2,8 +2,8 @@
 // Store. Document views keep their index and their feeds in one.
 //
 // A *step* is one transaction. One worker runs all steps of this mount, one at a time. A *turn*
-// takes the view's file lock, runs the writing steps that are waiting, and stores their changes
-// with one append. The append is made only in the session that holds the lock, so a mount that has
+// takes the view's file lock, runs all queued write steps, and stores their changes with one
+// append. The append succeeds only if the mount's session still holds the lock, so a mount that has
 // lost the lock changes nothing.
 //
 // One reactor thread. Call close() before the object is destroyed.

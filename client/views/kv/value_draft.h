@@ -25,7 +25,7 @@ class ValueDraft final : public Draft {
   Env& env_;
   Database& database_;
   KeyPath path_;
-  const bool appends_;  // the bytes are appended to the value that the key has at the commit
+  const bool appends_;  // true if a commit appends the bytes to the key's value at that moment
   std::optional<Item> saved_;
 };
 

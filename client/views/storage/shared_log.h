@@ -29,7 +29,7 @@ struct LogLimits {
 class LogFollower {
  public:
   // Called before the first record, and again for each newer manifest. All logs before
-  // `manifest->firstLog` are now compacted, including records that onRecord() has not seen.
+  // `manifest->firstLog` are compacted. They may have held records that onRecord() has not seen.
   virtual Result<void> onManifest(const ManifestPtr& manifest) = 0;
   // Called once for each record, in order. Returns false if the record is malformed.
   virtual bool onRecord(LogPosition at, const Record& record) = 0;

@@ -54,8 +54,8 @@ class Appender {
 
   AsyncMutex writing_;
   NumberCache numbers_;
-  // The log number and Catalog::retirements as of the last call to enterLog(), which drops retired
-  // series from `numbers_`.
+  // The log number and the value of Catalog::retirements at the last call to enterLog(). That
+  // function removes retired series from `numbers_`.
   uint64_t log_ = 0, retirements_ = 0;
   std::vector<Sample> samples_;
 };

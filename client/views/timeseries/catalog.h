@@ -28,7 +28,7 @@ struct Run {
 struct StoredDay {
   std::map<Window, std::vector<Run>> windows;  // the oldest run first; no list is empty
   Run rollups;
-  bool rolledUp = false;  // `rollups` covers all samples of `windows`
+  bool rolledUp = false;  // true if `rollups` covers all samples of `windows`
 
   // For each run that overlaps `range`, returns the first block that may hold the series.
   [[nodiscard]] std::vector<TableId> blocksOf(SeriesId series, TimeRange range) const;
@@ -46,7 +46,8 @@ struct Catalog {
   SeriesId nextSeries = 0;
   SeriesSet live;  // series with samples or roll-ups in `days`
   // Series that have left `live`, keyed by a log number N. From log N on, a writer must define such
-  // a series again before using its SeriesId. The index keeps its name until `firstLog` reaches N.
+  // a series again before using its SeriesId. The name of the series stays in the index until
+  // `firstLog` reaches N.
   std::map<uint64_t, SeriesSet> retired;
   // Grows whenever series are retired. A writer that sees it change checks its cached series
   // numbers.

@@ -17,7 +17,7 @@ class Compaction {
   // Turns the first log into blocks and an index table. Requires: that log is sealed.
   Task<Result<void>> flushLog();
   Task<Result<void>> run(Job job);
-  // Durable when it completes.
+  // The changes are durable when the call completes.
   Task<Result<void>> publish();
 
  private:
@@ -39,7 +39,7 @@ class Compaction {
   const std::shared_ptr<Handle> lock_;
   Pacer pacer_;
   Catalog catalog_;
-  bool mayHaveEmptySeries_ = false;  // `catalog_.live` may list series that have no data
+  bool mayHaveEmptySeries_ = false;  // true if `catalog_.live` may list series that have no data
 };
 
 }  // namespace cairn::client::views::timeseries

@@ -28,7 +28,7 @@ struct Job {
 struct Circumstances {
   Settings settings;
   int64_t nowMs = 0;
-  bool thorough = false;           // compact as far as possible, whatever it costs
+  bool thorough = false;           // if true, compact as far as possible, whatever it costs
   std::set<Day> damagedDays = {};  // these days are not merged or rolled up
   // All days before this day are closed to writers, and no log has samples for them.
   Day firstUnsettledDay = 0;

@@ -14,12 +14,13 @@ namespace cairn::client::views::timeseries {
 inline constexpr std::string_view kMetricLabel = "__name__";
 
 struct Matcher {
-  // The values match those of Prometheus' remote read protocol.
+  // The types have the same numbers as in Prometheus' remote read protocol.
   enum Type : uint8_t { kEqual, kNotEqual, kMatches, kMatchesNot };
 
   // Errors: kInvalid if RE2 does not take the pattern.
   static Result<Matcher> make(Type type, std::string label, std::string value);
-  // A missing label has the value "". Patterns are anchored at both ends.
+  // True if the label value `text` meets the condition. For a missing label, pass "". Patterns are
+  // anchored at both ends.
   [[nodiscard]] bool accepts(std::string_view text) const;
 
   Type type = kEqual;

@@ -19,7 +19,8 @@ class NumberCache {
 
   // Also prefetches the key's slot into the CPU cache. For speed, hash many keys before calling
   // find() for them.
-  // `encoded`: the key holds labels as a protocol encoded them, not a SeriesName; see Batch.
+  // `encoded` is true if the key holds labels in a protocol's encoding, and false if the key is a
+  // SeriesName; see Batch.
   [[nodiscard]] Hash hash(std::string_view key, bool encoded) const;
   [[nodiscard]] SeriesId find(Hash hash) const { return slots_[placeOf(hash)].series; }
   void insert(Hash hash, SeriesId series);

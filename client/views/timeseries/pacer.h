@@ -17,7 +17,7 @@ class Pacer {
   // Counts the work for one entry and its samples. Returns true if it is time for pause().
   bool spent(size_t samples = 0) { return (work_ += kEntryCost + samples) >= kStepSamples; }
 
-  // Lets other requests run. Errors: kCanceled; kTooBig after the deadline.
+  // Lets other requests run. Errors: kCanceled if the view is closing; kTooBig after the deadline.
   Task<Result<void>> pause() {
     work_ = 0;
     co_await sleepFor(reactor_, 1ns);

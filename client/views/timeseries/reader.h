@@ -36,10 +36,10 @@ class Reader {
 
   // ---- Samples (reader_samples.cc) ----
 
-  // The days on which the series has samples. Days before Catalog::firstRawDay have no samples
-  // left; they are listed if the series has roll-ups for them.
+  // The days on which the series has data. Before Catalog::firstRawDay, no samples are left, so
+  // data means roll-ups. From that day on, data means samples.
   Task<Result<std::set<Day>>> days(SeriesId series);
-  // Returns the normalized points of each series that has points in the range.
+  // Returns the normalized points (see normalize()) of each series that has points in the range.
   // Errors: kTooBig if the result takes more than `mostBytes` of memory.
   Task<Result<std::map<SeriesId, Points>>> samples(SeriesSet series, TimeRange range,
                                                    size_t mostBytes);

@@ -14,8 +14,8 @@ struct Rollup {
 };
 using Rollups = std::vector<Rollup>;
 
-// Appends one Rollup for each hour that has points. Requires: the points are normalized. NaN values
-// are skipped, because NaN marks the end of a series.
+// Appends one Rollup for each hour that has points. NaN values are skipped, because NaN marks the
+// end of a series. Requires: the points are normalized (see normalize()).
 void rollUp(std::span<const Point> points, Rollups& to);
 
 Task<Result<void>> writeRollups(RunWriter& run, SeriesId series, const Rollups& rollups);

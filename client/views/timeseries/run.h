@@ -15,9 +15,9 @@ class RunWriter {
  public:
   RunWriter(storage::Files& files, uint64_t blockBytes) : files_(files), blockBytes_(blockBytes) {}
 
-  // Requires: columns ascend, and the points are normalized.
+  // Requires: columns ascend from call to call, and the points are normalized (see normalize()).
   Task<Result<void>> add(Column column, std::span<const Point> points);
-  // The blocks are durable when it completes. A run without points has no blocks.
+  // The blocks are durable when the call completes. A run without points has no blocks.
   Task<Result<Run>> finish();
 
  private:
@@ -57,7 +57,8 @@ class WindowReader {
  public:
   WindowReader(storage::Tables& tables, std::span<const Run> runs);
 
-  // Sets `to` to the normalized points. Requires: series ascend from call to call.
+  // Replaces the content of `to` with the normalized points of the series.
+  // Requires: series ascend from call to call.
   Task<Result<void>> read(SeriesId series, Points& to);
 
  private:

@@ -13,10 +13,11 @@ struct Sample {
 
 class SamplePack {
  public:
-  // Keeps the order of the samples of each series. Reorders `samples`; adds their series to `seen`.
+  // Sorts `samples` by series. Within a series, the samples keep their order. Adds every series
+  // that occurs in `samples` to `seen`.
   SamplePack(std::vector<Sample>& samples, SeriesSet& seen);
 
-  // The place where a reader continues, if it reads series in ascending order.
+  // The place where the next read() continues. Valid only for reading series in ascending order.
   struct Position {
     size_t offset = 0;
     SeriesId series = 0;  // the series of the group at `offset`

@@ -28,7 +28,8 @@ class Segment {
   // The series that have samples in this segment. May include series whose samples were deleted.
   const SeriesSet& sampled();
 
-  // Maps each deleted day to the segment's sample count at that day's most recent deletion.
+  // For each deleted day: how many samples had been added to the segment when the day was last
+  // deleted.
   using DeletedDays = std::map<Day, uint64_t>;
   [[nodiscard]] const std::map<SeriesId, DeletedDays>& deletions() const { return deletions_; }
   [[nodiscard]] bool deletes(SeriesId series, Day day) const { return hidden(series, day, 0); }
@@ -43,7 +44,8 @@ class Segment {
   class Scan {
    public:
     explicit Scan(Segment& segment);
-    // Sets `to` to the normalized points. Requires: series ascend from call to call.
+    // Replaces the content of `to` with the normalized points (see normalize()) of the series.
+    // Requires: series ascend from call to call.
     void read(SeriesId series, Points& to);
 
    private:

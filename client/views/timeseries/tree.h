@@ -33,7 +33,7 @@ struct TreePath {
 // the text.
 struct Lines {
   Points points;
-  Rollups rollups;  // empty if `points` is not empty
+  Rollups rollups;  // a part has either points or roll-ups, never both
 
   [[nodiscard]] uint64_t sizeBytes() const;
   // Returns fewer bytes than `length` only at the end of the part.
@@ -48,8 +48,9 @@ struct Deletion {
   SeriesId series = 0;
   std::vector<Day> days;
 };
-// The data that unlink(2) or rmdir(2) of the path deletes. Errors: kNotEmpty for a directory that
-// still has entries.
+// Returns the data to delete for an unlink(2) or rmdir(2) of the path.
+// Errors: kNotEmpty for a directory that still has entries. The directory `1h` counts as empty
+// unless it has roll-ups for days whose samples were dropped by retention.
 Task<Result<Deletion>> deletionOf(Reader& reader, const TreePath& path);
 
 }  // namespace cairn::client::views::timeseries

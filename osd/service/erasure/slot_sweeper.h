@@ -32,7 +32,7 @@ class SlotSweeper {
   Task<Result<void>> sweep(GroupRef group, std::vector<ChunkId> chunks);
 
   // Stops the periodic sweeps and waits for the running one. Requires: no change is in flight, and
-  // the GroupTable is closed, which ends that sweep's waits.
+  // the GroupTable is closed. Closing the table wakes a sweep that is waiting.
   Task<void> close() {
     stop_.set();
     return scope_.join();

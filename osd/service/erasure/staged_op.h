@@ -37,13 +37,13 @@ struct StagedOp {
   ChunkVersion number;  // the change's mutation number in the group
   BlockRange rows;      // the rows that change on every shard in `shards`
   ShardSet shards = 0;
-  bool zero = false;  // the rows become holes; the slot holds no rows
+  bool zero = false;  // if true, the rows become holes, and the slot holds no rows
   uint32_t slot = 0;  // the slot's first block in the staged chunk
   // If set, each member clones the rows from this chunk of the group, and the slot holds no rows.
   // The source stays locked until the change is applied, so any primary gets the same result.
   ChunkId source = {};
-  bool fill = false;    // there is no slot: the rows were holes
-  bool unread = false;  // the slot's head is damaged, so only `slot` is known
+  bool fill = false;    // true for a fill: the rows were holes, so there is no slot
+  bool unread = false;  // true if the slot's head is damaged; only `slot` is then known
 
   [[nodiscard]] uint32_t slotBlocks() const { return zero || source ? 1 : 1 + rows.to - rows.from; }
   bool operator==(const StagedOp&) const = default;

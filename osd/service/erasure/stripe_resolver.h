@@ -38,8 +38,8 @@ class StripeResolver {
     std::vector<Changed> changed;
   };
   // Before it resolves any change, resolve() runs the callback `alone`. The callback must ensure
-  // that every absent OSD goes through recovery if it returns, because it may lack the change. If a
-  // member causes an error, `failed` names it. The call is safe to retry.
+  // that absent OSDs can return only through recovery, because they may lack the change. If a
+  // member causes an error, `failed` names that member. It is safe to retry resolve().
   using Alone = std::function<Task<Result<void>>()>;
   Task<Result<void>> resolve(GroupRef group, Known known, const Alone& alone,
                              std::optional<OsdId>& failed);
