@@ -34,10 +34,12 @@ namespace {
 constexpr size_t kKeptBufferBytes = 256 * kMiB;
 
 // Under a service manager, errors that only an administrator can fix exit with EX_CONFIG
-// (sysexits.h), so that the daemon is not restarted.
+// (sysexits.h), so that the daemon is not restarted. kNotFound is not one of them: a disk may
+// appear late at boot.
 int exitCodeFor(Errc code) {
-  constexpr Errc kHopeless[] = {Errc::kInvalid, Errc::kPermission,   Errc::kAccess,
-                                Errc::kVersion, Errc::kWrongCluster, Errc::kNotSupported};
+  constexpr Errc kHopeless[] = {Errc::kInvalid,     Errc::kPermission,   Errc::kAccess,
+                                Errc::kVersion,     Errc::kWrongCluster, Errc::kNotSupported,
+                                Errc::kNotDirectory};
   constexpr int kConfig = 78;
   const bool hopeless = std::ranges::find(kHopeless, code) != std::end(kHopeless);
   return hopeless && std::getenv("NOTIFY_SOCKET") != nullptr ? kConfig : 1;
@@ -98,7 +100,7 @@ Task<Result<int>> supervise(UringReactor& reactor, Daemon& daemon, MetricsServer
 Result<int> runIn(const DaemonSpec& spec, const CommandLine& line,
                   const std::function<Task<Result<int>>(Daemon&)>& main) {
   auto config = Config::load(spec.settings, line.configFile, line.settings);
-  TRY(config);
+  if (!config) return fail(Errc::kInvalid, config.error().message);
   const bool errand = spec.isErrand && spec.isErrand();
   BufferPool buffers(kKeptBufferBytes, errand ? 0 : spec.registeredBytes);
   auto made = UringReactor::create();
@@ -121,7 +123,11 @@ Result<int> runIn(const DaemonSpec& spec, const CommandLine& line,
   auto kv = makeLevelKvFactory();
   ClusterKeys keys(ClusterKeys::ofProcess(config->text(spec.section + ".key"),
                                           config->boolean(spec.section + ".key_required")));
-  if (!errand) TRY(keys.load());
+  if (auto loaded = errand ? Result<void>{} : keys.load(); !loaded) {
+    if (loaded.error().code != Errc::kNotFound) return fail(loaded.error());
+    return fail(Errc::kInvalid, spec.section + ".key: " + loaded.error().message +
+                                    "; copy the cluster's key there (cairn key new makes one)");
+  }
   Env env{reactor, random, network, disk, *kv, buffers, log, metrics, &keys};
   Daemon daemon(env, *config, spec.section, line.readyFd);
 

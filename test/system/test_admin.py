@@ -115,10 +115,11 @@ def monitoring(c):
 
 def hopeless_service():
     say("a service manager is told that settings are wrong")
-    wrong = [CAIRN_MDS, "--set", "mds.replicas=99"]
-    for manager, code in (({}, 1), ({"NOTIFY_SOCKET": "/nowhere"}, 78)):
-        r = subprocess.run(wrong, env={**os.environ, **manager}, capture_output=True, text=True, check=False)
-        check(r.returncode == code and "replicas" in r.stderr, f"{manager}: {r}")
+    for wrong, named in (("--set=mds.replicas=99", "replicas"), ("--config=/nowhere/mds.conf", "/nowhere/mds.conf"),
+                         ("--set=mds.key=/nowhere/key", "mds.key: /nowhere/key")):
+        for manager, code in (({}, 1), ({"NOTIFY_SOCKET": "/nowhere"}, 78)):
+            r = subprocess.run([CAIRN_MDS, wrong], env={**os.environ, **manager}, capture_output=True, text=True, check=False)
+            check(r.returncode == code and named in r.stderr, f"{manager}: {r}")
 
 
 def load(c):

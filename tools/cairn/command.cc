@@ -139,9 +139,9 @@ Task<Result<InMessage>> MdsConnection::ask(std::function<void(schema::MdsRequest
     last = reply.error();
     names += (names.empty() ? "" : ", ") + client->endpoint().text();
   }
-  co_return fail(Errc::kUnavailable, "no metadata server answers at " + names + ": " +
-                                         last.message +
-                                         "; start the cluster (cairn up) or check the address");
+  co_return fail(Errc::kUnavailable,
+                 "no metadata server answers at " + names + ": " + last.message +
+                     " (systemctl start cairn-mds; for an embedded cluster: cairn up)");
 }
 
 Task<void> MdsConnection::close() {

@@ -18,10 +18,9 @@ void addKeyCommand(CLI::App& app, int& exitCode) {
     exitCode = made ? 0 : 1;
     if (!made) printError(made.error());
     if (made)
-      std::cout
-          << "Made " << *file
-          << ". Copy it to every machine of the cluster, and name it there as mds.key, osd.key "
-             "and client.key.\n";
+      std::cout << "Made " << *file
+                << ". Copy it to every machine of the cluster, and give its path in the settings "
+                   "mds.key, osd.key and client.key.\n";
   });
 }
 

@@ -33,6 +33,9 @@ Result<void> make(const std::string& path) {
   const std::string fresh = path + ".new";
   ::unlink(fresh.c_str());
   const Descriptor file(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (file.fd < 0 && errno == ENOENT)
+    return fail(Errc::kInvalid,
+                path + ": its directory does not exist; make it, or change gateway.token");
   if (file.fd < 0) return fail(errnoError(errno, fresh));
   token[64] = '\n';
   if (::write(file.fd, token, sizeof token) != sizeof token || ::fsync(file.fd) != 0 ||
