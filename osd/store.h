@@ -202,6 +202,8 @@ class Store {
 
   // Whole blocks. A chunk that does not exist reads as a hole.
   virtual Task<Result<ReadData>> read(ChunkId chunk, uint32_t offset, uint32_t length) = 0;
+  // The CRC32C that the block was written with, even if the block is damaged. nullopt for a hole.
+  virtual Result<std::optional<uint32_t>> checksum(ChunkId chunk, uint32_t block) = 0;
   // The written ranges from `offset` on: merged (offset, length) pairs, at most `limit`. Reserved
   // but unwritten blocks count as holes.
   virtual Result<std::vector<std::pair<uint32_t, uint32_t>>> extents(ChunkId chunk, uint32_t offset,

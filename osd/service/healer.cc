@@ -49,23 +49,35 @@ Task<Result<void>> Healer::take(GroupRef group, ChunkId chunk, uint32_t block, O
   co_return co_await put(group, chunk, block, std::move(*theirs));
 }
 
+Task<Result<void>> Healer::repair(const GroupRef& group, ChunkId chunk, uint32_t block,
+                                  ReadData good, OsdId from) {
+  CO_TRY(co_await put(group, chunk, block, std::move(good)));
+  ++probe_.healed;
+  env_.log.warning("a damaged block was repaired",
+                   {{"chunk", chunk.value}, {"block", block}, {"from_osd", from.value}});
+  co_return Result<void>{};
+}
+
 Task<Result<void>> Healer::healBlock(const GroupRef& group, ChunkId chunk, uint32_t block) {
   const PlacementGroup* lists = groups_.lists(group->id);
   if (group->over || lists == nullptr)
     co_return fail(Errc::kStaleEpoch, "not the primary any more");
   const std::vector<OsdId> others(lists->osds.begin() + 1, lists->osds.end());
+  const std::vector<OsdId> joiners = lists->joining;
   std::optional<Error> unheard;
   for (OsdId other : others) {
     auto good = co_await fetch(group, chunk, block, other);
-    if (good) {
-      CO_TRY(co_await put(group, chunk, block, std::move(*good)));
-      ++probe_.healed;
-      env_.log.warning("a damaged block was repaired",
-                       {{"chunk", chunk.value}, {"block", block}, {"from_osd", other.value}});
-      co_return Result<void>{};
-    }
+    if (good) co_return co_await repair(group, chunk, block, std::move(*good), other);
     const Errc code = good.error().code;
     if (code != Errc::kCorrupt && code != Errc::kIo) unheard = std::move(good).error();
+  }
+  // A joiner's block may be stale. It is right if it has the checksum that ours should have.
+  const auto wanted = store_.checksum(chunk, block);
+  CO_TRY(wanted);
+  for (OsdId joiner : joiners) {
+    auto theirs = co_await fetch(group, chunk, block, joiner);
+    if (theirs && !theirs->hole && theirs->crcs.front() == *wanted)
+      co_return co_await repair(group, chunk, block, std::move(*theirs), joiner);
   }
   const std::string what = "block " + std::to_string(block) + " of chunk " +
                            std::to_string(chunk.value) + " is damaged, and ";

@@ -1,4 +1,4 @@
-// Repairs the primary's damaged blocks: fetches them from another in-sync member and rewrites them.
+// Repairs the primary's damaged blocks: fetches them from another member and rewrites them.
 #pragma once
 
 #include <functional>
@@ -38,6 +38,8 @@ class Healer {
 
  private:
   Task<Result<void>> healBlock(const GroupRef& group, ChunkId chunk, uint32_t block);
+  Task<Result<void>> repair(const GroupRef& group, ChunkId chunk, uint32_t block, ReadData good,
+                            OsdId from);
   Task<Result<ReadData>> fetch(const GroupRef& group, ChunkId chunk, uint32_t block, OsdId member);
   Task<Result<void>> put(const GroupRef& group, ChunkId chunk, uint32_t block, ReadData good);
 

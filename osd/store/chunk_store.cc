@@ -149,6 +149,17 @@ Result<std::vector<std::pair<uint32_t, uint32_t>>> ChunkStore::extents(ChunkId c
   return out;
 }
 
+Result<std::optional<uint32_t>> ChunkStore::checksum(ChunkId chunk, uint32_t block) {
+  auto opened = maps_.open(chunk, block, 1);
+  TRY(opened);
+  std::optional<uint32_t> crc;
+  (*opened)->forRuns(block, 1,
+                     [&](const ExtentGroup::Run& run, uint32_t, const ExtentGroup& group) {
+                       if (run.written) crc = group.crc(run.first);
+                     });
+  return crc;
+}
+
 Result<bool> ChunkStore::isHole(ChunkId chunk, uint32_t offset, uint32_t length) {
   const auto first = static_cast<uint32_t>(offset / kBlockSize);
   const auto count = static_cast<uint32_t>(length / kBlockSize);

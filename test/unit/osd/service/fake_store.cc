@@ -289,6 +289,12 @@ Result<std::vector<std::pair<uint32_t, uint32_t>>> FakeStore::extents(ChunkId ch
   return out;
 }
 
+Result<std::optional<uint32_t>> FakeStore::checksum(ChunkId chunk, uint32_t block) {
+  auto it = disk_->chunks.find(chunk);
+  if (it == disk_->chunks.end() || !it->second.blocks.contains(block)) return std::nullopt;
+  return it->second.blocks.at(block).crc;
+}
+
 Result<bool> FakeStore::isHole(ChunkId chunk, uint32_t offset, uint32_t length) {
   auto it = disk_->chunks.find(chunk);
   if (it == disk_->chunks.end()) return true;

@@ -1,6 +1,8 @@
 // Scrubs: detection, repair and scheduling.
 #include <doctest/doctest.h>
 
+#include <ranges>
+
 #include "common/crc/crc32c.h"
 #include "common/schema/osd.capnp.h"
 #include "test/unit/osd/service/cluster.h"
@@ -56,7 +58,7 @@ TEST_CASE("what is damaged everywhere is counted until it is written anew or rem
   ask(c, true);
   REQUIRE(done(c));
   CHECK(c.osd(1).service.scrub().unrepairable == 1);
-  CHECK(c.read(1, 42, 3 * kB, kB).error().code == Errc::kCorrupt);
+  CHECK(c.readUntilDone(42, 3 * kB, kB).error().code == Errc::kCorrupt);
   REQUIRE(c.write(1, 42, 3 * kB, bytesOf(kB, 2)));
   ask(c, true);
   REQUIRE(done(c));
@@ -143,7 +145,7 @@ TEST_CASE("a read that meets what is lost has it known, without a scrub") {
   TestCluster c(3);
   REQUIRE(c.write(1, 42, 0, bytesOf(8 * kB, 1)));
   for (size_t i = 1; i <= 3; ++i) flip(c, i, 42, 3);
-  CHECK(c.read(1, 42, 3 * kB, kB).error().code == Errc::kCorrupt);
+  CHECK(c.readUntilDone(42, 3 * kB, kB).error().code == Errc::kCorrupt);
   CHECK(c.world.runUntil([&] { return c.osd(1).service.scrub().unrepairable == 1; }, 10s));
 }
 
@@ -440,7 +442,7 @@ TEST_CASE("a block that is damaged everywhere keeps no empty member out, and sta
   c.waitForMap();
   c.restart(3);
   REQUIRE(c.waitForCopies(3));
-  CHECK(c.read(1, 42, 3 * kB, kB).error().code == Errc::kCorrupt);
+  CHECK(c.readUntilDone(42, 3 * kB, kB).error().code == Errc::kCorrupt);
   CHECK(c.everywhere(43, 0, 8 * kB) == bytesOf(8 * kB, 2));
   // The same holds with another primary.
   c.lose(1);
@@ -460,11 +462,12 @@ TEST_CASE("a member's own block is not given up for one that is damaged everywhe
   TestCluster c(3);
   REQUIRE(c.write(1, 42, 0, bytesOf(8 * kB, 1)));
   c.lose(3);
-  REQUIRE(c.write(1, 42, 5 * kB, bytesOf(kB, 2)));
+  REQUIRE(c.write(1, 42, 3 * kB, bytesOf(kB, 2)));
   for (size_t i = 1; i <= 2; ++i) flip(c, i, 42, 3);
   c.waitForMap();
   c.restart(3);
   c.run(5s);
+  CHECK(c.readUntilDone(42, 3 * kB, kB).error().code == Errc::kCorrupt);  // not the stale block
   CHECK(c.group().osds.size() == 2);
   const auto all = bytesOf(8 * kB, 1);
   CHECK(std::ranges::equal(c.disk(3).content(ChunkId{42}, 3 * kB, kB),
@@ -472,6 +475,20 @@ TEST_CASE("a member's own block is not given up for one that is damaged everywhe
   // Once rewritten, the block does not prevent the join.
   REQUIRE(c.writeUntilDone(42, 3 * kB, bytesOf(kB, 3)));
   CHECK(c.waitForCopies(3));
+}
+
+TEST_CASE("a block that is damaged on all in-sync members is repaired from a joiner that has it") {
+  TestCluster c(3);
+  REQUIRE(c.write(1, 42, 0, bytesOf(8 * kB, 1)));
+  c.lose(3);
+  REQUIRE(c.write(1, 42, 5 * kB, bytesOf(kB, 2)));
+  for (size_t i = 1; i <= 2; ++i) flip(c, i, 42, 3);
+  c.waitForMap();
+  c.restart(3);
+  REQUIRE(c.waitForCopies(3));
+  auto got = c.readUntilDone(42, 0, 5 * kB);
+  REQUIRE(got);
+  CHECK(std::ranges::equal(got->data, bytesOf(8 * kB, 1) | std::views::take(5 * kB)));
 }
 
 TEST_CASE("who comes back to a group that took no writes keeps what only the last copy had lost") {
