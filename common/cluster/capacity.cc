@@ -1,31 +1,42 @@
 #include "common/cluster/capacity.h"
 
 #include <algorithm>
+#include <cmath>
 #include <map>
 
+#include "common/base/units.h"
 #include "common/cluster/health.h"
 
 namespace cairn {
 namespace {
 
-// Below this fill level, a random imbalance between OSDs evens out before one of them is full.
-constexpr uint64_t kCrowdedPercent = 80;
-// An OSD that is full before the pool is this full has more groups than its size warrants: its
-// weight was set by hand, or failure domains leave no choice.
-constexpr uint64_t kEvenPercent = 97;
+// The margin for an OSD that gets more than its share of new chunks, in standard deviations. A
+// given OSD exceeds it in 6 of 1,000 pools that are filled with large files.
+constexpr double kDeviations = 2.5;
 
 uint64_t usable(const OsdEntry& osd) {
   return osd.bytesTotal - std::min(osd.bytesReserved, osd.bytesTotal);
 }
 
-// For each OSD, the bytes that it stores per byte of the pool's data.
-std::map<OsdId, double> loadsOf(const Pool& pool) {
-  const double each = 1 / static_cast<double>(std::max<size_t>(pool.pgs.size() * pool.needed(), 1));
-  std::map<OsdId, double> loads;
+// For each OSD, the fraction of the pool's groups that it is in.
+std::map<OsdId, double> sharesOf(const Pool& pool) {
+  std::map<OsdId, double> shares;
   for (const PlacementGroup& group : pool.pgs)
     for (const auto* members : {&group.osds, &group.joining})
-      for (OsdId id : *members) loads[id] += each;
-  return loads;
+      for (OsdId id : *members) ++shares[id];
+  for (auto& [id, share] : shares) share /= static_cast<double>(pool.pgs.size());
+  return shares;
+}
+
+// The data that a pool can take before an OSD with `room` bytes is full. Of n new chunks the OSD
+// gets m = n * share on average, with a standard deviation of sqrt(m * (1 - share)). At worst it
+// gets all of them.
+uint64_t fitting(uint64_t room, double share, const Pool& pool) {
+  const uint64_t least = room * pool.needed();
+  const double chunks = static_cast<double>(least) / kChunkSize;
+  const double margin = kDeviations * std::sqrt(std::max(1 - share, 0.0));
+  const double root = (std::sqrt(margin * margin + 4 * chunks) - margin) / 2;  // of m
+  return std::max(least, static_cast<uint64_t>(root * root / share * kChunkSize));
 }
 
 }  // namespace
@@ -51,19 +62,14 @@ Capacity capacity(const ClusterMap& map, const Pool& pool) {
     total += usable(osd);
     free += roomOn(osd);
   }
-  Capacity space{dataBytes(total, pool), dataBytes(free, pool)};
-  // The pool is full when its first OSD is.
-  for (const auto& [id, load] : loadsOf(pool)) {
+  const uint64_t used = dataBytes(total, pool) - dataBytes(free, pool);
+  free = dataBytes(free, pool);
+  for (const auto& [id, share] : sharesOf(pool)) {
     const OsdEntry* osd = map.osd(id);
     if (osd == nullptr || !osd->up || !serves(*osd, pool) || osd->bytesTotal == 0) continue;
-    auto fitting = [load](uint64_t raw) {
-      return static_cast<uint64_t>(static_cast<double>(raw) / load);
-    };
-    const bool crowded = roomOn(*osd) < usable(*osd) / 100 * (100 - kCrowdedPercent);
-    const bool overloaded = fitting(usable(*osd)) < space.bytesTotal / 100 * kEvenPercent;
-    if (crowded || overloaded) space.bytesFree = std::min(space.bytesFree, fitting(roomOn(*osd)));
+    free = std::min(free, fitting(roomOn(*osd), share, pool));
   }
-  return space;
+  return {used + free, free};
 }
 
 }  // namespace cairn

@@ -18,10 +18,9 @@ uint64_t roomOn(const OsdEntry& osd);
 // (ENOSPC).
 bool isFull(const OsdEntry& osd);
 
-// The space on the eligible OSDs, divided by the pool's redundancy. Data is spread evenly over the
-// placement groups, so the pool is full as soon as one OSD is full. An OSD that is over 80 % full,
-// or has too many groups for its size, therefore limits the pool's free space. The limit is
-// roomOn(osd) divided by that OSD's share of the pool's data.
+// The free space is the user data that the pool can take before its first OSD is full. Chunks go to
+// groups at random, so there is a margin for an OSD that gets more than its share. The total is the
+// free space plus the used space of the eligible OSDs, divided by the pool's redundancy.
 Capacity capacity(const ClusterMap& map, const Pool& pool);
 
 }  // namespace cairn

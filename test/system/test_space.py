@@ -15,11 +15,15 @@ with Cluster("space", osds=3, replicas=2) as c:
         v = os.statvfs(m)
         return v.f_bavail * v.f_frsize
 
+    def taken():
+        v = os.statvfs(m)
+        return (v.f_blocks - v.f_bfree) * v.f_frsize
+
     def used():
         return sum(o["bytes_used"] for o in c.status()["osds"])
 
-    empty_free, empty_used = free(), used()
-    say(f"{empty_free // MIB} MiB free when empty")
+    empty_taken, empty_used = taken(), used()
+    say(f"{free() // MIB} MiB free when empty")
     for name in ("a", "b"):
         sh(f"head -c {200 * MIB} /dev/urandom > {m}/{name}")
     os.mkdir(f"{m}/small")
@@ -27,13 +31,13 @@ with Cluster("space", osds=3, replicas=2) as c:
         with open(f"{m}/small/{i}", "wb") as f:
             f.write(b"x" * 5000)
     os.sync()
-    eventually(lambda: empty_free - free() > 380 * MIB, "df shows what was written", 10)
+    eventually(lambda: taken() - empty_taken > 380 * MIB, "df shows what was written", 10)
 
     say("truncate, punch, delete, delete while open")
     os.truncate(f"{m}/a", 100 * MIB)
-    eventually(lambda: empty_free - free() < 330 * MIB, "the truncated part is free", 10)
+    eventually(lambda: taken() - empty_taken < 330 * MIB, "the truncated part is free", 10)
     sh(f"fallocate --punch-hole --offset {64 * MIB} --length {64 * MIB} {m}/b")
-    eventually(lambda: empty_free - free() < 266 * MIB, "the punched part is free", 10)
+    eventually(lambda: taken() - empty_taken < 266 * MIB, "the punched part is free", 10)
     held = open(f"{m}/b", "rb")
     digest = held.read(MIB)
     os.remove(f"{m}/b")
@@ -43,13 +47,14 @@ with Cluster("space", osds=3, replicas=2) as c:
     check(held.read(MIB) == digest, "an open file lives on after its last name is gone")
     held.close()
     eventually(lambda: used() - empty_used < 2 * MIB, "all space is back", 10)
-    eventually(lambda: empty_free - free() < 2 * MIB, "df shows it", 10)
+    eventually(lambda: taken() - empty_taken < 2 * MIB, "df shows it", 10)
 
     say("full: an error, nothing lost, and space again after deleting")
     with open(f"{m}/precious", "wb") as f:
         f.write(b"keep me" * 100000)
         f.flush()
         os.fsync(f.fileno())
+    promised = free()
     try:
         with open(f"{m}/flood", "wb") as f:
             block = os.urandom(MIB)
@@ -60,10 +65,11 @@ with Cluster("space", osds=3, replicas=2) as c:
         raise AssertionError("4 GiB fitted on 1.5 GiB")
     except OSError as e:
         check(e.errno == 28, f"a full cluster says ENOSPC, not {e}")
+    check(os.path.getsize(f"{m}/flood") > promised - 4 * MIB, f"the {promised // MIB} MiB that df promised could be written")
     with open(f"{m}/precious", "rb") as f:
         check(f.read() == b"keep me" * 100000, "what was there is still there")
     os.remove(f"{m}/flood")
-    eventually(lambda: empty_free - free() < 5 * MIB, "the flood's space is back", 20)
+    eventually(lambda: taken() - empty_taken < 5 * MIB, "the flood's space is back", 20)
 
     if not SANITIZED:  # the wait for it ends after 5 s
         say("full: the room of a deleted file can be used at once")
@@ -71,7 +77,7 @@ with Cluster("space", osds=3, replicas=2) as c:
             with open(f"{m}/large", "wb") as f:
                 os.posix_fallocate(f.fileno(), 0, 640 * MIB)  # one copy of each chunk fits any OSD
             os.remove(f"{m}/large")
-        eventually(lambda: empty_free - free() < 5 * MIB, "the space is back", 20)
+        eventually(lambda: taken() - empty_taken < 5 * MIB, "the space is back", 20)
 
     say("full: what write(2) has taken without an error is there, without fsync(2)")
     pick = random.Random(6)
@@ -99,7 +105,7 @@ with Cluster("space", osds=3, replicas=2) as c:
                 check(os.pread(fd, 65536, block * 65536) == tag * 4096, f"{path}: block {block} is as it was written")
     os.remove(f"{m}/random")
     os.remove(f"{m}/flood")
-    eventually(lambda: empty_free - free() < 5 * MIB, "the flood's space is back", 20)
+    eventually(lambda: taken() - empty_taken < 5 * MIB, "the flood's space is back", 20)
     with open(f"{m}/after", "wb") as f:
         f.write(b"room again")
         f.flush()

@@ -146,20 +146,22 @@ TEST_CASE("an almost full OSD is named") {
 TEST_CASE("capacity is what users can store") {
   ClusterMap map = cluster();
   Pool& pool = map.pools[PoolId{1}];
-  CHECK(capacity(map, pool).bytesTotal == 200 * kGiB);
+  auto used = [&] { return capacity(map, pool).bytesTotal - capacity(map, pool).bytesFree; };
+  CHECK(used() == 60 * kGiB);
   // osd.1 is in both groups, as with a weight that was set by hand: it is full first.
   CHECK(capacity(map, pool).bytesFree == 70 * kGiB);
+  // 140 GiB would fit if the chunks spread exactly evenly.
   pool.pgs[1].osds = {OsdId{3}, OsdId{4}};
-  CHECK(capacity(map, pool).bytesFree == 140 * kGiB);
+  CHECK(capacity(map, pool).bytesFree / kGiB == 132);
   map.osds[OsdId{4}].in = false;
-  CHECK(capacity(map, pool).bytesTotal == 150 * kGiB);
+  CHECK(used() == 45 * kGiB);
   map.osds[OsdId{3}].deviceClass = schema::DeviceClass::HDD;
   pool.anyClass = false;
-  CHECK(capacity(map, pool).bytesTotal == 100 * kGiB);
+  CHECK(used() == 30 * kGiB);
   pool.replicas = 0;
   pool.ecData = 4;
   pool.ecParity = 1;
-  CHECK(capacity(map, pool).bytesTotal / kGiB == 160);
+  CHECK(used() == 48 * kGiB);
 }
 
 TEST_CASE("used bytes are shared out by the pools' chunks") {
@@ -188,11 +190,11 @@ TEST_CASE("the first OSD that is full ends what users can store, and is named") 
   pool.pgs[1].osds = {OsdId{3}, OsdId{4}};
   // Reserved space does not count as capacity.
   for (auto& [id, osd] : map.osds) osd.bytesReserved = 10 * kGiB;
-  CHECK(capacity(map, pool).bytesTotal == 180 * kGiB);
-  CHECK(capacity(map, pool).bytesFree == 120 * kGiB);
-  // osd.2 is in one of two groups: it gets half of the data.
+  CHECK(capacity(map, pool).bytesTotal / kGiB == 173);
+  CHECK(capacity(map, pool).bytesFree / kGiB == 113);
+  // osd.2 is in one of two groups: it gets about half of the data.
   map.osds[OsdId{2}].bytesUsed = 85 * kGiB;
-  CHECK(capacity(map, pool).bytesFree == 10 * kGiB);
+  CHECK(capacity(map, pool).bytesFree / kGiB == 8);
   CHECK(judged(map).text == "ok");
   map.osds[OsdId{2}].bytesUsed = 90 * kGiB;
   CHECK(capacity(map, pool).bytesFree == 0);
