@@ -217,7 +217,10 @@ FuseEdge::~FuseEdge() {
   if (ready_ >= 0) ::close(ready_);
   if (quit_ >= 0) ::close(quit_);
   if (session_ == nullptr) return;
+  const FuseSays said;
   fuse_session_unmount(session_);  // if there is still a mount; frees what libfuse keeps of it
+  if (const std::string text = said.orElse(""); !text.empty())
+    env.log.warning("unmounting failed", {{"reason", text}});
   fuse_session_destroy(session_);
 }
 

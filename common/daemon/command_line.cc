@@ -3,6 +3,8 @@
 #include <CLI/CLI.hpp>
 #include <cstdio>
 
+#include "common/base/text.h"
+
 namespace cairn {
 
 std::variant<CommandLine, int> parseCommandLine(int argc, char** argv, const DaemonSpec& spec) {
@@ -32,8 +34,8 @@ std::variant<CommandLine, int> parseCommandLine(int argc, char** argv, const Dae
   } catch (const CLI::Success& e) {
     return app.exit(e);  // --help, --version
   } catch (const CLI::ParseError& e) {
-    std::fprintf(stderr, "%s: %s; see %s --help\n", spec.program.c_str(), e.what(),
-                 spec.program.c_str());
+    std::fprintf(stderr, "%s: %s; see %s --help\n", spec.program.c_str(),
+                 printable(e.what()).c_str(), spec.program.c_str());
     return 2;
   }
   if (!configFile.empty()) line.configFile = configFile;

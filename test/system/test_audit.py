@@ -98,7 +98,7 @@ def reads(c, second):
     with open(second + "/d/g", "rb"), open(second + "/late", "rb"):  # the next opens need no request
         c.cairn("audit", "watch", c.mount + "/d", "--reads")
         sh("cat free late d/g outside d/.snap/first/g; mv late d; cat d/late", cwd=second)
-    check(state(c)["watched"] == ["/d"], state(c))
+    check(state(c)["watched"] == ["/d"] and state(c)["watched_base64"] == ["L2Q="], state(c))
     c.cairn("audit", "unwatch", c.mount + "/d")
     sh("cat d/g", cwd=c.mount)
     found = [(r["path"], r["process"], r["uid"], r.get("detail")) for r in search(c, "--op", "read")]

@@ -41,6 +41,8 @@ Task<Result<void>> showAuditStatus(MdsConnection& mds, bool json) {
   for (auto path : s.getWatched()) watched.emplace_back(auditBytes(path));
   for (auto text : s.getProblems()) problems.emplace_back(text.cStr());
   if (json) {
+    std::vector<std::string> exact;
+    for (const std::string& path : watched) exact.push_back(toBase64(path));
     printJson({{"on", s.getOn()},
                {"first", first},
                {"last", s.getLast()},
@@ -53,6 +55,7 @@ Task<Result<void>> showAuditStatus(MdsConnection& mds, bool json) {
                {"forward", forward},
                {"forwarded", s.getForwarded()},
                {"watched", watched},
+               {"watched_base64", exact},
                {"problems", problems}});
     co_return Result<void>{};
   }

@@ -4,6 +4,7 @@
 
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/output.h"
 
 namespace cairn::tools {
 
@@ -18,7 +19,7 @@ void addKeyCommand(CLI::App& app, int& exitCode) {
     exitCode = made ? 0 : 1;
     if (!made) printError(made.error());
     if (made)
-      std::cout << "Made " << *file
+      std::cout << "Made " << shownName(*file)
                 << ". Copy it to every machine of the cluster, and give its path in the settings "
                    "mds.key, osd.key and client.key.\n";
   });

@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <string_view>
 
+#include "common/base/text.h"
 #include "common/daemon/daemon.h"
 #include "tools/cairn/audit.h"
 #include "tools/cairn/command.h"
@@ -44,7 +45,9 @@ int main(int argc, char** argv) {
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& e) {
-    return app.exit(e) == 0 ? 0 : 2;
+    if (e.get_exit_code() == 0) return app.exit(e);
+    app.exit(CLI::ParseError(cairn::printable(e.what()), e.get_exit_code()));
+    return 2;
   }
   return exitCode;
 }

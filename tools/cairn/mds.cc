@@ -10,6 +10,7 @@
 #include "common/config/config.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/embedded.h"
+#include "tools/cairn/output.h"
 #include "tools/cairn/spawn.h"
 
 namespace cairn::tools {
@@ -82,7 +83,7 @@ Task<Result<void>> fetchDump(MdsConnection& connection, const std::string& path)
     offset += data.size();
   }
   CO_TRY(file.finish());
-  std::cout << path << ": " << formatBytes(bytes) << ", all metadata as it is now\n";
+  std::cout << shownName(path) << ": " << formatBytes(bytes) << ", all metadata as it is now\n";
   co_return Result<void>{};
 }
 
@@ -119,7 +120,8 @@ Result<int> restore(const RestoreOptions& o) {
   command.insert(command.end(), {"--set", "mds.data=" + embedded->path("mds")});
   command.insert(command.end(), {"--set", "mds.backup=" + embedded->path("backup")});
   const int code = runAndWait(command);
-  if (code == 0) std::cout << "Start the cluster again: cairn up --data " << directory << "\n";
+  if (code == 0)
+    std::cout << "Start the cluster again: cairn up --data " << shownName(directory) << "\n";
   return code;
 }
 

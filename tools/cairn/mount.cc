@@ -19,6 +19,7 @@
 
 #include "client/fuse/mount.h"
 #include "client/views/views.h"
+#include "common/base/text.h"
 #include "common/config/config.h"
 #include "common/disk/uring_disk.h"
 #include "common/kv/kv.h"
@@ -47,7 +48,7 @@ struct MountArguments {
 // The default log of a background mount is in /var/log/cairn for root, and in ~/.local/state/cairn
 // for other users.
 std::string defaultLogFile(const std::string& directory) {
-  std::string name = directory;
+  std::string name = printable(directory);
   for (char& c : name)
     if (c == '/') c = '-';
   std::string base = "/var/log/cairn";

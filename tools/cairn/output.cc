@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <iostream>
 
 #include "common/base/text.h"
@@ -25,7 +26,13 @@ std::string nameIn(const nlohmann::json& j, const std::string& key) {
 }
 
 void printJson(const nlohmann::json& j) {
-  std::cout << j.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) << "\n";
+  const std::string text = j.dump(2, ' ', false, nlohmann::json::error_handler_t::replace);
+  // JSON allows C1 controls in strings, but terminals act on them.
+  const bool controls = std::ranges::adjacent_find(text, [](uint8_t a, uint8_t b) {
+                          return a == 0xc2 && b < 0xa0;
+                        }) != text.end();
+  std::cout << (controls ? j.dump(2, ' ', true, nlohmann::json::error_handler_t::replace) : text)
+            << "\n";
 }
 
 }  // namespace cairn::tools

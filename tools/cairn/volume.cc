@@ -1,5 +1,6 @@
 // `cairn volume create`, `ls`, `resize`, `rm`: block volumes as files.
 #include "tools/cairn/volume.h"
+#include "tools/cairn/output.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -240,7 +241,7 @@ Task<Result<void>> list(Session s, const VolumeCommand& o) {
         {{"name", e.name}, {"size", e.attr->size}, {"pool", poolName}, {"attached", owners}});
   }
   if (o.json)
-    std::cout << json.dump(2) << "\n";
+    printJson(json);
   else
     printTable(rows);
   co_return Result<void>{};

@@ -7,6 +7,7 @@
 #include "client/views/state_directory.h"
 #include "client/views/timeseries/text_format.h"
 #include "client/views/views.h"
+#include "common/base/text.h"
 #include "common/logging/log.h"
 #include "tools/gateway/remote_read.h"
 #include "tools/gateway/token.h"
@@ -23,8 +24,8 @@ constexpr size_t kMostReadBytes = 10'000'000 * sizeof(timeseries::Point);
 constexpr uint64_t kMostReaders = 4;
 constexpr std::string_view kWrite = "/api/v1/write", kRead = "/api/v1/read", kText = "/input.prom";
 
-HttpAnswer says(int status, std::string why) {
-  return {.status = status, .body = std::move(why) + "\n"};
+HttpAnswer says(int status, const std::string& why) {
+  return {.status = status, .body = printable(why) + "\n"};
 }
 
 // 5xx tells the sender to retry. A request that can never succeed gets 400.
