@@ -162,18 +162,23 @@ class Cluster:
         if how in (signal.SIGKILL, signal.SIGTERM):
             eventually(lambda: not alive(pid), f"{name} (process {pid}) ends")
 
-    def set_mds(self, *settings):
+    def set_mds(self, *settings, meanwhile=None):
         """Kills the metadata server and starts it with other settings, which hold until `cairn up` starts it.
-        It serves when this returns."""
+        It serves when this returns. With `meanwhile`, the whole cluster is taken down instead, the function is called,
+        and only the metadata server is started."""
         with open(f"/proc/{self.pid('mds')}/cmdline", encoding="utf-8") as f:
             words = f.read().split("\0")[:-1]
         if "--ready-fd" in words:
             words = words[:words.index("--ready-fd")]
         for setting in settings:
             words += ["--set", setting]
-        self.kill("mds")
+        if meanwhile:
+            self.down()
+            meanwhile()
+        else:
+            self.kill("mds")
         # To `cairn up` and `cairn down` it is whoever has inherited the lock on this file.
-        with open(os.path.join(self.data, "run", "mds.pid"), "r+", encoding="ascii") as lock, \
+        with open(os.path.join(self.data, "run", "mds.pid"), "a+", encoding="ascii") as lock, \
                 open(os.path.join(self.data, "log", "mds.log"), "ab") as log:
             fcntl.flock(lock, fcntl.LOCK_EX)
             self.own_mds = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, pass_fds=[lock.fileno()],

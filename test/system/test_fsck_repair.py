@@ -145,7 +145,7 @@ with Cluster("fsck_repair", osds=3, replicas=2) as c:
     told = subprocess.run([CAIRN, "fsck", "--repair", "--data", c.data], text=True, capture_output=True, timeout=240, check=False)
     say("  " + told.stdout.strip().replace("\n", "\n  "))
     check(told.returncode == 1 and re.search(r"^damaged: /copied/ruined: .*bytes 20480 to 24575.*\n  not repaired: ", told.stdout, re.M)
-          and "1 findings, 1 not repaired" in told.stdout, told.stdout)
+          and "1 finding, 1 not repaired" in told.stdout, told.stdout)
     for load in loads:
         load.end()
 
@@ -178,27 +178,22 @@ with Cluster("fsck_differs", osds=2, replicas=2, osd_size="512MiB") as c:
         with open(path, "wb") as f:
             f.write(data)
     os.sync()
-    code = 0
-    for _ in range(5):
-        c.down()
+
+    def set_back():
         sh(["rm", "-rf", os.path.join(c.data, "osd2")])
-        sh(["cp", "-a", "--sparse=always", os.path.join(c.root, "osd2"), os.path.join(c.data, "osd2")])
-        c.up()
-        eventually(c.whole, "everything is whole", 60)
-        leaders = {}
-        for path in files:
-            for chunk in json.loads(c.cairn("stat", "--json", path))["chunks"]:
-                leaders[chunk["id"]] = chunk["osds"][0]
-        code, found = r.fsck("--repair")
-        if code != 0:
-            break
-        say("  osd.2 came so late that it had to catch up with everything: once more")
+        sh(["mv", os.path.join(c.root, "osd2"), os.path.join(c.data, "osd2")])
+
+    # An OSD that starts after its lease has run out is marked down, catches up, and so does not differ.
+    c.set_mds("mds.osd_lease=10s", meanwhile=set_back)
+    c.up()
+    eventually(c.whole, "everything is whole", 60)
+    leaders = {chunk["id"]: chunk["osds"][0] for path in files for chunk in json.loads(c.cairn("stat", "--json", path))["chunks"]}
+    code, found = r.fsck("--repair")
     first = [f for f in found["findings"] if f["trouble"] == "differs"]
     mended = {f["chunk"] for f in first if f["repair"]["done"]}
     check(code == 1 and all(f["osds"] == [1] for f in first), f"what osd.2 lacks is found: {json.dumps(found, indent=1)}")
     check(mended == {f["chunk"] for f in first if leaders[f["chunk"]] == 1}, f"what osd.1 leads is mended: {first}")
-    # None of osd.1's are left where osd.2 came so late that it had to catch up.
-    check(len(mended) < len(first), f"what osd.2 leads is left: {len(mended)} of {len(first)} are mended")
+    check(0 < len(mended) < len(first), f"what osd.2 leads is left: {len(mended)} of {len(first)} are mended")
     say(f"  {len(mended)} of {len(first)} are mended: the others osd.2 leads")
     code, again = r.fsck()
     check(differing(again) == {k: v for k, v in differing(found).items() if k[0] not in mended}, f"the others stay: {again}")
