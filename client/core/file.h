@@ -117,6 +117,8 @@ class File : public std::enable_shared_from_this<File> {
   void doubtAccess() { learnedAt_ = UINT64_MAX; }
   // Call when this client may have set security.capability on the file.
   void doubtCapability() { incapableUnder_ = 0; }
+  // Call when the MDS has said, under the current lease, that the file has no security.capability.
+  void noCapability() { incapableUnder_ = core_.leases.since(ino_); }
   // Notes that an expired client may have changed the data without a new version. Does nothing if
   // this client has a lease on the file.
   void doubtData() {
@@ -326,7 +328,7 @@ class File : public std::enable_shared_from_this<File> {
   TimePoint pendingSince_{}, writtenAt_{};
   uint64_t learnedUnder_ = 0;    // LeaseTable::since() when the state was learned
   uint64_t learnedAt_ = 0;       // Core::nameChanges when the state was requested
-  uint64_t incapableUnder_ = 0;  // LeaseTable::since() when security.capability was dropped
+  uint64_t incapableUnder_ = 0;  // LeaseTable::since() when security.capability was absent
   bool wasPending_ = false;
   bool settling_ = false;
   bool readyToMap_ = false;

@@ -98,6 +98,7 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
   // Exclusive, because a chunk may be replaced and must have no writes in progress.
   auto gate = co_await gate_.lock(0, 1, true);
   CO_TRY(handle.usable());
+  CO_TRY(co_await clearPrivileges({.dropCapability = true}, session));
   if (tailInTheWay(end)) CO_TRY(co_await cleanTail(session));
   CO_TRY(co_await uncount(session));
   holes_ = true;  // the source's holes are cloned too
@@ -193,7 +194,7 @@ Task<Result<uint64_t>> moveBytes(Handle& in, uint64_t from, Handle& out, uint64_
   for (Buffer& part : *parts) {
     const size_t bytes = part.size();
     // Linux refuses an O_APPEND target, but the flag may have been cleared since the open.
-    const Writing how{.flags = out.flags & ~O_APPEND};
+    const Writing how{.dropCapability = true, .flags = out.flags & ~O_APPEND};
     auto written = co_await out.file->write(out, to + moved, std::move(part), how);
     if (!written && moved == 0) co_return fail(std::move(written).error());
     if (!written) break;

@@ -5,7 +5,7 @@ namespace cairn::client {
 
 bool File::hold(const AttrChange& change, int64_t nowNs) {
   if (core_.options.closeWaits || nowNs == 0 || !pending() || state_.held().full()) return false;
-  if (change.size || change.clearSuid) return false;
+  if (change.size) return false;
   if (!change.mode && !change.uid && !change.gid && !change.atime && !change.mtime) return false;
   // make(1) compares these with times that the MDS has given to other files.
   if ((change.atime && change.atime->now) || (change.mtime && change.mtime->now)) return false;

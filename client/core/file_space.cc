@@ -96,6 +96,7 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
   CO_TRY(handle.usable());
   CO_TRY(co_await sync(false));
   if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
+  CO_TRY(co_await clearPrivileges({.dropCapability = true}, session));
   CO_TRY(co_await uncount(session));
   holes_ = true;
   if (what != 0) CO_TRY(co_await punch(offset, end, session));

@@ -157,10 +157,12 @@ Task<Result<Filesystem::Opened>> FileTable::open(InodeId ino, int flags, bool cl
     change.size = 0;
     change.clearSuid = clearSuid;
     change.caller = std::move(caller);
+    const uint32_t mode = file->attr().mode;
     if (auto r = co_await file->setattr(std::move(change)); !r) {
       release(*opened.handle);
       co_return fail(r.error());
     }
+    if (file->attr().mode != mode && core_.kernel.onModeChanged) core_.kernel.onModeChanged(ino);
     opened.dataUnchanged = false;
   }
   opened.attr = file->attr();

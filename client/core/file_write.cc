@@ -142,9 +142,8 @@ Task<Result<void>> File::clearPrivileges(const Writing& how, SessionId session) 
   const uint32_t mode = state_.server().mode;
   // S_ISGID stays where the group may not execute. A new access control list may have changed that.
   const bool groupExecutes = (mode & S_IXGRP) != 0 || !current();
-  const bool suid = how.clearSuid &&
-                    ((mode & S_ISUID) != 0 || ((mode & S_ISGID) != 0 && groupExecutes)) &&
-                    !(how.mayKeepSuid && how.mayKeepSuid());
+  const bool suid =
+      how.clearSuid && ((mode & S_ISUID) != 0 || ((mode & S_ISGID) != 0 && groupExecutes));
   const uint64_t since = core_.leases.since(ino_);
   const bool capability =
       how.dropCapability && incapableUnder_ != since && !core_.leases.bare(ino_);
@@ -155,6 +154,7 @@ Task<Result<void>> File::clearPrivileges(const Writing& how, SessionId session) 
   CO_TRY(attr);
   state_.learnOwn(*attr);
   if (capability) incapableUnder_ = since;
+  if (suid && core_.kernel.onModeChanged) core_.kernel.onModeChanged(ino_);
   co_return Result<void>{};
 }
 

@@ -171,7 +171,6 @@ struct Writing {
   bool fromMapping = false;  // write-back of mapped pages: ignores O_APPEND
   bool intoPages = false;    // the kernel has the bytes too, in pages that it has locked
   bool clearSuid = false;    // clear S_ISUID and S_ISGID if set
-  std::function<bool()> mayKeepSuid = {};  // if this returns true, the two bits stay
   bool dropCapability = false;             // remove security.capability if present
   // The open(2) flags for this write. fcntl(2) may have changed them since the open, and
   // pwritev2(2) adds to them.

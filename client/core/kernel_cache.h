@@ -48,6 +48,9 @@ class KernelFiles {
   virtual Task<void> writesAdmitted(InodeId ino) = 0;
   [[nodiscard]] virtual bool writeWaits(InodeId ino) const = 0;
   std::function<void(InodeId)> onWriteWait;
+  // Called when a write or a truncating open has cleared set-id bits. Its reply has no attributes,
+  // so the hook must invalidate the cached ones.
+  std::function<void(InodeId)> onModeChanged;
   // Called before the reply to a write that had to wait for its lease. Its pages may have been
   // dropped meanwhile and refilled with old data. The hook must drop them again. Replies with
   // attributes wait for that drop.

@@ -270,7 +270,14 @@ Task<Result<std::string>> Mount::getxattr(InodeId ino, std::string name) {
   if (auto file = files_.find(ino); file && name.starts_with("system.posix_acl_"))
     file->kernel().attrsKept();
   if (hasNoXattrs(ino)) co_return fail(Errc::kNoAttribute);
-  co_return co_await mds_.getxattr(ino, std::move(name));
+  const bool capability = name == "security.capability";
+  const auto before = leases_.stamp(ino);
+  auto value = co_await mds_.getxattr(ino, std::move(name));
+  // The kernel asks before the first write, which then need not remove the attribute.
+  if (capability && !value && value.error().code == Errc::kNoAttribute &&
+      before == leases_.stamp(ino))
+    if (auto file = files_.find(ino)) file->noCapability();
+  co_return value;
 }
 
 Task<Result<std::vector<std::string>>> Mount::listxattr(InodeId ino) {

@@ -93,6 +93,7 @@ void setattr(fuse_req_t r, fuse_ino_t ino, struct stat* st, int valid, fuse_file
   AttrChange c;
   if (info != nullptr && (valid & FUSE_SET_ATTR_SIZE) != 0) c.through = handleOf(info);
   c.caller = e.callerOf(r);
+  c.clearSuid = e.privileges.clearsSuid() && !(e.privileges.followsRemoval() && Asker(r).isRoot());
   if (valid & FUSE_SET_ATTR_MODE) c.mode = st->st_mode & 07777;
   if (valid & FUSE_SET_ATTR_UID) c.uid = st->st_uid;
   if (valid & FUSE_SET_ATTR_GID) c.gid = st->st_gid;

@@ -46,9 +46,9 @@ constexpr uint32_t kInitExt = 1u << 30;              // FUSE_INIT_EXT: flags2 co
 constexpr uint32_t kDirectIoAllowMmap = 1u << 4;  // FUSE_DIRECT_IO_ALLOW_MMAP
 constexpr uint32_t kAllowIdmap = 1u << 8;         // FUSE_ALLOW_IDMAP
 
-// The writev hook for libfuse. Adds two flags that libfuse does not know to the INIT reply: one
-// allows mapping files opened with FOPEN_DIRECT_IO, the other id-mapped mounts. Older kernels
-// ignore them.
+// The writev hook for libfuse. Adds flags that libfuse does not know to the INIT reply: for
+// clearing privileges (privileges.h), for mapping files opened with FOPEN_DIRECT_IO, and for
+// id-mapped mounts. Older kernels ignore the last two.
 ssize_t writeToKernel(int fd, iovec* iov, int count, void* userdata) {
   auto& edge = *static_cast<FuseEdge*>(userdata);
   fuse_out_header header;
@@ -68,7 +68,7 @@ ssize_t writeToKernel(int fd, iovec* iov, int count, void* userdata) {
       flags |= flag;
       std::memcpy(field, &flags, sizeof flags);
     };
-    add(kInitFlags, kInitExt);
+    add(kInitFlags, kInitExt | FUSE_HANDLE_KILLPRIV_V2);
     add(kInitFlags2, kDirectIoAllowMmap | kAllowIdmap);
   }
   return ::writev(fd, iov, count);
@@ -82,9 +82,7 @@ void initCallback(void*, fuse_conn_info* conn) {
   // size and mtime, which belong to the MDS.
   conn->want &= ~static_cast<unsigned>(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE |
                                        FUSE_CAP_SPLICE_MOVE | FUSE_CAP_WRITEBACK_CACHE);
-  // Let the kernel clear S_ISUID and S_ISGID on write, truncate and chown, by sending a setattr. By
-  // default libfuse would promise that we do it. We still have to for writes that bypass the page
-  // cache and for a truncating open (Writing, open).
+  // The second version of this promise is made instead (privileges.h).
   conn->want &= ~static_cast<unsigned>(FUSE_CAP_HANDLE_KILLPRIV);
   for (unsigned cap :
        {FUSE_CAP_ASYNC_READ, FUSE_CAP_ASYNC_DIO, FUSE_CAP_ATOMIC_O_TRUNC, FUSE_CAP_PARALLEL_DIROPS,
@@ -190,6 +188,7 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f)
   };
   files_.onPageWait = [this](InodeId) { drops_.pageWait(); };
   files_.onWriteWait = [this](InodeId ino) { (void)forgetAttr(ino); };  // the kernel has it open
+  files_.onModeChanged = [this](InodeId ino) { (void)forgetAttr(ino); };
   files_.onLateWrite = [this](InodeId ino, KernelFiles::PageWait pages) {
     if (!mounted_) return;
     (void)forgetAttr(ino);
@@ -212,6 +211,7 @@ FuseEdge::~FuseEdge() {
   files_.onDataChanged = {};
   files_.onPageWait = {};
   files_.onWriteWait = {};
+  files_.onModeChanged = {};
   files_.onLateWrite = {};
   files_.onHearCloses = {};
   if (ready_ >= 0) ::close(ready_);
@@ -304,6 +304,7 @@ FuseEdge::Taken FuseEdge::takeRequests() {
     buf.size = static_cast<size_t>(got);
     callers_.asked({receive_.data(), buf.size}, reactor.now());
     underWay_.asked({receive_.data(), buf.size});
+    privileges.asked({receive_.data(), buf.size});
     const auto* header = reinterpret_cast<const fuse_in_header*>(receive_.data());
     if (followsLookup(header->opcode)) names_.asked(header->pid);
     if (takeNewer(*this, {receive_.data(), buf.size})) continue;

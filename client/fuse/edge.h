@@ -56,6 +56,7 @@
 #include "client/fuse/failed_writes.h"
 #include "client/fuse/kernel_names.h"
 #include "client/fuse/page_drops.h"
+#include "client/fuse/privileges.h"
 #include "client/fuse/processes.h"
 #include "client/fuse/under_way.h"
 #include "common/base/env.h"
@@ -124,6 +125,7 @@ class FuseEdge {
   Filesystem& fs;
   KernelCache& cache;
   Processes processes;
+  Privileges privileges;
 
   // The caller's ids as the kernel sent them.
   static Caller threadOf(fuse_req_t request) {

@@ -1,22 +1,9 @@
 // open, read, write, flush, fsync, release, fallocate, lseek, copy_file_range.
-#include <linux/fuse.h>
-
-#include <cstring>
-
-#include "client/fuse/asker.h"
 #include "client/fuse/edge.h"
 
 namespace cairn::client {
 
 namespace {
-
-// Reads a flag of the write request that libfuse does not pass on. Requests are read into memory
-// unchanged, so fuse_write_in directly precedes the payload `written`.
-bool killsPrivileges(const char* written) {
-  fuse_write_in request;
-  std::memcpy(&request, written - sizeof request, sizeof request);
-  return (request.write_flags & FUSE_WRITE_KILL_SUIDGID) != 0;
-}
 
 // A read or write carries a lock owner (FUSE_READ_LOCKOWNER, FUSE_WRITE_LOCKOWNER) exactly if it
 // bypasses the page cache.
@@ -113,7 +100,7 @@ Task<Result<void>> replyCopied(fuse_req_t request, Task<Result<uint64_t>> task) 
 
 void open(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  const bool clearSuid = (info->flags & O_TRUNC) != 0 && !Asker(r).isRoot();
+  const bool clearSuid = e.privileges.clearsSuid();
   const bool changes = (info->flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY;
   Caller caller = changes ? e.callerOf(r) : FuseEdge::threadOf(r);
   e.run(r, "open",
@@ -134,16 +121,11 @@ void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t of
   auto& e = FuseEdge::of(r);
   const bool fromMapping = info->writepage != 0;
   const bool intoPages = !fromMapping && fillsPages(*info);
-  // The kernel clears the set-id bits before a write through the page cache, but misses bits that
-  // another mount has set since it fetched the attributes. It queries security.capability every
-  // time.
-  const bool losesSuid = killsPrivileges(data);
-  Writing how{.fromMapping = fromMapping,
-              .intoPages = intoPages,
-              .clearSuid = losesSuid || intoPages,
-              .dropCapability = !fromMapping && !intoPages,
-              .flags = info->flags};
-  if (!losesSuid) how.mayKeepSuid = [asker = Asker(r)] { return asker.isRoot(); };
+  const Writing how{.fromMapping = fromMapping,
+                    .intoPages = intoPages,
+                    .clearSuid = e.privileges.clearsSuid(),
+                    .dropCapability = !fromMapping,
+                    .flags = info->flags};
   const auto at = static_cast<uint64_t>(offset);
   auto written = e.fs.write(handleOf(info), at, e.takeWritten(data, size), how);
   if (auto file = e.find(info); !fromMapping && !intoPages && file)

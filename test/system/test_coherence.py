@@ -127,6 +127,15 @@ def privileges(a, b, dice):
             os.seteuid(0)
         os.close(fd)
         check(os.stat(f"{one}/f").st_mode & 0o7777 == 0o777, f"round {i}: they are gone")
+    # After one write the kernel believes that the file has no capabilities, and stops asking.
+    changes = (lambda fd: os.pwrite(fd, b"x", 0), lambda fd: os.posix_fallocate(fd, 0, 8192),
+               lambda fd: os.copy_file_range(fd, fd, 1, 0, 1))
+    for i, change in enumerate(changes if os.geteuid() == 0 else ()):
+        with open(f"{a}/f", "r+b", buffering=0) as f:
+            f.write(b"x")
+            os.setxattr(f"{b}/f", "security.capability", struct.pack("=IIIII", 0x2000001, 1 << 13, 0, 0, 0))
+            change(f.fileno())
+            check(os.listxattr(f"{b}/f") == [], f"change {i} removes capabilities that the other mount has set")
 
 
 def closed(a, b, dice):

@@ -313,6 +313,20 @@ def capabilities(d):
         change()
         check(os.listxattr(path) == ["user.other"], f"{how}: {os.listxattr(path)}")
         check(bool(os.stat(path).st_mode & stat.S_ISUID) == (how != "chown"), f"{how}: root's writes leave S_ISUID")
+        os.chown(path, 1, 1)
+        os.chmod(path, 0o6777)
+        os.chmod(f"{d}/times", 0o666)
+        os.stat(path)
+        os.seteuid(1)
+        try:
+            change()
+        finally:
+            os.seteuid(0)
+        # stat(1) asks for the mode alone, and like execve(2) gets the kernel's cached one.
+        check(sh(["stat", "-c", "%a", path]) == "777\n", f"{how}: a change by another user clears the set-id bits")
+    os.chmod(path, 0o6755)
+    os.chown(path, -1, -1)
+    check(os.stat(path).st_mode & 0o7777 == 0o755, "so does root's chown that changes no owner")
 
 
 def mount_options(d, address):
