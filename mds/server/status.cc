@@ -41,6 +41,9 @@ std::string whatFollows(const ClusterMap& map, OsdId id, const OsdEntry& osd, bo
       rests       ? "; it is back when its disk responds normally again"
       : successor ? "; start it again, at another address: " + osdName(successor) + " has this one"
                   : "; start cairn-osd there again";
+  // An OSD that was remade at another address is not recognized, so removal is always offered.
+  const std::string removal = "cairn osd rm " + std::to_string(id.value);
+  const std::string orRemove = rests ? "" : ", or, if its disk is gone for good: " + removal;
   size_t needing = 0;
   std::string pools;
   for (const auto& [poolId, pool] : map.pools) {
@@ -52,18 +55,14 @@ std::string whatFollows(const ClusterMap& map, OsdId id, const OsdEntry& osd, bo
   }
   if (needing > 0)
     return ": " + std::to_string(needing) + " placement groups of " + pools + " wait for its data" +
-           wayOut +
-           (rests ? ""
-                  : ", or, if its disk is gone for good: cairn osd rm " + std::to_string(id.value));
+           wayOut + orRemove;
   if (successor)
     return ": other OSDs serve its data, and " + osdName(successor) +
-           " has a new store in its place; if the old one will not come back: cairn osd rm " +
-           std::to_string(id.value);
+           " has a new store in its place; if the old one will not come back: " + removal;
   if (osd.autoOut)
-    return ", for too long: its data is rebuilt on other OSDs where possible" +
-           (rests ? wayOut : "; start it again or remove it");
-  if (!osd.in) return "; it is out, and nothing waits for it";
-  return ": other OSDs serve its data" + wayOut;
+    return ", for too long: its data is rebuilt on other OSDs where possible" + wayOut + orRemove;
+  if (!osd.in) return "; it is out, and nothing waits for it; to forget it: " + removal;
+  return ": other OSDs serve its data" + wayOut + orRemove;
 }
 
 std::string needsMore(const ClusterMap& map, const Pool& pool) {

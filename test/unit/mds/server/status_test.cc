@@ -104,7 +104,7 @@ TEST_CASE("an OSD that is down is named, with what follows") {
   REQUIRE(h.problems.size() == 2);
   CHECK(h.problems[0] ==
         "osd.2 at h:7802 on h has been down for 12 s: other OSDs serve its data; start cairn-osd "
-        "there again");
+        "there again, or, if its disk is gone for good: cairn osd rm 2");
   CHECK(h.problems[1] ==
         "pool default: of its 2 placement groups, 1 have fewer copies than they should");
   map.osds[OsdId{1}].up = false;
