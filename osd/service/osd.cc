@@ -44,7 +44,11 @@ Task<Result<std::unique_ptr<Store>>> Osd::openOrCreate(Env& env, const OsdOption
   CO_TRY(at);
   auto cluster = co_await clusterToJoin(env, options, stopping, std::move(*at));
   CO_TRY(cluster);
-  CO_TRY(co_await Store::create(env, options.store, *cluster));
+  auto created = co_await Store::create(env, options.store, *cluster);
+  // A size that does not fit is a wrong setting: starting again would not help.
+  if (!created && (created.error().code == Errc::kNoSpace || created.error().code == Errc::kTooBig))
+    created.error().code = Errc::kInvalid;
+  CO_TRY(created);
   env.log.info("store created",
                {{"directory", options.store.directory}, {"cluster", cluster->text()}});
   co_return co_await Store::open(env, options.store);
