@@ -729,6 +729,8 @@ struct StatusReply {
   notices @14 :List(Text);    # information for administrators that is not a current problem
   struct Disk { osd @0 :UInt32; badBlocks @1 :UInt64; lastBadNs @2 :Int64; }  # as in Heartbeat
   osds @15 :List(ActiveOsd);  # OSDs that have reported since this MDS started
+  tierds @16 :List(Tierd);    # the cairn-tierd daemons that are running
+  struct Tierd { host @0 :Text; pid @1 :UInt32; version @2 :Text; }
   struct ActiveOsd { osd @0 :UInt32; activity @1 :Activity; }
   struct DownOsd { osd @0 :UInt32; forMs @1 :UInt64; }  # as far as this MDS knows since it was started
   struct Recovery { chunksLeft @0 :UInt64; bytesLeft @1 :UInt64; bytesPerSec @2 :UInt64; }

@@ -100,6 +100,7 @@ struct TierReport {
   lostCopies @8 :UInt64;
   linkedFiles @9 :UInt64;       # files not moved because the policies of their hard links disagree
   problems @10 :List(Text);
+  release @11 :Text;            # as Activity.version
 }
 
 struct TierEntry {

@@ -463,6 +463,7 @@ Result<OutMessage> Server::status() {
   for (const std::string& notice : auditor_->notices()) told.push_back(notice);
   auto notices = reply.initNotices(static_cast<uint32_t>(told.size()));
   for (uint32_t i = 0; i < notices.size(); ++i) notices.set(i, told[i].c_str());
+  tiering_->listDaemons(reply);
   auto self = reply.initMds(1)[0];
   self.setId(options_.id);
   self.setAddr(options_.advertise);

@@ -70,6 +70,16 @@ std::set<std::string> TierService::notices() const {
   return all;
 }
 
+void TierService::listDaemons(schema::StatusReply::Builder status) const {
+  auto daemon = daemons_.begin();
+  for (auto entry : status.initTierds(static_cast<uint32_t>(daemons_.size()))) {
+    const auto report = daemon++->second.report->getRoot<schema::TierReport>().asReader();
+    entry.setHost(report.getHost());
+    entry.setPid(report.getPid());
+    entry.setVersion(report.getRelease());
+  }
+}
+
 Task<Result<OutMessage>> TierService::handle(TierRequest::Reader request, Caller& caller,
                                              Origin origin) {
   CO_TRY(checkTierRequest(request));

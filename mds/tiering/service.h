@@ -31,6 +31,7 @@ class TierService {
   void disconnected(const Caller& caller);
   // For `cairn status`: the problems that keep the cairn-tierd daemons from moving files.
   [[nodiscard]] std::set<std::string> notices() const;
+  void listDaemons(schema::StatusReply::Builder status) const;
   PoolId overflowPool(schema::Mutation::Reader mutation) { return overflow_.poolFor(mutation); }
 
  private:

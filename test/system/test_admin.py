@@ -43,7 +43,8 @@ def names(c):
     shown = on_terminal([CAIRN, "stat", path]).decode()
     check(shown.splitlines()[0] == quoted, f"{shown} begins with {quoted}")
     gone = subprocess.run([CAIRN, "stat", path + b"/none"], capture_output=True, check=False)
-    check(gone.returncode == 1 and gone.stderr.count(b"\n") == 1 and b"\x1b" not in gone.stderr, f"an error is one line: {gone}")
+    check(gone.returncode == 1 and gone.stderr.count(b"\n") == 1 and gone.stderr.startswith(f"cairn: {quoted[:-1]}/none':".encode()),
+          f"an error is one line, and quotes the name too: {gone}")
 
 
 def mount_with_such_a_name(c):
@@ -137,8 +138,8 @@ def load(c):
             os.killpg(writer.pid, signal.SIGTERM)
     check("REQUESTS/S" in c.admin("top"), "it is a table, too")
     status = c.status()
-    versions = {part["version"] for part in (*status["mds"], *status["osds"], *status["clients"])}
-    check(versions == {c.cairn("--version").split()[1]}, f"status says which release runs: {versions}")
+    versions = {part["version"] for part in (*status["mds"], *status["osds"], *status["tierds"], *status["clients"])}
+    check(status["tierds"] and versions == {c.cairn("--version").split()[1]}, f"status says which release runs: {versions}")
 
 
 def completion():

@@ -83,7 +83,7 @@ Task<Result<void>> setAuditWatch(MdsConnection& mds, std::string path, InodeId d
         change.setWatch(on);
       },
       kAuditPatience);
-  if (!reply) co_return fail(reply.error().code, path + ": " + reply.error().message);
+  if (!reply) co_return fail(reply.error().code, quotedName(path) + ": " + reply.error().message);
   co_return Result<void>{};
 }
 

@@ -70,7 +70,7 @@ class AuditCheck {
     std::set<uint64_t> firsts;
     for (const auto& entry : std::filesystem::directory_iterator(arguments_.directory, ec))
       if (auto first = audit::firstInFile(entry.path().filename().string())) firsts.insert(*first);
-    if (ec) return fail(errnoError(ec.value(), arguments_.directory));
+    if (ec) return fail(errnoError(ec.value(), quotedName(arguments_.directory)));
     if (firsts.empty())
       return fail(Errc::kNotFound,
                   arguments_.directory +

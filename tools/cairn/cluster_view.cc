@@ -31,6 +31,8 @@ ClusterView ClusterView::read(schema::StatusReply::Reader r) {
   for (auto m : r.getMds())
     v.mds.push_back({m.getId(), m.getPid(), text(m.getAddr()), text(m.getRole()),
                      Activity::read(m.getActivity())});
+  for (auto t : r.getTierds())
+    v.tierds.push_back({text(t.getHost()), text(t.getVersion()), t.getPid()});
   for (auto c : r.getClients())
     v.clients.push_back({c.getId(), text(c.getAddr()), text(c.getMount()), text(c.getHost()),
                          c.getPid(), c.getLeases(), Activity::read(c.getActivity()),
@@ -114,6 +116,10 @@ nlohmann::json ClusterView::json() const {
                          {"bad_blocks", bad.badBlocks},
                          {"last_bad_block", timeOrNull(bad.lastBadNs)}});
   }
+  j["tierds"] = json::array();
+  for (const auto& t : tierds)
+    j["tierds"].push_back(
+        {{"host", t.host}, {"pid", pidHere(t.host, t.pid)}, {"version", release(t.version)}});
   j["pools"] = json::array();
   for (const auto& p : pools)
     j["pools"].push_back({{"name", p.name},

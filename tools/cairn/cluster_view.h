@@ -37,8 +37,13 @@ struct ClusterView {
     Activity activity;
     bool heard = false;  // true if the MDS has heard from this client since the MDS started
   };
+  struct Tierd {
+    std::string host, version;
+    uint32_t pid = 0;
+  };
   ClusterMap map;
   std::vector<Mds> mds;
+  std::vector<Tierd> tierds;
   std::vector<PoolView> pools;
   std::vector<Client> clients;
   std::vector<std::string> problems;

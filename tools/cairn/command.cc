@@ -161,9 +161,10 @@ std::string resolved(const std::string& path) {
 
 Result<MountedPath> mountedPath(const std::string& path) {
   char resolved[PATH_MAX];
-  if (::realpath(path.c_str(), resolved) == nullptr) return fail(errnoError(errno, path));
+  if (::realpath(path.c_str(), resolved) == nullptr)
+    return fail(errnoError(errno, quotedName(path)));
   struct stat st{};
-  if (::stat(resolved, &st) != 0) return fail(errnoError(errno, path));
+  if (::stat(resolved, &st) != 0) return fail(errnoError(errno, quotedName(path)));
   // The mount with the longest mount point that is a prefix of the path.
   client::MountLine best;
   for (client::MountLine& m : client::mountTable()) {
@@ -173,8 +174,9 @@ Result<MountedPath> mountedPath(const std::string& path) {
       best = std::move(m);
   }
   if (!best.isCairn())
-    return fail(Errc::kInvalid,
-                path + " is not on a mounted Cairn filesystem (it is on " + best.directory + ")");
+    return fail(Errc::kInvalid, quotedName(path) +
+                                    " is not on a mounted Cairn filesystem (it is on " +
+                                    quotedName(best.directory) + ")");
   auto servers = parseEndpoints(best.source);
   TRY(servers);
   return MountedPath{best.directory, InodeId(st.st_ino), S_ISDIR(st.st_mode), std::move(*servers)};

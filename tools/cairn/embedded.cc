@@ -16,6 +16,7 @@
 #include <iostream>
 #include <nlohmann/json.hpp>
 
+#include "common/base/text.h"
 #include "common/cluster/mix64.h"
 #include "tools/cairn/output.h"
 
@@ -26,9 +27,10 @@ namespace {
 constexpr int kFormat = 1;
 
 Error noCluster(const std::string& directory) {
-  return Error(Errc::kNotFound,
-               directory + ": no embedded cluster here; make one with: cairn up --data " +
-                   directory + " --mount DIR, or name another with --data or --cluster");
+  return Error(Errc::kNotFound, quotedName(directory) +
+                                    ": no embedded cluster here; make one with: cairn up --data " +
+                                    quotedName(directory) +
+                                    " --mount DIR, or name another with --data or --cluster");
 }
 
 }  // namespace
@@ -48,16 +50,17 @@ Result<Embedded> Embedded::load(const std::string& directory) {
   std::ifstream in(file);
   if (!in) {
     if (errno == ENOENT || errno == ENOTDIR) return fail(noCluster(directory));
-    return fail(errnoError(errno, file));
+    return fail(errnoError(errno, quotedName(file)));
   }
   auto j = nlohmann::json::parse(in, nullptr, false);
   if (j.is_discarded() || !j.is_object())
     return fail(
         Errc::kCorrupt,
-        file + ": not readable as JSON; restore it from a copy, the data beside it is untouched");
+        quotedName(file) +
+            ": not readable as JSON; restore it from a copy, the data beside it is untouched");
   int format = j.value("format", 0);
   if (format != kFormat)
-    return fail(Errc::kVersion, file + ": format " + std::to_string(format) +
+    return fail(Errc::kVersion, quotedName(file) + ": format " + std::to_string(format) +
                                     ", this release knows " + std::to_string(kFormat) +
                                     "; use the release that made it");
   Embedded e;
@@ -71,7 +74,7 @@ Result<Embedded> Embedded::load(const std::string& directory) {
     for (const auto& o : j.at("osds"))
       e.osds.push_back({o.at("number"), o.at("port"), o.value("class", "ssd")});
   } catch (const nlohmann::json::exception& x) {
-    return fail(Errc::kCorrupt, file + ": " + x.what());
+    return fail(Errc::kCorrupt, quotedName(file) + ": " + x.what());
   }
   return e;
 }
@@ -104,7 +107,7 @@ Result<void> Embedded::save() const {
     return {};
   }
   ::unlink(fresh.c_str());
-  return fail(errnoError(ok ? errno : err, file));
+  return fail(errnoError(ok ? errno : err, quotedName(file)));
 }
 
 std::string Embedded::storedCluster() const {
@@ -131,7 +134,8 @@ Result<void> Embedded::checkMetadata() const {
   return fail(Errc::kNotFound, mds + ": the metadata of this cluster is missing" +
                                    (cluster.empty() ? "" : " (" + cluster + ")") +
                                    "; put the directory back, or restore the newest dump in " +
-                                   path("backup") + ": cairn mds restore FILE --data " + directory +
+                                   path("backup") + ": cairn mds restore FILE --data " +
+                                   quotedName(directory) +
                                    ". The OSDs still hold the data, and nothing was changed");
 }
 
@@ -139,7 +143,7 @@ Result<EmbeddedLock> EmbeddedLock::take(const std::string& directory) {
   while (true) {
     const int fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 && (errno == ENOENT || errno == ENOTDIR)) return fail(noCluster(directory));
-    if (fd < 0) return fail(errnoError(errno, directory));
+    if (fd < 0) return fail(errnoError(errno, quotedName(directory)));
     EmbeddedLock lock(fd);
     int failed = ::flock(fd, LOCK_EX | LOCK_NB);
     if (failed != 0 && errno == EWOULDBLOCK) {
@@ -147,7 +151,7 @@ Result<EmbeddedLock> EmbeddedLock::take(const std::string& directory) {
       do failed = ::flock(fd, LOCK_EX);
       while (failed != 0 && errno == EINTR);
     }
-    if (failed != 0) return fail(errnoError(errno, directory));
+    if (failed != 0) return fail(errnoError(errno, quotedName(directory)));
     // An `up` that failed removes the directory that it has made.
     struct stat locked{};
     struct stat named{};

@@ -10,6 +10,7 @@
 #include <set>
 
 #include "client/fuse/mount_table.h"
+#include "common/base/text.h"
 #include "common/config/config.h"
 
 namespace cairn::tools {
@@ -36,7 +37,7 @@ Result<std::string> mountedCluster() {
   if (mounts.size() < 2) return mounts.empty() ? "" : mounts.begin()->first;
   std::string names;
   for (const auto& [servers, directory] : mounts)
-    names += (names.empty() ? "" : ", ") + servers + " at " + directory;
+    names += (names.empty() ? "" : ", ") + servers + " at " + quotedName(directory);
   return fail(Errc::kInvalid, "several clusters are mounted here (" + names +
                                   "); name one with --cluster, or work in its mount");
 }

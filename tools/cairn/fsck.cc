@@ -311,9 +311,13 @@ void printText(const KnownChunks& known, const Checked& c, const Paths& paths) {
   }
   if (c.more)
     std::cout << "there are more findings: only the first " << SecondLook::kMost << " are listed\n";
-  std::cout << known.chunks.size() - known.garbage << " chunks of files and " << known.garbage
-            << " deleted ones, " << c.stored << " stored by " << c.looked.size() << " OSDs: "
-            << (c.findings.empty() ? "clean" : std::to_string(c.findings.size()) + " findings")
+  const auto counted = [](size_t n, const std::string& noun) {
+    return std::to_string(n) + " " + noun + (n == 1 ? "" : "s");
+  };
+  std::cout << counted(known.chunks.size() - known.garbage, "chunk") << " of files and "
+            << counted(known.garbage, "deleted one") << ", " << c.stored << " stored by "
+            << counted(c.looked.size(), "OSD") << ": "
+            << (c.findings.empty() ? "clean" : counted(c.findings.size(), "finding"))
             << (c.repairs.empty() ? "" : ", " + std::to_string(c.left()) + " not repaired") << "\n";
   if (c.foreign != 0)
     std::cout << c.foreign

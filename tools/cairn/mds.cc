@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <iostream>
 
+#include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/embedded.h"
@@ -46,9 +47,10 @@ class WholeFile {
   }
   Result<void> finish() {
     if (::fsync(fd_) != 0) return fail(errnoError(errno, fresh_));
-    if (::rename(fresh_.c_str(), path_.c_str()) != 0) return fail(errnoError(errno, path_));
+    if (::rename(fresh_.c_str(), path_.c_str()) != 0)
+      return fail(errnoError(errno, quotedName(path_)));
     // Makes the new name durable, also in a directory that this user may not read.
-    if (::syncfs(fd_) != 0) return fail(errnoError(errno, path_));
+    if (::syncfs(fd_) != 0) return fail(errnoError(errno, quotedName(path_)));
     ::close(std::exchange(fd_, -1));
     return {};
   }
@@ -114,9 +116,9 @@ Result<int> restore(const RestoreOptions& o) {
   auto embedded = Embedded::load(directory);
   TRY(embedded);
   if (DaemonProcess(*embedded, "mds").running())
-    return fail(
-        Errc::kBusy,
-        directory + ": the cluster is running; stop it first: cairn down --data " + directory);
+    return fail(Errc::kBusy, quotedName(directory) +
+                                 ": the cluster is running; stop it first: cairn down --data " +
+                                 quotedName(directory));
   command.insert(command.end(), {"--set", "mds.data=" + embedded->path("mds")});
   command.insert(command.end(), {"--set", "mds.backup=" + embedded->path("backup")});
   const int code = runAndWait(command);

@@ -191,14 +191,16 @@ Result<void> remount(const std::string& directory, unsigned long flags) {
   if (::mount(nullptr, directory.c_str(), nullptr, flags, nullptr) == 0) return {};
   switch (const int err = errno; err) {
     case EBUSY:
-      return fail(Errc::kBusy, directory + ": files are open for writing; close them (fuser -vm " +
-                                   directory + " lists the processes), then remount it");
+      return fail(Errc::kBusy,
+                  quotedName(directory) + ": files are open for writing; close them (fuser -vm " +
+                      quotedName(directory) + " lists the processes), then remount it");
     case EINVAL:
-      return fail(Errc::kInvalid, directory + ": nothing is mounted here that could be remounted");
+      return fail(Errc::kInvalid,
+                  quotedName(directory) + ": nothing is mounted here that could be remounted");
     case EPERM:
-      return fail(Errc::kPermission, directory + ": only root may remount it");
+      return fail(Errc::kPermission, quotedName(directory) + ": only root may remount it");
     default:
-      return fail(errnoError(err, directory));
+      return fail(errnoError(err, quotedName(directory)));
   }
 }
 

@@ -9,6 +9,7 @@
 #include <sstream>
 
 #include "client/fuse/mount_table.h"
+#include "common/base/text.h"
 
 namespace cairn::tools {
 
@@ -76,7 +77,7 @@ Task<Result<WalkedFile>> findName(MdsConnection& connection, InodeId dir, const 
     }
     end = page.getEnd() || page.getEntries().size() == 0;
   }
-  co_return fail(Errc::kNotFound, name + ": there is no such name");
+  co_return fail(Errc::kNotFound, quotedName(name) + ": there is no such name");
 }
 
 Task<Result<std::string>> linkTarget(MdsConnection& connection, InodeId ino) {
@@ -100,7 +101,7 @@ Result<MountEntry> enterMount(const std::string& path) {
   putInFront(names, path);
   if (!path.starts_with('/')) {
     char here[PATH_MAX];
-    if (::getcwd(here, sizeof here) == nullptr) return fail(errnoError(errno, path));
+    if (::getcwd(here, sizeof here) == nullptr) return fail(errnoError(errno, quotedName(path)));
     putInFront(names, here);
   }
   std::string at = "/";
@@ -127,17 +128,18 @@ Result<MountEntry> enterMount(const std::string& path) {
       continue;
     }
     const ssize_t n = ::readlink(next.c_str(), target, sizeof target);
-    if (n < 0 && errno != EINVAL) return fail(errnoError(errno, next));
+    if (n < 0 && errno != EINVAL) return fail(errnoError(errno, quotedName(next)));
     if (n < 0) {
       at = next;
       continue;
     }
-    if (++links > kMaxLinks) return fail(Errc::kLoop, path + ": too many symbolic links");
+    if (++links > kMaxLinks)
+      return fail(Errc::kLoop, quotedName(path) + ": too many symbolic links");
     const std::string link(target, static_cast<size_t>(n));
     putInFront(names, link);
     if (link.starts_with('/')) at = "/";
   }
-  return fail(Errc::kInvalid, path + " is not on a mounted Cairn filesystem");
+  return fail(Errc::kInvalid, quotedName(path) + " is not on a mounted Cairn filesystem");
 }
 
 Task<Result<Walked>> walk(MdsConnection& connection, MountEntry entry) {
@@ -152,7 +154,7 @@ Task<Result<Walked>> walk(MdsConnection& connection, MountEntry entry) {
     if (name == ".." && at.ino.value == kRoot)
       co_return Walked{{}, joined(parentOf(entry.point), names)};
     if (!S_ISDIR(at.mode))
-      co_return fail(Errc::kNotDirectory, name + ": its parent is not a directory");
+      co_return fail(Errc::kNotDirectory, quotedName(name) + ": its parent is not a directory");
     Result<WalkedFile> next = at;
     if (names.empty() && name != "..") {
       next = co_await findName(connection, at.ino, name);
@@ -170,7 +172,8 @@ Task<Result<Walked>> walk(MdsConnection& connection, MountEntry entry) {
       at = *next;
       continue;
     }
-    if (++links > kMaxLinks) co_return fail(Errc::kLoop, name + ": too many symbolic links");
+    if (++links > kMaxLinks)
+      co_return fail(Errc::kLoop, quotedName(name) + ": too many symbolic links");
     auto target = co_await linkTarget(connection, next->ino);
     CO_TRY(target);
     if (target->starts_with('/')) co_return Walked{{}, joined(*target, names)};

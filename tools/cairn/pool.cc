@@ -7,6 +7,7 @@
 #include <limits>
 #include <optional>
 
+#include "common/base/text.h"
 #include "common/config/config.h"
 #include "common/schema/osd.capnp.h"
 #include "tools/cairn/cluster_view.h"
@@ -151,7 +152,8 @@ Task<Result<void>> layoutSet(Env& env, MountedPath at, std::string path, std::st
   if (!at.isDirectory)
     co_return fail(
         Errc::kNotDirectory,
-        path + ": a layout is set on a directory and used by the files made in it afterwards");
+        quotedName(path) +
+            ": a layout is set on a directory and used by the files made in it afterwards");
   MdsConnection connection(env, at.servers);
   auto reply = co_await connection.ask([&](schema::MdsRequest::Builder b) {
     auto s = b.initMutate().initSetLayout();

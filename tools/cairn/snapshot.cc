@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
@@ -112,7 +113,7 @@ Task<Result<void>> removeSnapshots(Env&, MdsConnection& mds, const SnapshotOptio
     if (!s.getRemoved() && isMeant(o, s) && unknown.erase(nameText(s.getName())) != 0)
       names.push_back(nameText(s.getName()));
   if (!unknown.empty())
-    co_return fail(Errc::kNotFound, o.path + " has no snapshot '" + *unknown.begin() +
+    co_return fail(Errc::kNotFound, quotedName(o.path) + " has no snapshot '" + *unknown.begin() +
                                         "', so none was removed; see: cairn snapshot ls");
   for (const std::string& name : names) {
     auto reply = co_await mds.ask([&](schema::MdsRequest::Builder b) {
@@ -251,8 +252,9 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
 Task<Result<void>> setSchedule(Env&, MdsConnection& mds, const SnapshotOptions& o, InodeId dir) {
   if (o.missing) co_return fail(*o.missing);
   if (!o.file.empty())
-    co_return fail(Errc::kNotDirectory,
-                   o.path + " is not a directory; schedule snapshots of " + o.dir);
+    co_return fail(
+        Errc::kNotDirectory,
+        quotedName(o.path) + " is not a directory; schedule snapshots of " + quotedName(o.dir));
   auto reply = co_await mds.ask([&](schema::MdsRequest::Builder b) {
     auto s = b.initMutate().initSnapshotSchedule();
     s.setDir(dir.value);
@@ -262,7 +264,7 @@ Task<Result<void>> setSchedule(Env&, MdsConnection& mds, const SnapshotOptions& 
   if (reply) co_return Result<void>{};
   Error error = explained(std::move(reply).error());
   if (error.code == Errc::kNotFound)
-    error.message = o.path + " has no schedule; see: cairn snapshot schedule ls";
+    error.message = quotedName(o.path) + " has no schedule; see: cairn snapshot schedule ls";
   co_return fail(std::move(error));
 }
 

@@ -90,6 +90,7 @@ std::string mixedReleases(const ClusterView& v) {
   std::set<std::string> releases;
   for (const auto& m : v.mds) releases.insert(m.activity.version);
   for (const auto& [id, o] : v.osdActivity) releases.insert(o.version);
+  for (const auto& t : v.tierds) releases.insert(t.version);
   for (const auto& c : v.clients)
     if (c.heard) releases.insert(c.activity.version);
   if (releases.size() < 2) return "";
@@ -124,6 +125,13 @@ Result<void> showStatus(const ClusterView& v) {
   printTable(osdTable(v));
   std::cout << "\n";
   printTable(poolTable(v));
+  if (!v.tierds.empty()) {
+    std::cout << "\n";
+    std::vector<std::vector<std::string>> rows = {{"TIERD ON", "PROCESS", "VERSION"}};
+    for (const auto& t : v.tierds)
+      rows.push_back({t.host, std::to_string(t.pid), versionText(t.version)});
+    printTable(rows);
+  }
   if (!v.clients.empty()) {
     std::cout << "\n";
     std::vector<std::vector<std::string>> rows = {

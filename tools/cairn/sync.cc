@@ -9,6 +9,7 @@
 
 #include "client/fuse/control.h"
 #include "client/fuse/mount_table.h"
+#include "common/base/text.h"
 #include "tools/cairn/command.h"
 
 namespace cairn::tools {
@@ -17,7 +18,7 @@ namespace {
 
 Result<void> syncMount(const std::string& directory) {
   const int fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return fail(errnoError(errno, directory));
+  if (fd < 0) return fail(errnoError(errno, quotedName(directory)));
   const int err = ::ioctl(fd, client::kSyncMount) == 0 ? 0 : errno;
   ::close(fd);
   if (err == 0) return {};
@@ -26,7 +27,8 @@ Result<void> syncMount(const std::string& directory) {
                 directory +
                     " is served by an older release, which does not support cairn sync: mount it "
                     "again, or use fsync(2) on its files");
-  return fail(errnoError(err, directory + ": not everything that was written is durable"));
+  return fail(
+      errnoError(err, quotedName(directory) + ": not everything that was written is durable"));
 }
 
 // Returns one mount point per filesystem; a filesystem may be mounted in several places.

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <iostream>
 
+#include "common/base/text.h"
 #include "tools/cairn/output.h"
 
 namespace cairn::tools::tier {
@@ -27,7 +28,7 @@ Result<PoolId> usablePool(const ClusterMap& map, const std::string& name) {
 Task<Result<void>> change(Link& link, const Request& request,
                           std::function<void(schema::TierSet::Builder)> fill) {
   auto done = co_await link.set(request.ino, std::move(fill));
-  if (!done) done.error().message = request.path + ": " + done.error().message;
+  if (!done) done.error().message = quotedName(request.path) + ": " + done.error().message;
   co_return done;
 }
 
@@ -83,7 +84,7 @@ Task<Result<void>> recall(Link& link, const Request& request) {
                                         "pool: cairn tier pin PATH --pool NAME");
   if (policy.pin.pool && policy.pin.untilNs == 0) {
     if (policy.pin.pool == stages[0].pool) co_return co_await run(link, request);
-    co_return fail(Errc::kBusy, request.path + ": is pinned to pool " +
+    co_return fail(Errc::kBusy, quotedName(request.path) + ": is pinned to pool " +
                                     tiering::poolText(link.map(), policy.pin.pool) +
                                     "; end that first: cairn tier unpin");
   }

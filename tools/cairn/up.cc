@@ -60,13 +60,13 @@ std::string trimSlash(std::string path) {
 
 Result<uint64_t> defaultOsdBytes(const std::string& directory, unsigned osds) {
   struct statvfs v{};
-  if (::statvfs(directory.c_str(), &v) != 0) return fail(errnoError(errno, directory));
+  if (::statvfs(directory.c_str(), &v) != 0) return fail(errnoError(errno, quotedName(directory)));
   uint64_t free = uint64_t{v.f_bavail} * v.f_frsize;
   uint64_t each = roundDown(std::min(free / 2 / osds, kMaxDefaultOsdBytes), 64 * kMiB);
   if (each < kMinOsdBytes)
-    return fail(Errc::kNoSpace, directory + ": " + formatBytes(free) + " free is too little for " +
-                                    std::to_string(osds) + " OSDs of at least " +
-                                    formatBytes(kMinOsdBytes) +
+    return fail(Errc::kNoSpace, quotedName(directory) + ": " + formatBytes(free) +
+                                    " free is too little for " + std::to_string(osds) +
+                                    " OSDs of at least " + formatBytes(kMinOsdBytes) +
                                     "; choose another directory with --data, or fewer --osds");
   return each;
 }
@@ -114,18 +114,20 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
     TRY(loaded);
     e = std::move(*loaded);
     if (o.replicas != 0 && o.replicas != e.replicas)
-      return fail(Errc::kInvalid, directory + ": this cluster keeps " + std::to_string(e.replicas) +
-                                      " copies, not " + std::to_string(o.replicas) +
+      return fail(Errc::kInvalid, quotedName(directory) + ": this cluster keeps " +
+                                      std::to_string(e.replicas) + " copies, not " +
+                                      std::to_string(o.replicas) +
                                       "; leave --replicas out, or make a pool with that many: "
                                       "cairn pool create NAME --replicas N");
     if (o.osds != 0 && o.osds < e.osds.size())
-      return fail(Errc::kInvalid, directory + ": this cluster has " +
+      return fail(Errc::kInvalid, quotedName(directory) + ": this cluster has " +
                                       std::to_string(e.osds.size()) +
                                       " OSDs; --osds can add OSDs but not remove them");
     for (size_t i = 0; i < e.osds.size() && !o.classes.empty(); ++i)
       if (e.osds[i].deviceClass != classAt(o.classes, i))
-        return fail(Errc::kInvalid, directory + ": osd" + std::to_string(e.osds[i].number) +
-                                        " keeps its class " + e.osds[i].deviceClass +
+        return fail(Errc::kInvalid, quotedName(directory) + ": osd" +
+                                        std::to_string(e.osds[i].number) + " keeps its class " +
+                                        e.osds[i].deviceClass +
                                         "; add others: cairn osd add --class CLASS");
   } else {
     std::error_code ec;
@@ -152,8 +154,8 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
     TRY(elsewhere);
     if (!*elsewhere) client::clearDeadMount(resolved(e.mount));
     if (*elsewhere)
-      return fail(Errc::kBusy,
-                  "the cluster is mounted at " + e.mount + "; unmount it first: umount " + e.mount);
+      return fail(Errc::kBusy, "the cluster is mounted at " + quotedName(e.mount) +
+                                   "; unmount it first: umount " + quotedName(e.mount));
   }
   e.mount = mount;
   return e;
@@ -178,11 +180,12 @@ Result<void> makeKey(const Embedded& e, bool fresh, bool asked) {
     return fail(Errc::kBusy, e.directory +
                                  ": the cluster runs without a key; stop it first: cairn down "
                                  "--data " +
-                                 e.directory + ", then run this again");
+                                 quotedName(e.directory) + ", then run this again");
   // The data of the metadata server contains the name of every file.
-  if (::chmod(e.path("mds").c_str(), 0700) != 0) return fail(errnoError(errno, e.path("mds")));
+  if (::chmod(e.path("mds").c_str(), 0700) != 0)
+    return fail(errnoError(errno, quotedName(e.path("mds"))));
   TRY(makeKeyFile(e.path("key")));
-  if (!fresh) step("made the cluster's key " + e.path("key"));
+  if (!fresh) step("made the cluster's key " + quotedName(e.path("key")));
   return {};
 }
 
@@ -304,7 +307,7 @@ Result<void> mountHere(const Embedded& e) {
     TRY(process.awaitEnd(kStopSec));
   if (process.running()) return {};
   client::clearDeadMount(resolved(e.mount));
-  step("mounting at " + e.mount);
+  step("mounting at " + quotedName(e.mount));
   return process.start(Words{ownPath(), "mount", "--foreground"} + keySetting(e, "client") +
                            Words{e.mdsEndpoint().text(), e.mount},
                        kStartSec);
@@ -330,11 +333,12 @@ Result<std::vector<std::string>> startAll(const Embedded& e, bool fresh) {
                     std::to_string(e.osds.size() - osds) + " OSDs have not started");
   if (!e.mount.empty()) TRY(mountHere(e));
   if (!e.mount.empty() && !client::isCairnMountedAt(resolved(e.mount)))
-    return fail(Errc::kIo, e.mount + ": not mounted any more; see " + e.path("log/mount.log"));
+    return fail(Errc::kIo, quotedName(e.mount) + ": not mounted any more; see " +
+                               quotedName(e.path("log/mount.log")));
   for (std::string& problem : volume::startExports(e)) problems.push_back(std::move(problem));
   if (struct statvfs v{}; !e.mount.empty() && ::statvfs(e.mount.c_str(), &v) != 0)
-    return fail(errnoError(
-        errno, e.mount + ": mounted, but does not answer; see " + e.path("log/mount.log")));
+    return fail(errnoError(errno, quotedName(e.mount) + ": mounted, but does not answer; see " +
+                                      quotedName(e.path("log/mount.log"))));
   // The cluster can serve without cairn-tierd.
   if (auto running = startTierd(e); !running) step("no tiering: " + running.error().message);
   return problems;
@@ -424,9 +428,11 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
   if (const size_t osds = std::max<size_t>(o.osds, o.classes.size()); osds > e.osds.size())
     TRY(addRunning(e, static_cast<unsigned>(osds - e.osds.size()), o.classes));
   if (outcome->empty())
-    step("The cluster is healthy" + (e.mount.empty() ? "" : " and mounted at " + e.mount) + ".");
+    step("The cluster is healthy" +
+         (e.mount.empty() ? "" : " and mounted at " + quotedName(e.mount)) + ".");
   else
-    step("The cluster serves" + (e.mount.empty() ? "" : " and is mounted at " + e.mount) +
+    step("The cluster serves" +
+         (e.mount.empty() ? "" : " and is mounted at " + quotedName(e.mount)) +
          ", but: " + joined(*outcome));
   return {};
 }
@@ -436,7 +442,7 @@ Result<void> up(const UpOptions& o) {
   while (true) {
     std::error_code ec;
     const bool made = std::filesystem::create_directories(directory, ec);
-    if (ec) return fail(errnoError(ec.value(), directory));
+    if (ec) return fail(errnoError(ec.value(), quotedName(directory)));
     auto lock = EmbeddedLock::take(directory);
     if (!lock && lock.error().code == Errc::kNotFound) continue;  // the lock's holder removed it
     TRY(lock);
@@ -454,15 +460,16 @@ Result<void> unmountAt(const std::string& mount, const DaemonProcess& process) {
   step("unmounting " + mount);
   if (::umount2(mount.c_str(), 0) != 0) {
     if (errno == EBUSY)
-      return fail(Errc::kBusy, mount + ": in use; close what uses it (fuser -vm " + mount +
-                                   "), then run this again");
+      return fail(Errc::kBusy, quotedName(mount) + ": in use; close what uses it (fuser -vm " +
+                                   quotedName(mount) + "), then run this again");
     if (errno == EPERM) {
       if (runAndWait({"fusermount3", "-u", "--", mount}) != 0)
         return fail(
             Errc::kBusy,
-            mount + ": fusermount3 could not unmount it; close what uses it, then run this again");
+            quotedName(mount) +
+                ": fusermount3 could not unmount it; close what uses it, then run this again");
     } else if (errno != EINVAL && errno != ENOENT) {  // both mean that it is not mounted
-      return fail(errnoError(errno, mount));
+      return fail(errnoError(errno, quotedName(mount)));
     }
   }
   auto ended = process.awaitEnd(kStopSec);
@@ -489,7 +496,7 @@ Result<void> down(const std::string& data) {
     if (process.running()) step("stopping osd" + std::to_string(o.number));
     TRY(process.stop(SIGTERM, kStopSec));
   }
-  step("The cluster is down; its data stays in " + directory + ".");
+  step("The cluster is down; its data stays in " + quotedName(directory) + ".");
   return {};
 }
 
@@ -500,9 +507,10 @@ Result<void> add(const std::string& data, unsigned count, const std::string& dev
   auto loaded = Embedded::load(directory);
   TRY(loaded);
   if (!DaemonProcess(*loaded, "mds").running())
-    return fail(
-        Errc::kUnavailable,
-        directory + ": this cluster is not running; start it with: cairn up --data " + directory);
+    return fail(Errc::kUnavailable,
+                quotedName(directory) +
+                    ": this cluster is not running; start it with: cairn up --data " +
+                    quotedName(directory));
   return addRunning(*loaded, count, {deviceClass});
 }
 

@@ -12,6 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include "client/views/views.h"
+#include "common/base/text.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/output.h"
 
@@ -46,18 +47,19 @@ Result<void> deleteData(const std::string& directory) {
     std::error_code gone;
     if (at->is_symlink(gone) || !at->is_directory(gone) || !isView(path)) continue;
     TRY(deleteData(path));
-    if (::rmdir(path.c_str()) != 0 && errno != ENOTEMPTY) return fail(errnoError(errno, path));
+    if (::rmdir(path.c_str()) != 0 && errno != ENOTEMPTY)
+      return fail(errnoError(errno, quotedName(path)));
   }
   // A view that is too damaged for a listing can still be deleted.
   if (::setxattr(directory.c_str(), kMark, "", 0, 0) != 0)
-    return fail(errnoError(errno, directory));
+    return fail(errnoError(errno, quotedName(directory)));
   return {};
 }
 
 Result<void> create(const ViewOptions& o) {
   const std::string& dir = o.directory;
   const bool made = ::mkdir(dir.c_str(), 0777) == 0;
-  if (!made && errno != EEXIST) return fail(errnoError(errno, dir));
+  if (!made && errno != EEXIST) return fail(errnoError(errno, quotedName(dir)));
   auto done = [&]() -> Result<void> {
     TRY(mountedPath(dir));
     if (isView(dir)) return fail(Errc::kExists, dir + ": it is a view already");
@@ -71,7 +73,7 @@ Result<void> create(const ViewOptions& o) {
         return fail(Errc::kNotSupported,
                     dir + ": this mount has no views of the kind " + o.kind +
                         "; the current release has timeseries, documents and kv");
-      return fail(errnoError(err, dir));
+      return fail(errnoError(err, quotedName(dir)));
     }
     if (!listsMark(dir)) return {};
     ::removexattr(dir.c_str(), kMark);
@@ -87,13 +89,13 @@ Result<void> create(const ViewOptions& o) {
 Result<void> remove(const ViewOptions& o) {
   const std::string& dir = o.directory;
   struct stat st{};
-  if (::stat(dir.c_str(), &st) != 0) return fail(errnoError(errno, dir));
+  if (::stat(dir.c_str(), &st) != 0) return fail(errnoError(errno, quotedName(dir)));
   if (!isView(dir))
     return fail(Errc::kInvalid, dir + ": not a view; `cairn view ls` lists the views");
   if (o.deleteData) TRY(deleteData(dir));
   if (::rmdir(dir.c_str()) == 0) return {};
   const int err = errno;
-  if (err != ENOTEMPTY) return fail(errnoError(err, dir));
+  if (err != ENOTEMPTY) return fail(errnoError(err, quotedName(dir)));
   if (o.deleteData)
     return fail(Errc::kNotEmpty,
                 dir + ": the view and its data are gone; other files are left in the directory");

@@ -13,6 +13,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "common/base/text.h"
 #include "common/config/config.h"
 #include "common/daemon/daemon.h"
 #include "tools/cairn/cluster_view.h"
@@ -97,7 +98,7 @@ Task<Result<Found>> find(Filesystem& fs, const std::string& name) {
     co_return fail(directory.error());
   }
   co_return fail(Errc::kNotFound,
-                 name + ": there is no such volume; cairn volume ls lists the volumes");
+                 quotedName(name) + ": there is no such volume; cairn volume ls lists the volumes");
 }
 
 Task<Result<void>> setPool(Session s, InodeId ino, const std::string& pool) {
@@ -128,7 +129,7 @@ Task<Result<void>> shape(Session s, const VolumeCommand& o, uint64_t size, Inode
   }
   auto named = co_await s.fs.link(ino, directory, o.name, client::ownCaller());
   if (!named && named.error().code == Errc::kExists)
-    co_return fail(Errc::kExists, o.name + ": there is a volume of this name already");
+    co_return fail(Errc::kExists, quotedName(o.name) + ": there is a volume of this name already");
   CO_TRY(named);
   co_return Result<void>{};
 }
@@ -157,8 +158,8 @@ Task<Result<std::shared_ptr<client::Handle>>> takeAlone(Session s, const std::st
   auto owned = co_await nbd::own(s.env, s.fs, s.mds, ino, opened->handle, false);
   if (owned) co_return opened->handle;
   co_await s.fs.release(opened->handle);
-  co_return fail(owned.error().code,
-                 name + ": " + owned.error().message + ", with: cairn volume unexport " + name);
+  co_return fail(owned.error().code, quotedName(name) + ": " + owned.error().message +
+                                         ", with: cairn volume unexport " + quotedName(name));
 }
 
 Task<Result<void>> resize(Session s, const VolumeCommand& o) {

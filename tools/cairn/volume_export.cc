@@ -21,6 +21,7 @@
 #include <nlohmann/json.hpp>
 
 #include "client/fuse/mount_table.h"
+#include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/volume.h"
 
@@ -62,17 +63,19 @@ struct OnMount {
 };
 Result<OnMount> onMount(const std::string& path) {
   char full[PATH_MAX];
-  if (::realpath(path.c_str(), full) == nullptr) return fail(errnoError(errno, path));
+  if (::realpath(path.c_str(), full) == nullptr) return fail(errnoError(errno, quotedName(path)));
   client::MountLine best;
   for (client::MountLine& m : client::mountTable())
     if (std::string(full).starts_with(m.directory == "/" ? "/" : m.directory + "/") &&
         m.directory.size() >= best.directory.size())
       best = std::move(m);
-  if (!best.isCairn()) return fail(Errc::kInvalid, path + " is not on a mounted Cairn filesystem");
+  if (!best.isCairn())
+    return fail(Errc::kInvalid, quotedName(path) + " is not on a mounted Cairn filesystem");
   std::string file = std::string(full).substr(best.directory == "/" ? 0 : best.directory.size());
   if (best.root != "/") file = best.root + file;
   if (file.empty())
-    return fail(Errc::kIsDirectory, path + ": a directory cannot be exported; name a file");
+    return fail(Errc::kIsDirectory,
+                quotedName(path) + ": a directory cannot be exported; name a file");
   return OnMount{file, best.source};
 }
 
@@ -135,7 +138,7 @@ Result<void> writeConfig(const Exported& e, const ExportCommand& o) {
     out << text << std::flush;
     if (!out) return fail(errnoError(errno, fresh));
   }
-  if (::rename(fresh.c_str(), file.c_str()) != 0) return fail(errnoError(errno, file));
+  if (::rename(fresh.c_str(), file.c_str()) != 0) return fail(errnoError(errno, quotedName(file)));
   return {};
 }
 

@@ -179,7 +179,7 @@ Task<Result<std::vector<Blocker>>> askBlockers(MdsConnection& connection, InodeI
 
 std::string textOf(const Blocker& b) {
   const std::string mount =
-      "the mount " + printable(b.mount) + " on " + b.host + " (pid " + std::to_string(b.pid) + ")";
+      "the mount " + quotedName(b.mount) + " on " + b.host + " (pid " + std::to_string(b.pid) + ")";
   const std::string since = std::to_string(b.forMs / 1000) + " s";
   if (!b.lock)
     return mount + " was asked " + since + " ago to return its lease, and has not done so yet";
@@ -382,7 +382,7 @@ Task<Result<void>> why(Env& env, const WhyOptions& o, bool& waits) {
     if (!walked || walked->elsewhere.empty()) co_return Result<void>{};
     path = walked->elsewhere;
   }
-  co_return fail(Errc::kLoop, o.path + ": too many symbolic links");
+  co_return fail(Errc::kLoop, quotedName(o.path) + ": too many symbolic links");
 }
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "common/base/text.h"
 #include "common/net/socket_address.h"
 
 namespace cairn::nbd {
@@ -39,7 +40,7 @@ Result<int> listenUnix(const std::string& path) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (path.size() >= sizeof address.sun_path)
-    return fail(Errc::kNameTooLong, path + ": the path of a Unix socket has at most " +
+    return fail(Errc::kNameTooLong, quotedName(path) + ": the path of a Unix socket has at most " +
                                         std::to_string(sizeof address.sun_path - 1) +
                                         " bytes; choose a shorter one with nbd.socket");
   std::memcpy(address.sun_path, path.c_str(), path.size() + 1);
@@ -50,7 +51,7 @@ Result<int> listenUnix(const std::string& path) {
       ::chmod(path.c_str(), 0600) != 0 || ::listen(fd, kBacklog) != 0) {
     const int err = errno;
     ::close(fd);
-    return fail(errnoError(err, path));
+    return fail(errnoError(err, quotedName(path)));
   }
   return fd;
 }
@@ -90,7 +91,8 @@ Result<std::unique_ptr<Door>> Door::open(UringNetwork& network, const Config& co
 
 Result<void> Door::show() {
   if (hidden_.empty()) return {};
-  if (::rename(hidden_.c_str(), path_.c_str()) != 0) return fail(errnoError(errno, path_));
+  if (::rename(hidden_.c_str(), path_.c_str()) != 0)
+    return fail(errnoError(errno, quotedName(path_)));
   hidden_.clear();
   return {};
 }

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "common/base/text.h"
 #include "common/logging/log.h"
 #include "tools/nbd/owner.h"
 
@@ -26,10 +27,10 @@ Task<Result<client::Attr>> find(client::Filesystem& fs, std::string path) {
     if (name.empty()) continue;
     at = co_await fs.lookup(at->ino, name);
     if (!at && at.error().code == Errc::kNotFound)
-      co_return fail(Errc::kNotFound, path + ": there is no such file in the cluster");
+      co_return fail(Errc::kNotFound, quotedName(path) + ": there is no such file in the cluster");
     CO_TRY(at);
   }
-  if (!S_ISREG(at->mode)) co_return fail(Errc::kInvalid, path + ": not a regular file");
+  if (!S_ISREG(at->mode)) co_return fail(Errc::kInvalid, quotedName(path) + ": not a regular file");
   co_return at;
 }
 
@@ -70,7 +71,8 @@ Task<Result<void>> Volume::open() {
   handle_ = opened->handle;
   auto locked = co_await own(env_, *fs_, options_.filesystem.mds, ino_, handle_,
                              options_.shared || options_.readOnly);
-  if (!locked) co_return fail(locked.error().code, options_.file + ": " + locked.error().message);
+  if (!locked)
+    co_return fail(locked.error().code, quotedName(options_.file) + ": " + locked.error().message);
   if (!options_.readOnly) CO_TRY(co_await claim());
   co_return Result<void>{};
 }
@@ -85,7 +87,7 @@ Task<Result<void>> Volume::claim() {
   if (last && !options_.takeOver)
     co_return fail(
         Errc::kStale,
-        options_.file + ": host " + last->substr(last->find(' ') + 1) +
+        quotedName(options_.file) + ": host " + last->substr(last->find(' ') + 1) +
             " has attached the volume since this host did; a guest on this host must not resume "
             "with it. To start again with the current data: cairn volume export");
   co_return co_await fs_->setxattr(ino_, kAttachedBy, me + " " + options_.host, 0, false);

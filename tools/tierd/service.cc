@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/text.h"
+#include "common/cluster/activity.h"
 #include "common/cluster/mix64.h"
 #include "common/logging/log.h"
 #include "common/metrics/metrics.h"
@@ -83,6 +84,7 @@ void Service::writeReport(schema::TierReport::Builder out) const {
   out.setId(id_);
   out.setHost(options_.host);
   out.setPid(options_.pid);
+  out.setRelease(Activity::mine(env_.reactor.now()).version);
   out.setPasses(passCount_);
   out.setPassNs(passNs_);
   out.setScanMs(static_cast<uint64_t>(fullWalkTook_ / 1ms));
