@@ -19,12 +19,19 @@ class Object {
   Object& text(std::string_view key, std::string_view value) {
     if (value.empty()) return *this;
     raw(key, "\"");
-    for (char c : closestUtf8(value)) {
-      if (c == '"' || c == '\\') out_ += '\\';
-      char escaped[8] = {c};
-      if (static_cast<uint8_t>(c) < ' ')
-        std::snprintf(escaped, sizeof escaped, "\\u%04x", static_cast<uint8_t>(c));
-      out_ += escaped;
+    const std::string valid = closestUtf8(value);
+    for (std::string_view rest = valid; !rest.empty();) {
+      size_t n = printableUtf8(rest);
+      if (n == 0) {  // a control character: one byte, or 0xc2 and the byte with its number
+        n = rest[0] == '\xc2' ? 2 : 1;
+        char escaped[8];
+        std::snprintf(escaped, sizeof escaped, "\\u%04x", static_cast<uint8_t>(rest[n - 1]));
+        out_ += escaped;
+      } else {
+        if (rest[0] == '"' || rest[0] == '\\') out_ += '\\';
+        out_ += rest.substr(0, n);
+      }
+      rest.remove_prefix(n);
     }
     out_ += '"';
     return *this;
@@ -85,6 +92,7 @@ std::string ecsJson(const Record& r) {
   own.text("session", known(r.session)).text("mount", r.mount);
   own.text("login_uid", known(r.loginUid, kUnknownId)).text("detail", detailText(r));
   own.exact("path_base64", r.path).text("new_path", r.newPath).exact("new_path_base64", r.newPath);
+  own.exact("mount_base64", r.mount).exact("detail_base64", detailText(r));
   all.text("@timestamp", timestamp(r.timeUs)).object("ecs", Object().text("version", "8.11.0"));
   all.object("event", event)
       .object("error", Object().text("message", ok ? "" : errcName(r.outcome)));
@@ -107,6 +115,7 @@ std::string flatJson(const Record& r, std::string_view userName) {
   o.raw("login_uid", known(r.loginUid, kUnknownId));
   o.text("process", r.process).raw("pid", known(r.pid));
   o.text("host", r.host).text("address", r.address).text("mount", r.mount);
+  o.exact("mount_base64", r.mount).exact("detail_base64", detailText(r));
   return o.raw("session", known(r.session)).json();
 }
 

@@ -45,6 +45,8 @@ def names(c):
     gone = subprocess.run([CAIRN, "stat", path + b"/none"], capture_output=True, check=False)
     check(gone.returncode == 1 and gone.stderr.count(b"\n") == 1 and gone.stderr.startswith(f"cairn: {quoted[:-1]}/none':".encode()),
           f"an error is one line, and quotes the name too: {gone}")
+    refused = subprocess.run([CAIRN, "key", "new", path + b"/none/key"], capture_output=True, check=False)
+    check(b"$'\\033'" in refused.stderr and refused.stderr[:-1].decode().isprintable(), f"so does one from a library: {refused}")
 
 
 def mount_with_such_a_name(c):

@@ -76,10 +76,11 @@ def changes(c):
                     ("truncate", "/d/g", "size 2 -> 1", "truncate")], found)
     check("not empty" in search(c, "--op", "rmdir")[0]["outcome"], "a failure is not recorded")
 
-    odd = b'/a\n"\\\x1b\xff'
+    odd = b'/a\n"\\\x1b\xc2\x9b\xff'
     os.mkdir(c.mount.encode() + odd)
     check(base64.b64decode(search(c, "--op", "mkdir")[0]["path_base64"]) == odd, "the bytes of a name are lost")
-    check(c.admin("audit", "search", "--op", "mkdir", "-n", "1")[:-1].isprintable(), "a name is not quoted")
+    for form in ([], ["--json"]):
+        check(c.admin("audit", "search", "--op", "mkdir", "-n", "1", *form)[:-1].isprintable(), f"{form}: a name is not quoted")
 
     c.admin("pool", "create", "cold", "--replicas", "1")
     c.cairn("snapshot", "create", c.mount + "/d", "first")

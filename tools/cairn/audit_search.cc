@@ -103,14 +103,13 @@ class AuditReader {
     };
     const bool switched = r.loginUid != audit::kUnknownId && r.loginUid != r.uid;
     column(userName(r.uid) + (switched ? "(" + userName(r.loginUid) + ")" : ""), 8);
-    column(
-        printable((r.host.empty() ? r.address : r.host) + (r.mount.empty() ? "" : ":" + r.mount)),
-        20);
+    const std::string mount = r.mount.empty() ? "" : ":" + quotedName(r.mount);
+    column(printable(r.host.empty() ? r.address : r.host) + mount, 20);
     column(r.pid == 0 ? "" : printable(r.process) + "[" + std::to_string(r.pid) + "]", 14);
     column(printable(r.op), 8);
     if (!r.path.empty()) text += "  " + quotedName(r.path);
     if (!r.newPath.empty()) text += " -> " + quotedName(r.newPath);
-    if (!r.detail.empty()) text += "  (" + printable(audit::detailText(r)) + ")";
+    if (!r.detail.empty()) text += "  (" + quotedWords(audit::detailText(r)) + ")";
     if (r.outcome != Errc::kOk) text.append("  FAILED: ").append(errcName(r.outcome));
     return text.erase(text.find_last_not_of(' ') + 1);
   }

@@ -22,12 +22,13 @@
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/embedded.h"
 #include "tools/cairn/find_cluster.h"
+#include "tools/cairn/output.h"
 
 namespace cairn::tools {
 
 void printError(const Error& error) {
   std::string text = error.message.empty() ? error.text() : error.message;
-  std::fprintf(stderr, "cairn: %s\n", printable(text).c_str());
+  std::fprintf(stderr, "cairn: %s\n", quotedWords(text).c_str());
 }
 
 std::string defaultDataDirectory() {

@@ -13,6 +13,17 @@ std::string shownName(const std::string& name) {
   return ::isatty(STDOUT_FILENO) == 1 || printable(name) != name ? quotedName(name) : name;
 }
 
+std::string quotedWords(std::string_view text) {
+  std::string out;
+  while (true) {
+    const std::string_view word = text.substr(0, std::min(text.find(' '), text.find(": ")));
+    out += printable(word) == word ? std::string(word) : quotedName(word);
+    if (word.size() == text.size()) return out;
+    out += text[word.size()];
+    text.remove_prefix(word.size() + 1);
+  }
+}
+
 void setName(nlohmann::json& j, const std::string& key, const std::string& name) {
   std::string text = closestUtf8(name);
   if (text != name) j[key + "_base64"] = toBase64(name);

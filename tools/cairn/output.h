@@ -3,12 +3,16 @@
 
 #include <nlohmann/json.hpp>
 #include <string>
+#include <string_view>
 
 namespace cairn::tools {
 
 // Returns the name unchanged if it is printable and standard output is not a terminal. Otherwise
 // quotes it as ls(1) does.
 std::string shownName(const std::string& name);
+
+// For a message that may contain names: quotes each word with unprintable bytes as ls(1) would.
+std::string quotedWords(std::string_view text);
 
 // Sets j[key] to the valid UTF-8 text that is closest to `name`. If that text differs from `name`,
 // j[key + "_base64"] gets the exact bytes.

@@ -113,8 +113,9 @@ Task<Result<void>> removeSnapshots(Env&, MdsConnection& mds, const SnapshotOptio
     if (!s.getRemoved() && isMeant(o, s) && unknown.erase(nameText(s.getName())) != 0)
       names.push_back(nameText(s.getName()));
   if (!unknown.empty())
-    co_return fail(Errc::kNotFound, quotedName(o.path) + " has no snapshot '" + *unknown.begin() +
-                                        "', so none was removed; see: cairn snapshot ls");
+    co_return fail(Errc::kNotFound, quotedName(o.path) + " has no snapshot " +
+                                        quotedName(*unknown.begin()) +
+                                        ", so none was removed; see: cairn snapshot ls");
   for (const std::string& name : names) {
     auto reply = co_await mds.ask([&](schema::MdsRequest::Builder b) {
       auto s = b.initMutate().initSnapshotRemove();

@@ -268,8 +268,8 @@ Result<void> checkName(const std::string& name) {
       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
   if (name.empty() || name.size() > kMaxName || std::string_view("._-").contains(name[0]) ||
       name.find_first_not_of(kAllowed) != std::string::npos)
-    return fail(Errc::kInvalid, "\"" + name +
-                                    "\": the name of a volume has 1 to 64 letters, digits, dots, "
+    return fail(Errc::kInvalid, quotedName(name) +
+                                    ": the name of a volume has 1 to 64 letters, digits, dots, "
                                     "dashes and underscores, and begins with a letter or a digit");
   return {};
 }
