@@ -7,12 +7,14 @@
 #include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <optional>
 
 #include "common/base/assert.h"
 #include "common/reactor/offload_pool.h"
@@ -34,6 +36,22 @@ int readDisabledSysctl() {
     std::fclose(f);
   }
   return value;
+}
+
+// Sleeps until there is a completion. Returns a negative errno on failure. Linux counts such a sleep
+// as iowait, so that an idle daemon looks like a stuck disk. Since 6.15 a flag turns that off;
+// liburing 2.3 cannot pass it.
+int sleepOn(const io_uring& ring, std::optional<Duration> longest) {
+  constexpr unsigned kFeatNoIowait = 1u << 17, kEnterNoIowait = 1u << 7;
+  // A timer that was armed by another's fire() may be due already.
+  const int64_t ns = std::max<int64_t>(0, longest.value_or(Duration::zero()).count());
+  const __kernel_timespec timeout{.tv_sec = ns / 1'000'000'000, .tv_nsec = ns % 1'000'000'000};
+  io_uring_getevents_arg arg{};
+  if (longest) arg.ts = reinterpret_cast<uintptr_t>(&timeout);
+  const unsigned flags = IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG |
+                         ((ring.features & kFeatNoIowait) != 0 ? kEnterNoIowait : 0);
+  return ::syscall(SYS_io_uring_enter, ring.ring_fd, 0, 1, flags, &arg, sizeof arg) < 0 ? -errno
+                                                                                        : 0;
 }
 
 sigset_t watchedSignals() {
@@ -232,18 +250,11 @@ void UringReactor::pollThenWait() {
 
 void UringReactor::submitAndWait(bool wait, TimePoint now) {
   int ret = 0;
-  if (!wait) {
-    if (io_uring_sq_ready(&ring_) == 0 && !kernelHasCompletions()) return;
+  if (io_uring_sq_ready(&ring_) != 0 || (!wait && kernelHasCompletions()))
     ret = io_uring_submit_and_get_events(&ring_);
-  } else if (timers_.empty()) {
-    ret = io_uring_submit_and_wait(&ring_, 1);
-  } else {
-    // A timer that was armed by another's fire() may be due already.
-    auto ns = std::max<int64_t>(0, (timers_.begin()->first - now).count());
-    __kernel_timespec timeout{.tv_sec = ns / 1'000'000'000, .tv_nsec = ns % 1'000'000'000};
-    io_uring_cqe* first = nullptr;
-    ret = io_uring_submit_and_wait_timeout(&ring_, &first, 1, &timeout, nullptr);
-  }
+  if (wait && io_uring_sq_ready(&ring_) == 0 && io_uring_cq_ready(&ring_) == 0)
+    ret = sleepOn(ring_,
+                  timers_.empty() ? std::nullopt : std::optional(timers_.begin()->first - now));
   // EAGAIN and EBUSY: the kernel is short of memory for requests, or the completion queue has
   // overflowed. Reaping completions and retrying fixes both.
   CAIRN_ASSERT(ret >= 0 || ret == -ETIME || ret == -EINTR || ret == -EAGAIN || ret == -EBUSY,
