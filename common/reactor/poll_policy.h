@@ -2,7 +2,7 @@
 // an idle CPU takes longer than serving a small request, above all in a virtual machine. Pure.
 //
 // Polling stops after several waits in a row have outlasted the longest poll. It also pauses for a
-// while after other threads have needed the CPU. Polling would not help in either case.
+// while if other threads often need the CPU. Polling would not help in either case.
 #pragma once
 
 #include <algorithm>
@@ -20,14 +20,14 @@ class PollPolicy {
   // For a wait that begins at `now`, returns when to stop polling. Returns `now` if the reactor
   // should not poll.
   [[nodiscard]] TimePoint until(TimePoint now) const {
-    return longWaits_ < kLongWaits && now >= pausedUntil_ ? now + limit_ : now;
+    return longWaits_ < kLongWaits && now + kCredit >= paidAt_ ? now + limit_ : now;
   }
   // Records that a poll with the deadline `until` ended at `now`. A late end (an overrun) means
   // that the reactor yielded to a thread that kept the CPU. Sleeping is then faster than polling,
-  // because the scheduler prefers a thread that wakes up. So polling pauses.
+  // because the scheduler prefers a thread that wakes up. So frequent overruns pause polling.
   void polled(TimePoint until, TimePoint now) {
     if (now - until > kOverrun)
-      pausedUntil_ = now + std::min((now - until) * kPauseFactor, kMaxPause);
+      paidAt_ = std::max(paidAt_, now) + std::min((now - until) * kPauseFactor, kMaxPause);
   }
   // Records the duration of a wait, whether the reactor polled or slept.
   void waited(Duration took) {
@@ -37,12 +37,14 @@ class PollPolicy {
  private:
   static constexpr int kLongWaits = 3;  // polling stops after this many long waits in a row
   static constexpr Duration kOverrun = 500us, kMaxPause = 1s;
-  // A pause is this many times as long as the overrun, so overruns cost at most 2 % of the time.
+  // Each overrun adds a debt of this many times its length, so overruns cost at most 2 % of the
+  // time. Polling pauses while the debt exceeds kCredit; a rare overrun thus causes no pause.
   static constexpr int kPauseFactor = 50;
+  static constexpr Duration kCredit = 500ms;
 
   Duration limit_;
   int longWaits_ = kLongWaits;
-  TimePoint pausedUntil_{};
+  TimePoint paidAt_{};  // when the passing time has paid the debt
 };
 
 }  // namespace cairn
