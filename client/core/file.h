@@ -147,7 +147,8 @@ class File : public std::enable_shared_from_this<File> {
   [[nodiscard]] bool holds() const { return state_.holds(); }
   // Whether close(2) may return before the file is stored.
   [[nodiscard]] bool closesEarly() const;
-  Task<Result<void>> fallocate(const Handle& handle, int mode, uint64_t offset, uint64_t length);
+  Task<Result<void>> fallocate(const Handle& handle, int mode, uint64_t offset, uint64_t length,
+                               bool clearSuid);
   Task<Result<uint64_t>> seek(uint64_t offset, int whence);
   // file_ranges.cc, for block devices; see Filesystem.
   Task<Result<void>> zeroRange(const Handle& handle, uint64_t offset, uint64_t length,
@@ -165,7 +166,7 @@ class File : public std::enable_shared_from_this<File> {
   // Returns false and changes nothing if the target chunk is in another group. Errors: kStale if
   // `sources[0]` was removed or never written.
   Task<Result<bool>> cloneFrom(Handle& handle, uint64_t offset, uint64_t length,
-                               std::span<const std::optional<ChunkAddr>> sources);
+                               std::span<const std::optional<ChunkAddr>> sources, bool clearSuid);
   // Call when an OSD reports the chunk as missing; see ChunkMap::doubt().
   void doubtChunk(uint32_t index, ChunkAddr chunk) { chunks_.doubt(index, chunk); }
 

@@ -87,7 +87,8 @@ Task<Result<void>> File::tookData(uint32_t index, ChunkAddr chunk, SessionId ses
 }
 
 Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t length,
-                                   std::span<const std::optional<ChunkAddr>> sources) {
+                                   std::span<const std::optional<ChunkAddr>> sources,
+                                   bool clearSuid) {
   const uint64_t end = offset + length;
   if (auto e = errors_.atWrite(handle.seen)) co_return fail(std::move(*e));
   if (end > kMaxFileSize) co_return fail(Errc::kTooBig, "a file holds at most 2^50 bytes");
@@ -98,7 +99,7 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
   // Exclusive, because a chunk may be replaced and must have no writes in progress.
   auto gate = co_await gate_.lock(0, 1, true);
   CO_TRY(handle.usable());
-  CO_TRY(co_await clearPrivileges({.dropCapability = true}, session));
+  CO_TRY(co_await clearPrivileges({.clearSuid = clearSuid, .dropCapability = true}, session));
   if (tailInTheWay(end)) CO_TRY(co_await cleanTail(session));
   CO_TRY(co_await uncount(session));
   holes_ = true;  // the source's holes are cloned too
@@ -140,7 +141,7 @@ namespace {
 // Clones as much as can be from the start of a range, a chunk at a time.
 class Cloner {
  public:
-  Cloner(Handle& in, Handle& out) : in_(in), out_(out) {}
+  Cloner(Handle& in, Handle& out, bool clearSuid) : in_(in), out_(out), clearSuid_(clearSuid) {}
 
   // `done` counts the cloned bytes, also on failure. If it is 0 and lookAgain() is false, the
   // caller must read and write the start of the range.
@@ -156,7 +157,7 @@ class Cloner {
       const uint64_t n = std::min(end - at, toChunkEnd(at));
       if (n < kMinCloned) break;
       const std::span sources = std::span(*chunks).subspan(chunkOf(at) - first);
-      auto cloned = co_await out_.file->cloneFrom(out_, to + done, n, sources);
+      auto cloned = co_await out_.file->cloneFrom(out_, to + done, n, sources, clearSuid_);
       if (!cloned && cloned.error().code == Errc::kStale && sources[0]) {
         // Either the source chunk was removed, and a new lookup finds another chunk or a hole; or
         // it still belongs to the file and was never written. For a lost chunk, fall back to
@@ -179,6 +180,7 @@ class Cloner {
  private:
   Handle& in_;
   Handle& out_;
+  const bool clearSuid_;
   std::optional<ChunkAddr> empty_;  // a source chunk that was never written
   int stale_ = 0;                   // in a row
   bool lookAgain_ = false;
@@ -187,14 +189,15 @@ class Cloner {
 // Copies by reading and writing. Returns less than `length` at the end of the source, or if a part
 // fails.
 Task<Result<uint64_t>> moveBytes(Handle& in, uint64_t from, Handle& out, uint64_t to,
-                                 uint64_t length) {
+                                 uint64_t length, bool clearSuid) {
   auto parts = co_await in.file->read(in, from, static_cast<uint32_t>(length));
   CO_TRY(parts);
   uint64_t moved = 0;
   for (Buffer& part : *parts) {
     const size_t bytes = part.size();
     // Linux refuses an O_APPEND target, but the flag may have been cleared since the open.
-    const Writing how{.dropCapability = true, .flags = out.flags & ~O_APPEND};
+    const Writing how{
+        .clearSuid = clearSuid, .dropCapability = true, .flags = out.flags & ~O_APPEND};
     auto written = co_await out.file->write(out, to + moved, std::move(part), how);
     if (!written && moved == 0) co_return fail(std::move(written).error());
     if (!written) break;
@@ -206,10 +209,11 @@ Task<Result<uint64_t>> moveBytes(Handle& in, uint64_t from, Handle& out, uint64_
 }  // namespace
 
 Task<Result<uint64_t>> copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
-                                 std::shared_ptr<Handle> out, uint64_t outOffset, uint64_t length) {
+                                 std::shared_ptr<Handle> out, uint64_t outOffset, uint64_t length,
+                                 bool clearSuid) {
   length = std::min(length, kMaxCopied);
   const bool alike = inOffset % kChunkSize == outOffset % kChunkSize;
-  Cloner cloner(*in, *out);
+  Cloner cloner(*in, *out, clearSuid);
   uint64_t copied = 0, moved = 0;
   uint64_t moveTo = 0;  // cloning is not tried again below this source offset
   while (copied < length && moved < kMaxMoved) {
@@ -228,7 +232,7 @@ Task<Result<uint64_t>> copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
     // ends where cloning can begin.
     const uint64_t unit = alike && from % kBlockSize != 0 ? kBlockSize : kPieceSize;
     const uint64_t n = std::min(length - copied, unit - from % unit);
-    auto step = co_await moveBytes(*in, from, *out, to, n);
+    auto step = co_await moveBytes(*in, from, *out, to, n, clearSuid);
     if (!step && copied == 0) co_return step;
     if (!step) break;
     copied += *step;

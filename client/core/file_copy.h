@@ -21,6 +21,7 @@ namespace cairn::client {
 // so that it does not delay an interruption. The bytes are as durable, and as visible to other
 // clients, as written ones. Requires: the ranges do not overlap.
 Task<Result<uint64_t>> copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
-                                 std::shared_ptr<Handle> out, uint64_t outOffset, uint64_t length);
+                                 std::shared_ptr<Handle> out, uint64_t outOffset, uint64_t length,
+                                 bool clearSuid);
 
 }  // namespace cairn::client

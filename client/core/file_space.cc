@@ -76,8 +76,8 @@ Task<Result<void>> File::extendTo(uint64_t size, SessionId session, Caller calle
 
 // ---- fallocate(2) ----
 
-Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offset,
-                                   uint64_t length) {
+Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offset, uint64_t length,
+                                   bool clearSuid) {
   const bool keepSize = (mode & FALLOC_FL_KEEP_SIZE) != 0;
   const int what = mode & ~FALLOC_FL_KEEP_SIZE;
   if (what != 0 && what != FALLOC_FL_ZERO_RANGE && what != FALLOC_FL_PUNCH_HOLE)
@@ -96,7 +96,7 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
   CO_TRY(handle.usable());
   CO_TRY(co_await sync(false));
   if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
-  CO_TRY(co_await clearPrivileges({.dropCapability = true}, session));
+  CO_TRY(co_await clearPrivileges({.clearSuid = clearSuid, .dropCapability = true}, session));
   CO_TRY(co_await uncount(session));
   holes_ = true;
   if (what != 0) CO_TRY(co_await punch(offset, end, session));

@@ -280,8 +280,9 @@ class Filesystem {
   virtual Task<Result<void>> fsyncInode(InodeId ino) = 0;
   virtual Task<void> release(std::shared_ptr<Handle> h) = 0;
   // fallocate(2): mode 0, KEEP_SIZE, PUNCH_HOLE|KEEP_SIZE, ZERO_RANGE (with or without KEEP_SIZE).
+  // For `clearSuid`, here and in copyRange(), see Writing.
   virtual Task<Result<void>> fallocate(std::shared_ptr<Handle> h, int mode, uint64_t offset,
-                                       uint64_t length) = 0;
+                                       uint64_t length, bool clearSuid = false) = 0;
   // SEEK_DATA / SEEK_HOLE of lseek(2); kNoAttribute for ENXIO.
   virtual Task<Result<uint64_t>> seek(std::shared_ptr<Handle> h, uint64_t offset, int whence) = 0;
   // For block devices, which open the cluster's files directly. Layers that wrap a Filesystem
@@ -308,7 +309,7 @@ class Filesystem {
   // write().
   virtual Task<Result<uint64_t>> copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
                                            std::shared_ptr<Handle> out, uint64_t outOffset,
-                                           uint64_t length) = 0;
+                                           uint64_t length, bool clearSuid = false) = 0;
 
   // Sets the atime policy. Access times reach the MDS about a second after the read, and are lost
   // if this client dies first. They are the only attribute that is not exact between mounts.

@@ -66,15 +66,15 @@ class Mount final : public Filesystem {
   Task<Result<void>> fsyncInode(InodeId ino) override;
   Task<void> release(std::shared_ptr<Handle> h) override;
   Task<Result<void>> fallocate(std::shared_ptr<Handle> h, int mode, uint64_t offset,
-                               uint64_t length) override;
+                               uint64_t length, bool clearSuid = false) override;
   Task<Result<uint64_t>> seek(std::shared_ptr<Handle> h, uint64_t offset, int whence) override;
   Task<Result<void>> zeroRange(std::shared_ptr<Handle> h, uint64_t offset, uint64_t length,
                                bool keepSpace) override;
   Task<Result<DataRanges>> dataRanges(std::shared_ptr<Handle> h, uint64_t offset,
                                       uint64_t length) override;
   Task<Result<uint64_t>> copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
-                                   std::shared_ptr<Handle> out, uint64_t outOffset,
-                                   uint64_t length) override;
+                                   std::shared_ptr<Handle> out, uint64_t outOffset, uint64_t length,
+                                   bool clearSuid = false) override;
   Task<Result<void>> lock(std::shared_ptr<Handle> h, LockRequest what,
                           std::shared_ptr<LockWait> wait) override;
   Task<Result<LockPiece>> testLock(std::shared_ptr<Handle> h, LockRequest what) override;

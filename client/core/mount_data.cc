@@ -206,11 +206,11 @@ Task<void> Mount::unlockRanges(std::shared_ptr<Handle> h, uint64_t owner) {
 }
 
 Task<Result<void>> Mount::fallocate(std::shared_ptr<Handle> h, int mode, uint64_t offset,
-                                    uint64_t length) {
+                                    uint64_t length, bool clearSuid) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   h->file->noteWriter(*h);
-  auto done = co_await h->file->fallocate(*h, mode, offset, length);
+  auto done = co_await h->file->fallocate(*h, mode, offset, length, clearSuid);
   leases_.changed(h->file->ino());
   co_return done;
 }
@@ -240,7 +240,7 @@ Task<Result<Filesystem::DataRanges>> Mount::dataRanges(std::shared_ptr<Handle> h
 
 Task<Result<uint64_t>> Mount::copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
                                         std::shared_ptr<Handle> out, uint64_t outOffset,
-                                        uint64_t length) {
+                                        uint64_t length, bool clearSuid) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   if (in->file == out->file && inOffset < outOffset + length && outOffset < inOffset + length)
@@ -249,8 +249,8 @@ Task<Result<uint64_t>> Mount::copyRange(std::shared_ptr<Handle> in, uint64_t inO
   const InodeId target = out->file->ino();
   CO_TRY(co_await sendHeld(out->file->ino()));
   out->file->noteWriter(*out);
-  auto copied =
-      co_await client::copyRange(std::move(in), inOffset, std::move(out), outOffset, length);
+  auto copied = co_await client::copyRange(std::move(in), inOffset, std::move(out), outOffset,
+                                           length, clearSuid);
   leases_.changed(target);
   co_return copied;
 }

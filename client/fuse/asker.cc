@@ -23,10 +23,10 @@ std::vector<uint32_t> Asker::status(std::string_view key) const {
   return numbers;
 }
 
-bool Asker::isRoot() const {
-  if (uid_ != kUnsaid) return uid_ == 0;
+bool Asker::is(uint32_t uid) const {
+  if (uid_ != kUnsaid) return uid_ == uid;
   const auto ids = status("Uid:");
-  return ids.size() > kFilesystemId && ids[kFilesystemId] == 0;
+  return ids.size() > kFilesystemId && ids[kFilesystemId] == uid;
 }
 
 // libfuse 3.14 reads past the end of its buffer in fuse_req_getgroups().

@@ -19,7 +19,8 @@ class Asker {
         pid_(fuse_req_ctx(request)->pid) {}
   // Requests do not carry CAP_FSETID, so root is assumed to have it. An unknown process has no
   // privileges.
-  [[nodiscard]] bool isRoot() const;
+  [[nodiscard]] bool isRoot() const { return is(0); }
+  [[nodiscard]] bool is(uint32_t uid) const;
   [[nodiscard]] bool inGroup(uint32_t gid) const;
 
  private:

@@ -82,6 +82,23 @@ void getattr(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
   e.run(r, "getattr", replyAttr(e, r, e.settledAttr(InodeId(ino), throughPages), ownSize));
 }
 
+// The kernel sends a SETATTR without fields in two cases. Before it changes the data of a file with
+// privileges, the request needs no action, because the change itself clears them. For chown(2) with
+// two ids of -1, it must clear the set-id bits, and the kernel has not checked the caller's right.
+// Only an open file that can be written tells the cases apart.
+Task<Result<Attr>> emptySetattr(FuseEdge& edge, fuse_req_t request, InodeId ino) {
+  auto attr = co_await edge.fs.getattr(ino);
+  if (!attr || S_ISDIR(attr->mode) || edge.openForWriting(ino)) co_return attr;
+  constexpr uint32_t kGroupProgram = S_ISGID | S_IXGRP;
+  if ((attr->mode & S_ISUID) == 0 && (attr->mode & kGroupProgram) != kGroupProgram) co_return attr;
+  if (const Asker asker(request); !asker.isRoot() && !asker.is(attr->uid))
+    co_return fail(Errc::kPermission);
+  AttrChange change;
+  change.clearSuid = true;
+  change.caller = edge.callerOf(request);
+  co_return co_await edge.fs.setattr(ino, std::move(change));
+}
+
 void setattr(fuse_req_t r, fuse_ino_t ino, struct stat* st, int valid, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
   // Ignore the truncation after a failed write. Do not wait for page drops, which may be waiting
@@ -90,10 +107,11 @@ void setattr(fuse_req_t r, fuse_ino_t ino, struct stat* st, int valid, fuse_file
       openFileOf(info).failed.explain(static_cast<uint32_t>(fuse_req_ctx(r)->pid),
                                       static_cast<uint64_t>(st->st_size), e.reactor.now()))
     return e.run(r, "setattr", replyAttr(e, r, e.fs.getattr(InodeId(ino))));
+  if (valid == 0) return e.run(r, "setattr", replyAttr(e, r, emptySetattr(e, r, InodeId(ino))));
   AttrChange c;
   if (info != nullptr && (valid & FUSE_SET_ATTR_SIZE) != 0) c.through = handleOf(info);
   c.caller = e.callerOf(r);
-  c.clearSuid = e.privileges.clearsSuid() && !(e.privileges.followsRemoval() && Asker(r).isRoot());
+  c.clearSuid = e.clearsSuid();
   if (valid & FUSE_SET_ATTR_MODE) c.mode = st->st_mode & 07777;
   if (valid & FUSE_SET_ATTR_UID) c.uid = st->st_uid;
   if (valid & FUSE_SET_ATTR_GID) c.gid = st->st_gid;

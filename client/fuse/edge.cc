@@ -16,6 +16,7 @@
 
 #include "client/fuse/errno_map.h"
 #include "client/fuse/newer_ops.h"
+#include "client/fuse/privileges.h"
 #include "common/logging/log.h"
 #include "common/schema/kj_fix.h"
 // clang-format off
@@ -304,11 +305,11 @@ FuseEdge::Taken FuseEdge::takeRequests() {
     buf.size = static_cast<size_t>(got);
     callers_.asked({receive_.data(), buf.size}, reactor.now());
     underWay_.asked({receive_.data(), buf.size});
-    privileges.asked({receive_.data(), buf.size});
     const auto* header = reinterpret_cast<const fuse_in_header*>(receive_.data());
     if (followsLookup(header->opcode)) names_.asked(header->pid);
     if (takeNewer(*this, {receive_.data(), buf.size})) continue;
     taking_ = header->unique;
+    clearsSuid_ = flaggedToClearSuid({receive_.data(), buf.size});
     fuse_session_process_buf(session_, &buf);
   }
   return Taken::kSome;

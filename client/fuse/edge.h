@@ -41,6 +41,7 @@
 #include <fcntl.h>
 #include <fuse3/fuse_lowlevel.h>
 
+#include <algorithm>
 #include <functional>
 #include <list>
 #include <memory>
@@ -56,7 +57,6 @@
 #include "client/fuse/failed_writes.h"
 #include "client/fuse/kernel_names.h"
 #include "client/fuse/page_drops.h"
-#include "client/fuse/privileges.h"
 #include "client/fuse/processes.h"
 #include "client/fuse/under_way.h"
 #include "common/base/env.h"
@@ -68,9 +68,14 @@ namespace cairn::client {
 
 // An open file as the kernel names it (fuse_file_info.fh).
 struct OpenFile {
-  OpenFile(std::shared_ptr<Handle> h, int openFlags)
-      : handle(std::move(h)), direct((openFlags & O_DIRECT) != 0) {}
+  OpenFile(const Filesystem::Opened& opened, int openFlags)
+      : handle(opened.handle),
+        ino(opened.attr.ino),
+        writable((openFlags & O_ACCMODE) != O_RDONLY),
+        direct((openFlags & O_DIRECT) != 0) {}
   std::shared_ptr<Handle> handle;
+  const InodeId ino;
+  const bool writable;
   const bool direct;  // its reads bypass the page cache
   FailedWrites failed;
 };
@@ -125,7 +130,6 @@ class FuseEdge {
   Filesystem& fs;
   KernelCache& cache;
   Processes processes;
-  Privileges privileges;
 
   // The caller's ids as the kernel sent them.
   static Caller threadOf(fuse_req_t request) {
@@ -171,6 +175,11 @@ class FuseEdge {
     auto file = open_.find(reinterpret_cast<OpenFile*>(info->fh));
     return file == open_.end() ? nullptr : file->second;
   }
+  // Takes time in proportion to the number of open files.
+  [[nodiscard]] bool openForWriting(InodeId ino) const {
+    return std::ranges::any_of(open_,
+                               [ino](auto& f) { return f.first->ino == ino && f.first->writable; });
+  }
   // Records a failed direct write of `caller` that would have ended at `end`; see FailedWrites.
   // Reply with the error only after this completes.
   Task<void> writeFailed(InodeId ino, OpenFile& file, uint32_t caller, uint64_t end);
@@ -200,6 +209,8 @@ class FuseEdge {
   void start(Task<void> task) { scope_.spawn(std::move(task)); }
   // The id of the request that is being dispatched.
   [[nodiscard]] uint64_t taking() const { return taking_; }
+  // Whether the kernel has flagged that request as one that clears set-id bits (privileges.h).
+  [[nodiscard]] bool clearsSuid() const { return clearsSuid_; }
   // Waits until no pages of the inode are being dropped.
   Task<void> dropped(InodeId ino) { return drops_.ended(ino); }
   // Waits until a reply with attributes can no longer make a stale page readable. Then returns the
@@ -245,6 +256,7 @@ class FuseEdge {
   Buffer receive_;                               // where the next request lands
   bool receiveTaken_ = false;
   uint64_t taking_ = 0;
+  bool clearsSuid_ = false;
   Callers callers_;
   UnderWay underWay_;
   Event gone_;  // the mount has ended

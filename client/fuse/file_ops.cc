@@ -1,4 +1,5 @@
 // open, read, write, flush, fsync, release, fallocate, lseek, copy_file_range.
+#include "client/fuse/asker.h"
 #include "client/fuse/edge.h"
 
 namespace cairn::client {
@@ -15,7 +16,7 @@ Task<Result<void>> replyOpen(FuseEdge& edge, fuse_req_t request, fuse_file_info 
                              Task<Result<Filesystem::Opened>> task) {
   auto opened = co_await std::move(task);
   CO_TRY(opened);
-  auto file = std::make_shared<OpenFile>(opened->handle, info.flags);
+  auto file = std::make_shared<OpenFile>(*opened, info.flags);
   info.fh = reinterpret_cast<uint64_t>(file.get());
   info.direct_io = opened->direct || FuseEdge::bypassesPages(info.flags) ? 1 : 0;
   info.keep_cache = opened->dataUnchanged && !edge.dropping(opened->attr.ino) ? 1 : 0;
@@ -100,7 +101,7 @@ Task<Result<void>> replyCopied(fuse_req_t request, Task<Result<uint64_t>> task) 
 
 void open(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  const bool clearSuid = e.privileges.clearsSuid();
+  const bool clearSuid = e.clearsSuid();
   const bool changes = (info->flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY;
   Caller caller = changes ? e.callerOf(r) : FuseEdge::threadOf(r);
   e.run(r, "open",
@@ -123,7 +124,7 @@ void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t of
   const bool intoPages = !fromMapping && fillsPages(*info);
   const Writing how{.fromMapping = fromMapping,
                     .intoPages = intoPages,
-                    .clearSuid = e.privileges.clearsSuid(),
+                    .clearSuid = e.clearsSuid(),
                     .dropCapability = !fromMapping,
                     .flags = info->flags};
   const auto at = static_cast<uint64_t>(offset);
@@ -155,7 +156,7 @@ void fallocate(fuse_req_t r, fuse_ino_t, int mode, off_t offset, off_t length,
   auto& e = FuseEdge::of(r);
   e.run(r, "fallocate",
         replyDone(r, e.fs.fallocate(handleOf(info), mode, static_cast<uint64_t>(offset),
-                                    static_cast<uint64_t>(length))));
+                                    static_cast<uint64_t>(length), !Asker(r).isRoot())));
 }
 
 void lseek(fuse_req_t r, fuse_ino_t, off_t offset, int whence, fuse_file_info* info) {
@@ -166,9 +167,10 @@ void lseek(fuse_req_t r, fuse_ino_t, off_t offset, int whence, fuse_file_info* i
 void copyFileRange(fuse_req_t r, fuse_ino_t, off_t inOffset, fuse_file_info* in, fuse_ino_t,
                    off_t outOffset, fuse_file_info* out, size_t length, int) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "copy_file_range",
-        replyCopied(r, e.fs.copyRange(handleOf(in), static_cast<uint64_t>(inOffset), handleOf(out),
-                                      static_cast<uint64_t>(outOffset), length)));
+  e.run(
+      r, "copy_file_range",
+      replyCopied(r, e.fs.copyRange(handleOf(in), static_cast<uint64_t>(inOffset), handleOf(out),
+                                    static_cast<uint64_t>(outOffset), length, !Asker(r).isRoot())));
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ Task<Result<void>> replyCreate(FuseEdge& edge, fuse_req_t request, InodeId dir, 
                                fuse_file_info info, Task<Result<Filesystem::Opened>> task) {
   auto opened = co_await std::move(task);
   CO_TRY(opened);
-  auto file = std::make_shared<OpenFile>(opened->handle, info.flags);
+  auto file = std::make_shared<OpenFile>(*opened, info.flags);
   info.fh = reinterpret_cast<uint64_t>(file.get());
   info.direct_io = opened->direct || FuseEdge::bypassesPages(info.flags) ? 1 : 0;
   fuse_entry_param e = edge.entryOf(request, dir, name, opened->attr);

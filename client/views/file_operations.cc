@@ -154,9 +154,9 @@ Task<Result<void>> MountedViews::write(std::shared_ptr<Handle> h, uint64_t offse
 }
 
 Task<Result<void>> MountedViews::fallocate(std::shared_ptr<Handle> h, int mode, uint64_t offset,
-                                           uint64_t length) {
+                                           uint64_t length, bool clearSuid) {
   if (shown(h)) co_return fail(Errc::kNotSupported);
-  co_return co_await below_->fallocate(std::move(h), mode, offset, length);
+  co_return co_await below_->fallocate(std::move(h), mode, offset, length, clearSuid);
 }
 
 // The files of a view have no holes.
@@ -174,11 +174,12 @@ Task<Result<uint64_t>> MountedViews::seek(std::shared_ptr<Handle> h, uint64_t of
 // would tear the copy of a writable file. After EINVAL, cp(1) and cat(1) read to the end.
 Task<Result<uint64_t>> MountedViews::copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
                                                std::shared_ptr<Handle> out, uint64_t outOffset,
-                                               uint64_t length) {
+                                               uint64_t length, bool clearSuid) {
   const auto source = shown(in);
   if (source && source->place.item.takesInput) co_return fail(Errc::kInvalid);
   if (source || shown(out)) co_return fail(Errc::kCrossDevice);
-  co_return co_await below_->copyRange(std::move(in), inOffset, std::move(out), outOffset, length);
+  co_return co_await below_->copyRange(std::move(in), inOffset, std::move(out), outOffset, length,
+                                       clearSuid);
 }
 
 // ---- Committing ----

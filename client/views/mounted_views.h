@@ -63,11 +63,11 @@ class MountedViews final : public Filesystem, private KernelCache {
   Task<Result<void>> fsyncInode(InodeId ino) override;
   Task<void> release(std::shared_ptr<Handle> h) override;
   Task<Result<void>> fallocate(std::shared_ptr<Handle> h, int mode, uint64_t offset,
-                               uint64_t length) override;
+                               uint64_t length, bool clearSuid) override;
   Task<Result<uint64_t>> seek(std::shared_ptr<Handle> h, uint64_t offset, int whence) override;
   Task<Result<uint64_t>> copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
-                                   std::shared_ptr<Handle> out, uint64_t outOffset,
-                                   uint64_t length) override;
+                                   std::shared_ptr<Handle> out, uint64_t outOffset, uint64_t length,
+                                   bool clearSuid) override;
   void recordAccesses(AccessPolicy policy) override { below_->recordAccesses(policy); }
   Task<Result<void>> lock(std::shared_ptr<Handle> h, LockRequest what,
                           std::shared_ptr<LockWait> wait) override;

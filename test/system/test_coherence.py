@@ -114,22 +114,22 @@ def attributes(a, b, dice):
 
 def privileges(a, b, dice):
     """A write that is not root's takes S_ISUID and S_ISGID off the file, also if the other mount has just set them."""
-    write(f"{a}/f", b"")
+    write(f"{a}/f", b"x")
     os.chmod(f"{a}/f", 0o777)
+    changes = (lambda fd: os.pwrite(fd, b"x", 0), lambda fd: os.posix_fallocate(fd, 0, 8192),
+               lambda fd: os.copy_file_range(fd, fd, 1, 0, 1))
     for i in range(ROUNDS // 5 if os.geteuid() == 0 else 0):
         one, other = (a, b) if i % 2 else (b, a)
-        fd = os.open(f"{other}/f", os.O_WRONLY)
+        fd = os.open(f"{other}/f", os.O_RDWR)
         os.chmod(f"{one}/f", 0o6777)
         os.seteuid(65534)
         try:
-            os.pwrite(fd, b"x", i)
+            changes[i % 3](fd)
         finally:
             os.seteuid(0)
         os.close(fd)
         check(os.stat(f"{one}/f").st_mode & 0o7777 == 0o777, f"round {i}: they are gone")
     # After one write the kernel believes that the file has no capabilities, and stops asking.
-    changes = (lambda fd: os.pwrite(fd, b"x", 0), lambda fd: os.posix_fallocate(fd, 0, 8192),
-               lambda fd: os.copy_file_range(fd, fd, 1, 0, 1))
     for i, change in enumerate(changes if os.geteuid() == 0 else ()):
         with open(f"{a}/f", "r+b", buffering=0) as f:
             f.write(b"x")

@@ -325,8 +325,10 @@ def capabilities(d):
         # stat(1) asks for the mode alone, and like execve(2) gets the kernel's cached one.
         check(sh(["stat", "-c", "%a", path]) == "777\n", f"{how}: a change by another user clears the set-id bits")
     os.chmod(path, 0o6755)
+    refused = subprocess.run(["chown", ":", "program"], cwd=d, user=2, capture_output=True, check=False)
+    check(refused.returncode == 1 and os.stat(path).st_mode & 0o7777 == 0o6755, f"a stranger's chown does not: {refused}")
     os.chown(path, -1, -1)
-    check(os.stat(path).st_mode & 0o7777 == 0o755, "so does root's chown that changes no owner")
+    check(os.stat(path).st_mode & 0o7777 == 0o755, "root's chown does, even if it changes no owner")
 
 
 def mount_options(d, address):
