@@ -11,6 +11,9 @@ Task<Result<void>> replyEntry(FuseEdge& edge, fuse_req_t request, InodeId dir, s
                               Task<Result<Attr>> task) {
   auto attr = co_await std::move(task);
   CO_TRY(attr);
+  // The kernel opens a file handle. The MDS keeps a removed file until its release arrives, which
+  // is some milliseconds after the last close.
+  if (name == "." && attr->nlink == 0) co_return fail(Errc::kStale);
   fuse_entry_param e = edge.entryOf(request, dir, name, *attr);
   if (fuse_reply_entry(request, &e) == 0) edge.entryGiven(e.ino);
   co_return Result<void>{};
