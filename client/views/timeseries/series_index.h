@@ -33,8 +33,8 @@ struct SeriesIndex {
                                Pacer& pacer) const;
 };
 
-// Writes the segment's series definitions. Also writes `days`: the new set of series for each day
-// that the segment has changed.
+// Writes the segment's series definitions, and `days`. For each day that the segment has changed,
+// `days` holds all series of that day, not only the added ones.
 Task<Result<void>> writeIndex(storage::TableBuilder& table, const Segment& segment,
                               const std::map<Day, SeriesSet>& days, Pacer& pacer);
 
