@@ -17,8 +17,8 @@ struct Verdict {
   uint64_t unsealed = 0;  // records not covered by the newest seal
   int64_t oldestUs = 0, newestUs = 0;
   std::optional<Seal> newestSeal;
-  // Describes the newest expected seal (Verifier::expect()) that predates the first record. Empty
-  // if there is none.
+  // An expected seal (Verifier::expect()) cannot be checked if its record has expired or lies
+  // before the verifier's `from`. This text describes the newest such seal; empty if there is none.
   std::string expiredSeal;
 };
 

@@ -86,8 +86,8 @@ class BufferPool {
   BufferPool(const BufferPool&) = delete;
   BufferPool& operator=(const BufferPool&) = delete;
 
-  // Returns `size` uninitialized bytes, aligned to 4 KiB. The allocation is as large as its size
-  // class, so a caller may round `size` up to a multiple of 4 KiB.
+  // Returns `size` uninitialized bytes, aligned to 4 KiB. The allocation is a multiple of 4 KiB,
+  // so the caller may also use the memory after `size`, up to the next such multiple.
   [[nodiscard]] Buffer get(size_t size);
   // As get(), but the bytes are zero.
   [[nodiscard]] Buffer zeroed(size_t size);

@@ -18,9 +18,10 @@ uint64_t roomOn(const OsdEntry& osd);
 // (ENOSPC).
 bool isFull(const OsdEntry& osd);
 
-// The free space is the user data that the pool can take before its first OSD is full. Chunks go to
-// groups at random, so there is a margin for an OSD that gets more than its share. The total is the
-// free space plus the used space of the eligible OSDs, divided by the pool's redundancy.
+// `bytesFree` is the user data that the pool can take before any of its OSDs is full. Chunks go to
+// groups at random, so there is a margin for an OSD that gets more than its share.
+// `bytesTotal` is bytesFree + dataBytes(used), where `used` is the raw space in use on all OSDs on
+// which the pool may store data.
 Capacity capacity(const ClusterMap& map, const Pool& pool);
 
 }  // namespace cairn

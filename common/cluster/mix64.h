@@ -1,6 +1,7 @@
-// The 64-bit hash that maps chunks to groups and groups to OSDs: splitmix64 (Steele, Lea, Flood,
-// "Fast splittable pseudorandom number generators", OOPSLA 2014). Its values determine where each
-// chunk is stored, so the function must never change.
+// The 64-bit hash that maps chunks to groups: splitmix64 (Steele, Lea, Flood, "Fast splittable
+// pseudorandom number generators", OOPSLA 2014). Its values determine where each chunk is stored,
+// so the function must never change. The MDS also draws pseudorandom numbers from it when it
+// chooses the OSDs of a group.
 #pragma once
 
 #include <cstdint>

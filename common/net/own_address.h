@@ -1,5 +1,5 @@
 // Finds the addresses under which other machines may reach this one. Queries the resolver and the
-// kernel, and may block as long as the resolver does. Only the resolver sends packets.
+// kernel, and may block as long as the resolver does. Sends no packets except for name look-ups.
 #pragma once
 
 #include <string>

@@ -1,7 +1,8 @@
 // A few threads for jobs that block, either on local resources or on other machines (see `Blocks`).
-// One thread is always reserved for local work. The reactor submits jobs and learns of completions
-// through an eventfd; no thread exists before the first job. submit() and takeDone() are called on
-// the reactor's thread; jobs run on a pool thread, with every signal blocked.
+// Threads are started when jobs need them. At most `maxThreads` - 1 of them run jobs that wait for
+// other machines, so one is left for local work. An eventfd tells the reactor that jobs have
+// finished. submit() and takeDone() are called on the reactor's thread; jobs run on a pool thread,
+// with every signal blocked.
 #pragma once
 
 #include <condition_variable>

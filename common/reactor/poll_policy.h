@@ -1,8 +1,8 @@
 // Decides whether an idle reactor polls its ring for a moment before it sleeps. Waking a thread on
 // an idle CPU takes longer than serving a small request, above all in a virtual machine. Pure.
 //
-// Polling stops after several waits in a row have outlasted the longest poll. It also pauses for a
-// while if other threads often need the CPU. Polling would not help in either case.
+// Polling stops when several waits in a row have each taken longer than a poll may last. It also
+// pauses for a while if other threads often need the CPU. Polling would not help in either case.
 #pragma once
 
 #include <algorithm>
@@ -44,7 +44,7 @@ class PollPolicy {
 
   Duration limit_;
   int longWaits_ = kLongWaits;
-  TimePoint paidAt_{};  // when the passing time has paid the debt
+  TimePoint paidAt_{};  // when the debt will be zero; it shrinks by 1 s per second
 };
 
 }  // namespace cairn
