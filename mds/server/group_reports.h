@@ -9,20 +9,23 @@
 // adopted the epoch that made it primary (OsdMonitor::adopted). The decision thus affects only
 // availability, not the data.
 //
-// A false accusation is harmless while Pool.minSize members remain: the accused OSD rejoins. But
-// suppose the primary cannot reach the other members, although they reach each other and the MDS
-// reaches every member. The group would stop for as long as the network partition lasts, so it is
-// better to remove the primary.
+// A primary *accuses* a member by reporting it as failed. A false accusation is harmless while
+// Pool.minSize members remain: the accused OSD rejoins. But suppose the primary cannot reach the
+// other members, although they reach each other and the MDS reaches every member. Removing the
+// accused members would stop the group for as long as the network partition lasts, so it is better
+// to remove the primary.
 //   - The primary cannot tell a partition from two machines dying together. If they are dead, the
-//     primary may be the only member left and must not be removed. So such a report waits for a
-//     *hearing*: the reporter and each accused OSD must send two more heartbeats, which proves that
-//     they are alive. A dead OSD is marked down instead, which changes the epoch and ends the
-//     hearing. So a report sent by a dying primary removes no other member. Writes wait during the
-//     hearing, as they would without the report.
+//     primary may be the only member left and must not be removed. So a report that would take the
+//     group below minSize waits for a *hearing*: the reporter and each accused OSD must send two
+//     more heartbeats, which proves that they are alive. A dead OSD is marked down instead, which
+//     changes the epoch and ends the hearing. Thus the accused members stay if the reporter dies
+//     just after sending its report. Writes wait during the hearing, as they would without the
+//     report.
 //   - If all are alive, the reporter is removed on two conditions. First, at least two other
 //     members are up (in sync or joining). Second, the reporter has accused all of them in the last
-//     few seconds. With only one other member, either of the two may be the one that is cut off.
-//     The primary then stays, because it at least serves reads and nothing has to move.
+//     few seconds. Otherwise the accused members are removed. With only one other member, either of
+//     the two may be the one that is cut off. The primary then stays, because it at least serves
+//     reads and nothing has to move.
 // A member is never removed if the group could not be read without it (group_report.cc).
 //
 // A pool of two copies has minSize 1 by default. The primary alone is then enough, so its report is

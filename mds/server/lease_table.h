@@ -70,8 +70,8 @@ class LeaseTable {
   // again meanwhile.
   GivenBack giveBack(SessionId session, InodeId ino, uint64_t serial, LeaseMode keep,
                      TimePoint now);
-  // Renews a reclaimed lease under `serial`, downgraded to `atMost`. Unlike grant(), it does not
-  // cancel an unanswered recall. True if the lease was downgraded.
+  // Gives a reclaimed lease the new `serial`, and downgrades it to `atMost` if it is stronger.
+  // Unlike grant(), it does not cancel an unanswered recall. True if the lease was downgraded.
   bool renew(SessionId session, InodeId ino, LeaseMode atMost, uint64_t serial, TimePoint now);
   // Drops the session's leases with an older serial and returns their inodes.
   std::vector<InodeId> dropOlder(SessionId session, uint64_t serial);

@@ -35,9 +35,9 @@ namespace cairn::mds {
 
 class Leases {
  public:
-  // Push sends a recall if the session is connected. Releasing a claim never calls Push directly,
-  // so a recall always follows the reply that granted the lease. `env` and `sessions` must outlive
-  // this object.
+  // Push sends a recall if the session is connected. Destroying a Claim only wakes the next claims,
+  // which call Push later, from the event loop. So a recall is always sent after the reply that
+  // granted the lease. `env` and `sessions` must outlive this object.
   using Push = std::function<void(const Recall&)>;
   Leases(Env& env, const Sessions& sessions, Push push);
 
@@ -88,8 +88,9 @@ class Leases {
 
   // Pauses writes to the files that `covers` selects, so that the MDS knows of all writes to them.
   // In flush(), clients write back their buffered data but keep running. After close(), they stop
-  // writing until the Freeze is destroyed. A Freeze waits only for lease returns, and blocks only
-  // claims that acquire a write lease.
+  // writing until the Freeze is destroyed. A Freeze waits only for lease returns, reclaims, and
+  // links and renames that are being logged (Moving). The only claims that it blocks are those that
+  // acquire a write lease.
   class Freeze {
    public:
     using Covers = std::function<bool(InodeId)>;
@@ -100,8 +101,8 @@ class Leases {
 
     // Recalls the write leases once. When it completes, all earlier writes are committed.
     Task<Result<void>> flush();
-    // Blocks new write leases and moves between directories, and recalls the write leases. False if
-    // a session still holds a write lease after `patience`.
+    // Recalls the write leases and blocks new ones. Also blocks hard links, and renames between
+    // directories. False if a session still holds a write lease after `patience`.
     Task<Result<bool>> close(Duration patience);
     // Waits until `done` returns true. Calls `done` at every lease return and every look(). False
     // if `patience` runs out first.
@@ -116,9 +117,10 @@ class Leases {
     Wait wait_;
     bool closed_ = false;
   };
-  // A move between directories can take an inode into or out of a freeze, so move() waits while any
-  // freeze is blocking writers (Freeze::close). While the returned Moving exists, freezes wait for
-  // the move. During that time, the owner of the Moving may wait only for the log.
+  // A hard link, or a rename between directories, can change which files a Freeze covers, so move()
+  // waits while any Freeze is blocking writers (Freeze::close). In turn, Freeze::close waits until
+  // the Moving that move() returned is destroyed. A request that holds a Moving may wait only for
+  // the log.
   class Moving {
    public:
     Moving() = default;
@@ -145,9 +147,9 @@ class Leases {
 
   // True if another session may be writing the file, so that our attributes may be stale.
   [[nodiscard]] bool behind(SessionId session, const Inode& inode) const;
-  // True if the file's chunks must hold no data past the end of the file. This is so if no session
-  // is writing the file, and the last writer is still alive and assumes a clean tail. That writer
-  // would extend the file without zeroing, and so expose such data.
+  // True if data past the end of the file would be an error. This is so if no session is writing
+  // the file, the tail is not marked unclean, and the last writer's session is still alive. That
+  // writer would extend the file without zeroing, and so expose such data.
   [[nodiscard]] bool sealed(const Inode& file) const {
     return !behind({}, file) && !file.tailUnclean && sessions_.alive(file.writer);
   }
@@ -157,7 +159,7 @@ class Leases {
 
   // ---- grants ----
 
-  // Computes Attr.watched. May be empty.
+  // Computes Attr.watched: whether opens for reading go to the audit trail. May be empty.
   std::function<bool(const Inode&)> watched;
 
   // `told` is called whenever any request grants a write lease.
@@ -189,8 +191,8 @@ class Leases {
 
   void giveBack(SessionId session, schema::LeaseReturn::Reader back, TimePoint now);
   // Handles one part of a reclaim. For the first part on a connection, pass `serial` 0. Returns the
-  // serial to pass with the other parts. A conflicting lease is recalled at once; a correct client
-  // never reclaims one.
+  // serial to pass with the other parts. If a listed lease conflicts, it is recalled at once; a
+  // correct client lists no such lease.
   uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial);
   // Completes a reclaim and drops the leases that the session did not list. Returns the session's
   // unanswered recalls, to be resent after the reply.

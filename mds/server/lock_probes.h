@@ -1,6 +1,6 @@
 // Before a lock request is refused, sends each conflicting session a *probe*, which asks whether
-// the session still holds its locks (common/schema/LOCKS.md). A session's kernel may have seen a
-// close that has not reached the MDS. One reactor thread.
+// the session still holds its locks (common/schema/LOCKS.md). An application may have released a
+// lock by closing its file, and the MDS may not know that yet. One reactor thread.
 //
 // At most one probe per session and inode is in flight, however many requests need one. A probe's
 // reply counts only for the requests that arrived before the probe was sent. Later requests need

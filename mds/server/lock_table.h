@@ -68,7 +68,8 @@ class LockTable {
   // false if there were any.
   bool replace(SessionId session, const std::vector<FileLock>& locks);
   void dropSession(SessionId session) { replace(session, {}); }
-  // Drops the locks of a deleted inode. All its waiters get their grants.
+  // Drops the locks of a deleted inode. Each waiting request gets its grant, and that lock is
+  // dropped too.
   void dropInode(InodeId ino);
 
   // The grants to waiters since the last call, in order.

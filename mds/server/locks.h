@@ -5,8 +5,8 @@
 // A request does not block on a conflicting lock: the reply says that it is queued, and the grant
 // is pushed later. A reply is delayed in only two cases. After a restart, a request waits for other
 // sessions to reclaim their locks. Before a request is refused, it waits for the conflicting
-// sessions to answer probes (lock_probes.h). Both waits are short (overdue()), and end early if the
-// caller leaves.
+// sessions to answer probes (lock_probes.h). Both waits are short, because overdue() limits the
+// wait for a silent session. They end early if the request's connection closes.
 #pragma once
 
 #include <functional>
@@ -46,7 +46,8 @@ class Locks {
   // has a wait with the id `wait`.
   Task<Result<Done>> set(Caller& caller, FileLock lock, std::optional<uint64_t> wait);
   // Refuses all pending requests of `lock.owner` on this inode. Call it when that owner is gone.
-  // Otherwise a lock without a live owner could block later requests.
+  // Otherwise such a request could still be granted, and its lock, without a live owner, would
+  // block later requests.
   void abandon(const FileLock& lock);
   Task<Result<std::optional<FileLock>>> test(Caller& caller, FileLock lock);
   void cancel(SessionId session, uint64_t wait) { table_.cancel(session, wait); }

@@ -3,18 +3,20 @@
 //
 // Why marking an OSD down is safe: the OSD's lease starts when it sends a heartbeat. Our timeout
 // starts when that heartbeat arrives, and is longer than the lease. After we decide to mark the OSD
-// down, its heartbeats wait until that command is applied. So no heartbeat gets a lease on a map in
-// which the OSD is still up. Hence an OSD that is down in the map holds no lease.
+// down, its heartbeats wait until that command is applied. So none of these heartbeats gets a new
+// lease on the old map, in which the OSD is still up. Hence an OSD that is down in the map holds no
+// lease.
 //
 // adopted(). An OSD that replaces another must not serve while the old one may still serve. An OSD
 // acts on its current map, under a lease. That map has at least the epoch that the OSD reported in
 // a heartbeat, because an OSD process never goes back to an older map. A new process has no lease
 // before its first heartbeat reply. So `actsOn`, the oldest map that an OSD may still act on, is
-//   - unknown (0) if the OSD was up when this server started;
-//   - unset after the OSD is marked down or registers after a restart, until its next heartbeat
-//     reply;
+//   - 0 (it may act on any map) if the OSD was up when this server started, until it reports an
+//     epoch;
+//   - unset (it acts on no map) after the OSD is marked down or registers after a restart, until
+//     its next heartbeat reply;
 //   - then the epoch of that reply, and later the newest epoch that the OSD has reported.
-// adopted() is the minimum over all OSDs: no OSD acts on an older map, now or later.
+// adopted() is the minimum of all `actsOn` that are set: no OSD acts on an older map, now or later.
 #pragma once
 
 #include <map>

@@ -1,8 +1,9 @@
 // The path of a change: command -> log -> state machine -> reply. Stamps commands with the leader's
 // time and a random number, and returns each reply to the command's proposer. One reactor thread.
 //
-// A command in flight is identified by its random number. Its log index would not do: the index is
-// known only after the commit, and a follower's commands are answered elsewhere.
+// A command in flight is identified by its random number. Its log index would not do: propose()
+// learns the index only after the command is applied. Also, a follower in a replicated log applies
+// commands that another server proposed and will answer.
 #pragma once
 
 #include <functional>

@@ -31,7 +31,8 @@ struct DumpLimits {
 Result<DumpInfo> writeDump(leveldb::Env& files, const std::string& path, KvIterator& records,
                            WallNs now, DumpLimits limits);
 
-// Reads the first and the last record. kCorrupt if the file is not a dump, or is truncated.
+// Returns the DumpInfo; reads only the first and the last record. kCorrupt if the file is not a
+// dump, or is truncated.
 Result<DumpInfo> readDumpInfo(leveldb::Env& files, const std::string& path);
 
 // Writes all records of the dump into the empty database `into`, durably. Verifies all checksums of

@@ -20,7 +20,8 @@ struct Counters {
   uint64_t nextChunk = 1, nextSession = 1, nextGarbage = 1;
   uint32_t nextOsd = 1, nextPool = 1;
   Counts counts;
-  // True once a chunk has been allocated. Until then, groups may be placed from scratch.
+  // True once a chunk has been allocated. Until then there is no data to move, so groups may be
+  // placed anew, regardless of their current OSDs.
   bool stored = false;
   bool old = false;  // true if the database has format 3 (StateMachine::upgrade)
   bool operator==(const Counters&) const = default;

@@ -146,9 +146,11 @@ struct State {
                                          size_t limit);
   Result<std::vector<std::string>> xattrNamesAt(InodeId ino, uint64_t number);
   Result<std::vector<Chunk>> chunksAt(InodeId ino, uint64_t number, uint32_t from, uint32_t to);
-  // The newest snapshot that sees the inode's current record or its contents; 0: none.
+  // The newest snapshot that contains the live inode; 0: none. The inode's record may have changed
+  // since that snapshot. If a parent is unknown, any snapshot may count as containing the inode.
   Result<uint64_t> newestOf(InodeId ino);
-  // The newest snapshot older than `number` that sees the same contents of the inode.
+  // Like newestOf(), but starts from the inode as snapshot `number` sees it, and considers only
+  // older snapshots.
   Result<uint64_t> newestBefore(InodeId ino, uint64_t number);
 
  private:

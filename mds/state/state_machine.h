@@ -14,7 +14,8 @@
 //     *lent*, and is in none of these until the move ends (mds/tiering).
 //   - applied() grows by one for each command, in the same atomic batch as the command's effects.
 //     Replaying an index at or below it changes nothing.
-//   - Until a session acknowledges its mutation `seq`, that mutation is executed at most once.
+//   - A session's mutation `seq` is executed at most once. A retry gets the stored reply, or
+//     kInvalid once the session has acknowledged that reply.
 //   - The map's fence covers every expired session and no live one. fenceEpoch() is the epoch of
 //     the fence's last change.
 #pragma once
@@ -95,7 +96,7 @@ struct Snapshot {
   [[nodiscard]] bool isOfFile() const { return !file.empty(); }
   // The directory in whose `.snap` the snapshot is created and removed.
   [[nodiscard]] InodeId home() const { return isOfFile() ? fileDir : source; }
-  // True if the snapshot is shown as `dir`/.snap/`as`, or as a file in that directory.
+  // True if the snapshot is shown as `dir`/.snap/`as`, or as a file inside `dir`/.snap/`as`.
   [[nodiscard]] bool isAt(InodeId dir, std::string_view as) const {
     return !removed && home() == dir && name == as;
   }
@@ -160,10 +161,10 @@ class StateMachine {
   static Result<std::unique_ptr<StateMachine>> open(std::unique_ptr<Kv> kv,
                                                     StateOptions options = {});
 
-  // Converts format 3 to 4; returns false if no conversion is needed. The older release must have
-  // applied the whole log, so call this only after a successful replay. On format 3, apply()
-  // refuses all commands, because this release could give them different results. Durable when it
-  // returns; after an interruption, the next call resumes.
+  // Converts format 3 to 4; returns false if no conversion is needed. On format 3, apply() refuses
+  // all commands, because this release could give them different results. So the replay of the log
+  // succeeds only if the older release has applied all of it. Call this only after a successful
+  // replay. Durable when it returns; after an interruption, the next call resumes.
   virtual Result<bool> upgrade() = 0;
 
   [[nodiscard]] virtual LogIndex applied() const = 0;

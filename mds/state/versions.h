@@ -8,7 +8,7 @@
 // or else the live record. If the record found was written after s was taken (`since`), it does not
 // exist in s.
 //
-// An inode is seen by its own snapshots and by those of the directories above it (State::newestOf).
+// An inode is seen by the snapshots taken of it and of the directories above it (State::newestOf).
 // When the inode's record is written after a snapshot, its field `seen` is set to the newest
 // snapshot that has seen the inode. That value stays valid wherever the inode moves.
 #pragma once
