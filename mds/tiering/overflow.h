@@ -1,6 +1,6 @@
-// If a file's pool is full and its rule allows overflow, chooses another pool for its new chunks.
-// The choice is stored in the command, because the state machine does not know how full the OSDs
-// are. One thread.
+// Chooses another pool for a file's new chunks if the file's pool is full and the file's rule
+// allows overflow. The choice is stored in the logged command that allocates the chunks, because
+// the state machine does not know how full the OSDs are. One thread.
 #pragma once
 
 #include <set>
