@@ -26,8 +26,8 @@ class BlockSet {
   void add(const BlockSet& more);
 
   [[nodiscard]] bool isAll() const { return all_; }
-  // Sorted and not adjacent. If empty, the blocks are equal and only the chunk's version may
-  // differ.
+  // Sorted and not adjacent. If the list is empty and isAll() is false, no block differs; only the
+  // chunk's version may differ.
   [[nodiscard]] const std::vector<BlockRange>& ranges() const { return ranges_; }
   // Splits the set into batches of at most `blocks` blocks in at most `ranges` ranges.
   [[nodiscard]] std::vector<BlockSet> parts(uint32_t blocks, size_t ranges) const;

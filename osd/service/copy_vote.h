@@ -1,8 +1,8 @@
 // Compares the copies of a chunk block by block, as a deep scrub does, and decides which are right.
 //
-// Copies may differ although each matches its checksum: a store was reverted, or a disk lost a
-// write together with its record. The majority then wins. The primary wins a tie, because clients
-// have read its copy.
+// Copies may differ although each matches its checksum: a store was reverted to an older state, or
+// a disk lost both a write and the store's record of that write. The majority then wins. The
+// primary wins a tie, because clients have read its copy.
 //
 // A copy votes only if its version is at least the primary's; an older copy is merely stale. One
 // reactor thread. The constructor's arguments must outlive the object.

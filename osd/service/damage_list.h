@@ -7,8 +7,8 @@
 // list survives restarts and changes of primary. A chunk is checked again when it changes, and when
 // another member becomes in-sync, because that member may have the lost blocks.
 //
-// A member that is not the primary checks only its own blocks. Usually the primary has already
-// repaired these blocks.
+// A member that is not the primary checks a suspect by reading only its own blocks again. Usually
+// the primary has repaired them by the time of that check.
 //
 // One reactor thread. The constructor's arguments must outlive the object.
 #pragma once

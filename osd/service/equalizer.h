@@ -2,8 +2,9 @@
 // primary's reconciliation, and the rollback of failed mutations.
 //
 // Blocks are compared by hash, and those that differ are sent as ordinary mutations. Each stretch
-// (1 MiB) is compared under a shared lock, so reads continue and writes wait. A write to another
-// stretch is either replicated to the member or added to the member's backlog.
+// (1 MiB) is compared under a shared lock, so reads of it continue and writes to it wait. A write
+// to any other stretch goes ahead, and is either replicated to the member or added to the member's
+// backlog.
 //
 // A damaged local block is repaired first. If that is impossible, the result may be kCorrupt,
 // depending on the member's copy: see lose().
@@ -71,7 +72,7 @@ class Equalizer {
   // also be the last valid copy, so it must not be overwritten.
   Task<Result<Progress>> lose(const GroupRef& group, ChunkId chunk, Holder member, uint32_t block,
                               ChunkVersion version, Error why);
-  // Gives the member's chunk our version without changing data. Requires: the first block is
+  // Gives the member's chunk our version without changing data. Requires: block 0 of the chunk is
   // locked. `hole`: that block is a hole; `exists`: the member has the chunk.
   Task<Result<void>> touch(const GroupRef& group, ChunkId chunk, Holder member, bool hole,
                            bool exists, ChunkVersion version);

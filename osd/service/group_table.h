@@ -98,8 +98,9 @@ class Group {
   // when the primaryship ends.
   bool active = false;
   // Set once the active group has enough in-sync members (PoolKind::commits). From then on, the
-  // members' data counts as committed. Until then, this OSD may have the only copy of an
-  // unacknowledged change. That change would be lost if this OSD failed.
+  // data that they agreed on at activation counts as committed. Until then, clients are not served:
+  // this OSD may have the only copy of an unacknowledged change, which would be lost if this OSD
+  // failed.
   bool committable = false;
   // True if `committable` is set and every absent OSD must go through recovery before it can be in
   // sync again (PoolKind::mayReturn is empty).
@@ -115,8 +116,9 @@ class Group {
   Pulse changed;  // fires when a field above, the map or the committed number changes
 
   // ---- Numbers of mutations ----
-  // No two primaries of a group use the same number, even if that number was never recorded. This
-  // also holds if the primary restarts within one epoch, although its last mutations before the
+  // Sets the first number of this primaryship, so that no number of the group is used twice, even
+  // one that was never recorded. The numbers start at firstNumber(epoch) or above. They also leave
+  // a gap after `last`, for a primary that restarts within one epoch: its last mutations before the
   // restart may be stored only on other members.
   void begin(ChunkVersion last, MapEpoch epoch) {
     constexpr uint64_t kMostUnderWay = 1 << 20;
@@ -128,7 +130,7 @@ class Group {
   ChunkVersion take(uint64_t count);
   // Call when the mutation is durable on all in-sync members, or on none.
   void settle(ChunkVersion first, uint64_t count);
-  // All mutations up to this number are durable on all in-sync members.
+  // Each mutation up to this number is settled: it is durable on all in-sync members, or on none.
   [[nodiscard]] ChunkVersion committed() const;
   // The committed number to send to members. Changes up to that number are never rechecked. So the
   // result is 0 unless `alone` is set. Without `alone`, an absent OSD with extra or missing changes
@@ -136,11 +138,12 @@ class Group {
   [[nodiscard]] ChunkVersion told() const { return alone ? committed() : ChunkVersion{}; }
 
   // True if `member` may lack committed changes, as a joiner may. If false, each mutation sent to
-  // `member` must carry the committed number, because the mutation may replace a recently committed
-  // slot.
+  // `member` must carry the committed number, because the mutation may overwrite or remove the slot
+  // of a change that was just committed. The member must then record that change as committed
+  // (erasure/staged_slots.h).
   [[nodiscard]] bool lacksCommitted(OsdId member) const;
-  // kUnavailable if `member` is not in sync. Such a member may lack acknowledged writes, whatever
-  // version its chunk has. Requires: the chunk is locked.
+  // Call before relying on `member`'s copy of a chunk, while that chunk is locked. kUnavailable if
+  // `member` is not in sync: its copy may then lack acknowledged writes, whatever its version.
   [[nodiscard]] Result<void> counts(OsdId member) const;
   // Starts sending mutations to `joiner`: every mutation that begins after this call.
   void follow(Joiner& joiner) const;

@@ -65,8 +65,8 @@ class MapState {
   // Every OSD that may serve has this epoch or a newer one.
   [[nodiscard]] MapEpoch adopted() const { return adopted_; }
 
-  // How many more in-sync members may fail without data loss; kWhole if the group has all its
-  // copies or shards.
+  // spare() returns how many more in-sync members may fail without data loss, or kWhole if the
+  // group has all its copies or shards.
   static constexpr size_t kWhole = SIZE_MAX;
   [[nodiscard]] size_t spare(PoolId pool, PgIndex pg) const;
 

@@ -56,7 +56,7 @@ class MapSource {
  public:
   virtual ~MapSource() = default;
   // Returns once our map has at least epoch `atLeast`, or once an attempt to fetch the map has
-  // ended. That attempt must have begun after this call.
+  // ended. Only an attempt that began after this call counts.
   virtual Task<Result<void>> refresh(MapEpoch atLeast) = 0;
   // Sends a heartbeat at once, to learn which epoch the other OSDs have adopted.
   virtual void poke() = 0;
@@ -77,8 +77,8 @@ struct MdsLinkOptions {
   // Called once, after registration: when the first lease is held, or when an MDS with restored
   // metadata is waiting for other OSDs.
   std::function<void()> onJoined;
-  // Called before each heartbeat. An error is reported to the MDS, which may then tell this OSD to
-  // give up its lease, so that other OSDs take over.
+  // Called before each heartbeat; returns an error if the disk is unfit. That error is reported to
+  // the MDS, which may then tell this OSD to give up its lease, so that other OSDs take over.
   std::function<Result<void>()> fit = [] { return Result<void>(); };
 };
 

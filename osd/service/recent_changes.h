@@ -2,14 +2,15 @@
 // changed. After a member's short absence, only these blocks are compared. (The store's history is
 // permanent, but records only chunks.) In an erasure-coded group, the log holds rows, not blocks.
 //
-// Recovery and peering rely on this invariant: each mutation above `since` that affected our store
-// is listed, with all blocks that it may have changed. To keep this true, `since` advances in these
-// cases:
+// Each group's log starts after a mutation number, `since`. Recovery and peering rely on this
+// invariant: each mutation above `since` that affected our store is listed, with all blocks that it
+// may have changed. To keep this true, `since` advances in these cases:
 //  - The process starts, or the group is new. `since` becomes the greatest number in the store.
 //  - Old entries are evicted.
 //  - We are joining the group. Recovery's writes stand in for mutations that we never received, and
-//    omit blocks that are already equal. Such a write cannot be listed, so `since` advances to
-//    the write's number. That number is at least the chunk's version on the primary.
+//    omit blocks that are already equal. Such a write does not show which blocks those mutations
+//    changed, so it is not listed, and `since` advances to the write's number. That number is at
+//    least the chunk's version on the primary.
 //  - We become the primary of an erasure-coded group. A change reaches only some shards, so our log
 //    may lack changes that an earlier primary made.
 //

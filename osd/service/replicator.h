@@ -54,7 +54,8 @@ class Replicator {
   // Waits for all earlier apply() calls of the group, so that the store's history includes them.
   Task<void> applied(GroupId group);
   [[nodiscard]] const RecentChanges& recent() const { return recent_; }
-  // Call when the group becomes active. Stripe changes of earlier primaries then count as unknown.
+  // Call when the group becomes active. For an erasure-coded group, recent() then forgets the
+  // changes of earlier primaryships, because its list of them may be incomplete.
   void activated(const Group& group);
 
  private:

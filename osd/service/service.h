@@ -7,7 +7,8 @@
 // All requests of a fenced session are refused. A client that takes over a fenced session's data
 // sends the fence's epoch (OsdRequest.mapEpoch). Its request waits until our map has that epoch.
 // Invariant: once such a request is admitted, no further mutation of the fenced session gets a
-// number. Mutations that were numbered earlier still hold their block locks.
+// number. A mutation that was numbered earlier holds its block locks until it ends, so a request
+// for these blocks waits for it.
 //
 // A read locks its blocks shared. A mutation locks them exclusively until every replica has it
 // (replicator.h). So a read returns only data that is durable on every in-sync replica. A clone is

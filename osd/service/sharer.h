@@ -5,7 +5,7 @@
 //   - A clone is sent only while source and target are locked. Under these locks, the joiner's
 //     source must be proven to hold the bytes that the target needs. The index of places
 //     (PlaceIndex) only proposes sources.
-//   - A clone goes only into holes of the joiner, so it destroys no copy.
+//   - A clone goes only into holes of the joiner, so it overwrites none of the joiner's data.
 //
 // One reactor thread. Errors: those of MemberCalls and of `copy`.
 #pragma once

@@ -5,7 +5,11 @@
 // of every shard. Row r of the parity shards is computed only from row r of the data shards. All
 // sizes are in blocks of 4 KiB.
 //
-//   blocks  | 0 .. u-1 | u .. 2u-1 | ...            rows 0 .. u-1 of shard 0, of shard 1, ...
+// For example, with data = 2 and unit = 16:
+//
+//                             shard 0          shard 1
+//   stripe 0, rows  0 .. 15   blocks  0 .. 15  blocks 16 .. 31
+//   stripe 1, rows 16 .. 31   blocks 32 .. 47  blocks 48 .. 63
 //
 // Pure; any thread.
 #pragma once

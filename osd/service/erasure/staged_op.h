@@ -2,9 +2,9 @@
 //
 // New data must appear on all shards of a stripe or on none, or the stripe cannot be decoded. So
 // each affected shard first stores its new rows in its staged chunk, in one contiguous slot per
-// change. A slot has a head block that describes the change (this file), followed by the new rows.
-// Once every affected in-sync member has its slot, the change is decided and acknowledged. Each
-// member then applies it by cloning the rows from the slot into the chunk.
+// change. A slot has a head block that describes the change (an encoded StagedOp), followed by the
+// new rows. Once every affected in-sync member has its slot, the change is decided and
+// acknowledged. Each member then applies it by cloning the rows from the slot into the chunk.
 //
 // Whole stripes written into holes need no slot. Each shard is written directly, as a *fill* that
 // can be rolled back (Store::fill). A fill is decided, and complete, when every member has it.
@@ -15,11 +15,13 @@
 //  2. A newer change depends on an older one if it reads or writes the older one's rows, or writes
 //     the older one's source rows. A dependent change begins only after the older one is applied
 //     everywhere. So if any member has the dependent change, the older one is not applied again.
-//  3. The remaining changes do not overlap. If every affected in-sync member has a change, it was
-//     decided and is applied (again). Otherwise its slot is ignored, or its fill is rolled back.
+//  3. The remaining changes do not overlap. Each of them was decided if every affected in-sync
+//     member has its slot or fill. It is then applied, perhaps for the second time. Otherwise the
+//     slot is ignored, or the fill is rolled back.
 // Before the group serves, all members are told that the resolved changes are committed.
 // Invariants for a decided change:
-//  - The record that removes its slot from an in-sync member also marks the change as committed.
+//  - An in-sync member removes the change's slot and marks the change as committed in one record of
+//    its store.
 //  - Before a joiner becomes in-sync, it gets a committed number that covers all changes it missed.
 #pragma once
 
@@ -55,7 +57,8 @@ void encodeStaged(const StagedOp& op, ChunkId chunk, MutBytes block);
 Result<StagedOp> decodeStaged(Bytes block, ChunkId chunk, uint32_t slot);
 
 // Lists the changes of `chunk` in a store that holds `shard`. The result has the slots that are
-// complete or unreadable, in order of position. It also has the fills; a fill affects all shards.
+// stored in full or have an unreadable head, in order of position. It also has the fills; a fill
+// affects all shards.
 Task<Result<std::vector<StagedOp>>> stagedIn(Store& store, GroupId group, uint8_t shard,
                                              ChunkId chunk);
 

@@ -54,7 +54,7 @@ class StagedSlots {
   [[nodiscard]] bool empty() const { return chunks_.empty(); }
 
   // ---- Removing staged chunks ----
-  // Blocks take() for the chunk until removed() or reopen().
+  // Makes take() return nullopt for the chunk until removed() or reopen().
   void close(const GroupRef& group, ChunkId chunk) { of(group, chunk).closed = true; }
   [[nodiscard]] bool closed(ChunkId chunk) const;
   // The greatest number of any change in the chunk's slots; nullopt while a slot is in use.

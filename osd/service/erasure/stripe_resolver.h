@@ -1,5 +1,6 @@
 // Resolves a former primary's unfinished stripe changes before the new primary serves. Each change
-// is applied on all members or on none (rules: staged_op.h). Partial removals are completed.
+// is applied on all members or on none (rules: staged_op.h). A chunk that only some members have
+// removed is removed on the others too.
 //
 // One reactor thread.
 #pragma once
@@ -33,8 +34,8 @@ class StripeResolver {
     ChunkVersion committed;
     ChunkVersion least;  // the smallest committed number of any member
     ChunkVersion last;   // the greatest mutation number that any member has seen
-    // The changes after `least`. Removals are allowed even while too few members are in sync, so a
-    // returning member may have missed some removals.
+    // The changes after `least`, not only those after `committed`: a returning member may have
+    // missed removals, because these are allowed even while too few members are in sync.
     std::vector<Changed> changed;
   };
   // Before it resolves any change, resolve() runs the callback `alone`. The callback must ensure

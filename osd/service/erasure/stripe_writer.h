@@ -1,10 +1,11 @@
 // Changes stripes, on the primary of an erasure-coded group. staged_op.h describes the method.
 //
 // Invariants
-//  - A change takes two rounds: every affected member stores its slot, then each applies the
-//    change. A round is durable everywhere before the next step. The change is acknowledged after
-//    the first round, because it is then certain to complete.
-//  - The common case, a write of whole stripes into holes, takes one round: it stores the rows.
+//  - A staged change takes two rounds: every affected member stores its slot, then each applies the
+//    change. A round ends only when it is durable on these members. The change is acknowledged
+//    after the first round, because it is then certain to complete.
+//  - The common case is a fill, a write of whole stripes into holes. It takes one round, in which
+//    each member stores its rows directly in the chunk.
 //  - The rows stay locked exclusively until the last round ends. So a read returns only data that
 //    every in-sync member holds, and a change builds only on applied changes.
 //  - The slots stay (staged_slots.h) until the chunk has not changed for a second.
