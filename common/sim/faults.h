@@ -47,7 +47,8 @@ struct DiskFaults {
   double lostWrite = 0;    // reported done, never stored
   double misdirected = 0;  // stored at another block of the same file
   double unreadable = 0;   // a stored block gives kIo until it is written again
-  // Limits the faults above to this file, from byte `from` on. Empty: all files.
+  // Limits the faults above to the file with this path, from byte offset `from` on. Empty: all
+  // files.
   std::string file = {};
   uint64_t from = 0;
   double tornBlock = 0.25;  // on power loss: an unsynced block mixes old and new 512-byte sectors

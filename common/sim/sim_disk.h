@@ -4,9 +4,9 @@
 // Every block keeps its durable version and the versions written since. A write completes after the
 // disk's latency, and its data is then readable. Operations in flight complete in any order. On
 // power loss, each unsynced block ends up as its durable version, any later version, or a mix of
-// 512-byte sectors from two versions. A write that is in flight at the power loss counts as a later
-// version for a random subset of its blocks. When only the process dies, its writes in flight are
-// stored whole, in part or not at all.
+// 512-byte sectors from two versions. If a write is in flight at the power loss, a random subset of
+// its blocks is treated as written but unsynced. When only the process dies, its writes in flight
+// are stored whole, in part or not at all.
 #pragma once
 
 #include <array>
@@ -124,8 +124,8 @@ class SimDisk final : public Disk {
   Task<Result<std::unique_ptr<File>>> open(std::string path, OpenOptions options) override;
   Task<Result<bool>> makeDirectory(std::string path) override;
   Task<Result<void>> remove(std::string path) override;
-  // The free space of the host's database volume. Files of this Disk do not count, because they are
-  // preallocated.
+  // The free space of the file system that holds the host's databases (SimVolume). Files of this
+  // Disk do not reduce it, because they are preallocated.
   Task<Result<uint64_t>> freeBytes(std::string path) override;
 
  private:

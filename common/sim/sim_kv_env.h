@@ -5,9 +5,9 @@
 //   - Appended bytes are durable after a sync of the file. On power loss an unsynced tail is cut at
 //     a random point; sometimes the lost part remains as zeros.
 //   - Creations, renames and removals become durable in order: power loss keeps a prefix of them.
-//     Syncing a file makes these changes durable up to the last one that concerns that file.
-//     Syncing a MANIFEST makes all of them durable, because LevelDB's real environment also syncs
-//     the directory then.
+//     Syncing a file makes durable the last change of that file's name, and all earlier changes of
+//     any name. Syncing a MANIFEST makes all changes of names durable, because LevelDB's real
+//     environment also syncs the directory then.
 //   - A killed process loses nothing that it wrote. (The real environment buffers 64 KiB in the
 //     process, but LevelDB flushes every log record at once, and syncs other files before it relies
 //     on them.)
