@@ -42,7 +42,8 @@ struct Rule {
   // pool is down to `lowPercent` (the low mark).
   uint8_t highPercent = 80, lowPercent = 70;
   bool overflow = false;  // if true, new chunks go to a later stage while their pool is full
-  // A file is hot if one of its chunks was read in at least this many periods. 0: no file is hot.
+  // A file is hot if one of its chunks was read in at least this many of the last kHeatPeriods
+  // periods. 0: no file is hot.
   uint8_t heatReads = 3;
   Duration heatPeriod = 10min;
 
