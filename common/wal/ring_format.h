@@ -42,8 +42,8 @@ struct Slot {
 };
 static_assert(sizeof(Slot) == 96);
 
-// Starts a batch. A position counts the blocks ever written to the ring, and maps to ring block
-// `position % ringBlocks`.
+// The header at the start of a batch. The *position* of a block is the number of blocks ever
+// written to the ring before it. The block lies at index `position % ringBlocks` of the ring.
 struct BatchHeader {
   uint64_t magic = kBatchMagic;
   uint32_t version = kRingVersion;

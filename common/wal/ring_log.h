@@ -63,7 +63,7 @@ class RingLog {
   // Call when no more trims will come. Appends that are waiting for room, and all later appends,
   // fail with kCanceled.
   virtual void cancel() = 0;
-  // Calls cancel(), then waits for the queued records.
+  // Calls cancel(), then waits until each queued record is durable or has failed.
   virtual Task<void> close() = 0;
 };
 
