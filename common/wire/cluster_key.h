@@ -37,7 +37,7 @@ struct Handshake {
 class ClusterKeys {
  public:
   struct Options {
-    std::string file;                  // empty: use the key file that a server names
+    std::string file;                  // empty: use the path that a server sends
     bool required = true;              // if true and `file` is set, refuse peers without a key
     std::string machine;               // identifies this machine and its network namespace
     std::function<uint64_t()> random;  // must be unpredictable, like systemRandom64()
@@ -55,8 +55,8 @@ class ClusterKeys {
 
   // Reads Options::file, if there is one. The error names the file, the reason and the remedy.
   Result<void> load();
-  // Reads the key file that a server has named. Does nothing if a key is already loaded. The file
-  // must belong to root or to this process's user.
+  // Reads the local key file whose path a server has sent in its hello. Does nothing if a key is
+  // already loaded. The file must belong to root or to this process's user.
   Result<void> adopt(const std::string& file);
 
   [[nodiscard]] bool known();
@@ -69,7 +69,7 @@ class ClusterKeys {
     demanded_ |= required;
   }
   // True if a server has proved the key before. A server that gives no proof is then an impostor.
-  // Retrying makes sense, because the real server may come back.
+  // The client may still retry, because the real server may come back at that address.
   [[nodiscard]] bool hasMet() const { return met_; }
   [[nodiscard]] const std::string& file() const { return file_; }
 

@@ -146,8 +146,8 @@ class RpcHandler {
   virtual Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) = 0;
   virtual void onConnected(RpcPeer& peer) { (void)peer; }
   // Called when the connection is gone. Replies to its running requests will be dropped. This
-  // peer's next handshake waits until those requests have ended. So if a request is waiting for
-  // another peer, the handler should end that request at once.
+  // peer's next handshake waits until those requests have ended. So if one of those requests is
+  // waiting for a different peer, the handler should end that request at once.
   virtual void onClosing(RpcPeer& peer) { (void)peer; }
   virtual void onDisconnected(RpcPeer& peer) { (void)peer; }  // last call for this peer
 };
