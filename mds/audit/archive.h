@@ -37,13 +37,15 @@ class AuditArchive {
       : files_(files), directory_(std::move(directory)), fileBytes_(fileBytes) {}
 
   // Opens the archive and returns the summary of its newest block. The database must hold the
-  // records from `archived` + 1 to `last`. A final block that contains only such records may be
-  // torn or unsynced, so it is discarded first.
+  // records from `archived` + 1 to `last`. If the archive's final block contains only records of
+  // that range, it may be torn or unsynced. So such a block is always discarded, and the summary is
+  // that of the block before it.
   Result<audit::Summary> open(uint64_t archived, uint64_t last);
   // Appends `run` as one block. Durable when it returns. After an error the same run may be
   // appended again.
   Result<void> append(const audit::Digest& before, std::string_view run);
-  // Advances the search by one file. The caller must get records above `last` from the database.
+  // Advances the search by one file. `last` is the number of the last archived record; the caller
+  // must get later records from the database.
   void search(AuditSearch& search, uint64_t last);
   Result<std::string> read(uint64_t file, uint64_t offset, uint64_t length);
 
@@ -54,9 +56,9 @@ class AuditArchive {
   };
   // Reads the directory again.
   Result<Listing> list();
-  // Returns the first record to keep, or 0 if all files stay. The oldest files expire while the
-  // total exceeds `bytes`. Files whose newest record is older than `oldestUs` expire too. The
-  // newest file always stays.
+  // Returns the number of the first record to keep, or 0 if all files stay. The oldest files expire
+  // while the total exceeds `bytes`. Files whose newest record is older than `oldestUs` expire too.
+  // The newest file always stays.
   uint64_t firstToKeep(uint64_t bytes, int64_t oldestUs);
   Result<void> removeBefore(uint64_t first);
 

@@ -2,7 +2,8 @@
 // not on what is cached. One thread.
 //
 // The index is updated only while the trail is on. After the trail is turned on, fill() brings the
-// index up to date in steps. Until that is done, queries check each entry against its directory.
+// index up to date in steps. Until that is done, a query returns a name from the index only if the
+// directory still has that name for the inode.
 #pragma once
 
 #include <optional>
@@ -29,7 +30,8 @@ class NameIndex {
   explicit NameIndex(State& state) : state_(state) {}
   Result<void> load();
 
-  // For both calls, `child.nlink` must include the name that is added or removed.
+  // For both calls, `child.nlink` must count the name: raise it before add(), and lower it after
+  // remove().
   Result<void> add(const Inode& child, Name name);
   Result<void> remove(const Inode& child, const Name& name);
 
