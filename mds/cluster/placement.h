@@ -21,7 +21,8 @@ std::vector<Candidate> candidates(const ClusterMap& map, const Pool& pool);
 // them.
 size_t usableDomains(const ClusterMap& map, const Pool& pool);
 
-// Returns HOST if each member of a group could now be on a different host, otherwise OSD.
+// Returns the failure domain HOST if `map` has enough hosts to put each member of a group on a
+// different one. Otherwise returns the failure domain OSD.
 schema::FailureDomain chooseFailureDomain(const ClusterMap& map, const Pool& pool);
 
 // Number of groups for a new pool: a power of two in [128, 8192], chosen so that each OSD holds
