@@ -1,6 +1,6 @@
-// The interface of the command log. It is implemented by a single member's ring log (the embedded
-// default), a replicated group (C-Raft) and the simulator. One reactor thread. Records of the
-// single member's log: mds/log/FORMAT.md.
+// The interface of the command log. A *member* is a metadata server that keeps the log. The only
+// implementation is a ring log on a single member; the interface also suits a replicated group of
+// members (C-Raft). One reactor thread. Records of the single member's log: mds/log/FORMAT.md.
 #pragma once
 
 #include <functional>
