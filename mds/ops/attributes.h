@@ -16,9 +16,10 @@ inline void clearSuid(Inode& inode) {
   if ((inode.mode & S_IXGRP) != 0) inode.mode &= ~static_cast<uint32_t>(S_ISGID);
 }
 
-// Called when `session` changes a file's data or size. Sets Inode::writer to `session`, unless
-// `session` still has to clean the tail. The writer may leave bytes past the end of the file.
-// `cleaned` is true if the session has zeroed the tail, or if this change leaves the tail clean.
+// Called when `session` changes a file's data or size. Inode::writer names the one session that may
+// have left bytes past the end of the file. This function sets that field to `session`, unless
+// `session` still has to clean the tail. `cleaned` is true if the session has zeroed the tail, or
+// if this change leaves the tail clean.
 inline void noteWriter(Inode& file, SessionId session, bool cleaned) {
   if (cleaned || !file.tailUncleanFor(session)) file.writer = session;
 }

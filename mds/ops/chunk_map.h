@@ -23,10 +23,10 @@ inline constexpr uint32_t kMaxNear = 64;
 // If `near` is set, uses the group of that chunk, provided that the group accepts writes and is in
 // the file's pool.
 Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near = {});
-// Allocates an unreferenced chunk in a group with full redundancy. Returns no id if no such group
-// is found.
+// Allocates a chunk in a group with full redundancy, without adding it to a chunk map. Returns no
+// id if no such group is found.
 ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool);
-// Whether the chunk is where allocate() would put it.
+// True if `chunk` is in a pool and group that allocate() could choose for `file` and `near`.
 bool isNear(OpContext& ctx, const Inode& file, const Chunk& chunk, ChunkId near);
 // Records that the chunk holds data. Does nothing if `chunk` is not the file's chunk at `index`.
 Result<void> markWritten(OpContext& ctx, const Inode& file, uint32_t index, ChunkId chunk);
@@ -42,7 +42,7 @@ void discardChunk(OpContext& ctx, ChunkId id, PoolId pool);
 // Moves a chunk from the chunk map to the garbage queue, or to the snapshot that holds it.
 void discard(OpContext& ctx, Inode& file, const Chunk& chunk);
 // Discards the first kMaxDiscards chunks at or after `from` and condemns the rest. Errors:
-// kBusyTryLater if too many such truncations are pending.
+// kBusyTryLater if too many truncations of this file wait for purge (kMaxCondemned).
 Result<void> discardFrom(OpContext& ctx, Inode& file, uint32_t from);
 // Discards up to `budget` condemned chunks, and updates `file.condemned` and `budget`.
 Result<void> discardCondemned(OpContext& ctx, Inode& file, size_t& budget);

@@ -51,7 +51,7 @@ class OpContext {
   // also changes the inode.
   void store(Inode& inode) { loaded(inode).dirty = true; }
   // Stores the changed record and raises its change version, once per command. Keeps the old record
-  // if a snapshot sees it.
+  // if it is visible in a snapshot.
   void touch(Inode& inode);
   // Call when the inode changed in a way that stat(2) shows. Calls touch() and sets ctime.
   void changed(Inode& inode);
@@ -64,15 +64,16 @@ class OpContext {
   void dropInode(Inode& inode);
 
   // ---- snapshots (mds/state/versions.h) ----
-  // The newest snapshot that sees the inode or its contents, or 0 if there is none. Ignores the
-  // changes made by this command.
+  // The number of the newest snapshot that sees (contains) the inode or its contents, or 0 if there
+  // is none. Ignores the changes made by this command.
   uint64_t snapshotOf(InodeId ino);
   // Whether a snapshot holds the chunk: then the chunk must not change.
   bool isFrozen(const Inode& file, ChunkId chunk) {
     return chunk.value < state_.snapshots.bound(snapshotOf(file.ino));
   }
-  // Holds old records for snapshots. If snapshotOf() is above a record's `since`, a snapshot sees
-  // the record: save the record here before changing or deleting it.
+  // Holds old records for snapshots. A record's `since` is the number of the newest snapshot at the
+  // time the record was written. If snapshotOf() is greater, a snapshot sees the record: save the
+  // record here before changing or deleting it.
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
   void setParentsFilled() { parentsFilled_ = true; }

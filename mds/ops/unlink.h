@@ -5,10 +5,11 @@
 
 namespace cairn::mds::ops {
 
-// Drops one link (a directory has only one). When the last link is dropped, the inode becomes an
-// orphan. Its holders, which keep it open, are the sessions in the command's openBy. With `keep`,
-// the command's own session is a holder too (Remove.keep in mds.capnp). An inode without holders is
-// freed, so `victim` may be gone afterwards.
+// Drops one link (a directory has only one). When the last link is dropped, an inode that has
+// holders becomes an orphan. Its holders are the sessions that have it open, as listed in the
+// command's openBy. With `keep`, the command's own session is a holder too, unless the inode is a
+// regular file (Remove.keep in mds.capnp). An inode without holders is freed, so `victim` may be
+// gone afterwards.
 Result<void> dropName(OpContext& ctx, Inode& victim, bool keep);
 // Frees an unlinked inode without holders: at once if it is small, otherwise in steps by purge.
 Result<void> release(OpContext& ctx, Inode& inode);

@@ -11,7 +11,8 @@
 
 namespace cairn::mds::ops {
 
-// Marks a directory as a client-side view. The inode mirrors this in Attr.view.
+// The xattr that marks a directory as a view (time series, documents or keys shown as files).
+// Attr.view is true while the directory has this xattr.
 inline constexpr std::string_view kViewMark = "user.cairn.kind";
 
 Result<bool> hasXattr(OpContext& ctx, const Inode& inode, std::string_view name);
