@@ -26,7 +26,8 @@ inline constexpr uint32_t kMaxGroupChanges = 16384;
 inline constexpr size_t kMaxCommandBytes = 1u << 20;
 inline constexpr size_t kMaxLabelBytes = 1024;  // addresses, host names, mount points
 inline constexpr size_t kMaxPoolNameBytes = 64;
-// Upper bound of lease serials, which start at nanoseconds since 1970.
+// Upper bound of the serial numbers of leases. The server counts them up from its start time, in
+// nanoseconds since 1970.
 inline constexpr uint64_t kSerialsEnd = uint64_t{1} << 62;
 
 // Errors: kPermission if the command is reserved for the leader, or the peer's role may not send

@@ -27,9 +27,9 @@ struct Backup {
   uint64_t bytes = 0;
 };
 
-// Returns the dumps to delete; `all` is sorted by name. Keeps the newest 24, plus one per day for 7
-// days. If the kept dumps total more than `bytes`, the oldest of them are deleted too. The newest
-// dump is always kept.
+// Returns the dumps to delete; `all` is sorted by name. Keeps the newest 24 dumps. Of the older
+// ones, keeps one per day for 7 days. If the kept dumps total more than `bytes`, the oldest of them
+// are deleted too. The newest dump is always kept.
 std::vector<Backup> outdated(std::vector<Backup> all, uint64_t bytes);
 
 class Backups {
