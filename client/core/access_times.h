@@ -1,16 +1,17 @@
 // Access times: decides which reads through this mount update atime, and sends the updates to the
 // MDS.
 //
-// A read never waits for this. The mount notes a due update and shows it at once. It sends the
-// updates in the background, many inodes in one message. Unsent updates keep nothing alive: they
-// are dropped with the session, and at most kMaxNoted are kept.
+// A read never waits for this. When a read must update atime, the mount notes the new time and
+// shows it at once. It sends the updates in the background, many inodes in one message. An unsent
+// update keeps no inode or lease alive. At most kMaxNoted updates are kept, and they are dropped if
+// the session ends.
 //
 // Three rules keep an access ordered before later changes at the MDS:
 //   - Call supersede() before this mount sets a time itself.
 //   - Call hurry() before returning the lease under which the inode was read. The access is then
 //     applied before the change that caused the recall.
-//   - An access is not sent while its inode is `unsettled`. The MDS would check the access
-//     against outdated times, and might decide that no update is due.
+//   - An access is not sent while its inode has uncommitted times (Hooks::unsettled). The MDS would
+//     check the access against outdated times, and might decide that no update is due.
 //
 // One reactor thread; the constructor's arguments outlive this object. Set `stop` and let run() end
 // before destruction.

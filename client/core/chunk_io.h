@@ -11,8 +11,9 @@
 // (LEASES.md, "Clients that are silent"). A request is sent only in the session in which its
 // operation began. Once that session has ended, another client may have written the chunk, so a
 // read must start over under the next session's leases. When an OSD or sessionLost() reports the
-// end of the session, the request fails with kSessionExpired. The MDS has been contacted by then,
-// so the whole client knows that the session has ended.
+// end of the session, the request fails with kSessionExpired. If the report comes from an OSD, the
+// request contacts the MDS before it fails, so that the rest of the client also learns that the
+// session has ended.
 //
 // A mutation that completed is durable on every in-sync copy. One reactor thread.
 #pragma once
@@ -71,7 +72,7 @@ class ChunkIo {
   [[nodiscard]] SessionId session() const { return session_.value_or(SessionId{}); }
 
   // The requests below fail with kStale in three cases:
-  //   - The chunk was removed.
+  //   - The chunk or its pool was removed.
   //   - The chunk was written and is lost.
   //   - Its group was declared lost during the request. The caller must check whether the chunk was
   //     ever written.
@@ -79,8 +80,8 @@ class ChunkIo {
   // `session` is the one that had the lease when the operation began.
 
   // A Recalled function returns whether the read's lease is being recalled. If so, the read is not
-  // retried and fails with kLeaseLost. Other clients then do not wait for an OSD that only this
-  // client cannot reach.
+  // retried and fails with kLeaseLost. The reason: retries to an OSD that only this client cannot
+  // reach would delay the clients that wait for the lease.
   using Recalled = std::function<bool()>;
   // Returns exactly `length` bytes. Requires: whole blocks, at most kPieceSize. A hole costs no
   // memory.
@@ -116,7 +117,7 @@ class ChunkIo {
  private:
   // `until` is scarceUntil_ or noneUntil_.
   void noteFull(PoolId pool, std::map<PoolId, TimePoint>& until, const char* what);
-  // Writes the request's union; called once for each attempt.
+  // Sets the operation in the request (its Cap'n Proto union); called once for each attempt.
   using Fill = std::function<void(schema::OsdRequest::Builder)>;
   // Validates a reply. kCorrupt means that it was damaged in transit.
   using Check = std::function<Result<void>(const InMessage&)>;

@@ -1,8 +1,8 @@
 // The cached chunk map of one file. Each index is a chunk, a hole, or unknown. One reactor thread;
 // `mds` outlives this object.
 //
-// The owner reports this client's changes (truncated(), removed()), and calls forget() when another
-// client has changed the file.
+// The File that owns the map reports this client's changes (truncated(), removed()), and calls
+// forget() when another client has changed the file.
 #pragma once
 
 #include <map>
@@ -64,8 +64,8 @@ class ChunkMap {
   [[nodiscard]] Replacements replacedToTell() const;
   void told(const Replacements& replacements);
 
-  // Data is durable in the chunk at `index`. The next commit reports this to the MDS, once per
-  // chunk. If an OSD later loses the chunk, the loss is then not mistaken for a hole.
+  // Call when data has become durable in the chunk at `index`. The next commit reports this to the
+  // MDS, once per chunk. If an OSD later loses the chunk, the loss is then not mistaken for a hole.
   void wrote(uint32_t index, ChunkAddr addr);
   [[nodiscard]] bool untold() const { return !untold_.empty(); }
   // The written chunks for the next commit, at most kMaxChunksPerCall.
@@ -78,7 +78,8 @@ class ChunkMap {
     replaced_.clear();
   }
 
-  // The file was truncated to end before `index`. Preallocated chunks may remain beyond it.
+  // Call when the file was truncated to end before the chunk at `index`. The map becomes unknown
+  // from `index` on, because preallocated chunks may remain there.
   void truncated(uint32_t index);
   // Call when the chunks [first, first + count) have been removed, leaving a hole.
   void removed(uint32_t first, uint32_t count);

@@ -1,9 +1,10 @@
 // Written bytes of one file that are not on the OSDs yet.
 //
 // The file is divided into windows of 1 MiB. Inside a window, adjacent or overlapping bytes form
-// one extent in one buffer, aligned like the file. A sequential writer's bytes are thus copied once
-// and sent as whole windows. Adjacent queued windows are sent together. An extent is immutable
-// while it is being flushed: an overwrite starts a new extent, which is flushed after the old one.
+// one extent in one buffer, which starts at a 4 KiB boundary of the file. A sequential writer's
+// bytes are thus copied once and sent as whole windows. Adjacent queued windows are sent together.
+// An extent is immutable while it is being flushed: an overwrite starts a new extent, which is
+// flushed after the old one.
 //
 // Invariants
 //   - Idle and queued extents do not overlap each other. Extents that are being flushed do not
@@ -72,7 +73,7 @@ class DirtyMap {
   void drop();
 
   // The dirty bytes of [from, to). Where pieces overlap, the later piece in the list wins. The
-  // buffers may still change when the same bytes are written again.
+  // buffers are not copies: a later write to the same range may change them.
   [[nodiscard]] std::vector<Piece> overlay(uint64_t from, uint64_t to) const;
   [[nodiscard]] bool touches(uint64_t from, uint64_t to) const;
   [[nodiscard]] bool empty() const { return unflushed_.empty() && flushing_.empty(); }

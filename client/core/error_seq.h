@@ -39,8 +39,9 @@ class ErrorSeq {
     seen.byWrite = count_;
     return error_;
   }
-  // For a close: returns the error every time until a sync has reported it. Once is not enough,
-  // because a child process closes its copies of all descriptors and ignores the results.
+  // For a close: returns the error every time until a sync on this handle has reported it. Once is
+  // not enough, because a child process closes its copies of all descriptors and ignores the
+  // results.
   std::optional<Error> atClose(const Seen& seen) {
     if (seen.bySync == count_) return std::nullopt;
     unseen_ = false;
@@ -57,8 +58,8 @@ class ErrorSeq {
   [[nodiscard]] std::optional<Error> untold() const {
     return unseen_ ? std::optional<Error>(error_) : std::nullopt;
   }
-  // For a rename over another file: returns the error once, unless a sync of this file has reported
-  // it.
+  // For a rename of this file over another one: returns the error once, unless a sync of this file
+  // has reported the error.
   std::optional<Error> atReplace() {
     return std::exchange(unsynced_, false) ? std::optional<Error>(error_) : std::nullopt;
   }

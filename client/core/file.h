@@ -4,7 +4,7 @@
 //
 // A read needs a read lease on the inode, and a change of size or data needs a write lease
 // (lease_table.h). Each operation enters the lease first. While it uses the lease, the operation
-// may wait for only one kind of MDS request: the kind that only the lease holder may send.
+// may wait for an MDS request only if that request is reserved for the lease holder.
 //
 // Order of locks, outermost first:
 //   the lease
@@ -21,8 +21,8 @@
 // Data first, size after: commit() tells the MDS only of bytes that are durable.
 //
 // Mappings: the kernel does not report stores into mapped pages. So while a handle that allows such
-// stores (O_RDWR) is open, pages are filled only under the write lease. They are dropped when that
-// lease is returned (lease_table.h). A writable page thus exists in one mount at a time, and
+// stores (O_RDWR) is open, pages are filled only under the write lease. The pages are dropped when
+// that lease is returned (lease_table.h). A writable page thus exists in one mount at a time, and
 // mappings are as coherent across mounts as on one machine.
 #pragma once
 
@@ -65,8 +65,8 @@ struct Core {
   std::function<void(File&)> onPending;          // the file has changes to flush or commit
   std::function<void(PoolId)> onScarceRoom;      // flush the data buffered for this pool
   std::function<Task<void>(InodeId)> dropPages;  // drops the file's pages in the kernel
-  // Incremented before and after each of this client's name or attribute changes whose MDS reply
-  // does not list the affected inodes.
+  // Incremented before and after this client changes a name or an attribute, if the MDS's reply to
+  // that change does not list the affected inodes.
   uint64_t nameChanges = 0;
 };
 
@@ -82,7 +82,8 @@ class Handle {
   bool wrote = false;  // see File::noteWriter
   bool released = false;
   bool broken = false;  // set once locks taken through this handle are lost, see FileLocks
-  // Call under a lease: the session is then alive, so no other client has taken over the locks.
+  // Fails if the handle's file locks were lost. Call under a lease: the session is then alive, so
+  // success means that no other client has taken over the locks.
   [[nodiscard]] Result<void> usable() const {
     if (broken) return fail(Errc::kIo, "the file locks of this handle were lost");
     return {};
@@ -132,7 +133,7 @@ class File : public std::enable_shared_from_this<File> {
 
   Task<Result<std::vector<Buffer>>> read(Handle& handle, uint64_t offset, uint32_t length,
                                          Reading how = {});
-  // Starts to read a small file into the cache, unless the kernel may have its pages.
+  // Starts to read a small file into the BlockCache, unless the kernel may have the file's pages.
   void prefetch();
   Task<Result<void>> write(Handle& handle, uint64_t offset, Buffer data, Writing how = {});
   // Makes all earlier writes durable. With `sizeOnly` (fdatasync), commits at the MDS only if the
@@ -162,7 +163,8 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<std::vector<std::optional<ChunkAddr>>>> lookToClone(const Handle& handle,
                                                                   uint64_t from, uint64_t& to);
   // Step 2, on the target: clones [offset, offset + length), whole blocks of one chunk, from the
-  // same offset in `sources[0]` (none: a hole). The other sources are for the following chunks.
+  // same offset in the chunk `sources[0]`. The other entries of `sources` are for the following
+  // chunks. An empty entry stands for a hole.
   // Returns false and changes nothing if the target chunk is in another group. Errors: kStale if
   // `sources[0]` was removed or never written.
   Task<Result<bool>> cloneFrom(Handle& handle, uint64_t offset, uint64_t length,
@@ -171,7 +173,7 @@ class File : public std::enable_shared_from_this<File> {
   void doubtChunk(uint32_t index, ChunkAddr chunk) { chunks_.doubt(index, chunk); }
 
   // At close(2): sends the file's block count if the file may have holes and the MDS has no count.
-  // If another client has the lease, the count is sent later in the background.
+  // If this client lacks the write lease, the count is sent later in the background.
   Task<void> countBlocks();
   // Whether anything is not flushed or not committed.
   [[nodiscard]] bool pending() const {
@@ -243,9 +245,9 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<void>> sendHeld(uint64_t upTo);
   // Stores the bytes only in `session`, the session in which they were accepted.
   Task<Result<void>> store(uint64_t offset, std::vector<Buffer> parts, SessionId session);
-  // Handles an OSD's error for the chunk at `index`. Returns true if this or another client removed
-  // the chunk: the caller must ask the MDS again. If the MDS keeps listing the chunk, the chunk is
-  // lost, and `why` is changed to say so. `tries` starts at 0.
+  // Handles an OSD's error for the chunk at `index`. Returns true if this or another client may
+  // have removed the chunk: the caller must look `index` up again and retry. If the MDS keeps
+  // listing the chunk, the chunk is lost, and `why` is changed to say so. `tries` starts at 0.
   bool lookAgain(uint32_t index, ChunkAddr chunk, Error& why, int& tries);
 
   // file_write.cc

@@ -2,10 +2,10 @@
 //
 // Data at the same chunk offset in source and target is cloned: the OSDs share the blocks, and no
 // byte moves (osd.capnp, Clone). For that, a target chunk is allocated in the group of its source
-// chunk. Only whole blocks before the end of the source are cloned, because the last block may hold
-// nonzero bytes past the end. The rest is read and written: the edges, and data that cannot be
-// shared. Data cannot be shared between pools, or if the target chunk already exists in another
-// group.
+// chunk. Only whole blocks are cloned. A partial last block of the source file is not, because it
+// may hold nonzero bytes past the end of the file. The rest is read and written: the edges, and
+// data that cannot be shared. Data cannot be shared between pools, or if the target chunk already
+// exists in another group.
 //
 // A copy is not atomic: each byte has a value that the source held at some time during the call.
 // An atomic copy would hold one file's lease while waiting for the other's, which could deadlock
@@ -18,7 +18,7 @@
 namespace cairn::client {
 
 // Returns the number of bytes copied, 0 at the end of the source. One call copies a limited amount,
-// so that it does not delay an interruption. The bytes are as durable, and as visible to other
+// so that the caller can react to a signal soon. The bytes are as durable, and as visible to other
 // clients, as written ones. Requires: the ranges do not overlap.
 Task<Result<uint64_t>> copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
                                  std::shared_ptr<Handle> out, uint64_t outOffset, uint64_t length,

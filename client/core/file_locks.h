@@ -3,8 +3,8 @@
 // connection) lists the granted locks. One reactor thread.
 //
 // Invariant: at every reclaim, the table lists no lock that the MDS may already have released.
-// Replies update the table in the order of their serials. A reclaim first removes the locks that an
-// unanswered request may have released (`weaken`).
+// Replies update the table in the order of their serials (sequence numbers given by the MDS). A
+// reclaim first removes the locks that an unanswered request may have released (`weaken`).
 #pragma once
 
 #include <compare>
@@ -41,10 +41,10 @@ class FileLocks {
   Task<void> released(std::shared_ptr<Handle> h);
   // Waits until all earlier unlockRanges() and released() calls on the inode have reached the MDS.
   Task<void> closesTold(InodeId ino);
-  // Whether the same owner has taken a lock through another handle. That happens if a process has
-  // several descriptors, or if the kernel has reused the owner id of a closed file. With a reused
-  // id, the release of the old handle has not arrived yet, and must be processed before this
-  // request.
+  // Whether the owner of the request `what` has taken a lock through a handle other than `h`. That
+  // happens if a process has several descriptors, or if the kernel has reused the owner id of a
+  // closed file. With a reused id, the release of the old handle has not arrived yet, and must be
+  // processed before `what`.
   [[nodiscard]] bool tookThroughAnother(const Handle& h, const LockRequest& what) const;
 
   // ---- Hooks of the session ----

@@ -40,7 +40,7 @@ class FileTable {
   void release(Handle& handle);
   // The inodes that this mount counts as open.
   [[nodiscard]] std::vector<InodeId> openInodes() const;
-  // Counts an unlinked inode as open until forgotten() is called. Not for regular files.
+  // Counts an unlinked inode as open until forgotten() is called. Do not call it for regular files.
   void keep(InodeId ino) { kept_.insert(ino); }
   void forgotten(InodeId ino);
   // An upper bound on the bytes of open files in the page cache.
@@ -57,8 +57,8 @@ class FileTable {
   // Call when another client's session has expired. That client may have changed data without a
   // commit.
   void doubtData();
-  // Drops the unflushed data of all files. `written` lists the files that had write leases; stores
-  // into their mapped pages are dropped too.
+  // Drops the unflushed data of all files. `written` lists the files that had write leases; changes
+  // made through memory mappings of those files are dropped too.
   void sessionLost(const std::vector<InodeId>& written);
   // Flushes and commits everything. Returns the first error not yet reported to an application.
   Task<Result<void>> flushAll();

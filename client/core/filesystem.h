@@ -151,8 +151,8 @@ struct Options {
   Duration connectTimeout = 10s;
   bool connectsLater = false;  // after connectTimeout, mount() still succeeds; operations wait
   std::function<void(SessionId)> onSession = {};  // a session was opened
-  // The session of an earlier process with the same host and mount point. The MDS expires it
-  // without waiting for its leases to lapse. Requires: that process is dead.
+  // The session of an earlier process with the same host and mount point. The MDS expires that
+  // session without waiting for its leases to lapse. Requires: that process is dead.
   struct Predecessor {
     SessionId session;
     uint32_t pid = 0;
@@ -195,8 +195,8 @@ class Filesystem {
   // Includes this client's unflushed size and mtime. Set `toRead` before a read that may be served
   // from the page cache. getattr() then first acquires the lease under which pages are filled.
   virtual Task<Result<Attr>> getattr(InodeId ino, bool toRead = false) = 0;
-  // The size that this open file sees, if that differs from the inode's size. Drafts (client/views)
-  // have their own size.
+  // The size that this open file sees, if that differs from the inode's size. For example, a draft
+  // (an unsaved version of a file in client/views) has its own size.
   [[nodiscard]] virtual std::optional<uint64_t> ownSize(const std::shared_ptr<Handle>& h) const {
     return std::nullopt;
   }
@@ -256,9 +256,9 @@ class Filesystem {
   // here. `clearSuid` applies if the open truncates; see Writing.
   virtual Task<Result<Opened>> open(InodeId ino, int flags, bool clearSuid = false,
                                     Caller caller = {}) = 0;
-  // If the name exists, O_EXCL gives kExists. Without O_EXCL, an existing regular file is opened if
-  // the caller is root. Otherwise the result is kStale: the caller must look the name up and check
-  // the file's type and permissions.
+  // If the name exists, O_EXCL gives kExists. Without O_EXCL, the existing inode is opened only if
+  // it is a regular file and `maker` is root. For any other existing inode or user, the result is
+  // kStale: the caller must look the name up and check the file's type and permissions.
   virtual Task<Result<Opened>> create(InodeId parent, std::string name, uint32_t mode, Maker maker,
                                       int flags) = 0;
   // O_TMPFILE: a file without a name, gone when it is released; link() gives it one.
@@ -285,11 +285,11 @@ class Filesystem {
                                        uint64_t length, bool clearSuid = false) = 0;
   // SEEK_DATA / SEEK_HOLE of lseek(2); kNoAttribute for ENXIO.
   virtual Task<Result<uint64_t>> seek(std::shared_ptr<Handle> h, uint64_t offset, int whence) = 0;
-  // For block devices, which open the cluster's files directly. Layers that wrap a Filesystem
+  // For block volumes, which use the mount's Filesystem directly. Layers that wrap a Filesystem
   // (client/views) return kNotSupported. On completion, [offset, offset + length) reads as zeros
-  // and is durable as after a direct write. Other operations on the file continue. The range must
-  // lie inside the file, whose size stays. `keepSpace`: reserve the space for later writes instead
-  // of freeing it.
+  // and is durable as after a direct write. Other operations on the file may run meanwhile. The
+  // range must lie inside the file; the file's size does not change. `keepSpace`: reserve the space
+  // for later writes instead of freeing it.
   virtual Task<Result<void>> zeroRange(std::shared_ptr<Handle> h, uint64_t offset, uint64_t length,
                                        bool keepSpace) {
     co_return fail(Errc::kNotSupported);

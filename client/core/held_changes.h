@@ -34,7 +34,7 @@ class HeldChanges {
     if (change.mtime) both.mtime = change.mtime;
     held_.back().atNs = atNs;
   }
-  // Call after a write. The write's mtime replaces the mtime of all held changes.
+  // Call after a write. Removes the mtime from all held changes, so that the write's mtime wins.
   void written() {
     for (Held& h : held_) h.change.mtime.reset();
   }

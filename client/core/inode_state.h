@@ -2,8 +2,9 @@
 // this client's uncommitted writes. Pure. One reactor thread.
 //
 // Size and times are committed to the MDS after the data, so every byte below the MDS's size is
-// durable. dataVersion_ is the version of this client's clean data. No other client changes the
-// data while a lease is held; takeOver() compares versions when a lease is acquired again.
+// durable. dataVersion_ is the version of the file's data that this client has cached. No other
+// client changes the data while a lease is held; takeOver() compares versions when a lease is
+// acquired again.
 #pragma once
 
 #include <algorithm>
@@ -44,7 +45,7 @@ class InodeState {
   // Call when this client has set the size at the MDS. No size or mtime is then left to commit.
   void resized();
 
-  // Holds the change, so that merged() includes it from now on; see HeldChanges.
+  // Holds the change back from the MDS (see HeldChanges). merged() includes it at once.
   void hold(const AttrChange& change, int64_t nowNs);
   HeldChanges& held() { return held_; }
   [[nodiscard]] bool holds() const { return !held_.empty(); }

@@ -17,8 +17,8 @@
 namespace cairn::client {
 
 // The kernel's pages, size and pending closes of regular files. A mount has one KernelFiles. Layers
-// that wrap the mount's Filesystem share that object, because the files that they add bypass the
-// page cache.
+// that wrap the mount's Filesystem use that same object. They need none of their own, because the
+// files that they add bypass the page cache.
 class KernelFiles {
  public:
   // The kernel reads only up to its cached file size, and ignores the size in a reply while a write
@@ -42,27 +42,29 @@ class KernelFiles {
   // Called for each new PageWait.
   std::function<void(InodeId)> onPageWait;
 
-  // The data of a waiting write is already in the page cache, but must stay invisible until
-  // writesAdmitted() completes. So replies with attributes wait for writesAdmitted(), and
-  // onWriteWait invalidates the cached attributes.
+  // While a write waits for its lease, its data is already in the page cache. That data must stay
+  // invisible until the wait ends, which is when writesAdmitted() completes. The kernel serves
+  // pages only under valid attributes. So onWriteWait invalidates the cached attributes, and
+  // replies with attributes wait for writesAdmitted().
   virtual Task<void> writesAdmitted(InodeId ino) = 0;
   [[nodiscard]] virtual bool writeWaits(InodeId ino) const = 0;
   std::function<void(InodeId)> onWriteWait;
-  // Called when a write or a truncating open has cleared set-id bits. Its reply has no attributes,
-  // so the hook must invalidate the cached ones.
+  // Called when a write or a truncating open has cleared set-id bits. The reply to that request has
+  // no attributes, so the hook must invalidate the cached ones.
   std::function<void(InodeId)> onModeChanged;
-  // Called before the reply to a write that had to wait for its lease. Its pages may have been
-  // dropped meanwhile and refilled with old data. The hook must drop them again. Replies with
+  // Called before the reply to a write that had to wait for its lease. The write's pages may have
+  // been dropped meanwhile and refilled with old data. The hook must drop them again. Replies with
   // attributes wait for that drop.
   std::function<void(InodeId, PageWait)> onLateWrite;
 
-  // Called when the file's cached pages have become stale: while a request for the inode is served,
-  // or when written data is lost. Replies with the file's attributes wait until the pages are
-  // dropped.
+  // Called when the file's cached pages have become stale. That happens when the mount finds
+  // another client's change while it serves a request for the inode, or when written data is lost.
+  // Replies with the file's attributes wait until the pages are dropped.
   std::function<void(InodeId)> onDataChanged;
 
-  // The kernel may send a release after close(2) has returned. This hook completes once
-  // Filesystem::release() has been called for every close of the file that has already returned.
+  // close(2) may return before the kernel has sent the file's FUSE RELEASE request. This hook
+  // completes once Filesystem::release() has been called for every close of the file that has
+  // already returned.
   // The hook must not wait for anything that could wait for a file lock.
   std::function<Task<void>(InodeId)> onHearCloses;
 
@@ -99,17 +101,17 @@ class KernelCache {
   // How long the kernel may cache the attributes just returned, unless onForget() is called first.
   // Zero: not at all. Call it right before replying, with no wait in between.
   virtual Duration mayCache(InodeId ino) = 0;
-  // How long the kernel may cache `name` in `dir` for the inode `ino` (0: for any inode). The
-  // permission ends early when onForget() of `dir` completes.
+  // How long the kernel may cache `name` in `dir` for the inode `ino` (0: for any inode). That time
+  // is cut short by onForget() of `dir`: once the hook completes, the name must not be cached.
   // kPermanentName: the name exists as long as `dir` does, so onForget() need not wait for it.
   // After a view is removed, its permanent names can stay visible for the kernel's name timeout
   // (0.1 s).
   static constexpr Duration kPermanentName = Duration::max();
   virtual Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) = 0;
 
-  // kUntold: the file is open, but the kernel has cached nothing since its pages were dropped:
-  // there was no read, write or cacheable reply. onForget() then has work only if a drop is still
-  // in progress.
+  // What the kernel may have cached of an inode. kUntold means that the file is open, but has had
+  // no read, write or cacheable reply since its last page drop began. onForget() then has nothing
+  // to do, unless a drop is still in progress.
   enum class Cached : uint8_t { kAttributes, kPages, kUntold };
   // Invalidates the kernel's cached attributes of the inode. With kPages, the inode's pages are
   // also dropped before the task completes; dirty mapped pages are written back first

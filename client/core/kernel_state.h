@@ -27,10 +27,11 @@ class KernelState {
   // ---- Attributes ----
   // Whether the kernel may cache the attributes of this open file.
   //
-  // A process consumes a reply some time after it is sent. If an invalidation comes in between, the
-  // kernel ignores the reply and uses the old size. So caching is not allowed until 1 s (kTakenUp)
-  // after the first reply under the current lease. Until then, a recall has nothing to invalidate.
-  // Each change of the file by another client restarts this delay.
+  // The kernel applies a reply only when the requesting process runs again, some time after the
+  // reply is sent. If an invalidation comes in between, the kernel ignores the reply and uses the
+  // old size. So caching is not allowed until 1 s (kTakenUp) after the first reply under the
+  // current lease. During that second no attributes are cached, so a recall need not invalidate
+  // them. Each change of the file by another client ends the lease, and so restarts this delay.
   bool keepsAttrs();
   void attrsKept() { attrsKept_ = true; }
   // Call when the kernel's cached attributes have become stale.
@@ -38,10 +39,10 @@ class KernelState {
 
   // ---- Size: see KernelFiles::SizeDoubt ----
   // The size can be in doubt only if the file was opened for writing here. Otherwise no write can
-  // race with a reply. The flag stays set after the close: a write may have been running when
-  // the kernel asked for the attributes.
+  // race with a reply. openedToWrite() stays in effect after the close: a write may have been
+  // running when the kernel asked for the attributes.
   void openedToWrite() { writable_ = true; }
-  // Call when the file has grown, unless the kernel wrote the new end itself.
+  // Call when the file has grown, unless the kernel knows the new size from its own write.
   void grewUnseen() { ++foreignGrowth_; }
   [[nodiscard]] KernelFiles::SizeDoubt sizeDoubt(uint64_t size) const {
     return {writable_ && sizeRaised_ != foreignGrowth_ ? foreignGrowth_ : 0, size};
@@ -64,11 +65,11 @@ class KernelState {
   // pagesDropped() when the kernel has dropped them.
   uint64_t forgetPages();
   void pagesDropped(uint64_t losses);
-  // Call when the write lease is lost. Stores into mapped pages are then lost too, unless they were
-  // already written back.
+  // Call when the write lease is lost. Changes made through memory mappings are then lost too,
+  // unless they were already written back.
   void losePages() { ++losses_; }
   [[nodiscard]] uint64_t losses() const { return losses_; }
-  // Whether a write-back that began when losses() was `before` may contain such lost stores.
+  // Whether a write-back that began when losses() was `before` may contain such lost changes.
   [[nodiscard]] bool mayBeLost(uint64_t before) const {
     return losses_ != before || losses_ != lossesDropped_;
   }

@@ -3,11 +3,11 @@
 // `stop` and join the scope before destruction.
 //
 // Operations that rely on a lease run inside a Use. A recalled lease is returned once the last Use
-// has ended, buffered changes are written back, and the kernel's cache is invalidated. Meanwhile,
-// an operation may begin a new Use only if the invalidation has to wait for that operation (see
-// Urgency). Giving up a lease waits for just two things: OSDs, and MDS requests that only the lease
-// holder may send. It never waits for another operation's request to the MDS. So a lease is always
-// given up in the end, even if other requests are waiting at the MDS.
+// has ended, buffered changes are written back, and the kernel's cache is invalidated. Between the
+// recall and the return, an operation may begin a new Use only if the invalidation has to wait for
+// that operation (see Urgency). Giving up a lease waits for just two things: OSDs, and MDS requests
+// that only the lease holder may send. It never waits for another operation's request to the MDS.
+// So a lease is always given up in the end, even if other requests are waiting at the MDS.
 #pragma once
 
 #include <functional>
@@ -61,14 +61,14 @@ class LeaseTable {
     // Whether to keep the lease even if it is unused. True if the inode is open, or something is
     // buffered.
     std::function<bool(InodeId)> keep;
-    // Whether dropping pages would take so long that lapsed() must also be called halfway through
-    // the lease period.
+    // Whether dropping the kernel's pages would take so long that it must start before the leases
+    // lapse. If so, lapsed() is also called after half a lease period without a reply from the MDS.
     std::function<bool()> lapsesEarly;
     // Called when the leases lapse: the MDS has not replied for a whole lease period. The leases
     // become valid again with the MDS's next reply, unless the session has expired. Until that
     // reply, nothing cached may be served. The kernel's attributes and names time out by
-    // themselves, but mapped pages must be dropped. Their dirty data arrives as
-    // Urgency::kFromMapping and joins the write buffer. The hook must not wait.
+    // themselves, but mapped pages must be dropped. The kernel writes the dirty ones back
+    // (Urgency::kFromMapping), into the write buffer. The hook must not wait.
     std::function<void()> lapsed;
     // Called when the inode's lease has left the table. May be empty.
     std::function<void(InodeId)> dropped = {};
@@ -123,13 +123,13 @@ class LeaseTable {
   [[nodiscard]] uint64_t stamp(InodeId ino) const;
   void changed(InodeId ino);
   // Whether the inode is known to have no extended attributes and no ACL. Call inside a Use.
-  // The result stays true when data or other attributes change. That saves a request for each
-  // write(2), because the kernel asks for an extended attribute before every write.
+  // Changes of data or of other attributes do not invalidate the result. That saves an MDS request
+  // for each write(2), because the kernel asks for an extended attribute before every write.
   [[nodiscard]] bool bare(InodeId ino) const;
   // Grows when a session is lost with all its leases.
   [[nodiscard]] uint64_t session() const { return session_; }
-  // Grows with session(), and before each call of Hooks::lapsed. If it grows during an operation,
-  // the operation must read again before it returns data.
+  // Grows whenever session() grows, and before each call of Hooks::lapsed. If it grows during a
+  // read, the read must be repeated before it returns data.
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
   // Whether leases are valid: the session is alive and was renewed in time.
   [[nodiscard]] bool standing() const { return valid(); }
@@ -141,7 +141,7 @@ class LeaseTable {
   Task<void> settled(InodeId ino, Urgency urgency = Urgency::kCanWait);
   // Call after giving the kernel a page that a process is about to touch through a mapping. The
   // write lease is then kept for a moment. Otherwise two mounts could take the page from each other
-  // forever, before either process wakes up.
+  // forever, each losing it before its process has woken up and touched it.
   void pageShown(InodeId ino);
   // How long the kernel may cache a reply about the inode that is sent now. Zero without a lease.
   [[nodiscard]] Duration handOut(InodeId ino);
@@ -181,7 +181,8 @@ class LeaseTable {
   Task<void> giveUp(InodeId ino);
   Task<void> unused(const Entry& entry);
   Task<void> dropMapped(InodeId ino, Entry& entry);
-  // Ends early if the session is lost, because no other client waits for the lease then.
+  // Runs Hooks::forget. Stops waiting for it if the session is lost, because no other client waits
+  // for the lease then.
   Task<void> forget(InodeId ino);
   Task<void> forgetThenTell(InodeId ino, std::shared_ptr<bool> done);
   void lapse();

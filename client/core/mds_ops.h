@@ -119,9 +119,10 @@ class MdsOps {
   Task<Result<ServerEntry>> lease(InodeId ino, bool write);
   Task<Result<void>> returnLeases(std::vector<LeaseReturn> leases);
   Task<Result<void>> release(std::vector<InodeId> inodes);
-  // Locks or unlocks. For an unlock, set `gone` if the owner is gone; the MDS then cancels the
-  // owner's outstanding requests. `begin` is called for each attempt and returns the id of the
-  // wait, or 0 if the request must not wait. `givenUp`, `early`: see Session::query.
+  // Locks or unlocks. For an unlock, set `gone` if the lock's owner has exited or closed the file;
+  // the MDS then cancels the owner's outstanding requests. `begin` is called for each attempt. It
+  // returns the id under which the request may wait at the MDS, or 0 if the request must not wait.
+  // `givenUp`, `early`: see Session::query.
   Task<Result<LockAnswer>> lock(HeldLock what, bool gone, std::function<uint64_t()> begin,
                                 std::function<bool()> givenUp, Event* early);
   // Returns a conflicting lock, or type kNone.

@@ -3,8 +3,8 @@
 // cache.
 //
 // Before another mount changes an inode, the MDS recalls the lease, which drops the entry (drop()).
-// This mount's own mutations cause no recall, so each runs inside a Change. The cache answers
-// nothing about the affected inodes until the reply has arrived.
+// This mount's own mutations cause no recall, so each runs inside a Change. The Change keeps the
+// cache from answering about the affected inodes until the mutation's reply has arrived.
 #pragma once
 
 #include <optional>
@@ -59,10 +59,10 @@ class NameCache {
     Change(const Change&) = delete;
     Change& operator=(const Change&) = delete;
 
-    // The inode that name `i` had when the mutation began, if that is known.
+    // The inode that `names[i]` referred to when the mutation began, if that is known.
     [[nodiscard]] std::optional<InodeId> before(size_t i) const { return before_[i].ino; }
     // Call when the mutation has succeeded, before the attributes of the reply are passed to
-    // learn(). `after[i]` is the inode that name `i` has now.
+    // learn(). `after[i]` is the inode that `names[i]` refers to after the mutation.
     void done(std::vector<std::optional<InodeId>> after = {}) { end(after); }
 
    private:

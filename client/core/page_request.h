@@ -3,12 +3,12 @@
 //   - The request is waiting for a lease.
 //   - The leases have lapsed since the request began, so a server may be slow to reply.
 // Skipped pages could end up with stale data. So after a lapse, a read is repeated before it fills
-// its pages, and a write drops its pages when it ends.
+// its pages, and a write's pages are dropped when the write ends.
 //
 // A write's data is in the local page cache from the start. It must stay invisible while the write
 // waits for its lease, because another mount may still serve the old data (see
 // KernelFiles::writesAdmitted). The pages may also be dropped during the wait and refilled with old
-// data. So the pages of a write that had to wait are dropped when it ends.
+// data. So the pages of a write that had to wait are dropped when the write ends.
 #pragma once
 
 #include "client/core/file.h"

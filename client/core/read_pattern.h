@@ -15,8 +15,9 @@ class ReadPattern {
   struct Plan {
     bool wholePieces = false;  // fetch and cache in full each 1 MiB piece that the read touches
     uint64_t aheadTo = 0;      // read ahead up to this file offset
-    // In a long sequential run, the bytes that the reader has finished with. Their memory is reused
-    // for the next pieces, so the run neither faults in new memory nor evicts other files.
+    // In a long sequential run, the bytes that the reader has finished with. They are dropped from
+    // the cache and their memory is reused for the next pieces. So the run causes no page faults
+    // for new memory, and does not evict other files' data.
     uint64_t spentFrom = 0, spentTo = 0;
   };
   // Takes note of a read of `length` bytes at `offset` in a file of `size` bytes. `maxAhead` limits

@@ -65,7 +65,7 @@ class Session {
     // Data requests must carry at least this epoch (see LEASES.md).
     std::function<void(MapEpoch)> onBarrier;
   };
-  // Writes the request's union; called once for each attempt.
+  // Sets the operation in the request (its Cap'n Proto union); called once for each attempt.
   using Fill = std::function<void(schema::MdsRequest::Builder)>;
 
   Session(Env& env, const Options& options, MountInfo info, Event& stop, Hooks hooks);
@@ -82,8 +82,8 @@ class Session {
   // If the request needs a lease, set `only` to the session that had the lease. The request is sent
   // in no other session.
   // Errors: kLeaseLost if that session has ended; the mutation then either was not applied or is
-  // safe to repeat. kCanceled when stopping, or if the caller gave up (task.h) and the mutation was
-  // not applied.
+  // safe to repeat. kCanceled when stopping, or if the caller has canceled the task (Task::unless)
+  // and the mutation was not applied.
   Task<Result<InMessage>> mutate(Fill fill, Repeat repeat,
                                  std::optional<SessionId> only = std::nullopt);
   // Tells the MDS that the session is over, if the MDS can be reached soon. Nothing is sent

@@ -25,8 +25,8 @@ class WalkPattern {
   struct Listing {
     InodeId dir;
     std::vector<std::pair<InodeId, std::string>> files;  // the regular files, as listed
-    // For each order: the index in `files` at each position, and the position of each index. Empty
-    // until a file is opened.
+    // For each order: `indexAt` maps a position in that order to an index in `files`, and
+    // `positionOf` is the inverse. Empty until a file is opened.
     std::array<std::vector<uint32_t>, kOrders> indexAt, positionOf;
     std::optional<uint32_t> last;  // the index of the file that was opened last
     Order order = kAsListed;
