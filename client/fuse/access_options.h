@@ -23,7 +23,8 @@ AccessPolicy accessPolicyOf(std::string_view mountOptions);
 // Errors: kPermission if the process is not root.
 Result<void> setAccessOptions(const std::string& directory, AccessPolicy policy);
 
-// Like setAccessOptions(), for the option nosymfollow. If this fails, the mount must fail too.
+// Like setAccessOptions(), for the option nosymfollow. If this fails, the caller must abort the
+// mount.
 Result<void> followNoLinks(const std::string& directory);
 
 // Tells the file system when the options of its mount change. On the reactor's thread.
