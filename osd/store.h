@@ -159,8 +159,8 @@ class Store {
 
   // How to handle an overwrite of more than 512 KiB if there is no free space. kIfNeeded writes in
   // place, in several steps; a crash may leave the later steps undone. kNever returns kNoSpace.
-  // With kNever, an overwrite of blocks shared with a clone may not use the reserve either: it
-  // returns kNoSpace instead.
+  // With kNever, such an overwrite also returns kNoSpace if it would need the reserve
+  // (StoreOptions::reserveBytes) for blocks that are shared with a clone.
   enum class InParts : uint8_t { kIfNeeded, kNever };
 
   // Below, "whole blocks" means that offsets and lengths are in bytes, and are multiples of 4 KiB.
@@ -190,7 +190,8 @@ class Store {
   // Whole blocks. Reserves space for the holes of the range, which read as zeros until written.
   virtual Task<Result<void>> allocate(ChunkId chunk, uint32_t offset, uint32_t length,
                                       Stamp stamp) = 0;
-  // Chunk i gets number stamp.version + i. The removal is recorded even if the chunk is absent.
+  // The removal of chunks[i] gets the number stamp.version + i. It is recorded even if the chunk is
+  // absent.
   virtual Task<Result<void>> remove(std::vector<ChunkId> chunks, Stamp stamp) = 0;
   // Whole blocks. Gives the target range the contents of the source range without copying data:
   // both reference the same places (physical blocks) until one is changed. Creates the target.
@@ -235,9 +236,9 @@ class Store {
   virtual Result<std::optional<Changed>> lastChange(ChunkId chunk) = 0;
   // All known groups, ascending.
   virtual Result<std::vector<GroupId>> groups() = 0;
-  // Forgets the removals with numbers up to `upTo`, including any that arrive later. The work per
-  // call is bounded: if GroupState.trimmed shows that it stopped early, call again. Idempotent; not
-  // necessarily durable on return.
+  // Forgets the removals with numbers up to `upTo`. If a removal with such a number arrives later,
+  // it is carried out but not remembered. The work per call is bounded: if GroupState.trimmed shows
+  // that it stopped early, call again. Idempotent; not necessarily durable on return.
   virtual Result<void> trimRemovals(GroupId group, ChunkVersion upTo) = 0;
   // Removes all chunks of the group and its history. Durable when it completes. After a failure or
   // crash, some chunks are gone, the rest are unchanged, and the group's `committed` is 0.

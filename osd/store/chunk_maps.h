@@ -27,7 +27,7 @@ class ChunkMap {
   [[nodiscard]] ChunkId id() const { return id_; }
   [[nodiscard]] bool exists() const { return state_ == State::kExists; }
   // All zero if the chunk does not exist. Exception: while the chunk's removal is remembered, the
-  // header keeps its group and version.
+  // header keeps its placement group and version.
   [[nodiscard]] const ChunkHeader& header() const { return header_; }
   [[nodiscard]] std::optional<Changed> lastChange() const {
     if (state_ == State::kUnknown) return std::nullopt;
@@ -41,7 +41,7 @@ class ChunkMap {
   [[nodiscard]] const ExtentGroup* group(uint32_t index) const;
   [[nodiscard]] bool loaded(uint32_t index) const { return loaded_[index]; }
 
-  // The mapping of one block. place() requires that the block's group is loaded.
+  // The mapping of one block. place() requires that the block's extent group is loaded.
   struct Place {
     PhysBlock phys = 0;
     uint32_t crc = 0;
@@ -102,7 +102,7 @@ class ChunkMaps {
   Result<ChunkRef> openHeader(ChunkId chunk) { return open(chunk, 0, 0); }
   Result<ChunkRef> openAll(ChunkId chunk) { return open(chunk, 0, kChunkBlocks); }
 
-  // The places that lost or gained a reference in a change; see clone().
+  // The places that lost or gained a reference in a change; see Store::clone().
   struct Renamed {
     std::vector<PhysRun> lost;    // lost one reference
     std::vector<PhysRun> gained;  // gained one reference

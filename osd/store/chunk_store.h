@@ -135,8 +135,8 @@ class ChunkStore final : public Store {
   Task<Result<void>> writeDirect(Record record, Buffer data, std::vector<PhysRun> fresh);
   Task<Result<void>> writeInline(Record record, Buffer data);
   // Allocates `blocks` places, preferably right after the place of block `first` - 1. `overwriting`
-  // says how many of them replace written blocks; that many may come from the reserve. Errors:
-  // kNoSpace.
+  // says how many of the new places replace written blocks; that many may come from the reserve.
+  // Errors: kNoSpace.
   Task<Result<std::vector<PhysRun>>> takeBlocks(const ChunkMap& chunk, uint32_t first,
                                                 uint64_t blocks, uint64_t overwriting);
   Task<Result<void>> writeData(const std::vector<Piece>& pieces, Buffer data);
@@ -193,8 +193,8 @@ class ChunkStore final : public Store {
 
 // ---- Shared with the offline checker ----
 
-// Replays log records into maps, history and deferred data. Records up to `applied` are already in
-// the metadata, so only their data is replayed.
+// Replays log records into maps, history and deferred data. The metadata already has the changes of
+// the records up to `applied`, so these records only restore the deferred data.
 class Replayer {
  public:
   Replayer(Env& env, const Superblock& superblock, ChunkMaps& maps, DeferredWrites::Map& deferred,

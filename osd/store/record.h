@@ -44,7 +44,8 @@ struct CloneRange {
 
 struct Record {
   RecordKind kind = RecordKind::kZero;
-  // For kRemove, chunk i gets number stamp.version + i. kDrop and kForget use only stamp.group.
+  // For kRemove, the removal of chunks[i] gets the number stamp.version + i. kDrop and kForget use
+  // only stamp.group.
   Stamp stamp;
   ChunkId chunk;                // unused by kRemove, kDrop, kForget and kNote
   std::vector<Piece> pieces;    // ascending

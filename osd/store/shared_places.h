@@ -1,7 +1,8 @@
 // Reference counts of shared places. A place is a data block on disk; after clone(), several chunk
 // blocks can share one place. The first reference to a place is not counted. Kept in memory only:
-// open() rebuilds the counts from the chunk maps, so the counts cannot leak places or disagree with
-// the maps. Costs about 100 bytes per contiguous run with equal counts. One reactor thread.
+// Store::open() rebuilds the counts from the chunk maps, so the counts cannot leak places or
+// disagree with the maps. Costs about 100 bytes per contiguous run with equal counts. One reactor
+// thread.
 #pragma once
 
 #include <map>
@@ -20,7 +21,8 @@ class SharedPlaces {
   void release(PhysRun run, std::vector<PhysRun>& unnamed);
   [[nodiscard]] bool contains(PhysBlock block) const;
   [[nodiscard]] bool empty() const { return runs_.empty(); }
-  // Subtracts one from every count, to convert totals into references beyond the first.
+  // Subtracts one from every count. Call it once if add() was called for every reference, including
+  // the first of each place, as in a scan of the chunk maps.
   void discountFirst();
 
  private:
