@@ -77,8 +77,8 @@ struct Finding {
 };
 
 // `asked`: the OSDs whose chunks were listed; other OSDs are not checked. `known` is null if the
-// MDS did not list the chunk and has not allocated it since. In that case `stored` must not be
-// empty. Versions are not compared.
+// chunk is missing from the list of the MDS, although its id was allocated before that list was
+// made. In that case `stored` must not be empty. Versions are not compared.
 std::vector<Finding> judgeChunk(const ClusterMap& map, const std::set<OsdId>& asked, ChunkId chunk,
                                 const KnownChunk* known, const std::vector<StoredChunk>& stored);
 

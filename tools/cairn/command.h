@@ -24,9 +24,9 @@ namespace cairn::tools {
 struct Target {
   std::string data;     // --data DIR: an embedded cluster
   std::string cluster;  // --cluster ADDR[,ADDR...]: any other cluster
-  // The directory of the selected embedded cluster. This is --data if given. If no cluster is named
-  // at all, it is the default data directory, provided that a cluster exists there. Empty if the
-  // target is not an embedded cluster.
+  // The directory of the selected embedded cluster. This is --data if given. If neither --data,
+  // --cluster nor CAIRN_CLUSTER is set, it is the default data directory, provided that a cluster
+  // exists there. Empty if the target is not an embedded cluster.
   [[nodiscard]] std::string embedded() const;
   // The MDS addresses, from --cluster, embedded() or findCluster().
   [[nodiscard]] Result<std::vector<Endpoint>> endpoints() const;

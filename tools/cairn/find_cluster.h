@@ -14,8 +14,8 @@ namespace cairn::tools {
 std::string clusterOfEnvironment();
 
 // Returns the metadata servers from the first source that has any: (1) CAIRN_CLUSTER; (2) the mount
-// that holds the working directory; (3) the cluster mounted here, if there is only one; (4) the
-// daemons' files in `settings`.
+// that holds the working directory; (3) the cluster mounted on this machine (kInvalid if there are
+// several); (4) the daemons' configuration files in the directory `settings`.
 // Errors: kNotFound or kInvalid, with advice.
 Result<std::vector<Endpoint>> findCluster(const std::string& settings = "/etc/cairn");
 

@@ -27,9 +27,10 @@ struct Repair {
 };
 
 // Waits for the repairs and returns one outcome per finding. If an OSD cannot be asked to scrub,
-// its repairs are not `done`. Fails if an MDS request or a query of the current state fails.
-// `all`: true if `findings` is complete. Otherwise no scrub starts, because a primary may lack a
-// chunk that is not in `findings`.
+// the repairs that need this scrub are not `done`. Fails if an MDS request or a query of the
+// current state fails.
+// `all`: true if `findings` is complete. Otherwise no scrub starts: a primary may lack a chunk that
+// is not in `findings`, and its scrub would remove the other members' copies.
 Task<Result<std::vector<Repair>>> repairAll(Env& env, MdsConnection& connection, OsdCalls& calls,
                                             const std::vector<Finding>& findings, bool all);
 

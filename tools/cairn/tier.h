@@ -27,8 +27,8 @@ Task<Result<void>> run(tiering::Link& link, const Request& request);
 
 // The rule that --stage and the other options describe. kNotFound: no such pool.
 Result<tiering::Rule> ruleOf(const ClusterMap& map, const Request& request);
-// The parent directory of `path`. It cannot be derived from the inode, because a file may have
-// several names.
+// The parent directory of `path`. It cannot be derived from the file's inode, because a file may
+// have several names.
 InodeId directoryOf(const std::string& path);
 
 // For `cairn layout get`: adds the rule and the pin that apply to `path`, as JSON and as lines.
