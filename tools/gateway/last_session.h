@@ -4,7 +4,7 @@
 //
 // A copy of the file could name a live process. So the content is valid only in the original file,
 // identified by its inode. The content also becomes invalid when the machine reboots, so the file
-// is not synced.
+// needs no fsync.
 #pragma once
 
 #include <memory>
