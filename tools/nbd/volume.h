@@ -4,9 +4,9 @@
 // Durability: a write is on every in-sync copy when it completes. So flush() has nothing to write,
 // and a killed daemon loses no acknowledged write.
 //
-// Order: while a request changes data, the caller must hold a lock on its range in order(). The
-// caller must take these locks in the order in which it read the requests. A request that a client
-// resends then waits for the original.
+// Order: while a request changes data, the caller must hold a lock on its range, taken from the
+// RangeLock that order() returns. The caller must take these locks in the order in which it read
+// the requests. A request that a client resends then waits for the original.
 #pragma once
 
 #include <functional>
