@@ -54,8 +54,8 @@ struct Move {
 
 // The index of the last stage for which the file is old enough and large enough at `now`.
 size_t stageByAge(const Rule& rule, const FileInfo& file, WallNs now);
-// If the file stays where it is, the result has no chunks. Age never moves a chunk to an earlier
-// stage.
+// Returns the move that `policy` calls for. If the file stays where it is, the move has no chunks.
+// Age never moves a chunk to an earlier stage.
 Move decide(const Policy& policy, const FileInfo& file, WallNs now);
 // The first time after `now` at which decide() may change its answer for the unchanged file.
 WallNs nextChange(const Policy& policy, const FileInfo& file, WallNs now);

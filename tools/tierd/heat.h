@@ -12,8 +12,8 @@ namespace cairn::tiering {
 // For each chunk, records which of the last kHeatPeriods periods had a read. Pure.
 class ReadHistory {
  public:
-  // Records a read. Returns the number of recorded periods in which the chunk was read. Returns 0
-  // instead if the chunk was already read in `period`.
+  // Records a read. Returns how many of the last kHeatPeriods periods had a read of the chunk.
+  // Returns 0 instead if a read in `period` or later was already recorded.
   unsigned note(ChunkId chunk, int64_t period);
   // Forgets the chunks that were not read in the last kHeatPeriods periods. If more than `limit`
   // chunks remain, also forgets those whose last read is oldest.

@@ -1,6 +1,6 @@
 // Slows moves down so that they do not disturb clients. If the cluster is idle, moves run at full
-// speed. While clients are active, moves run only for a share of the time, and all movers share a
-// limit of one file at a time per OSD host.
+// speed. While clients are active, moves run only for a share of the time. All movers together then
+// move at most as many files at once as there are OSD hosts, but each mover may move at least one.
 #pragma once
 
 #include "tools/tierd/link.h"

@@ -29,7 +29,8 @@ struct Plan {
 
 class Planner {
  public:
-  // At most `limit` moves for each reason and target are kept; the others are left to a later pass.
+  // The plan keeps at most `limit` moves for each pair of reason and target pool; the others are
+  // left to a later pass.
   Planner(ClusterMap map, WallNs now, size_t limit = SIZE_MAX)
       : room_(std::move(map)), now_(now), limit_(limit) {}
 

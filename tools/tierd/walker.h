@@ -30,7 +30,7 @@ class Walker {
   // times or size have changed.
   void forget() { known_.clear(); }
   // Walks the tree at `root`. Returns the earliest time that `visit` has returned. For a skipped
-  // directory, uses the time from the walk that last listed it.
+  // directory, uses the times that `visit` returned when the directory was last listed.
   Task<Result<WallNs>> walk(Root root, WallNs now, Visit visit);
   // Like walk(), for every file and directory on which one of `policies` is set.
   Task<Result<WallNs>> walkAll(std::vector<PlacedPolicy> policies, WallNs now, Visit visit);
