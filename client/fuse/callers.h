@@ -7,9 +7,9 @@
 // change could undo the work of a later process. The operation may already have taken effect, as
 // when a machine crashes between request and reply. The dead caller cannot notice that.
 //
-// Non-fatal signals are ignored: programs do not expect EINTR from unlink(2). A thread that has
-// already exited is ignored too: other threads wait for the io_submit(2) or read-ahead requests
-// that it left behind.
+// Non-fatal signals are ignored: programs do not expect EINTR from unlink(2). The requests of a
+// thread that has already exited get no EINTR either: they come from io_submit(2) or read-ahead,
+// and other threads wait for them.
 // One reactor thread.
 #pragma once
 
@@ -32,7 +32,7 @@ class Callers {
   void asked(std::span<const uint8_t> request, TimePoint now);
   // Call swallowed() before writing a reply. It returns a value if the reply must be discarded.
   // `changed`: true for a mutation. Any attribute or name in the kernel may then be stale.
-  // `files`: the files whose pages may be stale (or zero).
+  // `files`: the files whose pages may be stale. An unused element is 0.
   struct Swallowed {
     bool changed = false;
     std::array<InodeId, 2> files;

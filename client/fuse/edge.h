@@ -9,25 +9,28 @@
 // The kernel's caches are exact. Replies under a lease carry a cache timeout, and a recall
 // invalidates them through the hooks of client/core/kernel_cache.h:
 //   - Attributes are invalidated without locks. The kernel serves cached pages only under valid
-//     attributes, so this also prevents stale reads. To keep that true, a reply with attributes
-//     waits for page drops in progress. It also waits for writes that are in the page cache but
-//     still lack their lease (settledAttr).
+//     attributes, so this also prevents stale reads. New attributes would make stale pages readable
+//     again, so a reply with attributes waits for page drops in progress. The reply also waits for
+//     writes that are in the page cache but still lack their lease (settledAttr).
 //   - Pages are dropped on a pool thread. The drop skips pages that are locked by requests waiting
 //     in this client (page_drops.h).
 //   - Names get a short timeout, and a recall waits for it to expire (kernel_names.h). Names are
 //     not invalidated: that needs the directory's lock, and a request that waits for this client
-//     may hold that lock. Invalidation would also detach mounts on that name and break getcwd(2)
-//     for processes inside. Raising the FUSE epoch (Linux 6.16) would do the same to all names.
+//     may hold that lock. Invalidating a directory's name would also detach filesystems mounted
+//     there, and break getcwd(2) for processes in that directory. Raising the FUSE epoch (Linux
+//     6.16) would do the same to all names.
 //
 // The kernel sets up an inode only when the requesting process consumes the entry reply. Until then
 // the inode cannot be invalidated, so the edge repeats the invalidation until it succeeds.
 //
 // Reads and mappings end at the kernel's cached size. The kernel ignores the size in a reply if the
-// inode was invalidated after the request was sent. So the edge does not repeat a recall's
-// invalidation once it has succeeded, and open(2) waits until stale pages are dropped. An
-// invalidation also affects a reply that is already written, if the requesting process has not run
-// yet. So a recall does not invalidate an open file if the kernel caches nothing of it
-// (KernelState::keepsAttrs).
+// inode was invalidated after the request was sent. This holds even for a reply that is already
+// written, if the requesting process has not consumed it yet. The edge therefore takes three
+// precautions:
+//   - It does not repeat a recall's invalidation that has succeeded.
+//   - It replies to open(2) only after stale pages are dropped: a drop invalidates the inode too.
+//   - On a recall, it does not invalidate an open file if the kernel caches nothing of that file
+//     (KernelState::keepsAttrs).
 //
 // The kernel also ignores the size if a write(2) to the inode runs at any time between the request
 // and its reply. A mount that is writing could then fail to see another mount's appends. Where that
@@ -202,8 +205,8 @@ class FuseEdge {
   void startDrop(InodeId ino);
   [[nodiscard]] bool dropping(InodeId ino) const { return drops_.underWay(ino); }
   // A callback for each request id. It is called at most once, if the caller is killed or the
-  // kernel ends the mount. The default callback makes unwanted() true for the operation. An
-  // operation may install its own callback instead.
+  // kernel ends the mount. The default callback sets the operation's cancellation flag (unwanted()
+  // in common/reactor/task.h). An operation may install its own callback instead.
   std::unordered_map<uint64_t, std::function<void()>> onGivenUp;
   // Starts a background task. Only the end of serve() waits for it.
   void start(Task<void> task) { scope_.spawn(std::move(task)); }
@@ -240,7 +243,7 @@ class FuseEdge {
   // often this is called.
   void doubtAllAttrs();
   Task<void> forgetAllAttrs();
-  // Answers callers that were killed. Runs until `gone_`.
+  // Replies EINTR to callers that were killed. Runs until `gone_` is set.
   Task<void> dismissCallers();
   Task<void> dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> walk);
 

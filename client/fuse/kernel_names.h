@@ -5,13 +5,13 @@
 // returns a directory's lease, it stops letting the kernel cache names, and waits until the cached
 // ones expire.
 //
-// A timeout starts when the requesting thread consumes ("takes up") the reply. That can be late if
-// the thread gets no CPU. The reply counts as consumed once the thread sends its next request,
-// sleeps, has used CPU time, or is gone.
+// A name's timeout starts when the requesting thread consumes ("takes up") the lookup's reply. That
+// can be late if the thread gets no CPU. The reply counts as consumed once the thread sends its
+// next request, sleeps, has used CPU time, or is gone.
 //
-// Waiting for names to expire delays the mount that wants the lease. So after such a wait, name
-// caching pauses for 2 s in this whole mount, and for 10 s in that directory. The directory's pause
-// doubles with each wait, up to 10 min.
+// Waiting for names to expire delays the other mount, which wants the lease. So after such a wait,
+// name caching pauses for 2 s in this whole mount, and for 10 s in that directory. The directory's
+// pause doubles with each wait, up to 10 min.
 #pragma once
 
 #include <functional>

@@ -1,13 +1,14 @@
 // Drops a file's pages from the kernel's cache. The kernel walks page by page and waits for each
-// locked page. A request that waits for a lease may itself depend on this drop, so the drop must
-// not wait for that request:
+// locked page. A request may keep pages locked while it waits for a lease, and that lease may be
+// granted only after this drop. So the drop must not wait for the pages of such a request:
 //   - The pages of a waiting read are skipped. They stay empty until the read has its lease.
 //   - The pages of a waiting write are skipped too. The kernel may have locked further pages for
 //     the write. So if a walk stalls while writes are waiting, drop() stops waiting for the walk. A
 //     caller that needs all pages dropped must let the writes proceed (see LeaseTable).
-// A walk blocks a thread. A walk may get stuck at a page that was locked after the walk began. A
-// new walk then starts and skips this page, and the old walk goes no further. So the number of
-// threads depends on the number of such restarts, not on the number of requests.
+// A walk occupies a pool thread. It may get stuck at a page that was locked after the walk began. A
+// new walk then starts and skips this page. The old walk is *superseded*: it ends after its current
+// span. So the number of threads depends on the number of such restarts, not on the number of
+// requests.
 // One reactor thread; `scope` is joined before destruction.
 #pragma once
 

@@ -1,7 +1,7 @@
-// Tracks the kernel's background requests (reads, writes and RELEASE) from arrival to reply. They
-// can delay a RELEASE in two ways. At its limit of background requests, the kernel holds further
-// ones back. The kernel also does not release an open file while a read or write of it is in
-// flight.
+// Tracks the kernel's background requests (reads, writes and RELEASE) from arrival to reply.
+// Unanswered background requests can delay the arrival of a RELEASE in two ways. At its limit of
+// background requests, the kernel holds further ones back. The kernel also does not release an open
+// file while a read or write of it is in flight.
 // One reactor thread.
 #pragma once
 
