@@ -4,7 +4,7 @@
 // command writes, and each child process closes its copy. So a close commits only if there was a
 // write since the last attempt to commit. If the content is incomplete, the commit may be put off
 // until a later close. After the last close, released() commits any content that is still unsaved.
-// It cannot put the commit off, and cannot return an error.
+// released() cannot put the commit off, and cannot return an error.
 //
 // One reactor thread.
 #pragma once

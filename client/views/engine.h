@@ -66,9 +66,10 @@ class Engine {
 
   // True if the hidden directory holds data that removing the view would delete.
   virtual Task<Result<bool>> holdsData() = 0;
-  // The stored files in the view's directory that are deleted when the view is removed.
+  // The names of the engine's own files in the view's directory, such as its settings. They are
+  // deleted when the view is removed.
   [[nodiscard]] virtual std::vector<std::string> ownFiles() const = 0;
-  // True if listings leave out this stored file.
+  // True if listings leave out this name, although it exists in the view's directory.
   [[nodiscard]] virtual bool hides(std::string_view name) const { return false; }
   [[nodiscard]] virtual bool mayMakeDirectory(std::string_view name) const = 0;
   // True if a subdirectory with this name is a nested view of the same kind.

@@ -112,7 +112,8 @@ class MountedViews final : public Filesystem, private KernelCache {
     bool readOnly = false;
   };
   using OpenPtr = std::shared_ptr<OpenShown>;
-  // The handle of a shown file points to nothing; its deleter holds the open file.
+  // The deleter of the shared_ptr<Handle> for a file that an engine shows. That pointer refers to
+  // no Handle; the deleter carries the open file instead.
   struct HandleOf {
     OpenPtr open;
     void operator()(Handle*) const {}
@@ -124,8 +125,8 @@ class MountedViews final : public Filesystem, private KernelCache {
   static constexpr uint64_t kDerivedBit = 1ull << 63;
   static bool isDerived(InodeId ino) { return (ino.value & kDerivedBit) != 0; }
   [[nodiscard]] bool isShown(InodeId ino) const { return isDerived(ino) || places_.contains(ino); }
-  // Returns the view at `directory`, or null. Every directory in a kernel request went through
-  // noted() when it was looked up.
+  // Returns the view at `directory`, or null. No view needs loading here: noted() loads it when
+  // the kernel looks the directory up.
   [[nodiscard]] ViewPtr viewAt(InodeId directory) const {
     auto at = views_.find(directory);
     return at == views_.end() ? nullptr : at->second;

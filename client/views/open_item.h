@@ -18,8 +18,8 @@ struct Item {
   // If not 0, the attributes and bytes of this item never change. The next version of the path gets
   // another inode number.
   uint64_t version = 0;
-  // Set if the item is a stored file in the view's directory. Such a file is shown under its own
-  // name and inode.
+  // Set if the item is a *stored* file: a real inode in the view's directory, such as a document.
+  // Such a file is shown under its own name and inode.
   std::optional<Attr> file = {};
   bool permanent = false;  // true for a derived directory that exists as long as its view does
 };

@@ -57,8 +57,9 @@ class Catalog {
   // The index is a tree of the paths ".by/FIELD/VALUE/NAME" and ".misfits/NAME". Returns the
   // Record::sequence of the document at such a path, or 0.
   Task<Result<uint64_t>> sequenceAt(std::string path);
-  // Returns the next names after `after` in the index directory `path`. Reads up to `limit` index
-  // entries, and several entries can give one name. Empty at the end of the directory.
+  // Returns the next names after `after` in the index directory `path`. `limit` counts index
+  // entries, not names: all entries below one subdirectory give only that subdirectory's name.
+  // Empty at the end of the directory.
   Task<Result<std::vector<std::string>>> children(std::string path, std::string after,
                                                   size_t limit);
 

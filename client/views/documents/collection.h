@@ -48,8 +48,8 @@ class Collection {
   Task<Result<void>> merge(std::string name, const Json& patch, Metadata ifNew, Caller caller);
 
   // When settle() completes, every earlier commit is fully visible in the directory. settle() also
-  // removes expired documents and resumes a survey. It runs `reading` on the state that the
-  // returned Totals describe, and may run it more than once.
+  // removes expired documents and resumes a survey. It calls `reading` on the same state of the
+  // catalog that the returned Totals describe. `reading` may be called more than once.
   using Step = std::function<Task<Result<void>>(Catalog&)>;
   Task<Result<Totals>> settle(Step reading = {});
   template <class T>

@@ -1,8 +1,9 @@
-// Applies the changes in a collection's log to the names in its directory. A turn (kv/store.h)
-// links its new files into `.cairn/staged` and appends a log record that lists the changed names.
-// It then renames the new files into place and unlinks the removed names. The append is the commit:
-// after a crash, the next holder of the lock completes the listed changes and removes all other
-// staged files, except notes (see removeUnlogged()). One reactor thread.
+// Renames and unlinks files in a collection's directory to match the collection's log. A turn (the
+// writes that share one append; see kv/store.h) links its new files into `.cairn/staged` and
+// appends a log record that lists the changed names. It then renames the new files into place and
+// unlinks the removed names. The append is the commit: after a crash, the next holder of the lock
+// completes the listed changes and removes all other staged files, except notes (see
+// removeUnlogged()). One reactor thread.
 #pragma once
 
 #include <set>
@@ -21,7 +22,8 @@ class Stage final : public kv::SideEffects {
         owner_(std::move(owner)) {}
 
   // When the turn commits, the unnamed `file` gets `name`. If `file` is 0, the name is removed.
-  // Requires: the calling step has changed the transaction, and will succeed.
+  // Requires: the calling step has made a change in its transaction, and will not fail after this
+  // call.
   void add(const std::string& name, InodeId file, Caller caller);
   [[nodiscard]] bool changes(const std::string& name) const { return added_.contains(name); }
   // The file that `name` refers to, or 0. Includes the changes of this turn's earlier steps.

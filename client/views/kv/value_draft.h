@@ -25,7 +25,8 @@ class ValueDraft final : public Draft {
   Env& env_;
   Database& database_;
   KeyPath path_;
-  const bool appends_;  // true if a commit appends the bytes to the key's value at that moment
+  // True if a commit appends the bytes to the value that the key has at the time of the commit.
+  const bool appends_;
   std::optional<Item> saved_;
 };
 

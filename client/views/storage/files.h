@@ -13,7 +13,8 @@
 
 namespace cairn::client::views::storage {
 
-// An open file. The last owner releases it, and its lock, in the background.
+// An open file. When the last FilePtr to it is dropped, the file and its lock are released in the
+// background.
 using FilePtr = std::shared_ptr<const Filesystem::Opened>;
 
 class Files {

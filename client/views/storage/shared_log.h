@@ -42,9 +42,9 @@ class SharedLog {
  public:
   SharedLog(Files& files, ManifestFile& manifest, LogLimits limits = {});
 
-  // Appends records (putRecord) to the open log: all or none, durable when it completes. If `lock`
-  // is given, the append fails unless the current session holds that lock. `records` outlives the
-  // call.
+  // Appends `records`, made by putRecord(), to the log that is not sealed: all or none, durable
+  // when it completes. If `lock` is given, the append fails unless the current session holds that
+  // lock. `records` outlives the call.
   // Errors: kBusyTryLater if `maxLogs` logs are sealed (compact, then repeat); kTooBig if no log
   // can hold the records; kStale if the view was removed.
   Task<Result<void>> append(std::string_view records, std::shared_ptr<Handle> lock = {});
@@ -54,8 +54,9 @@ class SharedLog {
   Task<Result<void>> appendFollowed(std::string_view records, std::shared_ptr<Handle> lock,
                                     LogFollower& follower);
 
-  // The two steps of append(), for records that are valid in one log only. openLog() gives the
-  // number of the log to try. appendTo() gives false, and writes nothing, if that log is sealed.
+  // The two steps of append(). Call them separately if the records are valid only in a particular
+  // log. openLog() gives the number of the log to try. appendTo() gives false, and writes nothing,
+  // if that log is sealed.
   Task<Result<uint64_t>> openLog();
   Task<Result<bool>> appendTo(uint64_t log, std::string_view records,
                               std::shared_ptr<Handle> lock = {});

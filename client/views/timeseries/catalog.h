@@ -45,8 +45,9 @@ struct Catalog {
   std::vector<uint64_t> indexBytes;
   SeriesId nextSeries = 0;
   SeriesSet live;  // series with samples or roll-ups in `days`
-  // Series that have left `live`, keyed by a log number N. From log N on, a writer must define such
-  // a series again before using its SeriesId. The name of the series stays in the index until
+  // Series that have left `live`. The key N is the first log that a writer cannot open without
+  // learning that they have left. From log N on, a writer must define such a series again (log its
+  // name and SeriesId) before using its SeriesId. The name of the series stays in the index until
   // `firstLog` reaches N.
   std::map<uint64_t, SeriesSet> retired;
   // Grows whenever series are retired. A writer that sees it change checks its cached series

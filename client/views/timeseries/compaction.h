@@ -1,6 +1,6 @@
 // One change of a view's catalog: writes new tables, then publishes them in one step.
-// Requires: the compaction lock is held, and the store was refreshed under it. A job that fails
-// changes nothing. After a failed flushLog(), drop the object. One reactor thread.
+// Requires: the compaction lock is held, and the store was refreshed under it. If run() fails, it
+// has changed nothing. If flushLog() fails, discard this object. One reactor thread.
 #pragma once
 
 #include "client/views/timeseries/compaction_plan.h"

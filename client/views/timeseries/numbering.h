@@ -1,6 +1,7 @@
 // Gives series their numbers for one append, and enforces the limits on series.
-// Requires: take `.cairn/series-lock` before creating `reader`, and hold it until the definitions
-// are appended. The lock keeps two writers from giving out the same number.
+// Requires: take `.cairn/series-lock` before creating the Reader that is passed to the constructor.
+// Hold the lock until definitions() are appended to the log. The lock keeps two writers from giving
+// out the same number.
 #pragma once
 
 #include "client/views/timeseries/reader.h"

@@ -36,8 +36,9 @@ class Reader {
 
   // ---- Samples (reader_samples.cc) ----
 
-  // The days on which the series has data. Before Catalog::firstRawDay, no samples are left, so
-  // data means roll-ups. From that day on, data means samples.
+  // The days on which the series has data. A day before Catalog::firstRawDay has no samples left,
+  // and counts if it has roll-ups of the series. Any other day counts if it has samples of the
+  // series.
   Task<Result<std::set<Day>>> days(SeriesId series);
   // Returns the normalized points (see normalize()) of each series that has points in the range.
   // Errors: kTooBig if the result takes more than `mostBytes` of memory.
@@ -53,7 +54,8 @@ class Reader {
 
  private:
   [[nodiscard]] bool deletedInLogs(SeriesId series, Day day) const;
-  // Applies all segments to points from blocks, and normalizes the result.
+  // Applies the deletions and samples of all logs to `points`, which were read from blocks. Then
+  // normalizes `points`.
   void applyLogs(SeriesId series, TimeRange range, Points& points) const;
   [[nodiscard]] std::set<Day> daysInLogs(SeriesId series) const;
   Task<Result<void>> addWithData(SeriesIndex::Paths paths, size_t most, std::set<std::string>& to);
