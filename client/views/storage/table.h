@@ -1,7 +1,7 @@
 // Reads the immutable sorted tables of a view through one cache. Keys and values are any bytes.
 //
-// Errors of every operation: kCorrupt; kStale if the table was removed. After kStale, follow the
-// log and repeat with the tables of the newer manifest. One reactor thread.
+// Errors of every operation: kCorrupt; kStale if the table was removed. After kStale, call
+// SharedLog::follow() and repeat with the tables of the newer manifest. One reactor thread.
 #pragma once
 
 #include <list>

@@ -45,10 +45,10 @@ struct Catalog {
   std::vector<uint64_t> indexBytes;
   SeriesId nextSeries = 0;
   SeriesSet live;  // series with samples or roll-ups in `days`
-  // Series that have left `live`. The key N is the first log that a writer cannot open without
-  // learning that they have left. From log N on, a writer must define such a series again (log its
-  // name and SeriesId) before using its SeriesId. The name of the series stays in the index until
-  // `firstLog` reaches N.
+  // Series that have left `live`, keyed by a log number N. In logs before N, a writer may still use
+  // their cached SeriesIds. To open log N or a later one, the writer must read a manifest that
+  // shows the retirement. It must then define such a series again (log its name and SeriesId)
+  // before using its SeriesId. The name stays in the index at least until `firstLog` reaches N.
   std::map<uint64_t, SeriesSet> retired;
   // Grows whenever series are retired. A writer that sees it change checks its cached series
   // numbers.

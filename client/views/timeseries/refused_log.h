@@ -1,5 +1,5 @@
-// rejected.jsonl of a time series view: the lines of the input that were refused, and why. Shells
-// ignore the errors of close(2), so those errors are listed here too.
+// rejected.jsonl of a time series view: the lines of the input that were refused, and why. close(2)
+// of the input also reports refused lines, but shells ignore its errors.
 #pragma once
 
 #include <string>
