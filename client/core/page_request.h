@@ -1,7 +1,8 @@
 // Tracks a kernel read or write that keeps pages locked until the reply. When the mount drops the
 // file's pages from the kernel's cache, it skips this request's pages in two cases:
 //   - The request is waiting for a lease.
-//   - The leases have lapsed since the request began, so a server may be slow to reply.
+//   - The leases have lapsed since the request began, so a server may be slow to reply. (Leases
+//     *lapse* when the MDS has not replied in time; see LeaseTable::lapses().)
 // Skipped pages could end up with stale data. So after a lapse, a read is repeated before it fills
 // its pages, and a write's pages are dropped when the write ends.
 //
