@@ -23,11 +23,11 @@
 // The kernel sets up an inode only when the requesting process consumes the entry reply. Until then
 // the inode cannot be invalidated, so the edge repeats the invalidation until it succeeds.
 //
-// Reads and mappings end at the kernel's cached size. The kernel ignores the size in a reply if the
-// inode was invalidated after the request was sent. This holds even for a reply that is already
-// written, if the requesting process has not consumed it yet. The edge therefore takes three
-// precautions:
-//   - It does not repeat a recall's invalidation that has succeeded.
+// Reads and mappings cannot go past the file size that the kernel has cached, so that size must be
+// current. But the kernel ignores the size in a reply if the inode was invalidated after the
+// request was sent. This holds even for a reply that is already written, if the requesting process
+// has not consumed it yet. The edge therefore takes three precautions:
+//   - Once the invalidation for a recall has succeeded, the edge does not repeat it.
 //   - It replies to open(2) only after stale pages are dropped: a drop invalidates the inode too.
 //   - On a recall, it does not invalidate an open file if the kernel caches nothing of that file
 //     (KernelState::keepsAttrs).
