@@ -1,5 +1,6 @@
-// A feed is a file of JSON lines that grows at its end, kept in a Store. Each line describes a
-// transaction and is committed with it. When the file passes its limit, its older half is dropped.
+// A feed is a file of JSON lines that grows at its end, kept in a Store. Each line describes one
+// change or one rejected write, and is committed with the transaction that appends it. When the
+// file passes its limit, its older half is dropped.
 #pragma once
 
 #include "client/views/engine.h"

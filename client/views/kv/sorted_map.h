@@ -1,7 +1,9 @@
 // A durable sorted map that all mounts share: a log-structured merge tree in the files of
-// storage/. The logs are in memory, the tables are read on demand. FORMAT.md describes the bytes.
+// storage/. Each mount keeps a copy of the logs' entries in memory, and reads the tables on demand.
+// FORMAT.md describes the bytes.
 //
-// Values are never empty: an empty value stands for an absent key. One reactor thread.
+// A key that exists never has an empty value. get() returns an empty value for an absent key, and
+// appending an empty value erases the key. One reactor thread.
 #pragma once
 
 #include <map>

@@ -49,8 +49,9 @@ class SharedLog {
   // can hold the records; kStale if the view was removed.
   Task<Result<void>> append(std::string_view records, std::shared_ptr<Handle> lock = {});
 
-  // Does the work of append() and follow(), but does not read the records back. Requires: every
-  // writer holds `lock`, and follow() has run under it.
+  // Does the work of append() and follow(), but does not read the records back. Requires: all
+  // writers append only under the file lock that `lock` holds, and follow() has run since the
+  // caller took that lock.
   Task<Result<void>> appendFollowed(std::string_view records, std::shared_ptr<Handle> lock,
                                     LogFollower& follower);
 
