@@ -16,8 +16,8 @@ class AuditForwarder {
   // `positionFile` stores the number of the last record that has reached the receiver.
   AuditForwarder(Env& env, const audit::Destination& to, std::string positionFile, Search search);
 
-  // Runs until stop(). Sending starts after the record that `positionFile` names, or after record
-  // `last` if that number is lower.
+  // Runs until stop(). Sending starts after record N, where N is the lower of `last` and the number
+  // in `positionFile`.
   Task<void> run(uint64_t last);
   void stop();
 

@@ -1,5 +1,5 @@
-// The caller and peer address of a request. write() copies them into the command for the audit
-// trail.
+// Where a request comes from: the calling process, and the address of the connection's peer.
+// write() copies both into the command, for the audit trail.
 #pragma once
 
 #include <string>
