@@ -31,9 +31,9 @@
 // acknowledges no mutation (PoolInfo.minSize). So if an in-sync member goes down and fewer than
 // minSize remain, that OSD still holds all acknowledged mutations. `complete` lists such OSDs until
 // minSize members are in sync again.
-//   - If fewer than Pool::needed() in-sync members are up, the group has no copy, or too few shards
-//     to read. Such a group is not served, so it cannot change. Its `complete` OSDs return to
-//     `osds` once they are up.
+//   - If fewer than Pool::needed() in-sync members are up, the group cannot be read: no copy, or
+//     too few shards, can be reached. Such a group is not served, so its data cannot change. Its
+//     `complete` OSDs return to `osds` once they are up.
 //   - A member removed by a report lacks a mutation and is never `complete`.
 //   - In a replicated pool, the returning OSDs replace the members that are down. In an
 //     erasure-coded pool they are added to the members that are still up. In an erasure-coded pool,
@@ -50,7 +50,7 @@
 //     in `osds` until rule 2 removes it.
 //   - Target OSDs hold distinct shards; otherwise the whole target could be in sync with a shard
 //     missing. If a changed target has two holders of one shard, only one keeps the shard. The
-//     order of preference is: in `osds`, in `complete`, in `away`, any other. The second holder
+//     order of preference is: in `osds`, in `complete`, in `away`, the rest. The other holder
 //     starts over with a different shard.
 //
 // Away (ClusterState.away): OSDs that left `osds` and have not been in sync since. They keep their
