@@ -27,7 +27,7 @@ struct Leaked {
 // Returns the `suspects` that no record references. Never returns ids at or above `Leaked::below`,
 // ids that the MDS skipped (`State::foreignChunks`), or chunks of pools that do not exist. Yields
 // after every `page` records. `state` and `caller` must outlive the task. Errors: kUnavailable if
-// the caller is gone.
+// the connection of `caller` has closed.
 Task<Result<Leaked>> findLeaked(Reactor& reactor, StateMachine& state,
                                 std::vector<Suspect> suspects, const Caller& caller,
                                 size_t page = 1024);

@@ -80,7 +80,7 @@ class LeaseTable {
   // Drops all leases on a deleted inode. True if there were any.
   bool dropInode(InodeId ino);
 
-  // The unanswered recalls of a session, by inode.
+  // The unanswered recalls of a session, sorted by inode.
   [[nodiscard]] std::vector<Recall> owedBy(SessionId session) const;
   // Sessions with unanswered recalls, and when each session's oldest such recall was sent.
   struct Debtor {

@@ -147,9 +147,9 @@ class Leases {
 
   // True if another session may be writing the file, so that our attributes may be stale.
   [[nodiscard]] bool behind(SessionId session, const Inode& inode) const;
-  // True if data past the end of the file would be an error. This is so if no session is writing
-  // the file, the tail is not marked unclean, and the last writer's session is still alive. That
-  // writer would extend the file without zeroing, and so expose such data.
+  // True if the file's chunks must hold no data past the end of the file. This is so if no session
+  // is writing the file, the tail is not marked unclean, and the last writer's session is still
+  // alive. That writer would extend the file without zeroing the tail, and so expose such data.
   [[nodiscard]] bool sealed(const Inode& file) const {
     return !behind({}, file) && !file.tailUnclean && sessions_.alive(file.writer);
   }

@@ -5,10 +5,10 @@
 // During the search (StateMachine::mapLost()):
 //   - no OSD holds a lease, so nothing is read or written, and requests wait;
 //   - registrations and heartbeats of OSDs change nothing; each OSD keeps its id.
-// The search waits for the map of every OSD that is up in the newest map found so far, or that has
-// sent a heartbeat. All other OSDs are down in that map and need not answer: they have held no
-// lease since they went down, and so have acted on no newer map. An administrator can end the wait
-// for an OSD by marking it out (skip()).
+// The search waits for an answer from every OSD that has sent a heartbeat, or that is up in the
+// newest map found so far. All other OSDs are down in that map and need not answer: they have held
+// no lease since they went down, and so have acted on no newer map. An administrator can end the
+// wait for an OSD by marking it out (skip()).
 //
 // An OSD of an older release stores no map. Such an OSD counts as having answered.
 #pragma once
