@@ -92,8 +92,8 @@ class OsdMonitor {
   // How long the OSD has been down, as far as this process knows.
   [[nodiscard]] Duration downFor(OsdId id) const;
   [[nodiscard]] size_t upCount() const;
-  // All groups with a member list have been writable since this time. If the last check() found an
-  // unwritable group, this is the time of that check.
+  // The time of the latest check() that found an unwritable group, or of start() if none did. Only
+  // groups with a member list count.
   [[nodiscard]] TimePoint writableSince() const { return writableSince_; }
   // The activity reported by the OSDs that are up.
   [[nodiscard]] std::map<OsdId, Activity> activities() const;

@@ -4,10 +4,10 @@
 //
 // After a restart no open files or leases are known. Until a session has reclaimed, it counts as a
 // holder of every inode, so a removed file stays as an orphan. Requests that could conflict with
-// its leases wait (leases.h). Once the session has reclaimed, it holds only the orphans that it has
-// open. An ended session holds none.
+// its leases wait (leases.h). An ended session holds no orphans.
 //
-// A session may have created and opened a file without receiving the reply. It cannot reclaim that
+// Once a session has reclaimed, it holds only the orphans that it has open, with one exception. The
+// session may have created and opened a file without receiving the reply. It cannot reclaim that
 // file, and will retry the request. So the session counts as the file's holder until it
 // acknowledges the reply.
 #pragma once

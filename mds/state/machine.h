@@ -60,7 +60,7 @@ class Machine final : public StateMachine {
   [[nodiscard]] ChunkId nextChunk() const override { return ChunkId{state_.counters.nextChunk}; }
 
  private:
-  // views.cc: inodes inside snapshots, whose numbers include a view (versions.h).
+  // views.cc: inodes inside snapshots. Their inode numbers include a view number (versions.h).
   Result<const Snapshot*> snapshotIn(InodeId ino) const;
   Result<bool> shows(const Snapshot& snapshot, InodeId dir);
   Result<Inode> viewed(InodeId ino);

@@ -201,8 +201,9 @@ class StateMachine {
   // True once Inode::parent has been filled in for all files that predate this field.
   [[nodiscard]] virtual bool parentsFilled() const = 0;
   // Returns one page of the chunks that removing the snapshot would free. Chunks are ordered by the
-  // command that handed them to the snapshot, and the page starts after command `after`. Sets
-  // `after` to the last command examined, or to zero if no command is left.
+  // log index of the command that saved their record for this snapshot (versions.h). The page
+  // starts after index `after`. Sets `after` to the last index examined, or to zero if there was
+  // none to examine.
   virtual Result<std::vector<Chunk>> onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) = 0;
   // How many versions of records the snapshot keeps. Stops counting when it reaches `limit`.
   virtual Result<uint64_t> versionsKept(uint64_t number, uint64_t limit) = 0;
@@ -253,8 +254,9 @@ class StateMachine {
   // All records as they are now; later changes do not show. The iterator may be handed to another
   // thread, but only one thread may use it (mds/state/dump.h).
   virtual Result<std::unique_ptr<KvIterator>> records() = 0;
-  // Ids below nextChunk() that this metadata never allocated. They occur if this metadata is an old
-  // copy: chunks with such ids belong to the newer metadata (mds/ops/started.cc).
+  // Ids below nextChunk() that this metadata never allocated, because a start of the MDS skipped
+  // them (mds/ops/started.cc). If a chunk has such an id, this metadata is an old copy, and the
+  // chunk belongs to the newer metadata.
   virtual Result<IntervalSet> foreignChunks() = 0;
 };
 
