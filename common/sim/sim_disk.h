@@ -124,8 +124,8 @@ class SimDisk final : public Disk {
   Task<Result<std::unique_ptr<File>>> open(std::string path, OpenOptions options) override;
   Task<Result<bool>> makeDirectory(std::string path) override;
   Task<Result<void>> remove(std::string path) override;
-  // The free space of the file system that holds the host's databases (SimVolume). Files of this
-  // Disk do not reduce it, because they are preallocated.
+  // The free space of the file system that holds the host's databases (SimVolume). The preallocated
+  // files of this Disk are kept separately (SimDiskStore) and do not count against that space.
   Task<Result<uint64_t>> freeBytes(std::string path) override;
 
  private:

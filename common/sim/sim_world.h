@@ -3,7 +3,7 @@
 //
 //   SimWorld world(seed);
 //   SimNode& node = world.addNode("host1");
-//   auto got = world.await(node, doSomething(node.env()));   // runs the world until it has ended
+//   auto got = world.await(node, doSomething(node.env()));   // runs until the task has ended
 //   world.kill(node);                                        // or powerOff("host1")
 //   SimNode& again = world.addNode("host1");                 // finds the host's disk and database
 //
