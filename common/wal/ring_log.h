@@ -1,5 +1,6 @@
-// A write-ahead log in a fixed region of a File: group commit, torn-tail detection, trimming. The
-// OSD store uses it for its WAL, and the MDS for its command log. Format: common/wal/FORMAT.md.
+// A write-ahead log in a fixed region of a File: group commit, detection of a torn last write,
+// trimming. The OSD store uses it for its WAL, and the MDS for its command log. Format:
+// common/wal/FORMAT.md.
 //
 // Invariants
 //   - append() completes only when the record, and every record with a smaller Lsn, is durable.

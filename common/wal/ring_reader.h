@@ -1,6 +1,7 @@
-// Reads a ring log without changing it: finds the tail, walks the batches to the head,
-// distinguishes a torn last batch from corruption, and passes the records to a callback. Used by
-// RingLog::open() and by offline checkers. One reactor thread.
+// Reads a ring log without changing it. Walks the batches from the tail (the oldest batch that may
+// still be needed) to the head (the position of the next batch to be written). Distinguishes a torn
+// last batch from corruption, and passes the records to a callback. Used by RingLog::open() and by
+// offline checkers. One reactor thread.
 #pragma once
 
 #include <deque>
