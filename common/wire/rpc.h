@@ -124,7 +124,8 @@ class RpcPeer {
   virtual ~RpcPeer() = default;
   [[nodiscard]] virtual const Identity& identity() const = 0;
   [[nodiscard]] virtual std::string address() const = 0;
-  // Queues a push; dropped if the connection is gone. Never blocks.
+  // Queues a push: a message to the peer that answers no request. The message is dropped if the
+  // connection is gone. Never blocks.
   virtual void push(OutMessage message) = 0;
   virtual void disconnect() = 0;
 };
