@@ -159,8 +159,8 @@ class Store {
 
   // How to handle an overwrite of more than 512 KiB if there is no free space. kIfNeeded writes in
   // place, in several steps; a crash may leave the later steps undone. kNever returns kNoSpace.
-  // With kNever, such an overwrite also returns kNoSpace if it would need the reserve
-  // (StoreOptions::reserveBytes) for blocks that are shared with a clone.
+  // With kNever, the reserve (StoreOptions::reserveBytes) does not count as free space for blocks
+  // that are shared with a clone.
   enum class InParts : uint8_t { kIfNeeded, kNever };
 
   // Below, "whole blocks" means that offsets and lengths are in bytes, and are multiples of 4 KiB.

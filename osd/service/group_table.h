@@ -52,7 +52,7 @@ struct Joiner {
   std::shared_ptr<Sharing> sharing;
   // The number of fills (Store::fill) that the joiner was sent and still treats as uncommitted.
   size_t fills = 0;
-  // Mutations in flight with numbers below this one may not have been sent to the joiner.
+  // The joiner may have missed mutations in flight that have numbers below this one.
   ChunkVersion followsFrom;
   // True if the MDS may already count the joiner as in sync. A mutation is then acknowledged only
   // if it is durable on the joiner, or if the MDS has confirmed the joiner's exclusion.
@@ -138,9 +138,9 @@ class Group {
   [[nodiscard]] ChunkVersion told() const { return alone ? committed() : ChunkVersion{}; }
 
   // True if `member` may lack committed changes, as a joiner may. If false, each mutation sent to
-  // `member` must carry the committed number, because the mutation may overwrite or remove the slot
-  // of a change that was just committed. The member must then record that change as committed
-  // (erasure/staged_slots.h).
+  // `member` must carry the committed number. The reason: the mutation may overwrite or remove the
+  // slot of a change that was just committed, and a member that gives up a slot must record the
+  // slot's change as committed (erasure/staged_slots.h).
   [[nodiscard]] bool lacksCommitted(OsdId member) const;
   // Call before relying on `member`'s copy of a chunk, while that chunk is locked. kUnavailable if
   // `member` is not in sync: its copy may then lack acknowledged writes, whatever its version.

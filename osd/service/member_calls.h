@@ -24,7 +24,7 @@ namespace cairn::osd {
 struct MemberChanges {
   GroupState state;
   std::vector<Changed> changes;
-  std::vector<uint32_t> blocks;  // if requested: written or reserved blocks of each chunk
+  std::vector<uint32_t> blocks;  // if requested: each chunk's count of written or reserved blocks
   bool more = false;
 };
 

@@ -54,9 +54,9 @@ class Throttle {
     uint64_t blocks_ = kStretch;
     TimePoint began_;
   };
-  // `weight`: how many other OSDs work for this turn. These OSDs take no pause of their own, so our
-  // pause is multiplied by `weight`. `spare`: how many more members the group can lose without data
-  // loss (MapState::spare); work with a lower value goes first.
+  // `weight` multiplies the pause after this turn. Use more than 1 if the turn keeps several other
+  // OSDs busy, because they take no pause of their own. `spare`: how many more members the group
+  // can lose without data loss (MapState::spare); work with a lower value goes first.
   Task<Turn> turn(int weight = 1, size_t spare = MapState::kWhole);
 
  private:

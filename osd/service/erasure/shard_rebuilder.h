@@ -39,7 +39,7 @@ class ShardRebuilder {
                               Throttle& throttle);
   // True if any in-sync member has the chunk.
   Task<Result<bool>> exists(GroupRef group, ChunkId chunk);
-  // Rewrites the blocks that in-sync members cannot read, and returns their number. Requires: the
+  // Rewrites the blocks that in-sync members cannot read, and returns their count. Requires: the
   // rows are locked exclusively. kCorrupt if some cannot be rebuilt; the rest are still repaired.
   Task<Result<uint64_t>> heal(GroupRef group, ChunkId chunk, BlockRange rows);
   // Reads all shards of the chunk, repairs damage, and checks parity against data. A wrong shard
