@@ -52,7 +52,8 @@ class History {
   [[nodiscard]] const Fill* fillOf(GroupId group, ChunkVersion version) const;
   void trimmed(GroupId group, ChunkVersion upTo);
   // Resets the state's `committed` and forgets the fills. Call it before the group's chunks are
-  // dropped, because dropping leaves no tombstones.
+  // dropped, so that a partly dropped group does not count as up to date after a crash. Nothing
+  // else would show that chunks are missing, because dropping leaves no tombstones.
   void dropping(GroupId group);
   // The next three functions maintain the index entry of a chunk.
   void add(GroupId group, const Changed& change);

@@ -27,7 +27,8 @@ enum class RecordKind : uint8_t {
   kClone = 6,    // the pieces share their disk blocks with another range
   kDrop = 7,     // removes the chunks together with their history entries
   kForget = 8,   // deletes the state of a placement group that has no chunks
-  kFill = 9,     // like kDirect, but into holes; the fill is remembered until it is committed
+  kFill = 9,     // like kDirect, but into holes; the store remembers the fill until the placement
+                 // group's `committed` number reaches the fill's number
   kUnfill = 10,  // rolls back the fill that the stamp names: its one piece becomes a hole
   kNote = 11,    // carries only the stamp
 };
