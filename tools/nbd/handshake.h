@@ -19,8 +19,8 @@ struct Export {
 
 class Handshake {
  public:
-  // kServing: the negotiation has succeeded. The bytes that take() returned last end with the reply
-  // that starts the transmission phase.
+  // kServing: the negotiation has succeeded. The transmission phase starts once the caller has
+  // sent the result of the last take().
   enum class State : uint8_t { kNegotiating, kServing, kEnded };
 
   explicit Handshake(Export what) : export_(std::move(what)) {}
