@@ -67,8 +67,8 @@ class Link {
   Task<Result<InMessage>> askOsd(std::string address, OutMessage request);
   // Asks the primary of the chunk's group. A request is sent again only after the OSD has refused
   // it. If this call returns any error, the caller must drop the target chunk of its move.
-  // Otherwise a write with an unknown outcome could arrive after the file has switched to that
-  // chunk, and undo a client's write.
+  // The reason: a write with an unknown outcome may still arrive. If the file had switched to that
+  // chunk by then, the late write could undo a client's write.
   Task<Result<InMessage>> askPrimary(PoolId pool, ChunkId chunk, FillOsd fill, Buffer payload = {});
 
  private:
