@@ -11,7 +11,7 @@ struct RedisCommand {
   size_t minWords, maxWords;
   bool writes;
   // kInvalid and kTooBig mean that the command was refused and has changed nothing. Any other error
-  // ends the transaction.
+  // aborts the transaction.
   Task<Result<void>> (*run)(client::views::kv::Keys&, const RedisWords&, RedisReplies&);
 };
 
