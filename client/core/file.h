@@ -4,7 +4,8 @@
 //
 // A read needs a read lease on the inode, and a change of size or data needs a write lease
 // (lease_table.h). Each operation enters the lease first. While it uses the lease, the operation
-// may wait for an MDS request only if that request is reserved for the lease holder.
+// may wait only for MDS requests that never wait for another client. These are chunk lookups, and
+// the requests that only the lease holder may send, such as commitWrite.
 //
 // Order of locks, outermost first:
 //   the lease
@@ -163,8 +164,9 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<std::vector<std::optional<ChunkAddr>>>> lookToClone(const Handle& handle,
                                                                   uint64_t from, uint64_t& to);
   // Step 2, on the target: clones [offset, offset + length), whole blocks of one chunk, from the
-  // same offset in the chunk `sources[0]`. The other entries of `sources` are for the following
-  // chunks. An empty entry stands for a hole.
+  // same offset in the chunk `sources[0]`. The other entries of `sources` are the source's next
+  // chunks. They are not cloned here, but serve to allocate the target's next chunks in the same
+  // groups. An empty entry stands for a hole.
   // Returns false and changes nothing if the target chunk is in another group. Errors: kStale if
   // `sources[0]` was removed or never written.
   Task<Result<bool>> cloneFrom(Handle& handle, uint64_t offset, uint64_t length,

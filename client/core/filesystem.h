@@ -270,7 +270,7 @@ class Filesystem {
   // Takes all of `data` (copied if it must be kept). With O_APPEND `offset` is ignored.
   virtual Task<Result<void>> write(std::shared_ptr<Handle> h, uint64_t offset, Buffer data,
                                    Writing how = {}) = 0;
-  // For close(2): stores the data and size, and reports errors.
+  // For close(2): stores the data and size, and reports errors. See also Options::closeWaits.
   virtual Task<Result<void>> flush(std::shared_ptr<Handle> h) = 0;
   virtual Task<Result<void>> fsync(std::shared_ptr<Handle> h) = 0;
   // Like fsync(), but the times may be committed later. This saves a round trip if the MDS already

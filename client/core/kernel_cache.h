@@ -101,8 +101,9 @@ class KernelCache {
   // How long the kernel may cache the attributes just returned, unless onForget() is called first.
   // Zero: not at all. Call it right before replying, with no wait in between.
   virtual Duration mayCache(InodeId ino) = 0;
-  // How long the kernel may cache `name` in `dir` for the inode `ino` (0: for any inode). That time
-  // is cut short by onForget() of `dir`: once the hook completes, the name must not be cached.
+  // How long the kernel may cache that `name` in `dir` refers to `ino`. Pass 0 as `ino` to skip the
+  // check of which inode has the name. An onForget() call for `dir` ends the time early: once that
+  // hook completes, the name must not be cached.
   // kPermanentName: the name exists as long as `dir` does, so onForget() need not wait for it.
   // After a view is removed, its permanent names can stay visible for the kernel's name timeout
   // (0.1 s).

@@ -5,9 +5,10 @@
 // Operations that rely on a lease run inside a Use. A recalled lease is returned once the last Use
 // has ended, buffered changes are written back, and the kernel's cache is invalidated. Between the
 // recall and the return, an operation may begin a new Use only if the invalidation has to wait for
-// that operation (see Urgency). Giving up a lease waits for just two things: OSDs, and MDS requests
-// that only the lease holder may send. It never waits for another operation's request to the MDS.
-// So a lease is always given up in the end, even if other requests are waiting at the MDS.
+// that operation (see Urgency). Outside this mount, giving up a lease waits only for OSDs and for
+// MDS requests that never wait for another client: chunk lookups, and the requests that only the
+// lease holder may send. So a lease is always given up in the end, even if other requests are
+// waiting at the MDS.
 #pragma once
 
 #include <functional>

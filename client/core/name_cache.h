@@ -52,7 +52,7 @@ class NameCache {
     struct Name {
       InodeId dir;
       std::string name;
-      bool unbinds = false;  // the inode that has this name changes too
+      bool unbinds = false;  // the mutation also changes the inode that had this name
     };
     Change(NameCache& cache, InodeId ino, std::vector<Name> names = {});
     ~Change() { end(); }
