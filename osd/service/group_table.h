@@ -48,7 +48,7 @@ struct Joiner {
   // The blocks in which the joiner may differ from the primary. Complete once `listed` is set.
   Backlog behind;
   std::multiset<ChunkId> working;  // chunks taken from `behind` and now being made equal
-  std::set<ChunkId> cloned;        // source chunks of the clones that were not sent to it
+  std::set<ChunkId> cloned;        // the source chunk of each clone that the joiner missed
   std::shared_ptr<Sharing> sharing;
   // The number of fills (Store::fill) that the joiner was sent and still treats as uncommitted.
   size_t fills = 0;

@@ -43,8 +43,9 @@ struct Mutation {
 
   // How many of the group's mutation numbers this mutation uses.
   [[nodiscard]] uint64_t numbers() const { return kind == Kind::kRemove ? removed.size() : 1; }
-  // True if the mutation may give a hole a place on disk, new or (kClone) shared. kAllocate does,
-  // although it changes no readable byte. kZero and kRemove do not.
+  // True if the mutation may assign disk space to blocks that were holes. For kClone, that space is
+  // shared with the source. kAllocate counts, although it changes no readable byte. kZero and
+  // kRemove do not count.
   [[nodiscard]] bool takesRoom() const {
     return kind == Kind::kWrite || kind == Kind::kFill || kind == Kind::kAllocate ||
            kind == Kind::kClone || kind == Kind::kLose;

@@ -63,7 +63,7 @@ class RecentChanges {
       BlockSet blocks;
     };
     std::map<ChunkId, Chunk> chunks;
-    ChunkVersion unbroken;  // every number up to this one is listed
+    ChunkVersion unbroken;  // every number after `known`, up to this one, is listed
   };
   // All changes after `known`; nullopt if the log does not reach back that far.
   [[nodiscard]] std::optional<Listed> behind(GroupId group, ChunkVersion known) const;

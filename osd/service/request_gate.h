@@ -36,8 +36,9 @@ struct Locked {
 
 class RequestGate {
  public:
-  // The references must outlive this object. `dropping` takes a group's id in the store, and
-  // returns true if that group's data is being removed.
+  // The references must outlive this object. `dropping` returns true if a group's local data is
+  // being removed. Its argument is the id under which the store keeps the group: see inStore() in
+  // erasure/shard_ids.h.
   RequestGate(Env& env, Store& store, ChunkTable& chunks, MapState& map, MapSource& source,
               GroupTable& groups, Peers& peers, Probe& probe, std::function<bool(GroupId)> dropping)
       : env_(env),
@@ -57,9 +58,10 @@ class RequestGate {
   Task<Result<Served>> admit(const Context& ctx, Need need, std::optional<ChunkId> chunk);
   // Makes the checks of admit() without waiting. Call once the lock is held.
   Result<Served> recheck(const Context& ctx, Need need, std::optional<ChunkId> chunk);
-  // True if the sender's map is newer than ours.
+  // True if we hold a lease and the sender's map is newer than ours.
   [[nodiscard]] bool isBehind(const Context& ctx) const;
-  // Fetches the newer map if isBehind(). This is the first step of admit().
+  // Fetches the newer map; kUnavailable if our map is still too old afterwards. Call it only if
+  // isBehind() is true. admit() begins with that test and this call.
   Task<Result<void>> catchUp(const Context& ctx);
   Task<Locked> lock(const Mutation& m);
   [[nodiscard]] OutMessage reply(const Target& target) const;

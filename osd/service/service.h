@@ -114,7 +114,7 @@ class Service final : public RpcHandler {
   Task<Result<OutMessage>> stagedOps(Context ctx, ChunkId chunk, Identity sender);
   Task<Result<OutMessage>> shardExtents(Context ctx, ChunkId chunk, uint32_t offset,
                                         Identity sender);
-  // A stretch of a chunk, locked shared.
+  // A range of a chunk's blocks, locked shared.
   struct MemberRange {
     ChunkTable::Ref chunk;
     RangeLock::Guard guard;
