@@ -1,7 +1,7 @@
 // Records each *switch*, in which a moved copy replaces its source chunk. The journal files lie
 // beside the metadata dumps (mds/FORMAT.md). A dump may refer to chunks that were moved and deleted
 // after it was taken. Without the journal, a restore would lose every file that was moved since the
-// dump. One reactor thread; the files are used on pool threads.
+// dump. One reactor thread; the journal files are read and written on worker threads.
 #pragma once
 
 #include <functional>
