@@ -3,9 +3,9 @@
 // `core` outlives the File.
 //
 // A read needs a read lease on the inode, and a change of size or data needs a write lease
-// (lease_table.h). Each operation enters the lease first. While it uses the lease, the operation
-// may wait only for MDS requests that never wait for another client. These are chunk lookups, and
-// the requests that only the lease holder may send, such as commitWrite.
+// (lease_table.h). Each operation first calls enter() to begin using the lease. From then on, the
+// only MDS requests that it may wait for are those that never wait for another client. These are
+// chunk lookups, and the requests that only the lease holder may send, such as commitWrite.
 //
 // Order of locks, outermost first:
 //   the lease
@@ -232,7 +232,7 @@ class File : public std::enable_shared_from_this<File> {
   [[nodiscard]] ChunkIo::Recalled recalled() const {
     return [this] { return core_.leases.givingUp(ino_); };
   }
-  // Marks [from, to) of the file as changed on the OSDs.
+  // Call when [from, to) of the file has changed on the OSDs. Invalidates it in the BlockCache.
   void changedOnDisk(uint64_t from, uint64_t to);
   void foreignChange();
   void pagesUntrue() { kernel_.pagesUntrue(opens != 0); }
@@ -256,7 +256,8 @@ class File : public std::enable_shared_from_this<File> {
   // Fails if the session in which the bytes were accepted has ended. The bytes must not be stored
   // in another session.
   [[nodiscard]] Result<void> stillIn(SessionId accepted) const;
-  // Records a change for the next commit even if it failed, because part of it may be stored.
+  // Records a change made directly on the OSDs, for the next commit. A failed change is recorded
+  // too, because part of it may be stored.
   void changedThrough(const Result<void>& outcome, uint64_t end);
   Result<void> checkMapping(uint64_t lossesBefore);
   Task<Result<void>> clearPrivileges(const Writing& how, SessionId session);

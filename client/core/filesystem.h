@@ -1,7 +1,7 @@
 // A mounted Cairn filesystem as a library, the base of client/fuse and the views (a C API is
 // planned). One reactor thread; every operation is a coroutine and many run at once. Metadata goes
-// to the MDS, data to the placement group's primary OSD. Transient failures of daemons are retried
-// (see Options::requestTimeout) and never shown to the application.
+// to the MDS, data to the placement group's primary OSD. Transient failures of daemons are retried.
+// The application sees them only if Options::requestTimeout is set and runs out.
 //
 // Durability
 //   - Namespace operations are durable when they complete.

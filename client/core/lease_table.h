@@ -165,7 +165,7 @@ class LeaseTable {
     bool toRead = false;              // the current recall lets this mount keep a read lease
     bool dropping = false;            // mapped pages are being dropped to give up the lease
     Urgency admits{};                 // the lowest urgency admitted while dropping
-    bool locked = false;              // an operation that locks pages was admitted
+    bool locked = false;              // a kLocksPages write began in this round of dropping
     uint32_t users = 0;               // the number of live Use objects
     uint64_t serial = 0;              // the highest lease serial seen for this inode
     uint64_t since = 0;               // see since()

@@ -92,7 +92,9 @@ class NameCache {
   };
   struct Busy {
     uint32_t changes = 0;
-    bool overlapped = false;  // replies may arrive out of execution order
+    // True once two Changes of the inode have run at the same time. Their replies may arrive in
+    // another order than the MDS executed them.
+    bool overlapped = false;
   };
   Entry* usable(InodeId ino);
   Entry* toFill(InodeId ino);

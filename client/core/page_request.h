@@ -8,8 +8,9 @@
 //
 // A write's data is in the local page cache from the start. It must stay invisible while the write
 // waits for its lease, because another mount may still serve the old data (see
-// KernelFiles::writesAdmitted). The pages may also be dropped during the wait and refilled with old
-// data. So the pages of a write that had to wait are dropped when the write ends.
+// KernelFiles::writesAdmitted). The kernel may unlock some of a write's pages before it sends the
+// request. A drop that began before the wait does not skip those pages, and a read may then refill
+// them with old data. So the pages of a write that had to wait are dropped when the write ends.
 #pragma once
 
 #include "client/core/file.h"
