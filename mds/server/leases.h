@@ -48,9 +48,9 @@ class Leases {
   // ---- claims ----
 
   // A request's intent to change some inodes, or to acquire their leases or current attributes.
-  // While the claim exists, no other session is granted a lease on them. Once ready() is true, no
-  // other session holds a conflicting lease. Keep the claim until the reply is built and its leases
-  // are granted.
+  // While the claim exists, another session is granted a lease on them only through an earlier
+  // claim. Once ready() is true, no other session holds a conflicting lease. Keep the claim until
+  // the reply is built and its leases are granted.
   class Claim {
    public:
     static constexpr size_t kMaxInodes = 4;
@@ -204,8 +204,9 @@ class Leases {
 
   // Returns the sessions to expire. A session is a candidate if it has not answered a recall, or if
   // a request is waiting for its reclaim. A candidate is returned if it has been silent for
-  // `silence`, or is late by more than `patience`. `patience` counts from `ableSince` at the
-  // earliest, because the session may have been unable to write back before then.
+  // `silence`, or if more than `patience` has passed since the recall (for a reclaim: since
+  // start()). `patience` counts from `ableSince` at the earliest, because the session may have been
+  // unable to write back before then.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence, Duration patience,
                                                TimePoint ableSince) const;
   // The server was paused for `gap`; that time does not count towards timeouts.

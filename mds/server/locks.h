@@ -45,9 +45,9 @@ class Locks {
   // kUnavailable, kBusyTryLater: see Caller. kInvalid: the session has not reclaimed, or already
   // has a wait with the id `wait`.
   Task<Result<Done>> set(Caller& caller, FileLock lock, std::optional<uint64_t> wait);
-  // Refuses all pending requests of `lock.owner` on this inode. Call it when that owner is gone.
-  // Otherwise such a request could still be granted, and its lock, without a live owner, would
-  // block later requests.
+  // Refuses all requests of `lock.owner` on `lock.ino` that have no reply yet. Call it when that
+  // owner is gone. Otherwise such a request could still be granted, and its lock, without a live
+  // owner, would block later requests.
   void abandon(const FileLock& lock);
   Task<Result<std::optional<FileLock>>> test(Caller& caller, FileLock lock);
   void cancel(SessionId session, uint64_t wait) { table_.cancel(session, wait); }

@@ -50,7 +50,7 @@ class MapSearch {
   StateMachine& state_;
   Proposer& proposer_;
   std::set<OsdId> heard_, told_;
-  std::set<OsdId> asked_;  // OSDs that have answered a map request in their current run
+  std::set<OsdId> asked_;  // OSDs that have answered a map request since they last registered
   std::optional<ClusterMap> newest_;
   bool finishing_ = false;
 };

@@ -81,7 +81,8 @@ class Server final : public RpcHandler {
   // sessions, and starts the background work. `log` outlives close(). Errors: kWrongCluster if the
   // database belongs to another cluster.
   Task<Result<void>> start(CommandLog& log);
-  // Cancels a running dump. A dump may take minutes, and some requests wait for it.
+  // Cancels a running dump. Call it before closing the RpcServer: some requests wait for the dump,
+  // which may take minutes.
   void endDump() { backups_.stop(); }
   // Call after the RpcServer is closed. Ends the background work and makes a last checkpoint.
   Task<void> close();

@@ -31,7 +31,7 @@ struct DumpLimits {
 Result<DumpInfo> writeDump(leveldb::Env& files, const std::string& path, KvIterator& records,
                            WallNs now, DumpLimits limits);
 
-// Returns the DumpInfo; reads only the first and the last record. kCorrupt if the file is not a
+// Returns the DumpInfo; reads only the dump's header and trailer. kCorrupt if the file is not a
 // dump, or is truncated.
 Result<DumpInfo> readDumpInfo(leveldb::Env& files, const std::string& path);
 

@@ -8,10 +8,10 @@
 //     its size is the number of its entries.
 //   - Every inode but the root has a dentry or is an orphan. Every dentry refers to an inode.
 //   - Every chunk id is in at most one of: an inode's chunk map, the chunks kept by snapshots, the
-//     garbage queue. An id starts in a chunk map and moves only forward through this list. If the
-//     leader finds a leaked id, which is in none of the three, it queues the id as garbage
-//     (mds/ops/chunks_leaked.cc). No id is reused. The new chunk of a move between pools is first
-//     *lent*, and is in none of these until the move ends (mds/tiering).
+//     garbage queue. An id moves only forward through this list. It starts in a chunk map, with one
+//     exception: the new chunk of a move between pools is first *lent*, and is in none of the three
+//     until that move ends (mds/tiering). If the leader finds a leaked id, which no record
+//     references, it queues the id as garbage (mds/ops/chunks_leaked.cc). No id is reused.
 //   - applied() grows by one for each command, in the same atomic batch as the command's effects.
 //     Replaying an index at or below it changes nothing.
 //   - A session's mutation `seq` is executed at most once. A retry gets the stored reply, or
@@ -240,9 +240,9 @@ class StateMachine {
   // Reads all records and reports each broken invariant; for tests.
   virtual std::vector<std::string> verify() = 0;
 
-  // For fsck. The chunks of all files after position (inode, index), in that order. Includes the
-  // hidden chunks of orphans, and condemned chunks. Also includes spares, so the result can exceed
-  // `limit`.
+  // For fsck. The chunks of all files, sorted by inode and index, starting after (`ino`, `index`).
+  // Includes the chunks of unlinked files, and condemned chunks. Also includes spares, so the
+  // result can exceed `limit`.
   virtual Result<std::vector<FileChunk>> fileChunks(InodeId ino, uint32_t index, size_t limit) = 0;
   // The same for the chunks that only snapshots hold.
   virtual Result<std::vector<FileChunk>> keptChunks(InodeId ino, uint32_t index, size_t limit) = 0;
