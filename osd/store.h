@@ -7,8 +7,8 @@
 //  - Every 4 KiB block has a CRC32C, kept with its extent. read() verifies it and returns kCorrupt
 //    rather than wrong bytes.
 //  - An operation that fails with kNoSpace has changed nothing. Overwrites, remove(), zero() and
-//    clone() work on a full store. Exception: an overwrite of blocks that are shared with a clone
-//    needs new space.
+//    clone() work on a full store. Two kinds of overwrite need new space: an overwrite of blocks
+//    that are shared with a clone, and one of more than 512 KiB with InParts::kNever.
 //  - A mutation must not run concurrently with an overlapping read or mutation of the same chunk:
 //    the caller locks (see osd/service). All other operations may run concurrently.
 //  - kIo or kCorrupt from the store's own metadata or log stops the store: every later mutation

@@ -1,6 +1,6 @@
 // Turns a write of any byte range into a write of whole blocks. A partially covered first or last
 // block is read, verified, merged and given a new checksum. The other blocks keep the client's
-// bytes and checksums, so one checksum protects them from the client's memory to the disk.
+// bytes and checksums, so the same checksum covers a block all the way from client to disk.
 //
 // The caller holds the exclusive lock of all blocks touched.
 #pragma once

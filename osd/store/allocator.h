@@ -1,5 +1,5 @@
-// Tracks the free data blocks. Kept in memory only: open() rebuilds the list from the chunk maps,
-// so it cannot leak blocks or disagree with the maps. One reactor thread.
+// Tracks the free data blocks. Kept in memory only: Store::open() rebuilds the free list from the
+// chunk maps, so the list cannot leak blocks or disagree with the maps. One reactor thread.
 #pragma once
 
 #include <map>

@@ -81,7 +81,7 @@ class BlockGuard {
   Allocator& allocator_;
   Event released_;
   uint64_t epoch_ = 0;
-  std::map<uint64_t, uint32_t> active_;  // held tickets, by epoch of issue
+  std::map<uint64_t, uint32_t> active_;  // number of held tickets, by `epoch_` at their enter()
   std::deque<std::pair<uint64_t, std::vector<PhysRun>>> retired_;
   uint64_t retiredBlocks_ = 0;
 };

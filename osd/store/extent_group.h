@@ -20,7 +20,7 @@ class ExtentGroup {
     uint8_t first = 0;
     uint8_t count = 0;
     bool written = false;
-    bool shared = false;  // true if written and other blocks may reference these places too
+    bool shared = false;  // true if other blocks may reference these places; implies `written`
     bool operator==(const Run&) const = default;
   };
 
