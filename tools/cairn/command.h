@@ -41,7 +41,7 @@ std::string defaultDataDirectory();  // ~/.local/share/cairn
 void addTargetOptions(CLI::App& app, Target& target);
 
 // Runs `body` in a new Env (reactor, network, ...). Returns the exit code: 0, or 1 after printing
-// "cairn: error" to standard error. `keyFile`: see Target.
+// "cairn: MESSAGE" to standard error. `keyFile`: see Target.
 int runInWorld(const std::function<Task<Result<void>>(Env&, UringReactor&)>& body,
                const std::string& keyFile = {});
 

@@ -57,8 +57,8 @@ class Embedded {
 
 // A command that changes an embedded cluster takes this lock before it loads the plan, and holds it
 // until it has saved the plan. So concurrent commands do not undo each other's changes. The lock is
-// on the directory itself, because a new cluster's directory must be empty. Daemons do not inherit
-// the lock.
+// on the directory itself, not on a file in it, because a new cluster's directory must be empty.
+// Daemons do not inherit the lock.
 class EmbeddedLock {
  public:
   // If the lock is held, prints a message and waits. kNotFound: there is no such directory.

@@ -14,7 +14,8 @@ namespace cairn::tools {
 
 inline constexpr Duration kListTimeout = 30s;
 
-// A form in which an OSD can store a chunk.
+// What an OSD can store under a chunk id: a copy (`shard` is 0), one shard, or the staged stripe
+// changes of one shard.
 struct StoredKind {
   uint8_t shard = 0;
   bool staged = false;

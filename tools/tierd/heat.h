@@ -1,6 +1,6 @@
-// Finds hot files and pins them to their first stage for a while; the next pass moves them. A read
-// counts only if it reaches an OSD: reads from a cache do not load the slow disks. In memory only;
-// one thread.
+// Finds hot files and pins each for a while to the first stage of its rule; the next pass moves the
+// file there. A read counts only if it reaches an OSD: reads from a cache do not load the slow
+// disks. In memory only; one thread.
 #pragma once
 
 #include <unordered_map>

@@ -29,8 +29,9 @@ class Walker {
   // Makes the next walk list every directory. Only such a walk is sure to notice that a file's
   // times or size have changed.
   void forget() { known_.clear(); }
-  // Walks the tree at `root`. Returns the earliest time that `visit` has returned. For a skipped
-  // directory, uses the times that `visit` returned when the directory was last listed.
+  // Walks the tree at `root`. Returns the minimum of the results of `visit`: the earliest time at
+  // which a file may have to move. For a skipped directory, uses the results from the walk that
+  // last listed it.
   Task<Result<WallNs>> walk(Root root, WallNs now, Visit visit);
   // Like walk(), for every file and directory on which one of `policies` is set.
   Task<Result<WallNs>> walkAll(std::vector<PlacedPolicy> policies, WallNs now, Visit visit);
