@@ -1,5 +1,5 @@
-// rejected.jsonl of a time series view: the lines of the input that were refused, and why. close(2)
-// of the input also reports refused lines, but shells ignore its errors.
+// The file rejected.jsonl lists the lines that a time series view has refused, and why. A program
+// that writes such lines also gets an error from close(2), but shells ignore that error.
 #pragma once
 
 #include <string>
@@ -12,8 +12,8 @@ namespace cairn::client::views::timeseries {
 
 inline constexpr const char* kRefusedName = "rejected.jsonl";
 
-// Returns one JSON object per line, with time, line and reason. If many lines were refused, only
-// the first are listed, and a last object gives the number of the others.
+// Returns a line of JSON for each refused line, with the fields time, line and reason. If many
+// lines were refused, only the first ones are listed, and a last JSON line counts the others.
 std::string describeRefused(const Refusals& refusals, WallNs now);
 
 // Appends `text` to rejected.jsonl in `directory`. If the file is larger than 16 MiB, it is emptied

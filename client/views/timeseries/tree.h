@@ -49,9 +49,9 @@ struct Deletion {
   std::vector<Day> days;
 };
 // Returns the data to delete for an unlink(2) or rmdir(2) of the path.
-// Errors: kNotEmpty for a directory that still has entries. In the directory `1h`, roll-ups count
-// as entries only if retention has dropped the samples of their day. The other roll-ups are deleted
-// together with their samples.
+// Errors: kNotEmpty for a directory that still has entries. The directory `1h` counts as empty
+// unless it has roll-ups of a day whose samples retention has dropped. Roll-ups of other days are
+// deleted when the samples of their day are deleted.
 Task<Result<Deletion>> deletionOf(Reader& reader, const TreePath& path);
 
 }  // namespace cairn::client::views::timeseries
