@@ -37,7 +37,7 @@ enum class Errc : uint16_t {
   kStale = 19,         // ESTALE: the inode is gone
   kTooBig = 20,        // EFBIG
   kDeadlock = 21,      // EDEADLK
-  kLoop = 22,          // ELOOP, or EINVAL if a rename would move a directory below itself
+  kLoop = 22,          // EINVAL: a directory renamed below itself; in tools, too many symlinks
   kWouldBlock = 23,    // EAGAIN: another owner holds the lock
   kInterrupted = 24,   // EINTR: the caller gave up waiting
   kNoLocks = 25,       // ENOLCK: too many locks

@@ -81,7 +81,7 @@ std::string formatBytes(uint64_t bytes);           // "1.5 GiB"
 std::string formatDuration(Duration duration);     // "250ms", exact
 std::string formatBounds(const Setting& setting);  // "1 to 7", "ssd, hdd"; "" if unbounded
 
-// The settings of each program; each list is defined beside the table in common/config/tables.cc.
+// Each program's table of settings. The tables are defined in common/config/tables.cc.
 std::span<const Setting> mdsSettings();
 std::span<const Setting> osdSettings();
 std::span<const Setting> clientSettings();

@@ -16,8 +16,9 @@
 //
 // Exit code: the main task's return value, or 2 after a usage error. Any other failure prints
 // "PROGRAM: SUBJECT: REASON; REMEDY" on standard error and exits with 1. Under a service manager,
-// the exit code is 78 instead of 1 if only an administrator can fix the error. The reactor runs on
-// the caller's thread.
+// the exit code is 78 instead of 1 if only an administrator can fix the error.
+//
+// Thread: the reactor runs on the thread that calls runDaemon().
 #pragma once
 
 #include <functional>

@@ -13,10 +13,10 @@
 
 namespace cairn {
 
-// One record within a block: the whole of a logical record, or a part of it.
+// One record within a block: a FULL record, or one fragment of a logical record.
 struct LogPart {
   enum Type : uint8_t { kFull = 1, kFirst = 2, kMiddle = 3, kLast = 4 };
-  size_t begin = 0, end = 0;  // offsets in the log, including the header
+  size_t begin = 0, end = 0;  // offsets in the log; the range includes the record's header
   uint8_t type = 0;
   std::string_view payload;
   bool whole = false;  // true if the length and the type are valid and the checksum matches

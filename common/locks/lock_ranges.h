@@ -29,7 +29,7 @@ struct LockPiece {
 class LockRanges {
  public:
   // Replaces the locks in the range; kNone unlocks it. Adjacent pieces of the same type are merged
-  // and get the newest pid.
+  // with `piece`, and the merged piece has `piece.pid`.
   void set(const LockPiece& piece);
   // The pieces in the range, clipped to it.
   [[nodiscard]] std::vector<LockPiece> within(uint64_t start, uint64_t end) const;

@@ -1,4 +1,5 @@
-// Clock and Random, created in main(), are the only sources of time and randomness.
+// Clock and Random, created in main(), are the sources of time and randomness. The exception is
+// systemRandom64(), for values that must be unique or unpredictable.
 #pragma once
 
 #include <cstdint>
@@ -35,7 +36,7 @@ class SeededRandom final : public Random {
   uint64_t s_[4];
 };
 
-// getrandom(2): for globally unique ids.
+// getrandom(2): for globally unique ids, secrets and seeds.
 uint64_t systemRandom64();
 
 }  // namespace cairn
