@@ -6,9 +6,9 @@
 //     the write. So if a walk stalls while writes are waiting, drop() stops waiting for the walk. A
 //     caller that needs all pages dropped must let the writes proceed (see LeaseTable).
 // A *walk* is one pass over a list of byte ranges (spans), and occupies a thread of the thread
-// pool. It may get stuck at a page that was locked after the walk began. A new walk then starts and
-// skips this page. The old walk is *superseded*: it ends after its current span. So the number of
-// threads depends on the number of such restarts, not on the number of requests.
+// pool. A walk may get stuck at a page that was locked after the walk began. A new walk then starts
+// and skips this page. The old walk is *superseded*: it ends after its current span. So the number
+// of threads depends on the number of such restarts, not on the number of requests.
 // One reactor thread; `scope` is joined before destruction.
 #pragma once
 
