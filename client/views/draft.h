@@ -62,7 +62,7 @@ class Draft : public OpenItem {
   std::string bytes_;
   uint64_t changes_ = 0, changesTried_ = 0;
   bool unsaved_;
-  bool broken_ = false;   // set once bytes are lost; nothing more is committed after that
+  bool broken_ = false;   // true if an error has discarded written bytes; no commit follows
   Result<void> outcome_;  // the result of the last commit or write
 };
 

@@ -77,7 +77,8 @@ class MountedViews final : public Filesystem, private KernelCache {
 
  private:
   KernelFiles& files() override { return cacheBelow_.files(); }
-  // The kernel must not cache the files that an engine shows: they change without a lease.
+  // A derived item changes without a lease, so it gets an empty stamp: the kernel must not cache
+  // an earlier reply about it.
   Stamp stamp(InodeId ino) const override {
     return isDerived(ino) ? Stamp{} : cacheBelow_.stamp(ino);
   }

@@ -9,7 +9,8 @@
 
 namespace cairn::client::views::documents {
 
-// `reference` relative to `base` (RFC 3986, section 5.2), without an empty fragment.
+// Resolves `reference` against the URI `base` (RFC 3986, section 5.2). An empty fragment (a final
+// '#') is dropped.
 std::string resolveUri(std::string_view base, std::string_view reference);
 
 // Returns the value that `fragment` points to. `fragment` is a JSON pointer in URI form (RFC 6901,

@@ -25,8 +25,8 @@ inline constexpr Feed kRejected{".rejected.jsonl", 'r', 64 * kMiB};
 // Returns kChanges or kRejected by file name, or null.
 const Feed* feedNamed(std::string_view fileName);
 
-// Appends a line about a refused write to kRejected. If that fails, the line goes to the mount's
-// log.
+// Appends a line about a refused write to kRejected. If that fails, reports the refusal as a
+// warning in `env.log` instead.
 Task<void> listRefusal(Env& env, Store& store, std::string name, Error why);
 
 }  // namespace cairn::client::views::kv

@@ -25,7 +25,7 @@ class BitWriter {
     }
     used_ = (used_ + count) % 64;
   }
-  // Fills the last byte with zeros.
+  // Appends the bits that are still buffered, padded with 0 bits to a whole byte.
   void finish() { to_.append(reinterpret_cast<const char*>(&word_), (used_ + 7) / 8); }
 
  private:

@@ -14,7 +14,8 @@ class Compaction {
 
   // The catalog with all changes so far, published or not.
   [[nodiscard]] const Catalog& catalog() const { return catalog_; }
-  // Turns the first log into blocks and an index table. Requires: that log is sealed.
+  // Turns the oldest uncompacted log (Catalog::firstLog) into blocks and an index table.
+  // Requires: that log is sealed.
   Task<Result<void>> flushLog();
   Task<Result<void>> run(Job job);
   // The changes are durable when the call completes.

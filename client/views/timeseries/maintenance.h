@@ -16,8 +16,8 @@ class Maintenance {
   void schedule();
   // Like schedule(), but the task looks for work at once.
   void wake();
-  // Like SharedLog::openLog(), but waits for compaction if all logs are full. Fails if that
-  // compaction fails.
+  // Like SharedLog::openLog(), but waits for compaction if LogLimits::maxLogs logs are sealed.
+  // Fails if that compaction fails.
   Task<Result<uint64_t>> openLog();
   // Compacts everything that was written before the call, as far as possible.
   Task<Result<void>> compact();

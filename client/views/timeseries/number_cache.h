@@ -1,6 +1,6 @@
 // Caches the numbers of the series that a writer has seen. A series is found by a 96-bit hash of
-// its key. A slot takes 16 bytes and stores no name. The seed is secret and differs between
-// processes. Not thread-safe.
+// its key. A slot of the hash table takes 16 bytes and stores no name. The hash's seed is secret
+// and differs between processes. Not thread-safe.
 #pragma once
 
 #include "client/views/timeseries/series.h"

@@ -21,7 +21,7 @@ class OwnFiles {
   // force, also after a restart. Wrong settings are listed in rejected.jsonl.
   Task<Result<void>> reloadSettings();
   [[nodiscard]] const Settings& settings() const { return settings_; }
-  // Appends to rejected.jsonl. A failure is logged.
+  // Appends to rejected.jsonl. If that fails, writes a warning to Env::log.
   Task<void> report(Refusals refusals);
   Task<void> close() { return files_.close(); }
 
