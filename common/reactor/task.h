@@ -9,8 +9,8 @@
 //     end.
 //   - A caller may attach a cancellation flag (Task::unless). Each coroutine passes the flag on to
 //     the tasks that it awaits, but not to those that it spawns. Setting the flag interrupts
-//     nothing: a coroutine must check `co_await unwanted()` before it retries, and between a wait
-//     and a change of data. (Compare folly::coro::co_withCancellation.)
+//     nothing: a coroutine must check `co_await unwanted()` before it retries, and before it
+//     changes data after a wait. (Compare folly::coro::co_withCancellation.)
 //   - A coroutine takes its arguments by value, or by reference to an object that outlives the
 //     coroutine. A capturing lambda must not be a coroutine, because its captures are destroyed
 //     with the lambda object, not with the frame.

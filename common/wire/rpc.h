@@ -157,7 +157,8 @@ class RpcServer {
  public:
   RpcServer(Env& env, RpcHandler& handler, RpcLimits limits = {});
   ~RpcServer();
-  // Listens and serves until close(). Fails with the listener's error.
+  // Starts listening and returns. The server then runs in the background until close(). Fails with
+  // the error of Network::listen().
   Result<void> start(Endpoint at);
   [[nodiscard]] uint16_t port() const;
   // Stops accepting, closes every connection, and waits until the running handlers have ended.
