@@ -32,9 +32,9 @@ class Auditor {
   // ---- Defined in requests.cc ----
   Task<Result<OutMessage>> answer(schema::AuditRequest::Reader request);
   // Checks whether `change` may run. Errors: kNoSpace if the trail is full and `refuseWhenFull` is
-  // set, so that old records are not dropped to make room. Only changes of names, attributes and
-  // xattrs, and audited reads, can be refused. A change that the client has already shown to its
-  // application is never refused.
+  // set. (That option refuses changes instead of dropping old records to make room.) Only changes
+  // of names, attributes and xattrs, and audited reads, can be refused. A change that the client
+  // has already shown to its application is never refused.
   [[nodiscard]] Result<void> admits(schema::Mutation::Reader change) const;
   // The problems that `cairn status` shows.
   [[nodiscard]] std::vector<std::string> problems() const;

@@ -13,8 +13,9 @@ struct Candidate {
   uint32_t domain = 0;  // failure domains are numbered from 0, without gaps
 };
 
-// The OSDs that may store the pool's data, sorted by id. They are `in` (up or down), have the
-// pool's class, and have a weight above 0. OSDs without a host (or rack) share one unnamed domain.
+// The *usable* OSDs, which may store the pool's data, sorted by id. They are `in` (up or down),
+// have the pool's class, and have a weight above 0. If the pool's failure domain is the host (or
+// rack), OSDs without a host (or rack) share one unnamed domain.
 std::vector<Candidate> candidates(const ClusterMap& map, const Pool& pool);
 
 // Number of failure domains with a usable OSD. Placing all members of a group takes pool.width() of

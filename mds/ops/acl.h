@@ -4,8 +4,8 @@
 // Each mount's kernel enforces them; the MDS keeps them consistent with the mode.
 //
 // USER_OBJ, GROUP_OBJ and OTHER of an access list mirror the mode. If the list has a MASK, the
-// mode's group bits mirror the mask. A list with only USER_OBJ, GROUP_OBJ and OTHER is equivalent
-// to the mode and is not stored.
+// mode's group bits mirror the MASK instead of GROUP_OBJ. A list with only USER_OBJ, GROUP_OBJ and
+// OTHER is equivalent to the mode and is not stored.
 #pragma once
 
 #include <optional>

@@ -20,13 +20,14 @@ inline constexpr size_t kMaxCondemned = 16;
 inline constexpr uint32_t kMaxNear = 64;
 
 // Allocates a chunk at `index`, where the file must have none. Prefers a group that accepts writes.
-// If `near` is set, uses the group of that chunk, provided that the group accepts writes and is in
-// the file's pool.
+// The pool is the file's, unless the command names an overflow pool. If `near` is set, uses the
+// group to which the id `near` hashes in that pool, provided that the group accepts writes.
 Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near = {});
 // Allocates a chunk in a group with full redundancy, without adding it to a chunk map. Returns no
 // id if no such group is found.
 ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool);
-// True if `chunk` is in a pool and group that allocate() could choose for `file` and `near`.
+// True if `chunk` is in the file's pool, and in a group that allocate() could choose there for
+// `near`. Also true if the file's pool does not exist.
 bool isNear(OpContext& ctx, const Inode& file, const Chunk& chunk, ChunkId near);
 // Records that the chunk holds data. Does nothing if `chunk` is not the file's chunk at `index`.
 Result<void> markWritten(OpContext& ctx, const Inode& file, uint32_t index, ChunkId chunk);

@@ -72,8 +72,8 @@ class OpContext {
     return chunk.value < state_.snapshots.bound(snapshotOf(file.ino));
   }
   // Holds old records for snapshots. A record's `since` is the number of the newest snapshot at the
-  // time the record was written. If snapshotOf() is greater, a snapshot sees the record: save the
-  // record here before changing or deleting it.
+  // time the record was written. If snapshotOf() is greater than `since`, a snapshot sees the
+  // record: save the record here before changing or deleting it.
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
   void setParentsFilled() { parentsFilled_ = true; }
@@ -99,7 +99,7 @@ class OpContext {
   void attach(Inode& dir, std::string_view name, Inode& child);
   void detach(Inode& dir, std::string_view name, const Inode& child);
 
-  // ---- counts and memory that finish() moves into the state ----
+  // ---- counts, sessions and cluster changes that finish() moves into the state ----
   // A change in the number of references to a pool.
   struct UseChange {
     int64_t chunks = 0, inodes = 0, garbage = 0;

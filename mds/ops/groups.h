@@ -11,7 +11,7 @@
 //      domains than copies, the target is not full-width, so this step removes no member.
 //   3. Each target OSD that is up and not in `osds` is `joining`.
 // Any change of `osds`, `joining`, `complete` or a member's shard sets the group's epoch to the
-// map's epoch. The rule changes nothing else.
+// map's epoch. The rule changes no other field of the group.
 //
 // While rebalancing is paused, a group's target is its in-sync members (pausedTarget). If these are
 // too few, the group's `away` OSDs are added, except those marked out. Any remaining places go to
@@ -26,15 +26,15 @@
 // that write.
 //
 // `complete`. Suppose three OSDs of a group lose power together and are marked down one by one.
-// Only the last one stays in sync. If it never returned, the group could not use the copies on the
-// other two, even if they lacked nothing. But a group with fewer than minSize members in sync
-// acknowledges no mutation (PoolInfo.minSize). So if an in-sync member goes down and fewer than
-// minSize remain, that OSD still holds all acknowledged mutations. `complete` lists such OSDs until
-// minSize members are in sync again.
+// Only the last one stays in `osds`. Without `complete`, the group would depend on that OSD: it
+// could not use the copies on the other two, even if they lacked nothing. But a group with fewer
+// than minSize members in sync acknowledges no mutation (PoolInfo.minSize). So if an in-sync member
+// goes down and fewer than minSize remain, the OSD that went down still holds all acknowledged
+// mutations. `complete` lists such OSDs until minSize members are in sync again.
 //   - If fewer than Pool::needed() in-sync members are up, the group cannot be read: no copy, or
 //     too few shards, can be reached. Such a group is not served, so its data cannot change. Its
 //     `complete` OSDs return to `osds` once they are up.
-//   - A member removed by a report lacks a mutation and is never `complete`.
+//   - A member that the primary's report removes lacks a mutation, so it is never `complete`.
 //   - In a replicated pool, the returning OSDs replace the members that are down. In an
 //     erasure-coded pool they are added to the members that are still up. In an erasure-coded pool,
 //     a `complete` OSD may lack a mutation that was started but not acknowledged. So before the

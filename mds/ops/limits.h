@@ -20,7 +20,8 @@ inline constexpr uint16_t kMaxEcData = 16, kMaxEcParity = 4;
 inline constexpr uint32_t kEcStripeUnit = 64 * 1024;  // default
 inline constexpr uint32_t kMinStripeUnit = 4 * 1024, kMaxStripeUnit = 1024 * 1024;
 inline constexpr uint32_t kMaxPools = 1024;
-// Each snapshot needs a view number below kListView (versions.h).
+// Each snapshot needs its own range of inode numbers (a view). The number of that view must be
+// below kListView (mds/state/versions.h).
 inline constexpr size_t kMaxSnapshots = 16384;
 
 }  // namespace cairn::mds::ops
