@@ -168,11 +168,12 @@ Task<void> DamageList::run(Look look) {
       if (stopped_) break;
       const PlacementGroup* lists = groups_.lists(id);
       if (!group->committable || lists == nullptr) continue;
-      // A member that became in-sync may have valid copies of lost blocks.
-      const std::vector<OsdId> members = lists->osds;
+      // A member that became in-sync may have valid copies of lost blocks. The epoch also
+      // shows a member that has left and returned since the last round.
+      const MapEpoch epoch = lists->epoch;
       if (auto asked = asked_.find(id); asked != asked_.end() &&
                                         asked->second.group.lock() == group &&
-                                        asked->second.members == members)
+                                        asked->second.epoch == epoch)
         continue;
       for (auto& [chunk, s] : suspects_) s.due |= s.group == id;
       Result<void> done = fail(Errc::kBadMessage, "a member's answer is not readable");
@@ -180,7 +181,7 @@ Task<void> DamageList::run(Look look) {
         done = co_await askMembers(group);
       } catch (const kj::Exception&) {  // `done` already holds the error
       }
-      if (done) asked_[id] = {group, members};
+      if (done) asked_[id] = {group, epoch};
     }
     std::vector<std::pair<ChunkId, GroupId>> due;
     for (auto& [chunk, s] : suspects_)

@@ -93,11 +93,10 @@ class DamageList {
   Throttle& throttle_;
   std::map<ChunkId, Suspect> suspects_;
   std::map<ChunkId, Lost> lost_;
-  // The members that were last asked for their suspects. `group` identifies this OSD's term as
-  // primary in which they were asked.
+  // When a group's members were last asked for their suspects. Each primaryship has its own Group.
   struct Asked {
     std::weak_ptr<Group> group;
-    std::vector<OsdId> members;
+    MapEpoch epoch;  // of the group
   };
   std::map<GroupId, Asked> asked_;
   // True if the list of suspects saved in the store (Store::keepNote) is out of date.

@@ -491,6 +491,24 @@ TEST_CASE("a block that is damaged on all in-sync members is repaired from a joi
   CHECK(std::ranges::equal(got->data, bytesOf(8 * kB, 1) | std::views::take(5 * kB)));
 }
 
+TEST_CASE("a block that was lost while a member was briefly away is repaired without a read") {
+  TestCluster c(3);
+  REQUIRE(c.write(1, 42, 0, bytesOf(8 * kB, 1)));
+  c.run(5s);
+  c.lose(3);
+  c.waitForMap();
+  for (size_t i = 1; i <= 2; ++i) flip(c, i, 42, 3);
+  OutMessage scrub;
+  scrub.body<schema::OsdRequest>().initScrub().setDeep(true);
+  REQUIRE(c.ask(1, std::move(scrub), schema::Hello::Role::ADMIN));
+  REQUIRE(done(c));
+  REQUIRE(c.osd(1).service.scrub().unrepairable == 1);
+  c.restart(3);
+  REQUIRE(c.waitForCopies(3));
+  CHECK(c.world.runUntil([&] { return c.osd(1).service.scrub().unrepairable == 0; }, 60s));
+  CHECK(c.everywhere(42, 0, 8 * kB) == bytesOf(8 * kB, 1));
+}
+
 TEST_CASE("who comes back to a group that took no writes keeps what only the last copy had lost") {
   TestCluster c(3);
   c.mds.map.pools[kPool].minSize = 2;
