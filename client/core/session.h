@@ -76,8 +76,8 @@ class Session {
   Task<Result<void>> open(Duration patience);
   Task<Result<InMessage>> query(Fill fill);
   // The same, but stops retrying once `givenUp` returns true, and returns the last attempt's error.
-  // If the query gives up, the next request that the MDS gets is a reclaim. Setting the event
-  // `early` ends the wait between attempts.
+  // If that attempt got no reply, the next request that the MDS gets is a reclaim. Setting the
+  // event `early` ends the wait between attempts.
   Task<Result<InMessage>> query(Fill fill, std::function<bool()> givenUp, Event* early);
   // If the request needs a lease, set `only` to the session that had the lease. The request is sent
   // in no other session.

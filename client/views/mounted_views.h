@@ -77,8 +77,8 @@ class MountedViews final : public Filesystem, private KernelCache {
 
  private:
   KernelFiles& files() override { return cacheBelow_.files(); }
-  // A derived item changes without a lease, so it gets an empty stamp: the kernel must not cache
-  // an earlier reply about it.
+  // A derived item can change without a lease recall, so its stamp is empty and stillTrue() is
+  // false for it. The kernel then does not get the attributes that came with a directory page.
   Stamp stamp(InodeId ino) const override {
     return isDerived(ino) ? Stamp{} : cacheBelow_.stamp(ino);
   }

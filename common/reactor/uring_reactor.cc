@@ -38,9 +38,9 @@ int readDisabledSysctl() {
   return value;
 }
 
-// Sleeps until there is a completion. Returns a negative errno on failure. Linux counts such a sleep
-// as iowait, so that an idle daemon looks like a stuck disk. Since 6.15 a flag turns that off;
-// liburing 2.3 cannot pass it.
+// Sleeps until there is a completion. Returns a negative errno on failure. Linux counts such a
+// sleep as iowait, so that an idle daemon looks like a stuck disk. Since 6.15 a flag turns that
+// off; liburing 2.3 cannot pass it.
 int sleepOn(const io_uring& ring, std::optional<Duration> longest) {
   constexpr unsigned kFeatNoIowait = 1u << 17, kEnterNoIowait = 1u << 7;
   // A timer that was armed by another's fire() may be due already.

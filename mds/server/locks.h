@@ -68,7 +68,8 @@ class Locks {
   // session. Session A blocks session B if:
   //   - B waits for A's lock, reclaim or probe reply, or
   //   - A's lock has just caused a request of B to be refused.
-  // Probes to sessions that are not in the result time out after `silence`.
+  // Also gives up on probes that have been unanswered for longer than `silence`, except probes to
+  // the returned sessions.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence);
   // The server was paused for `gap`; that time does not count towards timeouts.
   void forgive(Duration gap) {
