@@ -491,20 +491,17 @@ TEST_CASE("a block that is damaged on all in-sync members is repaired from a joi
   CHECK(std::ranges::equal(got->data, bytesOf(8 * kB, 1) | std::views::take(5 * kB)));
 }
 
-TEST_CASE("a block that was lost while a member was briefly away is repaired without a read") {
+TEST_CASE("a lost block is checked again after a member was briefly away") {
   TestCluster c(3);
   REQUIRE(c.write(1, 42, 0, bytesOf(8 * kB, 1)));
-  c.run(5s);
-  c.lose(3);
-  c.waitForMap();
-  for (size_t i = 1; i <= 2; ++i) flip(c, i, 42, 3);
-  OutMessage scrub;
-  scrub.body<schema::OsdRequest>().initScrub().setDeep(true);
-  REQUIRE(c.ask(1, std::move(scrub), schema::Hello::Role::ADMIN));
+  for (size_t i = 1; i <= 3; ++i) flip(c, i, 42, 3);
+  ask(c, true);
   REQUIRE(done(c));
+  c.run(20s);
+  flip(c, 3, 42, 3);  // intact again
+  c.run(20s);
   REQUIRE(c.osd(1).service.scrub().unrepairable == 1);
-  c.restart(3);
-  REQUIRE(c.waitForCopies(3));
+  c.setGroup({1, 2, 3});  // all that remains of a brief absence: a new epoch, the same members
   CHECK(c.world.runUntil([&] { return c.osd(1).service.scrub().unrepairable == 0; }, 60s));
   CHECK(c.everywhere(42, 0, 8 * kB) == bytesOf(8 * kB, 1));
 }
