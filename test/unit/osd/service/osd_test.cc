@@ -274,7 +274,7 @@ TEST_CASE("what fails before there is a store leaves nothing behind") {
     Process& only = w.process("a");
     w.world.machine("a").disk.faults.capacityBytes = 10 * kMiB;
     auto refused = only.start(w.world, options("a"));
-    CHECK(refused.error().code == Errc::kNoSpace);
+    CHECK(refused.error().code == Errc::kInvalid);  // a restart would not help
     w.world.machine("a").disk.faults.capacityBytes.reset();
     CHECK_FALSE(w.exists("a", "/osd/block"));
     Process& again = w.process("a");
