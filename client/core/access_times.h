@@ -3,15 +3,17 @@
 //
 // A read never waits for this. When a read must update atime, the mount notes the new time and
 // shows it at once. It sends the updates in the background, many inodes in one message. An unsent
-// update keeps no inode or lease alive. At most kMaxNoted updates are kept, and they are dropped if
-// the session ends.
+// update does not keep the inode or its lease alive. At most 65,536 updates wait to be sent; they
+// are dropped if the session ends.
 //
-// Three rules keep an access ordered before later changes at the MDS:
+// If an inode is read and then changed, the MDS must not apply the two in reverse order. Three
+// rules prevent that:
 //   - Call supersede() before this mount sets a time itself.
-//   - Call hurry() before returning the lease under which the inode was read. The access is then
+//   - Call hurry() before returning the lease under which the inode was read. The update is then
 //     applied before the change that caused the recall.
-//   - An access is not sent while its inode has uncommitted times (Hooks::unsettled). The MDS would
-//     check the access against outdated times, and might decide that no update is due.
+//   - An update is not sent while this mount has changes of the inode's times that the MDS does not
+//     know yet (*uncommitted times*, Hooks::unsettled). The MDS would check the update against
+//     outdated times, and might decide that no update is due.
 //
 // One reactor thread; the constructor's arguments outlive this object. Set `stop` and let run() end
 // before destruction.
@@ -45,16 +47,18 @@ class AccessTimes {
 
   void follow(AccessPolicy policy) { policy_ = policy; }
 
-  // Notes a read of the inode. Uses the number, type and times in `known`.
+  // Notes a read of an inode. `known` holds its attributes, of which only the inode number, file
+  // type and times are used.
   void read(const Attr& known);
 
   // Returns `attr` with this mount's pending atime update applied.
   [[nodiscard]] Attr shown(Attr attr) const;
 
-  // Call before an application sets the inode's times. Drops the inode's noted access, which is
-  // older than those times. Then waits until no access of the inode is in flight.
+  // Call before an application sets the inode's times. Drops the inode's unsent update, which is
+  // older than those times. Then waits until no update of the inode is in flight.
   Task<void> supersede(InodeId ino);
-  // Call before returning the inode's lease. Sends its noted access at once.
+  // Call before returning the inode's lease. Sends the inode's unsent update at once. Drops the
+  // update instead if the inode has uncommitted times, or an earlier update in flight.
   void hurry(InodeId ino);
   // Call when other clients have read these inodes. Marks their cached atimes as stale.
   void readElsewhere(const std::vector<InodeId>& inodes);

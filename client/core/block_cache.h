@@ -1,11 +1,12 @@
 // An LRU cache of clean data that was just read or read ahead, shared by all files of a mount. It
 // holds pieces of 1 MiB (shorter at the end of a file).
 //
-// Here a fill is a read in flight that will cache its piece. Other readers of the piece wait for
-// the fill instead of reading again. An operation that has changed bytes on the OSDs must call
-// invalidate() before readers learn of the change. invalidate() drops the cached pieces. Fills in
-// flight may carry the old bytes, so their results are not cached, and later readers do not wait
-// for them.
+// In this file, a *fill* is a read in flight that fetches one piece from the OSDs. Other readers of
+// the piece wait for the fill instead of reading again.
+//
+// An operation that has changed bytes on the OSDs must call invalidate() before readers learn of
+// the change. That drops the cached pieces of the range. Fills of the range may still return the
+// old bytes, so their results are not cached, and later readers do not wait for them.
 // No method suspends. One reactor thread.
 #pragma once
 

@@ -1,19 +1,21 @@
 // Reads and writes chunks at the primary OSD of their placement group. Every payload carries the
 // checksums of its blocks; a damaged payload is sent or requested again.
 //
-// Transient failures (no connection, a stale map, no lease, a primary that is down) are retried
-// with the same bytes. That is safe for two reasons. The caller never has two overlapping mutations
-// of one chunk in flight. And an OSD finishes the requests of a client's old connection before it
-// serves the new one. A returned error is final: kNoSpace, kIo, kCorrupt (stored bytes do not match
-// their checksum), kSessionExpired, kLeaseLost (reads), kCanceled (stopping).
+// Transient failures (no connection, a stale map, an OSD without a lease, a primary that is down)
+// are retried with the same bytes. That is safe for two reasons:
+//   - The caller never has two overlapping mutations of one chunk in flight.
+//   - An OSD finishes the requests of a client's old connection before it serves the new one.
+// A returned error is final: kNoSpace, kIo, kCorrupt (stored bytes do not match their checksum),
+// kSessionExpired, kStale (see below), kLeaseLost (see Recalled), kCanceled (unmounting).
 //
-// Every request carries its session and the lowest map epoch at which an OSD may serve it
-// (LEASES.md, "Clients that are silent"). A request is sent only in the session in which its
-// operation began. Once that session has ended, another client may have written the chunk, so a
-// read must start over under the next session's leases. When an OSD or sessionLost() reports the
-// end of the session, the request fails with kSessionExpired. If the report comes from an OSD, the
-// request contacts the MDS before it fails, so that the rest of the client also learns that the
-// session has ended.
+// Every request carries its session and a map epoch, the *barrier*. An OSD may serve the request
+// only if its own map has at least that epoch (LEASES.md, "Clients that are silent").
+//
+// A request is sent only in the session in which its operation began. Once that session has ended,
+// another client may have written the chunk, so the request fails with kSessionExpired. A read must
+// then start over under the next session's leases. ChunkIo learns that a session has ended from
+// sessionLost(), or from an OSD's refusal. After such a refusal it contacts the MDS before the
+// request fails, so that the rest of the client finds out too.
 //
 // A mutation that completed is durable on every in-sync copy. One reactor thread.
 #pragma once
@@ -36,8 +38,8 @@ struct ChunkAddr {
   PoolId pool;
   // True if data was stored in the chunk. If the OSDs lack such a chunk, data has been lost.
   bool written = false;
-  // True if a snapshot holds the chunk. Such a chunk is replaced instead of changed
-  // (File::ownChunk). The flag is valid while the write lease is held.
+  // True if a snapshot holds the chunk. Before a change, the file must then get another chunk in
+  // its place (File::ownChunk). The flag is valid while the write lease is held.
   bool frozen = false;
   bool operator==(const ChunkAddr& o) const { return chunk == o.chunk && pool == o.pool; }
 };
@@ -49,7 +51,7 @@ struct ChunkExtents {
   uint32_t end = 0;
 };
 
-// The unit in which data travels and is cached; divides the chunk.
+// The unit in which data travels and is cached. The size of a chunk is a multiple of it.
 inline constexpr uint64_t kPieceSize = kMiB;
 
 class ChunkIo {
@@ -61,8 +63,7 @@ class ChunkIo {
   // Sets the session in which requests are sent.
   void sessionOpened(SessionId session);
   void sessionLost() { session_.reset(); }
-  // Records the lowest map epoch at which an OSD may serve this client (MdsReply.barrier). Returns
-  // true if the barrier has risen.
+  // Records MdsReply.barrier. Returns true if the barrier has risen.
   bool raiseBarrier(MapEpoch barrier) {
     if (barrier <= barrier_) return false;
     barrier_ = barrier;
@@ -73,18 +74,18 @@ class ChunkIo {
 
   // The requests below fail with kStale in three cases:
   //   - The chunk or its pool was removed.
-  //   - The chunk was written and is lost.
-  //   - Its group was declared lost during the request. The caller must check whether the chunk was
-  //     ever written.
+  //   - The chunk is marked `written`, but the OSDs do not have it: its data is lost.
+  //   - The chunk's placement group was declared lost during the request. Data is lost only if the
+  //     chunk was ever written, which the caller must check.
   //
-  // `session` is the one that had the lease when the operation began.
+  // In each request, `session` is the session that had the inode's lease when the operation began.
 
-  // A Recalled function returns whether the read's lease is being recalled. If so, the read is not
-  // retried and fails with kLeaseLost. The reason: retries to an OSD that only this client cannot
-  // reach would delay the clients that wait for the lease.
+  // A callback that returns true if the MDS is recalling the lease under which the read runs. A
+  // failed read is then not retried, and returns kLeaseLost. Retries would only delay the clients
+  // that wait for the lease, and those clients may be able to reach the OSD.
   using Recalled = std::function<bool()>;
-  // Returns exactly `length` bytes. Requires: whole blocks, at most kPieceSize. A hole costs no
-  // memory.
+  // Returns exactly `length` bytes. Requires: the range consists of whole blocks, and `length` is
+  // at most kPieceSize. A hole costs no memory.
   // If `file` is given, the read counts in that file's access statistics (its heat).
   Task<Result<Buffer>> read(ChunkAddr at, uint32_t offset, uint32_t length, SessionId session,
                             Recalled recalled, InodeId file = {});

@@ -25,8 +25,8 @@ class ChunkMap {
 
   // Grows whenever this client changes the cached map.
   [[nodiscard]] uint64_t version() const { return changes_; }
-  // Replaces the whole map with the reply to open() or create(). The caller must drop the reply if
-  // version() has changed since the request: the reply may lack newly allocated chunks.
+  // Replaces the whole map with the reply to open() or create(). Do not call learn() if version()
+  // has changed since the request was sent: the reply may lack newly allocated chunks.
   void learn(const ServerEntry& entry);
   // The chunk at `index`, or none for a hole.
   Task<Result<std::optional<ChunkAddr>>> find(uint32_t index);
@@ -38,21 +38,23 @@ class ChunkMap {
   // The first index in [index, end) that has a chunk, or none.
   Task<Result<std::optional<uint32_t>>> firstFrom(uint32_t index, uint32_t end);
   // The chunk at `index`, allocated if missing. Allocates a few more ahead of a sequential writer.
-  // `holder`, here and below, is the session that had the write lease, see MdsOps.
+  // `holder`, here and below, is the session that had the write lease when the operation began. The
+  // request to the MDS is sent only in that session (see MdsOps).
   Task<Result<ChunkAddr>> make(uint32_t index, SessionId holder);
-  // The chunk at `index`. If it is missing, allocates one chunk for each entry of `near`: the chunk
-  // at `index + i` goes in the group of `near[i]`. Set `replace` if the file has no visible data
-  // from `index` on. An existing chunk in another group may then be replaced.
+  // Like make(), but chooses the placement groups. If the chunk at `index` is missing or `replace`
+  // is set, asks the MDS for `near.size()` chunks. Chunk `index + i` is allocated in the group of
+  // chunk `near[i]`. Set `replace` if chunk `index` lies wholly past the end of the file. If such a
+  // chunk exists outside the wanted group, the MDS may replace it.
   Task<Result<ChunkAddr>> makeNear(uint32_t index, std::vector<ChunkId> near, bool replace,
                                    SessionId holder);
   // Allocates the missing chunks of [first, first + count).
   Task<Result<void>> makeRange(uint32_t first, uint32_t count, SessionId holder);
 
-  // Returns a spare: an empty chunk that may replace the frozen chunk at `index`. Returns none if
-  // the chunk at `index` is no longer frozen. find() then also reports it as not frozen.
+  // Returns a spare: an empty chunk that may replace the frozen chunk at `index`. If the MDS
+  // replies that the chunk is not frozen any more, records that in the cached map and returns none.
   Task<Result<std::optional<ChunkAddr>>> makeSpare(uint32_t index, SessionId holder);
   // Call when `spare` holds all data of the frozen chunk at `index`. The file then uses the spare.
-  // The MDS keeps listing the frozen chunk until the next commit.
+  // The MDS keeps listing the frozen chunk until the next commit (MdsOps::commitWrite).
   void replaced(uint32_t index, ChunkAddr frozen, ChunkAddr spare);
   struct Replaced {
     ChunkId frozen;
@@ -65,10 +67,10 @@ class ChunkMap {
   void told(const Replacements& replacements);
 
   // Call when data has become durable in the chunk at `index`. The next commit reports this to the
-  // MDS, once per chunk. If an OSD later loses the chunk, the loss is then not mistaken for a hole.
+  // MDS, once per chunk. So if the OSDs later lose the chunk, readers do not mistake it for a hole.
   void wrote(uint32_t index, ChunkAddr addr);
   [[nodiscard]] bool untold() const { return !untold_.empty(); }
-  // The written chunks for the next commit, at most kMaxChunksPerCall.
+  // toTell() returns the written chunks for the next commit, at most kMaxChunksPerCall.
   using Written = std::vector<std::pair<uint32_t, ChunkId>>;
   [[nodiscard]] Written toTell() const;
   void told(const Written& written);
@@ -78,8 +80,8 @@ class ChunkMap {
     replaced_.clear();
   }
 
-  // Call when the file was truncated to end before the chunk at `index`. The map becomes unknown
-  // from `index` on, because preallocated chunks may remain there.
+  // Call when the file was truncated to end before the chunk at `index`. All indexes from `index`
+  // on become unknown rather than holes, because preallocated chunks may remain there.
   void truncated(uint32_t index);
   // Call when the chunks [first, first + count) have been removed, leaving a hole.
   void removed(uint32_t first, uint32_t count);

@@ -1,5 +1,5 @@
 // Decodes a peer's message. Cap'n Proto's accessors throw on a malformed message. decode() turns
-// the exception into kBadMessage, like any other invalid reply.
+// the exception into kBadMessage, the error for all invalid replies.
 #pragma once
 
 #include <string>
@@ -8,7 +8,7 @@
 
 namespace cairn::client {
 
-// `read` returns a Result.
+// Calls `read(message)` and returns its value. `read` must return a Result.
 template <class F>
 auto decode(const InMessage& message, F read) -> decltype(read(message)) {
   try {

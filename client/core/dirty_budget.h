@@ -1,7 +1,7 @@
-// The memory that all files of a mount together may hold as dirty data. Writers wait for room. A
-// write of any size is admitted while usage is below the limit, so usage may exceed the limit.
-// Without this, a write larger than the limit would wait forever.
-// One reactor thread.
+// Limits the memory that all files of a mount together may hold as dirty data. Writers wait while
+// usage is at or above the limit. Below the limit a write of any size is admitted, so that a write
+// larger than the limit does not wait forever. Usage may therefore exceed the limit. One reactor
+// thread.
 #pragma once
 
 #include <cstdint>

@@ -2,9 +2,11 @@
 //
 // The file is divided into windows of 1 MiB. Inside a window, adjacent or overlapping bytes form
 // one extent in one buffer, which starts at a 4 KiB boundary of the file. A sequential writer's
-// bytes are thus copied once and sent as whole windows. Adjacent queued windows are sent together.
-// An extent is immutable while it is being flushed: an overwrite starts a new extent, which is
-// flushed after the old one.
+// bytes are thus copied once and sent as whole windows.
+//
+// An extent is first idle, then queued for flushing, then being flushed. While it is being flushed,
+// it is immutable: an overwrite starts a new extent, which is flushed after the old one. An extent
+// is gone once it has left the map: it was flushed, dropped, or merged into another extent.
 //
 // Invariants
 //   - Idle and queued extents do not overlap each other. Extents that are being flushed do not
@@ -29,7 +31,7 @@ struct DirtyExtent {
   uint64_t from = 0, to = 0;  // the extent's byte range in the file
   uint64_t base = 0;          // the file offset of `buffer`, a multiple of 4 KiB
   Buffer buffer;              // may be larger than the data; see bytes()
-  uint64_t cut = 0;           // the last DirtyMap::cut() before its oldest byte was written
+  uint64_t cut = 0;           // the newest cut (DirtyMap::cut()) at the extent's oldest write
   State state = State::kIdle;
   // Queued extents that overlap this one and wait for its flush.
   std::vector<std::shared_ptr<DirtyExtent>> behind;
@@ -53,17 +55,20 @@ class DirtyMap {
   // Copies `data`. Extents that fill their window are queued for flushing.
   void write(uint64_t offset, Bytes data);
 
-  // Marks a point in the order of writes: all earlier writes are "below" the returned number.
+  // Returns a new *cut*: a number that separates the writes made so far from all later writes. Cuts
+  // grow with time; they are not file offsets.
   uint64_t cut() { return ++cut_; }
-  // Queues the extents that are below `cut` and touch [from, to).
+  // Queues the extents that overlap [from, to) and contain a write made before `cut`.
   void want(uint64_t from, uint64_t to, uint64_t cut);
-  // Whether bytes below `cut` in [from, to) are not flushed yet.
+  // Whether any extent, even one being flushed, overlaps [from, to) and contains a write made
+  // before `cut`.
   [[nodiscard]] bool pending(uint64_t from, uint64_t to, uint64_t cut) const;
 
-  // The next run to flush; may be empty. A run is a series of queued extents of one chunk that
-  // adjoin at window boundaries. A run has at most `most` bytes, unless it is a single extent. A
-  // run shorter than `least` bytes is held back while a sequential writer is extending it. The
-  // extents stay visible until done().
+  // A *run* is a series of queued extents of one chunk that adjoin at window boundaries. next()
+  // returns the next run to flush, and marks its extents as being flushed. A run has at most `most`
+  // bytes, unless it is a single extent. The result is empty if no run is ready, or if the next run
+  // is shorter than `least` bytes and a sequential writer is still extending it.
+  // overlay() still returns the run's bytes until done() is called.
   using Run = std::vector<ExtentPtr>;
   Run next(uint64_t most, uint64_t least = 0);
   // Call when the extent is stored or its flush has failed. Does nothing if it was dropped
@@ -77,7 +82,7 @@ class DirtyMap {
   [[nodiscard]] std::vector<Piece> overlay(uint64_t from, uint64_t to) const;
   [[nodiscard]] bool touches(uint64_t from, uint64_t to) const;
   [[nodiscard]] bool empty() const { return unflushed_.empty() && flushing_.empty(); }
-  // The end of the last dirty byte; 0 when empty.
+  // The file offset after the highest dirty byte; 0 if the map is empty.
   [[nodiscard]] uint64_t end() const;
   // Memory of extents that are not yet queued for flushing.
   [[nodiscard]] uint64_t idleBytes() const { return idleBytes_; }
@@ -100,7 +105,7 @@ class DirtyMap {
   DirtyBudget& budget_;
   Map unflushed_;  // idle and queued
   Map flushing_;
-  std::deque<ExtentPtr> queue_;      // may hold extents that are gone
+  std::deque<ExtentPtr> queue_;      // may still hold extents in the state kGone
   std::map<uint64_t, size_t> cuts_;  // the number of extents with each DirtyExtent::cut
   uint64_t cut_ = 0;
   uint64_t idleBytes_ = 0;

@@ -4,8 +4,8 @@
 //
 // A read needs a read lease on the inode, and a change of size or data needs a write lease
 // (lease_table.h). Each operation first calls enter() to begin using the lease. From then on, the
-// only MDS requests that it may wait for are those that never wait for another client. These are
-// chunk lookups, and the requests that only the lease holder may send, such as commitWrite.
+// operation must not wait for an MDS request that another client could block. It may wait only for
+// chunk lookups, and for requests that only the lease holder may send, such as commitWrite.
 //
 // Order of locks, outermost first:
 //   the lease
@@ -13,11 +13,11 @@
 //   gate_       the shape of the file: writes hold it shared; truncate, punch and fallocate hold
 //               it exclusively
 //   onDisk_     byte ranges that are being changed on the OSDs: no two overlapping changes are in
-//               flight, so that each may be repeated (see chunk_io.h)
+//               flight, so retrying a change is safe (see chunk_io.h)
 //   committing_ commits of size and time, one at a time
-// Flushing never takes gate_ or enters the lease. That could deadlock: holders of gate_, and
-// operations that use or return the lease, wait for flushes. Dirty data stays under the write lease
-// until it is flushed and committed.
+// A flush never takes gate_ and never calls enter(). Either could deadlock, because operations wait
+// for flushes while they hold gate_, and while they use or return the lease. Dirty data stays under
+// the write lease until it is flushed and committed.
 //
 // Data first, size after: commit() tells the MDS only of bytes that are durable.
 //
@@ -48,7 +48,8 @@ namespace cairn::client {
 
 class File;
 
-// How many times in a row an OSD may report a chunk as missing although the MDS has just listed it.
+// A chunk counts as lost when an OSD has reported it as missing this many times in a row, although
+// the MDS still lists it.
 inline constexpr int kMaxStale = 3;
 
 // The services shared by all files of a mount.
@@ -66,8 +67,9 @@ struct Core {
   std::function<void(File&)> onPending;          // the file has changes to flush or commit
   std::function<void(PoolId)> onScarceRoom;      // flush the data buffered for this pool
   std::function<Task<void>(InodeId)> dropPages;  // drops the file's pages in the kernel
-  // Incremented before and after this client changes a name or an attribute, if the MDS's reply to
-  // that change does not list the affected inodes.
+  // Counts this client's changes of names or attributes whose reply does not list the affected
+  // inodes. It is incremented both before and after each such change. If it has grown since a
+  // file's attributes were requested, they may be stale.
   uint64_t nameChanges = 0;
 };
 
@@ -102,7 +104,8 @@ class File : public std::enable_shared_from_this<File> {
   [[nodiscard]] uint64_t size() const { return state_.size(dirty_.end()); }
   // The attributes, including this client's unflushed size and times.
   [[nodiscard]] Attr attr() const { return state_.merged(dirty_.end()); }
-  // The counters at the time a request is sent, for learn().
+  // The values of Core::nameChanges and ChunkMap::version() when a request was sent. learn() uses
+  // them to detect that this client made a change while the request was in flight.
   struct Asked {
     uint64_t nameChanges, chunkVersion;
   };
@@ -121,8 +124,8 @@ class File : public std::enable_shared_from_this<File> {
   void doubtCapability() { incapableUnder_ = 0; }
   // Call when the MDS has said, under the current lease, that the file has no security.capability.
   void noCapability() { incapableUnder_ = core_.leases.since(ino_); }
-  // Notes that an expired client may have changed the data without a new version. Does nothing if
-  // this client has a lease on the file.
+  // Notes that an expired client may have changed the data on the OSDs, although the file's data
+  // version at the MDS is unchanged. Does nothing if this client has a lease on the file.
   void doubtData() {
     if (core_.leases.since(ino_) == 0) state_.doubtData();
   }
@@ -137,14 +140,15 @@ class File : public std::enable_shared_from_this<File> {
   // Starts to read a small file into the BlockCache, unless the kernel may have the file's pages.
   void prefetch();
   Task<Result<void>> write(Handle& handle, uint64_t offset, Buffer data, Writing how = {});
-  // Makes all earlier writes durable. With `sizeOnly` (fdatasync), commits at the MDS only if the
-  // file has grown, a chunk was replaced, or a writer is not yet reported to the audit trail.
+  // Makes all earlier writes durable. With `sizeOnly` (fdatasync), the commit at the MDS is skipped
+  // except in three cases: the file has grown; a spare has replaced a frozen chunk; or a writer has
+  // yet to be reported to the audit trail.
   Task<Result<void>> sync(bool sizeOnly);
   // Changes any attributes. A new size truncates or extends the file, under the write lease.
   Task<Result<Attr>> setattr(AttrChange change);
-  // Applies the change locally, and sends it to the MDS after the buffered data (file_held.cc).
-  // Returns false if the change cannot be deferred (a new size, for example) or nothing is
-  // buffered. `nowNs` is MapCache::mdsTimeNs().
+  // Applies the change locally. The MDS gets it later, after the buffered data (file_held.cc). Does
+  // nothing and returns false if the change cannot be deferred (a new size, for example), or if the
+  // file is not pending(). `nowNs` is MapCache::mdsTimeNs().
   bool hold(const AttrChange& change, int64_t nowNs);
   [[nodiscard]] bool holds() const { return state_.holds(); }
   // Whether close(2) may return before the file is stored.
@@ -157,18 +161,18 @@ class File : public std::enable_shared_from_this<File> {
                                bool keepSpace);
   Task<Result<Filesystem::DataRanges>> dataRanges(uint64_t offset, uint64_t length);
 
-  // The two steps of a copy by reference (file_copy.h), each under the lease of one file.
+  // The two steps of a copy that shares blocks (file_copy.h), each under the lease of one file.
   // Step 1, on the source: makes the whole blocks of [from, to) durable and returns their chunks.
-  // Lowers `to` if it lies past the file's last whole block. If the range is then too short to
-  // clone, makes it empty (`to = from`).
+  // Lowers `to` if it lies past the file's last whole block. If the remaining range is shorter than
+  // kMinCloned (128 KiB), sets `to = from` and returns no chunks.
   Task<Result<std::vector<std::optional<ChunkAddr>>>> lookToClone(const Handle& handle,
                                                                   uint64_t from, uint64_t& to);
-  // Step 2, on the target: clones [offset, offset + length), whole blocks of one chunk, from the
-  // same offset in the chunk `sources[0]`. The other entries of `sources` are the source's next
-  // chunks. They are not cloned here, but serve to allocate the target's next chunks in the same
-  // groups. An empty entry stands for a hole.
-  // Returns false and changes nothing if the target chunk is in another group. Errors: kStale if
-  // `sources[0]` was removed or never written.
+  // Step 2, on the target: clones `sources[0]` into [offset, offset + length), which must be whole
+  // blocks of one chunk. The blocks keep their offsets within the chunk. The further entries of
+  // `sources` are the source file's next chunks; they only tell in which placement groups to
+  // allocate this file's next chunks. An empty entry is a hole. Returns false and clones nothing if
+  // the target chunk is not in the group of `sources[0]`. Errors: kStale if `sources[0]` was
+  // removed or never written.
   Task<Result<bool>> cloneFrom(Handle& handle, uint64_t offset, uint64_t length,
                                std::span<const std::optional<ChunkAddr>> sources, bool clearSuid);
   // Call when an OSD reports the chunk as missing; see ChunkMap::doubt().
@@ -200,7 +204,7 @@ class File : public std::enable_shared_from_this<File> {
   void loseUnflushed();
   KernelState& kernel() { return kernel_; }
   [[nodiscard]] bool mapped() const { return mappable != 0; }
-  // Waits for the write lease, under which mappable pages are filled.
+  // Acquires the write lease. While mapped() is true, the kernel's pages are filled only under it.
   Task<Result<void>> holdToMap();
   // Call before handing out the first handle that allows writable mappings. Ensures that all cached
   // pages were filled under the write lease.
@@ -214,8 +218,10 @@ class File : public std::enable_shared_from_this<File> {
   // reports the handle's opener to the audit trail.
   void noteWriter(Handle& handle);
 
-  // Maintained by FileTable. `opens`: handles plus opens in progress. `mappable`: the part of
-  // `opens` that allows writable mappings. `handles`: handles given out.
+  // Counts that FileTable maintains:
+  //   opens     the handles given out, plus the open calls in progress
+  //   mappable  those of `opens` that allow writable mappings
+  //   handles   the handles given out
   uint32_t opens = 0, mappable = 0, handles = 0;
 
  private:
@@ -245,11 +251,12 @@ class File : public std::enable_shared_from_this<File> {
   Task<void> drain(uint64_t from, uint64_t to);
   Task<Result<void>> commit(bool sizeOnly);
   Task<Result<void>> sendHeld(uint64_t upTo);
-  // Stores the bytes only in `session`, the session in which they were accepted.
+  // `session` is the session in which the write was accepted. Stores nothing once it has ended.
   Task<Result<void>> store(uint64_t offset, std::vector<Buffer> parts, SessionId session);
-  // Handles an OSD's error for the chunk at `index`. Returns true if this or another client may
-  // have removed the chunk: the caller must look `index` up again and retry. If the MDS keeps
-  // listing the chunk, the chunk is lost, and `why` is changed to say so. `tries` starts at 0.
+  // Handles `why`, an OSD's error for the chunk at `index`. Returns true if the caller must look
+  // `index` up again and retry: the error is kStale, so some client may have removed the chunk.
+  // `tries` counts these errors, and the caller starts it at 0. When `tries` reaches kMaxStale, the
+  // chunk is lost: the function sets `why` to kCorrupt and returns false.
   bool lookAgain(uint32_t index, ChunkAddr chunk, Error& why, int& tries);
 
   // file_write.cc
@@ -290,8 +297,8 @@ class File : public std::enable_shared_from_this<File> {
       uint32_t index, std::span<const std::optional<ChunkAddr>> sources, SessionId session);
   Task<Result<void>> tookData(uint32_t index, ChunkAddr chunk, SessionId session);
 
-  // file_space.cc. `session` had the lease when the operation began. These functions read and
-  // change nothing in any other session.
+  // file_space.cc. `session` had the lease when the operation began. Once that session has ended,
+  // these functions neither read nor change anything.
   Task<Result<uint64_t>> seekHeld(uint64_t offset, bool data, SessionId session);
   Task<Result<Attr>> resize(AttrChange change, SessionId session);
   Task<Result<void>> punch(uint64_t from, uint64_t to, SessionId session);
@@ -319,7 +326,8 @@ class File : public std::enable_shared_from_this<File> {
   std::vector<Caller> writers_;  // writers that no commit has reported to the audit trail yet
   RangeLock gate_;
   // Locks block ranges, so that no read sees part of a write within a block. A write holds it
-  // exclusively. A read that overlays dirty bytes holds it shared while it waits for the OSDs.
+  // exclusively. A read holds it shared, but only if its range has dirty bytes: such a read must
+  // combine them with data from the OSDs.
   RangeLock mixing_;
   RangeLock onDisk_;
   AsyncMutex committing_;

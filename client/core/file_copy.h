@@ -1,11 +1,13 @@
 // copy_file_range(2) between two files of a mount, or inside one.
 //
-// Data at the same chunk offset in source and target is cloned: the OSDs share the blocks, and no
-// byte moves (osd.capnp, Clone). For that, a target chunk is allocated in the group of its source
-// chunk. Only whole blocks are cloned. A partial last block of the source file is not, because it
-// may hold nonzero bytes past the end of the file. The rest is read and written: the edges, and
-// data that cannot be shared. Data cannot be shared between pools, or if the target chunk already
-// exists in another group.
+// Whole blocks are cloned if their offset within the chunk is the same in source and target. The
+// two chunks then share the blocks at the OSDs, and no byte moves (osd.capnp, Clone). Sharing works
+// only inside a placement group, so a new target chunk is allocated in its source's group.
+//
+// The client copies everything else by reading and writing it, including:
+//   - partial blocks at the ends of the range;
+//   - a partial last block of the source file, which may hold nonzero bytes past the end of file;
+//   - data whose target is in another pool, or in an existing chunk of another group.
 //
 // A copy is not atomic: each byte has a value that the source held at some time during the call.
 // An atomic copy would hold one file's lease while waiting for the other's, which could deadlock

@@ -1,10 +1,12 @@
 // This mount's file locks (common/schema/LOCKS.md). The MDS decides every request. This table keeps
-// the outstanding requests and the granted locks. The reclaim (the first request on a new
-// connection) lists the granted locks. One reactor thread.
+// the outstanding requests and the granted locks. The first request on each new connection, the
+// *reclaim*, lists the granted locks for the MDS. One reactor thread.
 //
-// Invariant: at every reclaim, the table lists no lock that the MDS may already have released.
-// Replies update the table in the order of their serials (sequence numbers given by the MDS). A
-// reclaim first removes the locks that an unanswered request may have released (`weaken`).
+// Invariant: a reclaim never lists a lock that the MDS may already have released. Two rules ensure
+// this:
+//  - Replies update the table in the order of their serials (sequence numbers given by the MDS).
+//  - Before a reclaim, weaken() removes or downgrades each lock that an unanswered request may have
+//    released or downgraded.
 #pragma once
 
 #include <compare>
@@ -36,19 +38,22 @@ class FileLocks {
   Task<Result<void>> lock(std::shared_ptr<Handle> h, LockRequest what,
                           std::shared_ptr<LockWait> wait);
   Task<void> unlockRanges(InodeId ino, uint64_t owner);
-  // Unlocks all locks taken through a released handle. Any remaining range locks are OFD locks:
-  // POSIX locks were unlocked when their process closed the file.
+  // Call when `h` is released (its last close). Unlocks the flocks and OFD locks that were taken
+  // through `h`. No POSIX locks are left by then: unlockRanges() dropped them when their process
+  // closed the file.
   Task<void> released(std::shared_ptr<Handle> h);
   // Waits until all earlier unlockRanges() and released() calls on the inode have reached the MDS.
   Task<void> closesTold(InodeId ino);
-  // Whether the owner of the request `what` has taken a lock through a handle other than `h`. That
-  // happens if a process has several descriptors, or if the kernel has reused the owner id of a
-  // closed file. With a reused id, the release of the old handle has not arrived yet, and must be
-  // processed before `what`.
+  // Whether the owner in `what` has taken a lock on this file through a handle other than `h`.
+  // There are two possible causes:
+  //  - A process has opened the file several times.
+  //  - The kernel has reused the owner id of a closed file, and the release of that file's handle
+  //    has not reached this mount yet. The caller must process that release before `what`.
   [[nodiscard]] bool tookThroughAnother(const Handle& h, const LockRequest& what) const;
 
   // ---- Hooks of the session ----
-  // Call on a new connection. Returns the held locks; waiters will repeat their requests.
+  // Call on a new connection. Returns the locks to list in the reclaim. Requests that were waiting
+  // for a lock will be sent again.
   std::vector<HeldLock> reclaim();
   void granted(uint64_t id, uint64_t serial);
   // Forgets all locks, and marks the handles that took them as broken (Handle::broken).
@@ -78,11 +83,11 @@ class FileLocks {
     const std::shared_ptr<LockWait> wait;
     uint64_t id = 0;                // identifies the wait at the MDS
     bool waiting = false;           // the MDS has replied "waiting"
-    bool again = false;             // the wait ended with its connection; repeat the request
+    bool again = false;             // the connection closed during the wait; repeat the request
     bool taken = false;             // the granted change was applied to held_
     bool over = false;              // answered; only follow-up work remains
-    bool ownerGone = false;         // an unlock that also cancels the owner's earlier requests
-    bool orphaned = false;          // interrupted and its owner is gone: a grant must be undone
+    bool ownerGone = false;         // true if this unlock also cancels the owner's earlier requests
+    bool orphaned = false;          // interrupted(), and its owner closed the file: undo any grant
     std::optional<uint64_t> grant;  // the serial of the grant that the MDS pushed
     // Locks that were removed from held_ because this request may have released them.
     std::vector<LockPiece> weakened;
@@ -125,7 +130,8 @@ class FileLocks {
   [[nodiscard]] bool nothingThere(const Key& key, const LockPiece& piece) const;
   // Whether the caller has stopped waiting for the request.
   [[nodiscard]] static bool abandoned(const Ask& ask) { return ask.wait && ask.wait->interrupted_; }
-  // Whether the request is abandoned and is not an unlock. Such a request may be dropped.
+  // Whether the request may be dropped: it is abandoned() and is not an unlock. An unlock is
+  // carried out even if it is abandoned.
   [[nodiscard]] static bool interrupted(const Ask& ask) {
     return abandoned(ask) && ask.piece.type != LockType::kNone;
   }

@@ -18,14 +18,15 @@ class FileTable {
   FileTable(const FileTable&) = delete;
   FileTable& operator=(const FileTable&) = delete;
 
-  // Applies the attributes from a reply, for any inode. Returns them merged with this client's
-  // pending changes.
+  // Call with the attributes from a reply of the MDS, for an inode of any type. If the inode is in
+  // the table, updates its File and returns the attributes merged with this client's pending
+  // changes. Otherwise returns `a` unchanged.
   Attr see(const ServerAttr& a);
   // The file if it is known, or nullptr.
   [[nodiscard]] std::shared_ptr<File> find(InodeId ino) const;
-  // Returns the file with current attributes, and asks the MDS for them if necessary. The file is
-  // in the table afterwards, even if it is not open. Errors: kIsDirectory or kInvalid if the inode
-  // is not a regular file.
+  // Returns the file with current attributes, which it fetches from the MDS if necessary. The file
+  // is in the table afterwards, even if it is not open. Errors: kIsDirectory or kInvalid if the
+  // inode is not a regular file.
   Task<Result<std::shared_ptr<File>>> fetch(InodeId ino);
 
   Task<Result<Filesystem::Opened>> open(InodeId ino, int flags, bool clearSuid, Caller caller);
@@ -38,12 +39,14 @@ class FileTable {
   // nothing was started: the caller must store the file and wait.
   bool closeEarly(const std::shared_ptr<File>& file);
   void release(Handle& handle);
-  // The inodes that this mount counts as open.
+  // The inodes that this mount keeps open at the MDS: files that are open or being opened, files
+  // being stored after closeEarly(), and the inodes of openAhead() and keep().
   [[nodiscard]] std::vector<InodeId> openInodes() const;
-  // Counts an unlinked inode as open until forgotten() is called. Do not call it for regular files.
+  // Counts an unlinked inode as open until forgotten() is called, so that the MDS does not free it.
+  // Requires: the inode is not a regular file.
   void keep(InodeId ino) { kept_.insert(ino); }
   void forgotten(InodeId ino);
-  // An upper bound on the bytes of open files in the page cache.
+  // An upper bound on how many bytes of the open files are in the kernel's page cache.
   [[nodiscard]] uint64_t shownBytes() const;
 
   // For LeaseTable::Hooks.
@@ -52,13 +55,14 @@ class FileTable {
   [[nodiscard]] bool mapped(InodeId ino) const;
   // The number of files with changes to flush or commit.
   [[nodiscard]] size_t pendingFiles() const;
-  // Marks all cached atimes as stale: reads by other clients may have been missed.
+  // Marks all cached atimes as stale. The MDS notifies this mount of reads by other clients; call
+  // this when such notices may have been lost.
   void doubtAccesses();
-  // Call when another client's session has expired. That client may have changed data without a
-  // commit.
+  // Marks the cached data of all files without a lease as stale. Call when another client's session
+  // has expired: that client may have changed data without a commit.
   void doubtData();
-  // Drops the unflushed data of all files. `written` lists the files that had write leases; changes
-  // made through memory mappings of those files are dropped too.
+  // Drops the unflushed data of all files. For the files in `written`, on which the lost session
+  // had write leases, also drops the changes made through memory mappings.
   void sessionLost(const std::vector<InodeId>& written);
   // Flushes and commits everything. Returns the first error not yet reported to an application.
   Task<Result<void>> flushAll();
@@ -112,7 +116,7 @@ class FileTable {
   };
   std::map<InodeId, Ahead> ahead_;  // see openAhead()
   Pulse aheadReplied_;
-  uint32_t syncs_ = 0;  // running flushAll() calls; each reports the errors that occur meanwhile
+  uint32_t syncs_ = 0;  // flushAll() calls in progress; each reports errors that occur during it
   TimePoint pushOutFrom_{};
   std::map<InodeId, std::shared_ptr<File>> pending_;  // files that may need a flush or commit
   std::set<InodeId> kept_;                            // see keep()

@@ -7,9 +7,9 @@
 //   - Namespace operations are durable when they complete.
 //   - write() into the write-behind buffer is not durable. After fsync(), the data is on every
 //     in-sync copy, and size and times are in the MDS log.
-//   - An error of a background flush is kept, and fsync reports it once on each open handle of the
-//     inode (like errseq_t in Linux). Until that fsync, the handle's next write() and every flush()
-//     report the error too. The affected data is lost, but never silently.
+//   - If storing buffered data in the background fails, that data is lost, but never silently.
+//     fsync() reports the error once on each open handle of the inode (like errseq_t in Linux).
+//     Before that fsync(), the handle's next write() and each of its flush() calls report it too.
 // Coherence: exact, except for access times. Once a mount has written, created, renamed or changed
 // something, every other mount sees it. All caches are under leases (common/schema/LEASES.md).
 // Audit: each change names its Caller. A change of data is attributed to the caller that opened the
@@ -46,7 +46,7 @@ struct Attr {
   InodeId parent;  // set only for directories
   uint64_t dataVersion = 0;
   bool view = false;     // the directory is a view (client/views)
-  bool watched = false;  // the audit trail records opens for reading
+  bool watched = false;  // if true, the audit trail records even opens for reading
 };
 
 struct DirEntry {
@@ -145,14 +145,19 @@ struct Options {
   // A request to a dead daemon fails with kIo after this time; 0 = never.
   Duration requestTimeout = 0s;
   AccessPolicy access{};
-  // If false, flush() of a small file starts to store the data but does not wait. Changes of mode,
-  // owner and times are then sent after the file's buffered data (cairn-posix(7)).
+  // If false, two operations may return before they are durable (cairn-posix(7)):
+  //   - flush() of a small file only starts to store the data.
+  //   - A change of mode, owner or times of a file with buffered data is held back. It is sent to
+  //     the MDS after that data is stored.
   bool closeWaits = true;
   Duration connectTimeout = 10s;
-  bool connectsLater = false;  // after connectTimeout, mount() still succeeds; operations wait
-  std::function<void(SessionId)> onSession = {};  // a session was opened
-  // The session of an earlier process with the same host and mount point. The MDS expires that
-  // session without waiting for its leases to lapse. Requires: that process is dead.
+  // If true, mount() succeeds even if no MDS answers within connectTimeout. Operations then wait
+  // for the MDS.
+  bool connectsLater = false;
+  std::function<void(SessionId)> onSession = {};  // called when a session has been opened
+  // The session of a dead process that served the same mount point on this host. The MDS expires
+  // that session at once, without waiting for its leases to lapse. So the caller must be sure that
+  // the process is dead.
   struct Predecessor {
     SessionId session;
     uint32_t pid = 0;
@@ -162,16 +167,16 @@ struct Options {
 
 // How bytes are read.
 struct Reading {
-  bool intoPages = false;  // into the page cache, where mappings see them
-  bool quiet = false;      // with O_NOATIME
+  bool intoPages = false;  // the read fills the kernel's page cache, where mappings see the bytes
+  bool quiet = false;      // do not update the access time (O_NOATIME)
 };
 
 // The origin and side effects of a write.
 struct Writing {
-  bool fromMapping = false;  // write-back of mapped pages: ignores O_APPEND
-  bool intoPages = false;    // the kernel has the bytes too, in pages that it has locked
-  bool clearSuid = false;    // clear S_ISUID and S_ISGID if set
-  bool dropCapability = false;             // remove security.capability if present
+  bool fromMapping = false;     // write-back of mapped pages: ignores O_APPEND
+  bool intoPages = false;       // the kernel has the bytes in pages that it locks until the reply
+  bool clearSuid = false;       // clear S_ISUID and S_ISGID if set
+  bool dropCapability = false;  // remove security.capability if present
   // The open(2) flags for this write. fcntl(2) may have changed them since the open, and
   // pwritev2(2) adds to them.
   std::optional<int> flags = {};
@@ -192,8 +197,9 @@ class Filesystem {
   virtual Task<void> abandon() = 0;
 
   virtual Task<Result<Attr>> lookup(InodeId parent, std::string name) = 0;
-  // Includes this client's unflushed size and mtime. Set `toRead` before a read that may be served
-  // from the page cache. getattr() then first acquires the lease under which pages are filled.
+  // Includes this client's unflushed size and mtime. Set `toRead` if the kernel may next serve a
+  // read from its page cache. If the file may have writable mappings, getattr() then acquires the
+  // write lease first, because such a read needs it.
   virtual Task<Result<Attr>> getattr(InodeId ino, bool toRead = false) = 0;
   // The size that this open file sees, if that differs from the inode's size. For example, a draft
   // (an unsaved version of a file in client/views) has its own size.
@@ -208,9 +214,9 @@ class Filesystem {
                                    Maker maker) = 0;
   virtual Task<Result<Attr>> symlink(InodeId parent, std::string name, std::string target,
                                      Maker maker) = 0;
-  // `lock`, here and in unlink, rename and write, is a handle that holds a file lock. The change is
-  // made only in the session that has the lock. If the lock is lost, the call fails with kIo or
-  // kLeaseLost.
+  // `lock` (also in unlink, rename and write) is optional: a handle through which the caller holds
+  // a file lock. The change is made only in the session that has that lock. If the lock is lost,
+  // the call fails with kLeaseLost or kIo. After kIo, the change may or may not have been made.
   virtual Task<Result<Attr>> link(InodeId ino, InodeId newParent, std::string newName,
                                   Caller caller = {}, std::shared_ptr<Handle> lock = {}) = 0;
   virtual Task<Result<void>> unlink(InodeId parent, std::string name, Caller caller = {},
@@ -219,7 +225,7 @@ class Filesystem {
   virtual Task<Result<void>> rename(InodeId parent, std::string name, InodeId newParent,
                                     std::string newName, uint32_t flags, Caller caller = {},
                                     std::shared_ptr<Handle> lock = {}) = 0;
-  // `quiet`: with O_NOATIME.
+  // `plus`: also return attributes. `quiet`: do not update the access time (O_NOATIME).
   virtual Task<Result<DirPage>> readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
                                         bool quiet = false) = 0;
   virtual Task<Result<std::string>> getxattr(InodeId ino, std::string name) = 0;
@@ -231,7 +237,7 @@ class Filesystem {
   virtual Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) = 0;
   virtual Task<Result<Capacity>> statfs() = 0;
   // Makes all earlier writes durable, including stores into mapped memory. Fails with the first
-  // file error that was not yet reported on any handle.
+  // write-back error that no flush(), fsync() or sync() has reported yet.
   virtual Task<Result<void>> sync() = 0;
 
   // Adds an audit record for an operation that the MDS does not see. The operation is on `path` in
@@ -239,8 +245,8 @@ class Filesystem {
   // completes.
   enum class Audited : uint8_t { kRead, kUnlinked };
   virtual Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) = 0;
-  // Fills in the process details of a Caller that has only a thread id. An open for reading calls
-  // this hook only if the file is watched, because the hook is costly. May be empty.
+  // Fills in the process details of a Caller that has only a thread id. The hook is costly, so an
+  // open for reading calls it only if the open will be audited (Attr::watched). May be empty.
   std::function<Caller(Caller)> describeCaller;
 
   struct Opened {
@@ -256,18 +262,21 @@ class Filesystem {
   // here. `clearSuid` applies if the open truncates; see Writing.
   virtual Task<Result<Opened>> open(InodeId ino, int flags, bool clearSuid = false,
                                     Caller caller = {}) = 0;
-  // If the name exists, O_EXCL gives kExists. Without O_EXCL, the existing inode is opened only if
-  // it is a regular file and `maker` is root. For any other existing inode or user, the result is
-  // kStale: the caller must look the name up and check the file's type and permissions.
+  // If the name already exists:
+  //   - With O_EXCL, fails with kExists.
+  //   - Otherwise, if it names a regular file and `maker` is root, opens that file.
+  //   - Otherwise fails with kStale. The caller must look the name up, and check the file's type
+  //     and permissions.
   virtual Task<Result<Opened>> create(InodeId parent, std::string name, uint32_t mode, Maker maker,
                                       int flags) = 0;
   // O_TMPFILE: a file without a name, gone when it is released; link() gives it one.
   virtual Task<Result<Opened>> tmpfile(InodeId parent, uint32_t mode, Maker maker, int flags) = 0;
-  // Returns `length` bytes, or fewer at the end of the file, as parts in order. Holes read as
-  // zeros.
+  // Returns `length` bytes, or fewer at the end of the file. The buffers are in file order. Holes
+  // read as zeros.
   virtual Task<Result<std::vector<Buffer>>> read(std::shared_ptr<Handle> h, uint64_t offset,
                                                  uint32_t length, Reading how = {}) = 0;
-  // Takes all of `data` (copied if it must be kept). With O_APPEND `offset` is ignored.
+  // There are no short writes: all of `data` is accepted. The bytes are copied if they are needed
+  // after the call. With O_APPEND `offset` is ignored.
   virtual Task<Result<void>> write(std::shared_ptr<Handle> h, uint64_t offset, Buffer data,
                                    Writing how = {}) = 0;
   // For close(2): stores the data and size, and reports errors. See also Options::closeWaits.
@@ -283,19 +292,19 @@ class Filesystem {
   // For `clearSuid`, here and in copyRange(), see Writing.
   virtual Task<Result<void>> fallocate(std::shared_ptr<Handle> h, int mode, uint64_t offset,
                                        uint64_t length, bool clearSuid = false) = 0;
-  // SEEK_DATA / SEEK_HOLE of lseek(2); kNoAttribute for ENXIO.
+  // SEEK_DATA / SEEK_HOLE of lseek(2). Fails with kNoAttribute where lseek(2) fails with ENXIO.
   virtual Task<Result<uint64_t>> seek(std::shared_ptr<Handle> h, uint64_t offset, int whence) = 0;
-  // For block volumes, which use the mount's Filesystem directly. Layers that wrap a Filesystem
-  // (client/views) return kNotSupported. On completion, [offset, offset + length) reads as zeros
-  // and is durable as after a direct write. Other operations on the file may run meanwhile. The
-  // range must lie inside the file; the file's size does not change. `keepSpace`: reserve the space
-  // for later writes instead of freeing it.
+  // Zeroes [offset, offset + length), which must lie inside the file. The size does not change.
+  // Durable on completion, like a direct write. Other operations on the file may run meanwhile.
+  // `keepSpace`: reserve the space for later writes instead of freeing it.
+  // Meant for block volumes, which use the Filesystem from mount() directly. Layers that wrap a
+  // Filesystem (client/views) return kNotSupported.
   virtual Task<Result<void>> zeroRange(std::shared_ptr<Handle> h, uint64_t offset, uint64_t length,
                                        bool keepSpace) {
     co_return fail(Errc::kNotSupported);
   }
-  // The data ranges in [offset, offset + length), as ascending [from, to). The list is complete up
-  // to `end`, which is greater than `offset`.
+  // The result of dataRanges(). `data` lists the ranges [from, to) that are not holes, in ascending
+  // order. It covers only [offset, end): `end` is above `offset`, but may be below offset + length.
   struct DataRanges {
     std::vector<std::pair<uint64_t, uint64_t>> data;
     uint64_t end = 0;
@@ -318,16 +327,16 @@ class Filesystem {
   // ---- File locks, with the same guarantees as on one machine (common/schema/LOCKS.md) ----
   // If locks are lost with the session, the handles that took them fail with kIo from then on.
 
-  // Locks or unlocks. On a conflict it waits if `wait` is patient, else fails with kWouldBlock.
-  // Other errors: kDeadlock if waiting would deadlock, kInterrupted if interrupted before the
-  // grant, kNoLocks if there are too many locks.
+  // Locks or unlocks. On a conflict, waits if `wait` is given and was constructed with `patient`;
+  // otherwise fails with kWouldBlock. Other errors: kDeadlock if waiting would deadlock,
+  // kInterrupted if interrupted before the grant, kNoLocks if there are too many locks.
   virtual Task<Result<void>> lock(std::shared_ptr<Handle> h, LockRequest what,
                                   std::shared_ptr<LockWait> wait) = 0;
   // Returns a conflicting lock, or type kNone. The lock's pid is known only if its holder uses this
   // mount.
   virtual Task<Result<LockPiece>> testLock(std::shared_ptr<Handle> h, LockRequest what) = 0;
   // For close(2): unlocks this owner's ranges on the inode. Locks that other owners took through
-  // the handle are unlocked by release().
+  // `h` stay until release(h).
   virtual Task<void> unlockRanges(std::shared_ptr<Handle> h, uint64_t owner) = 0;
 
   // Called when the session has expired. Its leases and file locks are lost, and other clients may

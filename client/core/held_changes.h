@@ -1,5 +1,6 @@
-// Changes to a file's mode, owner and times, held back until its buffered data is durable. The
-// mount shows them at once under the write lease, and later sends them to the MDS in order. Pure.
+// Changes to a file's mode, owner and times that are not yet sent to the MDS. The mount holds the
+// file's write lease, and stat(2) on this mount shows the changes at once. The mount sends them in
+// order, after the file's buffered data is durable. This class does no I/O.
 #pragma once
 
 #include <algorithm>
@@ -20,7 +21,7 @@ class HeldChanges {
   [[nodiscard]] bool empty() const { return held_.empty(); }
   [[nodiscard]] bool full() const { return held_.size() >= kMaxHeld; }
 
-  // Requires: `change` sets no size, and sets no time to "now".
+  // Requires: `change` sets no size, and each time in it is an explicit value, not "now".
   void add(const AttrChange& change, int64_t atNs) {
     if (held_.empty() || !joins(held_.back(), change)) {
       held_.push_back({change, atNs, ++last_});
@@ -38,8 +39,8 @@ class HeldChanges {
   void written() {
     for (Held& h : held_) h.change.mtime.reset();
   }
-  // Returns the number of the last change so far. Later changes are not merged into the changes up
-  // to that number.
+  // Returns the Held::number of the latest change. From here on, add() merges nothing into that
+  // change or an earlier one.
   uint64_t seal() { return sealed_ = last_; }
   // The oldest change, if its number is at most `upTo`.
   [[nodiscard]] const Held* next(uint64_t upTo) const {
@@ -64,8 +65,8 @@ class HeldChanges {
 
  private:
   static constexpr size_t kMaxHeld = 8;
-  // Whether the two changes may be merged into one command. Merging must not hide a caller or a
-  // value from the audit trail.
+  // Whether the two changes may be merged into one command. The audit trail must see every caller
+  // and every value, so both changes must have the same caller and set different fields.
   [[nodiscard]] bool joins(const Held& older, const AttrChange& b) const {
     const AttrChange& a = older.change;
     return older.number > sealed_ && a.caller == b.caller && !(a.mode && b.mode) &&

@@ -2,9 +2,10 @@
 // this client's uncommitted writes. Pure. One reactor thread.
 //
 // Size and times are committed to the MDS after the data, so every byte below the MDS's size is
-// durable. dataVersion_ is the version of the file's data that this client has cached. No other
-// client changes the data while a lease is held; takeOver() compares versions when a lease is
-// acquired again.
+// durable.
+//
+// While this client holds a lease, no other client changes the data. To detect changes between two
+// leases, takeOver() compares the MDS's version of the data with the cached one (dataVersion_).
 #pragma once
 
 #include <algorithm>
@@ -17,14 +18,16 @@ namespace cairn::client {
 
 class InodeState {
  public:
-  // Applies a reply. A reply older than the last one is ignored.
+  // Stores the attributes from a reply of the MDS, unless they are older than the stored ones.
   void learn(const ServerAttr& a);
-  // Applies the reply to a data change that this client made under its write lease.
+  // Like learn(), for the reply to a data change that this client made under its write lease. The
+  // new version of the data does not count as another client's change.
   void learnOwn(const ServerAttr& a);
-  // Applies the first reply under a new lease. Returns true if another client may have changed the
-  // data since the previous lease.
+  // Like learn(), for the first reply under a new lease. Returns true if another client may have
+  // changed the data since the previous lease.
   bool takeOver(const ServerAttr& a);
-  // Records that the data may have changed without a new version. takeOver() clears the flag.
+  // Records that the data may have changed although its version at the MDS has not, for example
+  // through writes of an expired client. knows() is then false until the next takeOver().
   void doubtData() { doubted_ = true; }
   // Whether `a` describes the same data that this client last saw.
   [[nodiscard]] bool knows(const ServerAttr& a) const {
@@ -39,19 +42,20 @@ class InodeState {
 
   // A write was accepted at `nowNs`.
   void wrote(int64_t nowNs);
-  // Call when written bytes are durable on the OSDs. `end` is their end offset in the file; pass 0
-  // if bytes were changed but none were added.
+  // Call when written bytes are durable on the OSDs. `end` is the file offset just past them. Pass
+  // 0 if the bytes must not extend the file, for example after a write that failed partway.
   void stored(uint64_t end);
   // Call when this client has set the size at the MDS. No size or mtime is then left to commit.
   void resized();
 
-  // Holds the change back from the MDS (see HeldChanges). merged() includes it at once.
+  // Queues an attribute change, to be sent to the MDS later (see HeldChanges). merged() shows the
+  // change at once.
   void hold(const AttrChange& change, int64_t nowNs);
   HeldChanges& held() { return held_; }
   [[nodiscard]] bool holds() const { return !held_.empty(); }
 
   struct Commit {
-    uint64_t size = 0;  // the new file size; 0 if the MDS already has it
+    uint64_t size = 0;  // the new file size; 0 if the size at the MDS need not grow
     std::optional<int64_t> mtimeNs;
     uint64_t writes = 0;
   };
@@ -65,7 +69,7 @@ class InodeState {
   // Discards the changes that could not be committed.
   void abandonCommit();
 
-  // `dirtyEnd`: the end of the last byte that is not flushed, or 0.
+  // `dirtyEnd`: the file offset just past the last unflushed byte, or 0 if all is flushed.
   [[nodiscard]] uint64_t size(uint64_t dirtyEnd) const;
   [[nodiscard]] Attr merged(uint64_t dirtyEnd) const;
 
@@ -74,7 +78,7 @@ class InodeState {
   HeldChanges held_;
   bool loaded_ = false, doubted_ = false;
   uint64_t dataVersion_ = 0;
-  uint64_t storedEnd_ = 0;          // end of the data flushed past the MDS's size
+  uint64_t storedEnd_ = 0;          // end offset of flushed data; may exceed the MDS's size
   std::optional<int64_t> mtimeNs_;  // time of the last write, until it is committed
   uint64_t writes_ = 0;
   bool uncommitted_ = false;

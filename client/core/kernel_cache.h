@@ -16,24 +16,24 @@
 
 namespace cairn::client {
 
-// The kernel's pages, size and pending closes of regular files. A mount has one KernelFiles. Layers
-// that wrap the mount's Filesystem use that same object. They need none of their own, because the
-// files that they add bypass the page cache.
+// The kernel's state of regular files: cached pages, cached sizes, and closes that the kernel has
+// not yet reported to the mount. A mount has only one KernelFiles, even if a layer (client/views)
+// wraps its Filesystem. Such a layer needs none of its own: its files bypass the page cache.
 class KernelFiles {
  public:
   // The kernel reads only up to its cached file size, and ignores the size in a reply while a write
-  // is in progress. So it might not see another client's appends. If `growth != 0`, push `size` to
-  // the kernel before replying with attributes.
+  // is in progress. So it might not see another client's appends. If sizeDoubt() returns a nonzero
+  // `growth`, raise the kernel's cached size to `size` before replying with attributes.
   struct SizeDoubt {
-    uint64_t growth = 0;  // 0: the kernel's size is not in doubt
+    uint64_t growth = 0;  // a counter, not bytes; 0: the kernel's size is not in doubt
     uint64_t size = 0;
   };
   [[nodiscard]] virtual SizeDoubt sizeDoubt(InodeId ino) const = 0;
   // Call when the kernel's size has been raised to at least `doubt.size`.
   virtual void sizeRaised(InodeId ino, SizeDoubt doubt) = 0;
 
-  // A kernel read or write that keeps pages locked and waits for a lease. Includes requests that
-  // will have to wait because their lease has lapsed.
+  // A read or write request that waits for a lease, while the kernel keeps the request's pages
+  // locked. Also a request during which the mount has failed to renew its leases in time.
   struct PageWait {
     uint64_t from = 0, to = 0;
     bool write = false;
@@ -42,10 +42,11 @@ class KernelFiles {
   // Called for each new PageWait.
   std::function<void(InodeId)> onPageWait;
 
-  // While a write waits for its lease, its data is already in the page cache. That data must stay
-  // invisible until the wait ends, which is when writesAdmitted() completes. The kernel serves
-  // pages only under valid attributes. So onWriteWait invalidates the cached attributes, and
-  // replies with attributes wait for writesAdmitted().
+  // While a write waits for its lease, its data is already in the page cache, but must stay
+  // invisible. The kernel serves cached pages only while it has valid attributes of the file. So:
+  //  - onWriteWait must invalidate the cached attributes.
+  //  - Replies with attributes must await writesAdmitted(), which completes when no write of the
+  //    file is waiting for its lease.
   virtual Task<void> writesAdmitted(InodeId ino) = 0;
   [[nodiscard]] virtual bool writeWaits(InodeId ino) const = 0;
   std::function<void(InodeId)> onWriteWait;
@@ -62,10 +63,9 @@ class KernelFiles {
   // Replies with the file's attributes wait until the pages are dropped.
   std::function<void(InodeId)> onDataChanged;
 
-  // close(2) may return before the kernel has sent the file's FUSE RELEASE request. This hook
-  // completes once Filesystem::release() has been called for every close of the file that has
-  // already returned.
-  // The hook must not wait for anything that could wait for a file lock.
+  // close(2) may return before the kernel has sent the file's FUSE RELEASE request. This hook waits
+  // until Filesystem::release() has been called for each close(2) of the file that has already
+  // returned. The hook must not wait for anything that could wait for a file lock.
   std::function<Task<void>(InodeId)> onHearCloses;
 
  protected:
@@ -79,18 +79,18 @@ class KernelCache {
  public:
   virtual KernelFiles& files() = 0;
 
-  // Returns whether the kernel references the inode. If this hook is set and this client unlinks a
-  // referenced inode, the inode stays usable until forgotten() is called. For example, a process
-  // may be inside a removed directory, or wait at a FIFO. (Regular files live while they are open.)
+  // Returns whether the kernel references the inode. For example, a process may be inside a
+  // directory, or wait at a FIFO. If this client unlinks an inode for which the hook returns true,
+  // the inode stays usable until forgotten() is called. (Regular files live while they are open.)
   std::function<bool(InodeId)> hasInode;
   // Call when the kernel has dropped its last reference to the inode.
   virtual void forgotten(InodeId ino) = 0;
 
-  // A reply about an inode stays valid while the inode is under a lease and its stamp is unchanged;
-  // see stillTrue().
+  // Detects that a reply about an inode has become stale. The reply is valid as long as the inode
+  // is under a lease and its stamp() is unchanged; stillTrue() checks both.
   struct Stamp {
     uint64_t lease = 0;  // LeaseTable::stamp(); 0 without a lease
-    uint64_t names = 0;
+    uint64_t names = 0;  // Core::nameChanges: grows if this client removes names or changes xattrs
     bool operator==(const Stamp&) const = default;
   };
   [[nodiscard]] virtual Stamp stamp(InodeId ino) const = 0;
@@ -101,18 +101,21 @@ class KernelCache {
   // How long the kernel may cache the attributes just returned, unless onForget() is called first.
   // Zero: not at all. Call it right before replying, with no wait in between.
   virtual Duration mayCache(InodeId ino) = 0;
-  // How long the kernel may cache that `name` in `dir` refers to `ino`. Pass 0 as `ino` to skip the
-  // check of which inode has the name. An onForget() call for `dir` ends the time early: once that
-  // hook completes, the name must not be cached.
-  // kPermanentName: the name exists as long as `dir` does, so onForget() need not wait for it.
-  // After a view is removed, its permanent names can stay visible for the kernel's name timeout
-  // (0.1 s).
+  // mayCacheName() returns how long the kernel may cache the entry `name` of `dir`, which refers to
+  // `ino`. With `ino` 0, any inode matches. An onForget() call for `dir` ends that time early: when
+  // the hook completes, the kernel must not have the name cached.
+  // The exception is the result kPermanentName, for a name that exists as long as `dir` does.
+  // onForget() may leave such a name cached. So after a view is removed, its permanent names can
+  // stay visible until they time out in the kernel (0.1 s).
   static constexpr Duration kPermanentName = Duration::max();
   virtual Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) = 0;
 
-  // What the kernel may have cached of an inode. kUntold means that the file is open, but has had
-  // no read, write or cacheable reply since its last page drop began. onForget() then has nothing
-  // to do, unless a drop is still in progress.
+  // What the kernel may have cached of an inode:
+  //   - kAttributes: attributes, but no pages that need to be dropped.
+  //   - kPages: attributes and pages of an open file.
+  //   - kUntold: nothing new. The file is open, but there was no read, write or cacheable reply
+  //     since the last drop of its pages began. If that drop is still in progress, onForget() acts
+  //     as for kPages. Otherwise it has nothing to do.
   enum class Cached : uint8_t { kAttributes, kPages, kUntold };
   // Invalidates the kernel's cached attributes of the inode. With kPages, the inode's pages are
   // also dropped before the task completes; dirty mapped pages are written back first

@@ -28,21 +28,23 @@ class KernelState {
   // Whether the kernel may cache the attributes of this open file.
   //
   // The kernel applies a reply only when the requesting process runs again, some time after the
-  // reply is sent. If an invalidation comes in between, the kernel ignores the reply and uses the
-  // old size. So caching is not allowed until 1 s (kTakenUp) after the first reply under the
-  // current lease. During that second no attributes are cached, so a recall need not invalidate
-  // them. Each change of the file by another client ends the lease, and so restarts this delay.
+  // reply is sent. If an invalidation comes in between, the kernel ignores the reply and keeps its
+  // old file size. To avoid that, keepsAttrs() returns false for 1 s (kTakenUp) after the first
+  // reply with attributes under each new lease. The kernel then caches no attributes, so a recall
+  // during that second needs no invalidation. Each change by another client ends the lease, and so
+  // restarts the delay.
   bool keepsAttrs();
   void attrsKept() { attrsKept_ = true; }
   // Call when the kernel's cached attributes have become stale.
   void attrsUntrue();
 
   // ---- Size: see KernelFiles::SizeDoubt ----
-  // The size can be in doubt only if the file was opened for writing here. Otherwise no write can
-  // race with a reply. openedToWrite() stays in effect after the close: a write may have been
-  // running when the kernel asked for the attributes.
+  // Call when the file is opened for writing on this mount. From then on the kernel's size can be
+  // in doubt, because the kernel ignores the size in a reply that overlaps a local write. This
+  // stays so after the file is closed, because such a reply may still be pending.
   void openedToWrite() { writable_ = true; }
-  // Call when the file has grown, unless the kernel knows the new size from its own write.
+  // Call when the file has grown and the kernel may not know the new size. There is no need to call
+  // it if the kernel has computed that size from its own write.
   void grewUnseen() { ++foreignGrowth_; }
   [[nodiscard]] KernelFiles::SizeDoubt sizeDoubt(uint64_t size) const {
     return {writable_ && sizeRaised_ != foreignGrowth_ ? foreignGrowth_ : 0, size};
@@ -50,7 +52,7 @@ class KernelState {
   void sizeRaised(const KernelFiles::SizeDoubt& doubt) { sizeRaised_ = doubt.growth; }
 
   // ---- Pages ----
-  // A read or write may have added this many bytes to the page cache.
+  // Call when a read or write may have added `bytes` bytes to the page cache.
   void show(uint64_t bytes) { shown_ += bytes; }
   // An upper bound on the bytes in the page cache, for a file of this size.
   [[nodiscard]] uint64_t shownBytes(uint64_t size) const { return std::min(shown_, size); }
@@ -69,7 +71,9 @@ class KernelState {
   // unless they were already written back.
   void losePages() { ++losses_; }
   [[nodiscard]] uint64_t losses() const { return losses_; }
-  // Whether a write-back that began when losses() was `before` may contain such lost changes.
+  // Call when the kernel writes back mapped pages. True if they may hold changes made under a lost
+  // write lease; the write-back must then be rejected. `before` is the value of losses() when the
+  // write-back began.
   [[nodiscard]] bool mayBeLost(uint64_t before) const {
     return losses_ != before || losses_ != lossesDropped_;
   }
@@ -87,17 +91,17 @@ class KernelState {
   const InodeId ino_;
 
   bool attrsKept_ = true;       // the kernel may have attributes cached
-  uint64_t answeredUnder_ = 0;  // LeaseTable::since() of the latest reply with attributes
-  TimePoint answeredAt_{};      // time of the first such reply under that lease
+  uint64_t answeredUnder_ = 0;  // LeaseTable::since() at the latest reply with attributes
+  TimePoint answeredAt_{};      // time of the first reply with attributes under that lease
 
   bool writable_ = false;
   uint64_t foreignGrowth_ = 0;  // counts grewUnseen()
-  uint64_t sizeRaised_ = 0;     // the foreignGrowth_ that the kernel's size is known to cover
+  uint64_t sizeRaised_ = 0;     // foreignGrowth_ when the kernel's size was last raised
 
   uint64_t shown_ = 0;          // bytes read or written since the last page drop began
   bool stale_ = false;          // see takeStale()
   uint64_t losses_ = 0;         // counts losePages()
-  uint64_t lossesDropped_ = 0;  // the losses whose pages have been dropped
+  uint64_t lossesDropped_ = 0;  // losses_ at the start of the last drop that removed all pages
 
   std::list<PageRequest*> pageRequests_;
   Pulse admitted_;  // a page request has stopped waiting

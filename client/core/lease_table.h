@@ -4,11 +4,13 @@
 //
 // Operations that rely on a lease run inside a Use. A recalled lease is returned once the last Use
 // has ended, buffered changes are written back, and the kernel's cache is invalidated. Between the
-// recall and the return, an operation may begin a new Use only if the invalidation has to wait for
-// that operation (see Urgency). Outside this mount, giving up a lease waits only for OSDs and for
-// MDS requests that never wait for another client: chunk lookups, and the requests that only the
-// lease holder may send. So a lease is always given up in the end, even if other requests are
-// waiting at the MDS.
+// recall and the return, a new Use may begin only for an operation that the kernel's invalidation
+// waits for (see Urgency).
+//
+// Giving up a lease never waits for another client. It may wait for OSDs, and for two kinds of MDS
+// requests: chunk lookups, and requests that only the lease holder may send. The MDS answers both
+// without waiting for another client. So a lease is always given up in the end, even if other
+// requests are waiting at the MDS.
 #pragma once
 
 #include <functional>
@@ -27,12 +29,14 @@ namespace cairn::client {
 
 enum class LeaseMode : uint8_t { kNone, kRead, kWrite };  // kWrite includes kRead
 
-// Decides which operations may still begin under a recalled write lease while mapped pages are
-// dropped.
+// Before a recalled write lease is returned, the kernel must drop the file's mapped pages. That
+// drop waits for some operations, so these may still begin a Use during the drop. Every value
+// except kCanWait names such an operation.
 enum class Urgency : uint8_t {
   kCanWait,
-  // A write whose pages the kernel keeps locked until the reply. Admitted only during the first
-  // kDropsWithWrites rounds of dropping pages.
+  // A write whose pages the kernel keeps locked until the reply. It may add pages to a range that
+  // was already dropped, so the drop is repeated. After four rounds of dropping, such writes must
+  // wait.
   kLocksPages,
   // A truncation, which blocks the write-back of mapped pages until it is done.
   kHoldsPages,
@@ -54,22 +58,24 @@ class LeaseTable {
     // Invalidates the kernel's cache of the inode. May take a while, but never waits for an
     // operation that is blocked in this table. May be empty.
     std::function<Task<void>(InodeId)> forget;
-    // Whether the inode may have writable mappings. Stores into them go unnoticed until the pages
-    // are dropped and written back.
+    // Whether the inode may have writable mappings. This mount learns of changes made through a
+    // mapping only when the kernel drops the pages and writes them back.
     std::function<bool(InodeId)> mapped;
     // Sends lease returns, retrying until the MDS has them.
     std::function<Task<void>(std::vector<LeaseReturn>)> send;
-    // Whether to keep the lease even if it is unused. True if the inode is open, or something is
-    // buffered.
+    // Whether to keep the lease even if it is unused. True if the inode is open or has buffered
+    // changes.
     std::function<bool(InodeId)> keep;
-    // Whether dropping the kernel's pages would take so long that it must start before the leases
-    // lapse. If so, lapsed() is also called after half a lease period without a reply from the MDS.
+    // Whether dropping the kernel's pages would take so long that the drop must start before the
+    // leases lapse (see `lapsed`). If so, lapsed() is also called after half a lease period without
+    // a reply from the MDS.
     std::function<bool()> lapsesEarly;
-    // Called when the leases lapse: the MDS has not replied for a whole lease period. The leases
-    // become valid again with the MDS's next reply, unless the session has expired. Until that
-    // reply, nothing cached may be served. The kernel's attributes and names time out by
-    // themselves, but mapped pages must be dropped. The kernel writes the dirty ones back
-    // (Urgency::kFromMapping), into the write buffer. The hook must not wait.
+    // Called when the leases lapse: the MDS has not replied for a whole lease period. Nothing
+    // cached may be served until the leases are valid again. The MDS's next reply makes them valid,
+    // unless the session has expired.
+    // The kernel's attributes and names time out by themselves, but mapped pages do not. So the
+    // hook must start dropping these pages, and return at once. The kernel then writes the dirty
+    // pages into this mount's write buffer (Urgency::kFromMapping).
     std::function<void()> lapsed;
     // Called when the inode's lease has left the table. May be empty.
     std::function<void(InodeId)> dropped = {};
@@ -103,9 +109,11 @@ class LeaseTable {
   // ---- Messages from the MDS ----
   // Call these in message order, right after reading a message and before any other task runs.
   void granted(InodeId ino, LeaseMode mode, uint64_t serial);
-  void learnBare(InodeId ino, bool bare);
+  void learnBare(InodeId ino, bool bare);  // see bare()
+  // `toRead`: this mount may keep a read lease.
   void recalled(InodeId ino, uint64_t serial, bool toRead);
-  // Call when the MDS has accepted the reclaim (session.h). All held leases then have this serial.
+  // Call when the MDS has accepted the *reclaim*: the request that lists this mount's leases after
+  // a reconnect (session.h). All held leases then have this serial.
   void reclaimed(uint64_t serial);
   // The highest lease serial seen. Serials order the MDS's grants and recalls.
   [[nodiscard]] uint64_t lastSerial() const { return lastSerial_; }
@@ -120,21 +128,23 @@ class LeaseTable {
   // A number that changes each time the inode goes from no lease to a lease; 0 without a lease.
   // Cached state stays valid while the number is unchanged.
   [[nodiscard]] uint64_t since(InodeId ino) const;
-  // Changes with since(), and when this client changes the inode (changed()). 0 without a lease.
+  // Like since(), but the number also changes with each call of changed().
   [[nodiscard]] uint64_t stamp(InodeId ino) const;
+  // Call when this client has changed the inode.
   void changed(InodeId ino);
   // Whether the inode is known to have no extended attributes and no ACL. Call inside a Use.
-  // Changes of data or of other attributes do not invalidate the result. That saves an MDS request
-  // for each write(2), because the kernel asks for an extended attribute before every write.
+  // Changes of the data or of stat(2) attributes do not affect the result. The kernel asks for an
+  // extended attribute before every write(2), so this saves one MDS request for each write.
   [[nodiscard]] bool bare(InodeId ino) const;
   // Grows when a session is lost with all its leases.
   [[nodiscard]] uint64_t session() const { return session_; }
-  // Grows whenever session() grows, and before each call of Hooks::lapsed. If it grows during a
-  // read, the read must be repeated before it returns data.
+  // Counts the losses of the session and the calls of Hooks::lapsed; incremented before each call.
+  // If the count changes while file data is being read, discard the data and read again.
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
   // Whether leases are valid: the session is alive and was renewed in time.
   [[nodiscard]] bool standing() const { return valid(); }
-  // Begins a Use if a lease of at least `mode` is valid and not being given up.
+  // Begins a Use if a lease of at least `mode` is valid and not being given up, or if `urgency`
+  // allows an exception (see Urgency). Otherwise returns an empty Use.
   [[nodiscard]] Use tryUse(InodeId ino, LeaseMode mode, Urgency urgency = Urgency::kCanWait);
   [[nodiscard]] bool givingUp(InodeId ino) const;
   // Waits while the inode's lease is being given up. Returns earlier if an operation of this
@@ -144,7 +154,8 @@ class LeaseTable {
   // write lease is then kept for a moment. Otherwise two mounts could take the page from each other
   // forever, each losing it before its process has woken up and touched it.
   void pageShown(InodeId ino);
-  // How long the kernel may cache a reply about the inode that is sent now. Zero without a lease.
+  // Call when replying to the kernel about the inode. Returns how long the kernel may cache that
+  // reply. Zero without a lease.
   [[nodiscard]] Duration handOut(InodeId ino);
 
   // The inodes leased in `mode`, for the reclaim.
@@ -182,8 +193,8 @@ class LeaseTable {
   Task<void> giveUp(InodeId ino);
   Task<void> unused(const Entry& entry);
   Task<void> dropMapped(InodeId ino, Entry& entry);
-  // Runs Hooks::forget. Stops waiting for it if the session is lost, because no other client waits
-  // for the lease then.
+  // Runs Hooks::forget. Returns early if the session is lost: the lease is then gone, and no other
+  // client waits for its return.
   Task<void> forget(InodeId ino);
   Task<void> forgetThenTell(InodeId ino, std::shared_ptr<bool> done);
   void lapse();
@@ -201,7 +212,9 @@ class LeaseTable {
   bool sending_ = false;
   TimePoint validUntil_{};
   Duration lease_{};
-  bool lapsed_ = true;  // true if the lapse was reported, or there is none to report
+  // Set when watchTime() calls Hooks::lapsed at `validUntil_`, and when the session is lost.
+  // Cleared by a renewal. While it is set, watchTime() does not call the hook.
+  bool lapsed_ = true;
   uint64_t session_ = 0, lapses_ = 0;
   uint64_t lastSince_ = 0, lastSerial_ = 0;
   Pulse changed_;  // fires when a Use ends or a lease is given up

@@ -1,5 +1,5 @@
-// This client's copy of the cluster map, and the keepalives of its session. The map is only a hint
-// here: every data request carries the placement group's epoch, and an OSD with a newer epoch
+// This client's copy of the cluster map, and the keepalives of its session. A stale map does no
+// harm: every data request carries the placement group's epoch, and an OSD with a newer epoch
 // refuses the request. One reactor thread; `session` and `stop` outlive this object.
 #pragma once
 
@@ -35,20 +35,22 @@ class MapCache {
   void announced(MapEpoch epoch);
   // Fires when the map has changed, and when the client stops.
   [[nodiscard]] Pulse& news() { return news_; }
-  // The lease period; zero until the MDS has reported it. Each reply renews the leases for this
-  // long, counted from when its request was sent.
+  // The lease period; zero until the MDS has reported it. Each reply of the MDS renews this
+  // client's leases for one period, counted from when the request was sent.
   [[nodiscard]] Duration lease() const { return lease_; }
   // Whether the pool is low on space, according to the MDS's latest reply.
   [[nodiscard]] bool nearlyFull(PoolId pool) const { return nearlyFull_.contains(pool); }
   // Whether the space of deleted files is still being freed, according to the MDS's latest reply.
   [[nodiscard]] bool freeing() const { return freeing_; }
-  // An estimate of the MDS's time of day, slightly too early. 0 if the MDS does not send its time.
+  // An estimate of the current time on the MDS's wall clock. It lags by the transit time of the
+  // MDS's latest reply. 0 if the MDS does not send its time.
   [[nodiscard]] int64_t mdsTimeNs() const {
     return clockNs_ == 0 ? 0 : clockNs_ + (reactor_.now() - clockAt_) / 1ns;
   }
   // Called before each keepalive. Returns the OSDs that this client cannot reach, with the reasons.
   std::function<std::map<OsdId, std::string>()> unreached;
-  // The statistics of this mount for each keepalive. Set before keepAlive().
+  // Called before each keepalive. Returns the statistics of this mount, which the keepalive
+  // carries. Must be set before keepAlive() is called.
   std::function<Activity()> activity;
   // Sends keepalives until `stop` is set.
   Task<void> keepAlive();

@@ -1,4 +1,5 @@
-// Converts MDS replies to the client's types. May throw kj::Exception: call inside decode().
+// Converts between MDS messages and the client's types. The read functions may throw kj::Exception:
+// call them inside decode() (decode.h).
 #pragma once
 
 #include "client/core/mds_ops.h"

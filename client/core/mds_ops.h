@@ -17,7 +17,8 @@ namespace cairn::client {
 // Chunks that exist in [first, first + count) of a file.
 struct ChunkList {
   std::vector<std::pair<uint32_t, ChunkAddr>> chunks;  // (index, address), ascending
-  // Empty chunks that may replace the frozen ones, if requested (allocChunks() with `own`).
+  // New chunks without data, each of which can replace a frozen chunk in `chunks`. Only
+  // allocChunks() with `own` = true returns any.
   std::vector<ChunkAddr> spares;
 };
 
@@ -87,12 +88,12 @@ class MdsOps {
   // lookup() and getattr() answer from names() if they can.
   Task<Result<ServerAttr>> lookup(InodeId parent, std::string name);
   Task<Result<ServerAttr>> getattr(InodeId ino);
-  // `heldNs`: for a change that was held back (held_changes.h), the time at which it was made.
-  // `holder` (see removeChunks) is required if the size changes, or if `heldNs` is set.
+  // `holder`: as for removeChunks(); required for a change of size and for a deferred change
+  // (held_changes.h). `heldNs`: for a deferred change, the time at which the application made it.
   Task<Result<ServerAttr>> setattr(InodeId ino, AttrChange change, SessionId holder = {},
                                    int64_t heldNs = 0);
   Task<Result<ServerEntry>> make(MakeRequest what);
-  // `only`: see Session::mutate.
+  // If `only` is set, the request is sent in that session and no other; see Session::mutate.
   Task<Result<ServerAttr>> link(InodeId ino, InodeId parent, std::string name, Caller caller,
                                 std::optional<SessionId> only = {});
   // With `keep`, remove() and rename() return the inode that lost its last name, if any. The MDS
@@ -110,7 +111,7 @@ class MdsOps {
                               bool dropSgid, Caller caller);
   Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller);
   Task<Result<Capacity>> statfs();
-  // Succeeds also with an MDS that has no audit trail.
+  // See Filesystem::audit(). If the MDS has no audit trail, records nothing and succeeds.
   Task<Result<void>> audit(Filesystem::Audited what, InodeId ino, std::string path, Caller caller);
 
   // `write`: the file will be written, so the MDS may grant a write lease.
@@ -119,10 +120,12 @@ class MdsOps {
   Task<Result<ServerEntry>> lease(InodeId ino, bool write);
   Task<Result<void>> returnLeases(std::vector<LeaseReturn> leases);
   Task<Result<void>> release(std::vector<InodeId> inodes);
-  // Locks or unlocks. For an unlock, set `gone` if the lock's owner has exited or closed the file;
-  // the MDS then cancels the owner's outstanding requests. `begin` is called for each attempt. It
-  // returns the id under which the request may wait at the MDS, or 0 if the request must not wait.
-  // `givenUp`, `early`: see Session::query.
+  // Locks or unlocks.
+  //  - `gone`: set it for an unlock if the lock's owner has exited or closed the file. The MDS then
+  //    cancels the owner's outstanding requests.
+  //  - `begin`: called each time the request is sent. Returns the id under which the request may
+  //    wait at the MDS, or 0 if it must not wait.
+  //  - `givenUp`, `early`: see Session::query.
   Task<Result<LockAnswer>> lock(HeldLock what, bool gone, std::function<uint64_t()> begin,
                                 std::function<bool()> givenUp, Event* early);
   // Returns a conflicting lock, or type kNone.
@@ -134,21 +137,26 @@ class MdsOps {
   Task<Result<void>> lockProbed(InodeId ino, uint64_t serial);
   // Requires: `count` is at most kMaxChunksPerCall.
   Task<Result<ChunkList>> chunks(InodeId ino, uint32_t first, uint32_t count);
-  // `holder` is the session that had the write lease when the operation began. These requests are
-  // valid only under that lease; see Session::mutate.
+  // In the next four functions, `holder` is the session that had the write lease when the operation
+  // began. The request is valid only under that lease, so it is sent in no other session; see
+  // Session::mutate.
   Task<Result<ServerAttr>> removeChunks(InodeId ino, uint32_t first, uint32_t count,
                                         SessionId holder);
   Task<Result<ServerAttr>> commitWrite(CommitRequest what, SessionId holder);
   Task<Result<ServerAttr>> tailCleaned(InodeId ino, uint64_t size, SessionId holder);
-  // Requires: `count` is at most kMaxChunksPerCall. The i-th chunk should go to the group of
-  // `near[i]` (mds.capnp, Chunks). With `own`, each frozen chunk gets a spare (ChunkList::spares).
+  // Requires: `count` is at most kMaxChunksPerCall. `near[i]` asks the MDS to create the chunk at
+  // index `first + i` in the same placement group as chunk `near[i]` (mds.capnp, Chunks). With
+  // `own`, each frozen chunk gets a spare (ChunkList::spares).
   Task<Result<ChunkList>> allocChunks(InodeId ino, uint32_t first, uint32_t count, SessionId holder,
                                       std::vector<ChunkId> near = {}, bool own = false);
-  // Returns the inodes whose atime at the MDS differs from the one sent, in ascending order.
+  // Reports access times. The MDS updates an atime as relatime requires or, with `always`, as
+  // strictatime does. Returns, in ascending order, the inodes whose atime at the MDS differs from
+  // the one sent.
   Task<Result<std::vector<InodeId>>> accessed(const std::vector<AccessTime>& accesses, bool always);
 
  private:
-  // Runs right after the reply was read, see LeaseTable.
+  // Enters the reply's lease into `leases_` and its attributes into `names_`. Runs right after the
+  // reply was read; see LeaseTable.
   void enter(const ServerAttr& attr);
   Result<ServerAttr> enter(Result<ServerAttr> attr);
   Result<ServerEntry> enter(Result<ServerEntry> entry);

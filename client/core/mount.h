@@ -84,16 +84,19 @@ class Mount final : public Filesystem {
   Task<void> shutDown();
   [[nodiscard]] Result<void> unflushed() const;
   [[nodiscard]] Activity activity() const;
-  // Applies a reply, and returns the attributes as this mount shows them.
+  // Passes attributes from an MDS reply to the FileTable. Returns them merged with this mount's
+  // pending changes, including atime.
   Attr see(const ServerAttr& a) { return access_.shown(files_.see(a)); }
   Task<Result<Attr>> make(MakeRequest what);
   bool hasNoXattrs(InodeId ino);
-  // The session that holds the file locks of the handle `lock`; empty if `lock` is null.
+  // Returns the session in which the handle `lock` took its file locks (see Filesystem::link), or
+  // nullopt if `lock` is null.
   Result<std::optional<SessionId>> sessionOf(const std::shared_ptr<Handle>& lock) const;
   Task<Result<void>> sendHeld(InodeId ino);
   Task<Result<void>> storeReplacement(InodeId parent, std::string name, InodeId newParent,
                                       std::string newName);
-  // Runs a change whose reply does not list all affected inodes.
+  // Runs `change`, and increments Core::nameChanges before and after it. Use it if the MDS's reply
+  // does not list all inodes that the change affects.
   Task<Result<void>> changeNames(Task<Result<void>> change);
   Task<Result<void>> dropName(Task<Result<InodeId>> change);
   Task<void> noteAccesses(std::vector<InodeId> inodes);

@@ -1,5 +1,5 @@
-// The KernelCache and KernelFiles of a Mount. Its answers are based on the leases and on each
-// file's KernelState. One reactor thread.
+// Implements the interfaces KernelCache and KernelFiles for a Mount, based on the leases and on
+// each file's KernelState. One reactor thread.
 #pragma once
 
 #include "client/core/file_table.h"
@@ -9,12 +9,13 @@ namespace cairn::client {
 
 class MountKernel final : public KernelCache, private KernelFiles {
  public:
-  // Only stores the references, so their objects may be constructed later.
+  // Only stores the references, so `core` and `table` may be constructed after this object.
   MountKernel(Core& core, FileTable& table) : core_(core), table_(table) {}
   MountKernel(const MountKernel&) = delete;
   MountKernel& operator=(const MountKernel&) = delete;
 
-  // Invalidates everything that the kernel may have cached of the inode; see onForget.
+  // Invalidates everything that the kernel may have cached of the inode, by calling
+  // KernelCache::onForget.
   Task<void> forget(InodeId ino);
 
   KernelFiles& files() override { return *this; }

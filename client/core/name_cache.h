@@ -2,9 +2,9 @@
 // every reply to this cache, in the order of the replies. One reactor thread; `leases` outlives the
 // cache.
 //
-// Before another mount changes an inode, the MDS recalls the lease, which drops the entry (drop()).
-// This mount's own mutations cause no recall, so each runs inside a Change. The Change keeps the
-// cache from answering about the affected inodes until the mutation's reply has arrived.
+// Before another mount changes an inode, the MDS recalls this mount's lease, and the inode leaves
+// the cache (drop()). This mount's own mutations cause no recall, so each needs a Change object.
+// Until that Change ends, the cache treats the affected inodes as unknown.
 #pragma once
 
 #include <optional>
@@ -25,34 +25,37 @@ class NameCache {
 
   // Null if unknown. Valid until the next call.
   [[nodiscard]] const ServerAttr* attr(InodeId ino);
-  // Empty if unknown; inode 0 if the name is known to be absent.
+  // The inode that the name refers to: 0 if the name is known to be absent, nullopt if unknown.
   [[nodiscard]] std::optional<InodeId> name(InodeId dir, const std::string& name);
   // All entries of the directory, in the order of their cookies. Null if unknown. Valid until the
   // cache is changed.
   [[nodiscard]] const std::vector<DirEntry>* listing(InodeId dir);
 
-  // Requires: the leases of the reply are in the LeaseTable.
+  // The learn functions cache a part of an MDS reply. Requires: the leases that this reply grants
+  // are already in the LeaseTable.
   void learn(const ServerAttr& attr);
   void learn(InodeId dir, const std::string& name, InodeId ino);
   void learnListing(InodeId dir, const std::vector<DirEntry>& entries);
-  // The MDS has stored this time of last access.
+  // Call when the MDS has stored the atime `atNs`. Advances the cached atime to it.
   void accessed(InodeId ino, int64_t atNs);
   // Marks the inode's cached attributes as stale, and also its listing if it is a directory.
   void doubtAttr(InodeId ino);
   void doubtAttrs() { ++attrEpoch_; }
-  // The inode's lease has ended.
+  // Forgets everything about the inode. Call when its lease has ended.
   void drop(InodeId ino);
   [[nodiscard]] size_t bytes() const { return bytes_; }
 
-  // Lives from before a mutation is sent until its reply is read. At the end, the cache forgets the
-  // attributes of the affected inodes. It also forgets the affected names, unless done() was
-  // called.
+  // Create a Change before sending a mutation, and keep it until the reply is read. The Change ends
+  // with done() or with its destructor. The cache then forgets the attributes of the affected
+  // inodes. It also forgets the affected names, unless done() says which inodes they refer to.
   class Change {
    public:
     struct Name {
       InodeId dir;
       std::string name;
-      bool unbinds = false;  // the mutation also changes the inode that had this name
+      // True if the mutation takes this name away from an inode, as unlink does. The mutation then
+      // changes that inode too.
+      bool unbinds = false;
     };
     Change(NameCache& cache, InodeId ino, std::vector<Name> names = {});
     ~Change() { end(); }
@@ -61,8 +64,9 @@ class NameCache {
 
     // The inode that `names[i]` referred to when the mutation began, if that is known.
     [[nodiscard]] std::optional<InodeId> before(size_t i) const { return before_[i].ino; }
-    // Call when the mutation has succeeded, before the attributes of the reply are passed to
-    // learn(). `after[i]` is the inode that `names[i]` refers to after the mutation.
+    // Call when the mutation has succeeded, and before passing the attributes of the reply to
+    // learn(). `after[i]` is the inode that `names[i]` refers to after the mutation: 0 if the name
+    // is absent, nullopt if the inode is unknown.
     void done(std::vector<std::optional<InodeId>> after = {}) { end(after); }
 
    private:
@@ -80,14 +84,14 @@ class NameCache {
 
  private:
   struct Entry {
-    uint64_t since = 0;      // LeaseTable::since()
-    uint64_t attrEpoch = 0;  // `attr` is valid if this is attrEpoch_
+    uint64_t since = 0;      // LeaseTable::since() of the inode when this entry was made
+    uint64_t attrEpoch = 0;  // `attr` is valid while this number equals attrEpoch_
     ServerAttr attr;
     std::unordered_map<std::string, InodeId> names;
-    size_t present = 0;     // the number of `names` that have an inode
-    bool complete = false;  // all other names are absent
+    size_t present = 0;     // counts the entries of `names` whose inode is not 0
+    bool complete = false;  // true if every name in the directory is in `names`
     std::vector<DirEntry> listing;
-    uint64_t listingEpoch = 0;  // `listing` is valid if this is attrEpoch_
+    uint64_t listingEpoch = 0;  // `listing` is valid while this number equals attrEpoch_
     size_t bytes = 0;
   };
   struct Busy {

@@ -19,15 +19,15 @@ class OsdLinks {
   OsdLinks(const OsdLinks&) = delete;
   OsdLinks& operator=(const OsdLinks&) = delete;
 
-  // Sets the identity presented to the OSDs. A change drops all connections; requests in flight are
-  // retried under the new identity.
+  // Sets the identity presented to the OSDs. Drops all connections; requests in flight are retried
+  // under the new identity.
   void identify(Uuid cluster, uint64_t session);
   // Errors: kUnavailable if the entry's address is invalid.
   Result<std::shared_ptr<RpcClient>> to(const OsdEntry& osd);
-  // Records the outcome of a call. Logs an OSD that stays unreachable.
+  // Records the outcome of a call. Logs a warning once the OSD has been unreachable for 10 s.
   void note(const OsdEntry& osd, const Result<InMessage>& outcome);
-  // The OSDs that have been unreachable for at least 10 s, with the reasons. An OSD is left out if
-  // no request to it has failed in the last minute.
+  // The OSDs that have been unreachable for at least 10 s, each with the reason. Omits an OSD if
+  // its last failed call was a minute or more ago.
   [[nodiscard]] std::map<OsdId, std::string> unreached() const;
   // Disconnects from OSDs that the map marks as down, so that waiting requests look for the new
   // primary.

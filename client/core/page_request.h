@@ -1,16 +1,21 @@
-// Tracks a kernel read or write that keeps pages locked until the reply. When the mount drops the
-// file's pages from the kernel's cache, it skips this request's pages in two cases:
+// Tracks a read or write for which the kernel keeps pages locked until the reply. A *drop* removes
+// a file's pages from the kernel's cache, and has to wait for locked pages. A drop skips this
+// request's pages instead if the reply may take long:
 //   - The request is waiting for a lease.
-//   - The leases have lapsed since the request began, so a server may be slow to reply. (Leases
-//     *lapse* when the MDS has not replied in time; see LeaseTable::lapses().)
-// Skipped pages could end up with stale data. So after a lapse, a read is repeated before it fills
-// its pages, and a write's pages are dropped when the write ends.
+//   - The mount's leases have *lapsed* since the request began: the MDS has not renewed them in
+//     time (LeaseTable::lapses()).
+// Skipped pages could end up with stale data. So after a lapse, a read fetches its data again
+// before it replies, and a write starts a drop of the file's pages when it ends.
 //
-// A write's data is in the local page cache from the start. It must stay invisible while the write
-// waits for its lease, because another mount may still serve the old data (see
-// KernelFiles::writesAdmitted). The kernel may unlock some of a write's pages before it sends the
-// request. A drop that began before the wait does not skip those pages, and a read may then refill
-// them with old data. So the pages of a write that had to wait are dropped when the write ends.
+// The kernel copies a write's data into its page cache before it sends the request. Local readers
+// must not see that data while the write waits for its lease, because another mount may still serve
+// the old data (see KernelFiles::writesAdmitted).
+//
+// If a write had to wait for its lease, its pages are dropped when it ends, because they may hold
+// old data by then. This can happen in three steps:
+//   1. The kernel unlocks some of the write's pages before it sends the request.
+//   2. A drop that began before the write started to wait does not skip them, and removes them.
+//   3. A read fills them again, with the data from before the write.
 #pragma once
 
 #include "client/core/file.h"
@@ -38,11 +43,13 @@ class PageRequest {
   PageRequest& operator=(const PageRequest&) = delete;
 
   [[nodiscard]] const KernelFiles::PageWait& pages() const { return pages_; }
+  // True if a drop of the file's pages must skip this request's pages.
   [[nodiscard]] bool inTheWay() const { return waits_ || lapsed(); }
   [[nodiscard]] bool isWaitingWrite() const { return waits_ && pages_.write; }
-  // Whether the leases have lapsed since the start or the last beginAnew().
+  // Whether the leases have lapsed since the request began, or since the last beginAnew().
   [[nodiscard]] bool lapsed() const { return any() && lapses_ != file_.core_.leases.lapses(); }
-  // Call if the data was written at a file offset other than the offset of its pages.
+  // Call if the kernel has cached a write's data at the wrong offset. Example: an append goes to
+  // the true end of the file, but the kernel has put the data at an older end.
   void misplaced() { misplaced_ = true; }
   void beginAnew() { lapses_ = file_.core_.leases.lapses(); }
 

@@ -1,5 +1,5 @@
 // Backoff between the attempts of one operation: 20 ms, doubling up to 1 s. Jitter keeps clients
-// that lost the same daemon from returning at the same instant. One reactor thread; lives in the
+// that lost the same daemon from all retrying at the same instant. One reactor thread; lives in the
 // operation's coroutine frame.
 #pragma once
 
@@ -12,13 +12,13 @@ namespace cairn::client {
 
 class Retry {
  public:
-  // `what` is a string literal that names the operation's peer in the log. The operation gives up
-  // after `patience`; 0 = never. `stop` ends every wait.
+  // `what` names the daemon that the operation waits for, in log and error messages. It must be a
+  // string literal. The operation gives up after `patience`; 0 = never. `stop` ends every wait.
   Retry(Env& env, Event& stop, Duration patience, const char* what);
 
-  // Waits after an attempt failed with `why`. Errors: kCanceled when stopping; kIo, with `why` in
-  // its text, once `patience` has run out. If `early` is given, setting it ends the wait. The wait
-  // then does not watch `stop`, so the owner of `early` must also set it when stopping.
+  // Waits after an attempt failed with `why`. If `early` is given, setting it ends the wait. `stop`
+  // then does not end the wait, so the owner of `early` must also set `early` when stopping.
+  // Errors: kCanceled when stopping; kIo, with `why` in its text, once `patience` has run out.
   Task<Result<void>> pause(Error why, Event* early = nullptr);
   // The timeout of the next attempt: `usual`, or the remaining patience if that is shorter.
   [[nodiscard]] Duration limit(Duration usual) const;

@@ -18,7 +18,8 @@ struct ServerAttr : Attr {
   bool bare = false;  // no extended attributes, no access control list
   // True if the file may have holes inside its chunks, or space reserved past its end.
   bool sparse = false;
-  // The stored 4 KiB blocks of a sparse file; empty if not counted since the last change.
+  // For a sparse file, the number of stored 4 KiB blocks. Empty if they have not been counted since
+  // the file's last change.
   std::optional<uint64_t> blocks;
 };
 

@@ -1,15 +1,16 @@
-// This mount's session with the MDS. Keeps the session id, tracks which MDS member replies, and
-// ensures that every mutation is executed exactly once.
+// This mount's session with the MDS. Keeps the session id, tracks which member of the MDS group is
+// the leader, and ensures that every mutation is executed exactly once.
 //
 // A mutation carries a sequence number and is retried with the same number, across reconnects,
 // until it gets a reply. The MDS answers a duplicate with the original reply. Queries are simply
-// retried. After a reconnect, the first request is the reclaim, which lists the open inodes.
+// retried. After a reconnect, the first request is the *reclaim*: it lists this mount's open
+// inodes, leases and locks for the MDS.
 //
-// If the MDS reports that the session has expired, the hooks are called (unflushed data is lost,
-// see Errc::kSessionExpired), and operations continue in a new session. If a mutation's outcome in
-// the old session is unknown, the mutation fails with kIo, unless repeating it is harmless. A
-// mutation that needs a lease is sent only in the session that had the lease. A new session may get
-// the lease again, but another client may have changed the inode in between.
+// If the MDS reports that the session has expired, unflushed data is lost (Hooks::onExpired,
+// Errc::kSessionExpired), and operations continue in a new session. If a mutation's outcome in the
+// old session is unknown, the mutation fails with kIo, unless repeating it is harmless. A mutation
+// that needs a lease is sent only in the session that had the lease. Getting the lease again in a
+// new session is not enough, because another client may have changed the inode in between.
 //
 // One reactor thread. `env`, `options` and `stop` outlive the session; close() before destruction.
 #pragma once
@@ -37,32 +38,37 @@ class Session {
   struct Holdings {
     std::vector<InodeId> open, read, write;  // inodes that are open, read-leased, write-leased
     std::vector<HeldLock> locks;
-    uint64_t serial = 0;  // the highest lease serial seen
+    // The highest lease serial seen. The MDS numbers its grants of leases with growing *serials*.
+    uint64_t serial = 0;
   };
   struct Hooks {
     // What this mount holds, for the reclaim.
     std::function<Holdings()> holdings;
-    // The MDS has accepted the reclaim; all listed leases have this serial.
+    // The MDS has accepted the reclaim. `serial` is the new serial of all leases that the reclaim
+    // listed.
     std::function<void(uint64_t serial)> onReclaimed;
     // The session has expired, and its unflushed data is lost. Called once per session, before the
     // new one is opened.
     std::function<void()> onExpired;
     // A new session is open.
     std::function<void(SessionId)> onOpened;
-    // Pushed by the MDS.
+    // The next two hooks pass on messages that the MDS pushes: a new map, and the recall of a
+    // lease. `toRead`: true if the mount may keep a read lease.
     std::function<void(MapEpoch)> onMapChanged;
     std::function<void(InodeId, uint64_t serial, bool toRead)> onRecall;
-    // Called when this mount reads a lock grant that the MDS pushed. Replies that arrived with the
-    // grant may be processed before or after this call.
+    // Called as soon as a pushed lock grant is read from the connection. Replies that arrived at
+    // the same time may be processed before or after this call.
     std::function<void(uint64_t id, uint64_t serial)> onLockGranted;
     // Called when the MDS asks whether this mount still holds its locks on the inode. The MDS asks
     // before it refuses a conflicting lock request.
     std::function<void(InodeId, uint64_t serial)> onLockProbe;
-    // Other clients have read inodes on which this mount holds leases.
+    // Other clients have read these inodes, on which this mount holds leases. So their cached
+    // access times may be stale.
     std::function<void(std::vector<InodeId>)> onAccessed;
-    // A request of the open session got its reply. The request was sent at `sentAt`.
+    // The MDS has answered a request of the current session. `sentAt`: when the request was sent.
     std::function<void(TimePoint sentAt)> onAnswered;
-    // Data requests must carry at least this epoch (see LEASES.md).
+    // From this call on, requests to OSDs must demand a cluster map of at least this epoch (see
+    // LEASES.md).
     std::function<void(MapEpoch)> onBarrier;
   };
   // Sets the operation in the request (its Cap'n Proto union); called once for each attempt.
@@ -76,26 +82,28 @@ class Session {
   Task<Result<void>> open(Duration patience);
   Task<Result<InMessage>> query(Fill fill);
   // The same, but stops retrying once `givenUp` returns true, and returns the last attempt's error.
-  // If that attempt got no reply, the next request that the MDS gets is a reclaim. Setting the
-  // event `early` ends the wait between attempts.
+  // If that attempt got no reply, its connection is closed, so a reclaim precedes any further
+  // request. Setting the event `early` ends the wait between attempts.
   Task<Result<InMessage>> query(Fill fill, std::function<bool()> givenUp, Event* early);
   // If the request needs a lease, set `only` to the session that had the lease. The request is sent
   // in no other session.
-  // Errors: kLeaseLost if that session has ended; the mutation then either was not applied or is
-  // safe to repeat. kCanceled when stopping, or if the caller has canceled the task (Task::unless)
-  // and the mutation was not applied.
+  // Errors:
+  //   - kLeaseLost: session `only` has ended. The mutation was not applied, or is safe to repeat.
+  //   - kCanceled: the mount is stopping.
+  //   - kCanceled, without `only`: the caller has canceled the task (Task::unless), and the
+  //     mutation was not applied.
   Task<Result<InMessage>> mutate(Fill fill, Repeat repeat,
                                  std::optional<SessionId> only = std::nullopt);
-  // Tells the MDS that the session is over, if the MDS can be reached soon. Nothing is sent
-  // afterwards.
+  // Tells the MDS that the session is over, if the MDS can be reached soon. The caller must send no
+  // request afterwards.
   Task<void> end();
   // Ends every call with kCanceled and waits until nothing runs here. Requires: `stop` is set.
   Task<void> close();
 
   [[nodiscard]] SessionId id() const { return id_; }
   [[nodiscard]] Uuid cluster() const { return cluster_; }
-  // Grows with every connection. If two calls return the same value, no reclaim was sent in
-  // between.
+  // Counts the connections made to the MDS. If two calls return the same count, no reclaim began
+  // between them.
   [[nodiscard]] uint64_t connections() const { return connections_; }
 
  private:

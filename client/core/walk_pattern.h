@@ -17,7 +17,8 @@ class WalkPattern {
  public:
   // Call for each page of a listing. A page with `cookie` 0 starts the listing anew.
   void listed(InodeId dir, uint64_t cookie, const std::vector<DirEntry>& entries);
-  // Call for each open for reading. Returns the files to fetch ahead, each once per walk.
+  // Call for each open for reading. Returns the files to fetch ahead. While the opens keep
+  // following the same order, no file is returned twice.
   std::vector<InodeId> opened(InodeId ino);
 
  private:
@@ -31,7 +32,7 @@ class WalkPattern {
     std::optional<uint32_t> last;  // the index of the file that was opened last
     Order order = kAsListed;
     uint32_t run = 0;      // opens in a row that have followed `order`
-    uint32_t aheadTo = 0;  // the files before this position were predicted
+    uint32_t aheadTo = 0;  // prediction has reached this position in `order` (exclusive)
   };
   static void sort(Listing& listing, Order order);
   static std::optional<uint32_t> find(Listing& listing, InodeId ino);

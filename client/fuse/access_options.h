@@ -1,7 +1,7 @@
 // Derives the atime policy from mount options and the kernel's mount table. The kernel leaves atime
-// to the FUSE server (FUSE inodes are S_NOATIME). It does not notify the server of a remount, so
-// the server watches the table. Options of bind mounts have no effect: a request does not say which
-// mount it came through.
+// updates to this process (FUSE inodes are S_NOATIME). It does not tell this process about a
+// remount, so the process watches the table for changed options. The atime options of a bind mount
+// have no effect, because a request does not say which mount it came through.
 #pragma once
 
 #include <string>
@@ -27,7 +27,8 @@ Result<void> setAccessOptions(const std::string& directory, AccessPolicy policy)
 // mount.
 Result<void> followNoLinks(const std::string& directory);
 
-// Tells the file system when the options of its mount change. On the reactor's thread.
+// Passes the new atime policy to `fs` when the options of the mount at `directory` change. Use it
+// on the reactor's thread.
 class MountTableWatch {
  public:
   MountTableWatch(UringReactor& reactor, Filesystem& fs, const std::string& directory);

@@ -1,6 +1,7 @@
-// The credentials behind a request, for permission decisions. With support for id-mapped mounts
-// (Linux 6.12), the kernel sends ids only in requests that create an inode. For other requests the
-// ids are read from proc(5) while the process waits for the reply.
+// The credentials of the process that made a request, for permission decisions. A kernel that
+// supports id-mapped FUSE mounts (Linux 6.12) sends the uid and gid only in requests that create an
+// inode. If a request lacks them, Asker reads them from proc(5); the process is still waiting for
+// the reply at that time.
 #pragma once
 
 #include <cstdint>
@@ -17,11 +18,11 @@ class Asker {
       : uid_(fuse_req_ctx(request)->uid),
         gid_(fuse_req_ctx(request)->gid),
         pid_(fuse_req_ctx(request)->pid) {}
-  // Requests do not carry CAP_FSETID, so root is assumed to have it. An unknown process has no
-  // privileges.
+  // A request does not carry capabilities, so root is assumed to have CAP_FSETID.
+  // False if neither the request nor proc(5) gives the uid.
   [[nodiscard]] bool isRoot() const { return is(0); }
   [[nodiscard]] bool is(uint32_t uid) const;
-  [[nodiscard]] bool inGroup(uint32_t gid) const;
+  [[nodiscard]] bool inGroup(uint32_t gid) const;  // always true for root
 
  private:
   static constexpr uint32_t kUnsaid = UINT32_MAX;

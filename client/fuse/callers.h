@@ -1,15 +1,16 @@
 // Tracks which thread waits for which request, so that a process can be killed while a daemon is
-// unreachable. Linux cancels a request only if the FUSE server has not read it; otherwise the
-// process waits for the reply. So if a process is being killed, or is closing its files on exit,
-// its request gets EINTR. The real reply is discarded ("swallowed").
+// unreachable. Once the mount has read a request, Linux does not cancel it: even a killed process
+// waits for the reply. So if a process is being killed, or is closing its files on exit, the mount
+// answers its request with EINTR. The real reply is discarded ("swallowed").
 //
-// The operation is notified (FuseEdge::onGivenUp) and makes no further change, because a late
-// change could undo the work of a later process. The operation may already have taken effect, as
-// when a machine crashes between request and reply. The dead caller cannot notice that.
+// The operation that serves the request is notified (FuseEdge::onGivenUp). It makes no further
+// change, because that could undo what another process has done since. Despite the EINTR, the
+// operation may already have taken effect, as when a machine crashes between request and reply. The
+// caller is dead, so it never sees the false error.
 //
-// Non-fatal signals are ignored: programs do not expect EINTR from unlink(2). The requests of a
-// thread that has already exited get no EINTR either: they come from io_submit(2) or read-ahead,
-// and other threads wait for them.
+// A non-fatal signal causes no EINTR, because programs do not expect one from calls like unlink(2).
+// There is also no EINTR if the request's thread has already exited. Such a request comes from
+// io_submit(2) or read-ahead, and other threads wait for its reply.
 // One reactor thread.
 #pragma once
 
@@ -30,8 +31,10 @@ class Callers {
  public:
   // Records a request. `request` holds the bytes read from the kernel.
   void asked(std::span<const uint8_t> request, TimePoint now);
-  // Call swallowed() before writing a reply. It returns a value if the reply must be discarded.
-  // `changed`: true for a mutation. Any attribute or name in the kernel may then be stale.
+  // Call swallowed() with the kernel's request id (`unique`) before writing a reply. If it returns
+  // a value, the request was already answered with EINTR, and the reply must be discarded.
+  // `changed`: true if the request may have changed a file or a name. The kernel has seen only the
+  // EINTR, so its cached attributes and names may then be stale.
   // `files`: the files whose pages may be stale. An unused element is 0.
   struct Swallowed {
     bool changed = false;

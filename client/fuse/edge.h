@@ -1,40 +1,43 @@
 // The FUSE edge: turns kernel requests into calls of client::Filesystem, and results into replies.
-// libfuse3's low-level API parses and formats. The descriptor is polled on the reactor and read
-// without blocking, so one thread handles FUSE, network and timers. The kernel's inode number is
-// the InodeId; the edge keeps only a lookup count for each inode.
+// libfuse3's low-level API parses the requests and formats the replies. /dev/fuse is polled on the
+// reactor and read without blocking, so one thread handles FUSE, network and timers. The kernel's
+// inode number is the InodeId; the edge keeps only a lookup count for each inode.
 //
 // The kernel checks permissions (mount option default_permissions), using the attributes in our
 // replies.
 //
-// The kernel's caches are exact. Replies under a lease carry a cache timeout, and a recall
-// invalidates them through the hooks of client/core/kernel_cache.h:
-//   - Attributes are invalidated without locks. The kernel serves cached pages only under valid
-//     attributes, so this also prevents stale reads. New attributes would make stale pages readable
-//     again, so a reply with attributes waits for page drops in progress. The reply also waits for
-//     writes that are in the page cache but still lack their lease (settledAttr).
+// The kernel's caches never show stale data. A reply lets the kernel cache only while this client
+// holds a lease. A recall invalidates the caches through the hooks of client/core/kernel_cache.h:
+//   - Attributes are invalidated without locks. This also prevents stale reads, because the kernel
+//     serves a file's cached pages only while its attributes are valid. New attributes would make
+//     those pages readable again. So a reply with attributes waits (settledAttr) while stale pages
+//     are being dropped, and while the pages hold data of a write that still waits for its lease.
 //   - Pages are dropped on a pool thread. The drop skips pages that are locked by requests waiting
 //     in this client (page_drops.h).
 //   - Names get a short timeout, and a recall waits for it to expire (kernel_names.h). Names are
-//     not invalidated: that needs the directory's lock, and a request that waits for this client
-//     may hold that lock. Invalidating a directory's name would also detach filesystems mounted
-//     there, and break getcwd(2) for processes in that directory. Raising the FUSE epoch (Linux
-//     6.16) would do the same to all names.
+//     not invalidated, for two reasons. First, an invalidation needs the directory's lock, and a
+//     request that waits for this client may hold that lock. Second, invalidating the name of a
+//     directory would detach filesystems mounted on it, and break getcwd(2) for processes in it.
+//     Raising the FUSE epoch (Linux 6.16) would invalidate all names, and so do the same harm.
 //
-// The kernel sets up an inode only when the requesting process consumes the entry reply. Until then
-// the inode cannot be invalidated, so the edge repeats the invalidation until it succeeds.
+// After a reply to a lookup or create, the kernel sets up the inode only when the requesting
+// process runs again and *consumes* the reply. Until then an invalidation of the inode fails, so
+// the edge repeats the invalidation until it succeeds.
 //
 // Reads and mappings cannot go past the file size that the kernel has cached, so that size must be
-// current. But the kernel ignores the size in a reply if the inode was invalidated after the
-// request was sent. This holds even for a reply that is already written, if the requesting process
-// has not consumed it yet. The edge therefore takes three precautions:
+// current. But the kernel ignores the size in a reply in two cases.
+//
+// Case 1: the inode is invalidated between the request and the moment when the process consumes the
+// reply, which may be long after the edge has written it. The edge avoids such invalidations in
+// three ways:
 //   - Once the invalidation for a recall has succeeded, the edge does not repeat it.
 //   - It replies to open(2) only after stale pages are dropped: a drop invalidates the inode too.
 //   - On a recall, it does not invalidate an open file if the kernel caches nothing of that file
 //     (KernelState::keepsAttrs).
 //
-// The kernel also ignores the size if a write(2) to the inode runs at any time between the request
-// and its reply. A mount that is writing could then fail to see another mount's appends. Where that
-// can happen, the edge raises the kernel's size before it replies (raiseSize).
+// Case 2: a write(2) to the inode runs at any time between the request and its reply. A mount that
+// is writing could then miss another mount's appends. So if the kernel may have missed a larger
+// size, the edge pushes that size to the kernel before it replies (raiseSize).
 //
 // The kernel may send RELEASE after close(2) has returned. hearCloses() fetches outstanding
 // releases on demand, so that a closed file no longer holds locks.
@@ -69,7 +72,7 @@
 
 namespace cairn::client {
 
-// An open file as the kernel names it (fuse_file_info.fh).
+// An open file. The kernel refers to it by its address, in fuse_file_info.fh.
 struct OpenFile {
   OpenFile(const Filesystem::Opened& opened, int openFlags)
       : handle(opened.handle),
@@ -100,7 +103,7 @@ struct OpenDir {
   uint64_t lastCookie = 0;                 // the offset at which the kernel continues
   bool plus = false;                       // `page` was fetched with attributes
   bool loaded = false;
-  bool quiet = false;  // O_NOATIME
+  bool quiet = false;  // opened with O_NOATIME
 };
 
 class FuseEdge {
@@ -110,7 +113,8 @@ class FuseEdge {
   FuseEdge(const FuseEdge&) = delete;
   FuseEdge& operator=(const FuseEdge&) = delete;
 
-  // Mounts. `arguments`: "-o" options for libfuse. The directory was checked before (see mount.h).
+  // Mounts the filesystem on `directory`, which the caller has already checked (see mount.h).
+  // `arguments`: "-o" options for libfuse.
   Result<void> mount(const std::string& directory, const std::vector<std::string>& arguments);
   // Serves until the kernel ends the mount or quit() is called. Then completes every request that
   // was already read.
@@ -119,10 +123,10 @@ class FuseEdge {
   void quit();
   [[nodiscard]] bool mounted() const { return mounted_; }
 
-  // Returns true once, for the first message to the kernel: the reply to INIT.
+  // Call for each message to the kernel. Returns true only for the first one, the reply to INIT.
   bool firstAnswer() { return std::exchange(unanswered_, false); }
-  // Whether the reply to a request must be written. False if its caller was killed and already got
-  // EINTR.
+  // Whether the reply to a request must be written. False if the requesting process was killed, and
+  // the edge has already answered the request with EINTR.
   [[nodiscard]] bool expected(uint64_t unique);
   // Call when the reply is being written.
   void answering(uint64_t unique) { underWay_.answered(unique); }
@@ -157,9 +161,10 @@ class FuseEdge {
   static FuseEdge& of(fuse_req_t request) {
     return *static_cast<FuseEdge*>(fuse_req_userdata(request));
   }
-  // Whether an open file's reads and writes must bypass the page cache. With O_APPEND the kernel
-  // would cache the bytes at its own, possibly stale, end of file. It would also split a write(2)
-  // at each page that it has not read, and other clients could append between the parts.
+  // Whether an open file's reads and writes must bypass the page cache. True for O_APPEND, for two
+  // reasons. The kernel would cache appended bytes at its own end-of-file offset, which may be
+  // stale. It would also split a write(2) at each page that is not cached, and other clients could
+  // append between the parts.
   [[nodiscard]] static bool bypassesPages(int flags) { return (flags & O_APPEND) != 0; }
   static struct stat statOf(const Attr& attr);
   static timespec timeOf(int64_t ns);
@@ -183,8 +188,9 @@ class FuseEdge {
     return std::ranges::any_of(open_,
                                [ino](auto& f) { return f.first->ino == ino && f.first->writable; });
   }
-  // Records a failed direct write of `caller` that would have ended at `end`; see FailedWrites.
-  // Reply with the error only after this completes.
+  // Records that a direct write failed; see FailedWrites. `caller` is the id of the writing thread,
+  // and `end` is the offset at which the write would have ended. Send the write's error reply only
+  // after this completes.
   Task<void> writeFailed(InodeId ino, OpenFile& file, uint32_t caller, uint64_t end);
   // Adds one to the kernel's lookup count of the inode.
   void entryGiven(uint64_t ino) { ++known_[InodeId(ino)]; }
@@ -192,37 +198,40 @@ class FuseEdge {
   void entriesForgotten(uint64_t ino, uint64_t count);
   // An entry reply with a timeout for its attributes.
   [[nodiscard]] fuse_entry_param entryOf(const Attr& attr);
-  // The same, with a timeout for the name too. The caller must reply to `request` with the result
-  // at once.
+  // The same, with a timeout for the name too. The caller must send the returned entry as the reply
+  // to `request` at once.
   [[nodiscard]] fuse_entry_param entryOf(fuse_req_t request, InodeId dir, const std::string& name,
                                          const Attr& attr);
-  // Call before replying to a rename. The kernel will move a name, with its timeout, from the
-  // directory `from` to the directory `to`.
+  // Await this before replying to a rename. On the reply, the kernel moves the cached name from the
+  // directory `from` to the directory `to`, and the name keeps its timeout. If caching is not
+  // allowed in `to`, nameMoves() waits for that timeout to expire.
   Task<void> nameMoves(InodeId from, InodeId to, std::string newName);
   // Seconds for which the kernel may cache the attributes of a reply that is sent now.
   [[nodiscard]] double attrTimeout(InodeId ino);
   // Starts dropping the kernel's pages of the file. Call when they may be stale.
   void startDrop(InodeId ino);
   [[nodiscard]] bool dropping(InodeId ino) const { return drops_.underWay(ino); }
-  // A callback for each request id. It is called at most once, if the caller is killed or the
-  // kernel ends the mount. The default callback sets the operation's cancellation flag (unwanted()
-  // in common/reactor/task.h). An operation may install its own callback instead.
+  // A callback for each request, by request id. It is called at most once, when the reply is not
+  // wanted any more: the requesting process was killed, or the kernel ended the mount. The default
+  // callback sets the operation's cancellation flag (unwanted() in common/reactor/task.h). An
+  // operation may install its own callback instead.
   std::unordered_map<uint64_t, std::function<void()>> onGivenUp;
-  // Starts a background task. Only the end of serve() waits for it.
+  // Starts a background task. serve() waits for it before returning.
   void start(Task<void> task) { scope_.spawn(std::move(task)); }
   // The id of the request that is being dispatched.
   [[nodiscard]] uint64_t taking() const { return taking_; }
-  // Whether the kernel has flagged that request as one that clears set-id bits (privileges.h).
+  // Whether the request being dispatched has the kernel's flag to clear set-id bits (privileges.h).
   [[nodiscard]] bool clearsSuid() const { return clearsSuid_; }
   // Waits until no pages of the inode are being dropped.
   Task<void> dropped(InodeId ino) { return drops_.ended(ino); }
-  // Waits until a reply with attributes can no longer make a stale page readable. Then returns the
-  // attributes.
+  // Waits until a reply with attributes cannot make a stale page readable, and returns the
+  // attributes. Set `toRead` if the kernel may next serve a read from its page cache.
   Task<Result<Attr>> settledAttr(InodeId ino, bool toRead);
 
  private:
-  // Reads and dispatches a limited number of the kernel's queued requests.
+  // kAll: the kernel's queue is empty. kSome: it may hold more. kGone: the mount has ended.
   enum class Taken : uint8_t { kAll, kSome, kGone };
+  // Reads and dispatches a limited number of the kernel's queued requests.
   Taken takeRequests();
   Task<void> takeAllRequests();
   Task<void> hearCloses(InodeId ino, std::shared_ptr<Event> heard);

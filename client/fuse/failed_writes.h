@@ -1,10 +1,10 @@
 // The failed direct writes (those that bypass the page cache) of one open file.
 //
-// If such a write would have ended past the kernel's cached size, Linux truncates the file to the
-// cached size. That truncation looks like ftruncate(2) (fs/fuse/file.c, fuse_direct_IO). It must
-// not remove data that other clients have written since. So the mount pushes the current size to
-// the kernel before returning the error, and then ignores a matching truncation from the same
-// thread.
+// The kernel caches the file's size. If a direct write past the cached size fails, Linux truncates
+// the file to the cached size (fs/fuse/file.c, fuse_direct_IO). To the mount, this request looks
+// like an ftruncate(2). Obeying it could remove data that other clients have appended. So the mount
+// pushes the current size to the kernel before returning the error, and then ignores a matching
+// truncation from the same thread.
 //
 // One reactor thread.
 #pragma once
@@ -19,8 +19,9 @@ namespace cairn::client {
 
 class FailedWrites {
  public:
-  // `caller`: the thread.
-  // `size`: the file size, or 0 if unknown. The kernel's cached size is at least `size`.
+  // `caller`: the id of the thread that made the write.
+  // `size`: the file size that was pushed to the kernel, or 0 if the size is unknown. The kernel's
+  // cached size is at least `size`.
   // `end`: where the write would have ended.
   void failed(uint32_t caller, uint64_t size, uint64_t end, TimePoint now) {
     std::erase_if(all_, [&](const Failed& f) { return now - f.at > kFollows; });
@@ -32,7 +33,8 @@ class FailedWrites {
   void writes(uint32_t caller) {
     std::erase_if(all_, [&](const Failed& f) { return f.caller == caller; });
   }
-  // Whether a truncation to `size` results from a failed write. Each failure matches once.
+  // Whether a truncation to `size` results from a failed write of `caller`. If so, that write is
+  // forgotten, so it explains only one truncation.
   [[nodiscard]] bool explain(uint32_t caller, uint64_t size, TimePoint now) {
     auto it = std::ranges::find_if(all_, [&](const Failed& f) {
       return f.caller == caller && size >= f.size && size < f.end && now - f.at <= kFollows;

@@ -1,17 +1,17 @@
 // Tracks the directories in which the kernel may have names cached. One reactor thread.
 //
-// The kernel caches an existing name for kTimeout. Resolving a path then costs one request, instead
-// of one for each directory. A name cannot be invalidated safely (edge.h). So before the mount
-// returns a directory's lease, it stops letting the kernel cache names, and waits until the cached
-// ones expire.
+// The kernel may cache an existing name for kTimeout. Resolving a path then costs one request,
+// instead of one for each directory. A name cannot be invalidated safely (edge.h). So before the
+// mount returns a directory's lease, it stops letting the kernel cache names, and waits until the
+// cached ones expire.
 //
-// A name's timeout starts when the requesting thread consumes ("takes up") the lookup's reply. That
-// can be late if the thread gets no CPU. The reply counts as consumed once the thread sends its
-// next request, sleeps, has used CPU time, or is gone.
+// A name's timeout starts when the requesting thread consumes ("takes up") the lookup's reply. This
+// can happen long after the reply was sent, if the thread gets no CPU. The reply counts as consumed
+// once the thread sends its next request, sleeps, has used a few ms of CPU time, or is gone.
 //
-// Waiting for names to expire delays the other mount, which wants the lease. So after such a wait,
-// name caching pauses for 2 s in this whole mount, and for 10 s in that directory. The directory's
-// pause doubles with each wait, up to 10 min.
+// Waiting for names to expire delays any other mount that wants the directory's lease. So after
+// such a wait, name caching pauses for 2 s in this whole mount, and for 10 s in that directory.
+// Each further wait for the directory doubles its pause, up to 10 min.
 #pragma once
 
 #include <functional>
@@ -31,14 +31,16 @@ class KernelNames {
   KernelNames(Reactor& reactor, TaskScope& scope, Event& unmounted, Probe probe = threadState)
       : reactor_(reactor), scope_(scope), unmounted_(unmounted), probe_(std::move(probe)) {}
 
-  // Returns the timeout for a name in `dir`. The caller must then reply to `thread` at once.
+  // Call when a reply to `thread` gives the kernel a name in `dir`. Returns how long the kernel may
+  // cache the name: kTimeout or 0. The caller must then send the reply at once.
   Duration give(InodeId dir, uint32_t thread);
   // Call when the thread has sent a synchronous request. The thread has then consumed its earlier
   // replies.
   void asked(uint32_t thread);
-  // Call when the kernel is about to move a name, with its timeout, to another directory.
+  // Call before replying to a rename from directory `from` to directory `to`. The kernel moves a
+  // cached name to `to`, where the name stays cached for the rest of its timeout.
   void moved(InodeId from, InodeId to);
-  // Completes when the kernel keeps no name of the directory.
+  // Waits until all names that the kernel has cached in `dir` have expired.
   Task<void> runOut(InodeId dir);
 
  private:
@@ -49,7 +51,7 @@ class KernelNames {
   struct Untaken {
     std::vector<InodeId> dirs;
     TimePoint givenAt{};
-    std::optional<Duration> cpuTime;  // the thread's CPU time at the first probe after the reply
+    std::optional<Duration> cpuTime;  // the thread's CPU time, as first measured after the reply
   };
   struct Pause {
     TimePoint until{};

@@ -20,7 +20,8 @@ struct MountOptions {
   Options filesystem;
   GivenOptions given;
   uint64_t kernelReadaheadBytes = 8 * kMiB;
-  // Wraps the filesystem in a layer that the kernel sees instead. May be empty.
+  // If set, wraps the filesystem in another one, such as the layer that shows views. The kernel's
+  // requests then go to the returned wrapper.
   std::function<std::unique_ptr<Filesystem>(Env&, std::unique_ptr<Filesystem>)> inFront;
 };
 

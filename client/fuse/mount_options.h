@@ -12,19 +12,20 @@ namespace cairn::client {
 
 struct GivenOptions {
   unsigned long flags = 0;            // MS_* of mount(2)
-  std::vector<std::string> fuse;      // for libfuse, not escaped
+  std::vector<std::string> fuse;      // options for libfuse; fuseOptions() escapes them
   std::vector<std::string> settings;  // client.KEY=VALUE
   std::string configFile;
   std::optional<Duration> retry;
   bool background = false, syncClose = false, views = true;
 };
 
-// Each of `lists` is "a,b,..."; a comma inside double quotes does not end an option. A later option
-// wins.
+// Each of `lists` is "a,b,..."; a comma inside double quotes does not end an option. If options
+// conflict, the later one wins.
 // Errors: kInvalid for a wrong value. An unknown option is kInvalid too, unless `tolerant` is set.
 Result<GivenOptions> parseMountOptions(const std::vector<std::string>& lists, bool tolerant);
 
-// The argument of libfuse's "-o" for a mount of `source`.
+// The argument of libfuse's "-o" for a mount of `source`. `byRoot`: root makes the mount, so by
+// default all users may use it, and devices and set-id bits work.
 std::string fuseOptions(const GivenOptions& given, const std::string& source, bool byRoot);
 
 }  // namespace cairn::client

@@ -1,4 +1,4 @@
-// Operations of the kernel's protocol that libfuse does not know.
+// Operations of the kernel's FUSE protocol that libfuse 3.14 does not know: STATX and TMPFILE.
 #pragma once
 
 #include <span>

@@ -15,8 +15,8 @@ struct MountOption {
     kNone,
     kFlags,  // clears the mount(2) flags in `clear`, then sets those in `set`
     kFuse,   // passed to libfuse
-    kLabel,  // passed to libfuse where SELinux is on
-    kEcho,   // shown by the kernel; mount(8) hands it back at a remount
+    kLabel,  // an SELinux label; passed to libfuse only if SELinux is on
+    kEcho,   // valid only at a remount (mount(8) copies it from the mount table); no effect
     kConfig,
     kBackground,
     kForeground,
@@ -29,7 +29,8 @@ struct MountOption {
   std::string_view names;
   Effect effect = Effect::kNone;
   unsigned long set = 0, clear = 0;
-  std::string_view text = {};  // if empty, the next row with a text describes this row too
+  // For the man page. A row without a text shares the entry of the next row that has one.
+  std::string_view text = {};
 };
 
 inline constexpr unsigned long kAccessFlags = MS_NOATIME | MS_RELATIME | MS_STRICTATIME;

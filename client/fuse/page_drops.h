@@ -1,15 +1,18 @@
-// Drops a file's pages from the kernel's cache. The kernel walks page by page and waits for each
-// locked page. A request may keep pages locked while it waits for a lease, and that lease may be
-// granted only after this drop. So the drop must not wait for the pages of such a request:
+// Drops a file's pages from the kernel's cache. The kernel drops them one by one, and waits for
+// each page that is locked. A request may keep pages locked while it waits for a lease, and the
+// grant of that lease may in turn wait for this drop. So the drop must not wait for the pages of
+// such a request:
 //   - The pages of a waiting read are skipped. They stay empty until the read has its lease.
-//   - The pages of a waiting write are skipped too. The kernel may have locked further pages for
-//     the write. So if a walk stalls while writes are waiting, drop() stops waiting for the walk. A
-//     caller that needs all pages dropped must let the writes proceed (see LeaseTable).
+//   - The pages of a waiting write are skipped too. But the kernel may also have locked pages
+//     outside the range of the write request, and these cannot be skipped. So if dropping stalls
+//     while writes are waiting, drop() completes although pages remain. A caller that needs all
+//     pages dropped must let the writes proceed (see LeaseTable).
 // A *walk* is one pass over a list of byte ranges (spans), and occupies a thread of the thread
-// pool. A walk may get stuck at a page that was locked after the walk began. A new walk then starts
-// and skips this page. The old walk is *superseded*: it ends after its current span. So the number
-// of threads depends on the number of such restarts, not on the number of requests.
-// One reactor thread; `scope` is joined before destruction.
+// pool. If a request locks a page after the walk began and then waits, the walk may get stuck at
+// that page. A new walk then starts and skips the page. The old walk is *superseded*: it ends after
+// its current span. Each restart needs one more thread, but one restart can skip the pages of many
+// requests.
+// One reactor thread; join `scope` before destroying this object.
 #pragma once
 
 #include <atomic>
@@ -45,8 +48,8 @@ class PageDrops {
 
   // Drops the file's currently cached pages in `span`, with the exceptions above.
   Task<void> drop(InodeId ino, Span span = {0, UINT64_MAX});
-  // Whether a drop of the file is in progress, awaited or not. True from the call of drop(), even
-  // before its task starts.
+  // Whether a drop of the file is in progress. True from the call of drop(), even before its task
+  // starts, until the task and all its walks have ended. A walk may outlast the task.
   [[nodiscard]] bool underWay(InodeId ino) const { return underWay_.contains(ino); }
   // Waits until no drop of the file is in progress.
   Task<void> ended(InodeId ino);

@@ -1,8 +1,8 @@
-// Fills in the details of a request's Caller from proc(5), while the thread that made the request
-// waits for the reply.
+// Fills in the details of a request's Caller from proc(5). The *thread* below is the application's
+// thread that made the request. It is still waiting for the reply while its details are read.
 //
-// The descriptors of the proc files are cached, but their contents are not. A thread may call
-// execve(2) or setfsuid(2) between two requests, as shells and file servers do. One reactor thread.
+// The proc files are kept open, but their contents are not cached: between two requests, a shell
+// may call execve(2), or a file server setfsuid(2). One reactor thread.
 #pragma once
 
 #include <list>
@@ -14,8 +14,8 @@ namespace cairn::client {
 
 class Processes {
  public:
-  // `said` has the ids from the kernel, with the thread id in `pid`. If the thread is not visible
-  // in proc(5), `said` is returned unchanged.
+  // `said` has the ids from the kernel's request; its `pid` is a thread id. In the result, `pid` is
+  // the process id. If the thread is not visible in proc(5), returns `said` unchanged.
   Caller describe(Caller said);
 
  private:

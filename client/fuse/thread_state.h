@@ -1,4 +1,4 @@
-// The state of a requesting thread, from proc(5).
+// Reads from proc(5) the state of an application thread that has sent a request to the mount.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,8 @@ struct ThreadState {
   std::optional<Duration> cpuTime = {};  // empty on kernels without CONFIG_SCHED_INFO
 };
 
-// Empty if the thread is gone or hidden. Never waits for the thread.
+// Empty if the thread is gone, or if /proc does not show it to this process. Never waits for the
+// thread.
 std::optional<ThreadState> threadState(uint32_t thread);
 
 }  // namespace cairn::client

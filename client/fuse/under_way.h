@@ -1,7 +1,8 @@
-// Tracks the kernel's background requests (reads, writes and RELEASE) from arrival to reply.
-// Unanswered background requests can delay the arrival of a RELEASE in two ways. At its limit of
-// background requests, the kernel holds further ones back. The kernel also does not release an open
-// file while a read or write of it is in flight.
+// Tracks the kernel's background requests (reads, writes and RELEASE) from arrival to reply. The
+// mount uses this to wait for the RELEASE of a file that a program has closed. Unanswered requests
+// can delay that RELEASE in two ways:
+//   - At its limit of background requests, the kernel holds further ones back.
+//   - The kernel sends no RELEASE for an open file while a read or write of it is in flight.
 // One reactor thread.
 #pragma once
 
@@ -37,7 +38,7 @@ class UnderWay {
   const size_t limit_;
   // The inode and arrival number of each request, by the kernel's request id.
   std::unordered_map<uint64_t, std::pair<InodeId, uint64_t>> requests_;
-  std::set<std::pair<InodeId, uint64_t>> data_;  // reads and writes, in order of arrival
+  std::set<std::pair<InodeId, uint64_t>> data_;  // reads and writes: (inode, arrival number)
   uint64_t lastArrival_ = 0;
   Pulse answered_;
 };

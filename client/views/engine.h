@@ -1,9 +1,10 @@
-// An engine implements one kind of view. It derives files from the view's data, and commits changes
-// to files. A path is relative to the view's directory ("" is that directory), with names joined by
-// '/'. The layer above (views.h) adds inode numbers, owners and modes, and answers system calls.
+// An engine implements one kind of view. It derives files from the view's data. When a program
+// changes such a file, the engine commits the change to that data. A path is relative to the view's
+// directory ("" is that directory), with names joined by '/'. The layer above (views.h) adds inode
+// numbers, owners and modes, and answers system calls.
 //
-// One reactor thread. An engine lives as long as the mount knows its view. All changes are durable
-// when they complete.
+// One reactor thread. An engine lives as long as the mount keeps the engine's view in memory. All
+// changes are durable when they complete.
 #pragma once
 
 #include <fcntl.h>
@@ -61,10 +62,11 @@ class Engine {
   virtual Task<Result<std::vector<Listed>>> list(std::string path) = 0;
   // Requires: find() has found a file at `path`, and the path is not managed.
   virtual Task<Result<std::shared_ptr<OpenItem>>> open(std::string path) = 0;
-  // unlink(2) and rmdir(2) of a derived item. For a stored file (Item::file), see removeStored().
+  // unlink(2) and rmdir(2) of a derived item. An item with a real inode (Item::file) is a *stored
+  // file*, and is removed by removeStored() instead.
   virtual Task<Result<void>> remove(std::string path, bool directory) = 0;
 
-  // True if the hidden directory holds data that removing the view would delete.
+  // True if the view's hidden directory `.cairn` holds data that removing the view would delete.
   virtual Task<Result<bool>> holdsData() = 0;
   // The names of the engine's own files in the view's directory, such as its settings. They are
   // deleted when the view is removed.
@@ -87,7 +89,8 @@ class Engine {
     co_return fail(Errc::kPermission);
   }
 
-  // ---- Extended attributes of derived files. listxattr omits them, so copies lack them ----
+  // ---- Extended attributes of derived files ----
+  // listxattr does not list these attributes, so a program that copies the file leaves them out.
 
   virtual Task<Result<std::string>> attribute(std::string path, Item item, std::string name) {
     co_return fail(Errc::kNoAttribute);

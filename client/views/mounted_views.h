@@ -77,8 +77,9 @@ class MountedViews final : public Filesystem, private KernelCache {
 
  private:
   KernelFiles& files() override { return cacheBelow_.files(); }
-  // A derived item can change without a lease recall, so its stamp is empty and stillTrue() is
-  // false for it. The kernel then does not get the attributes that came with a directory page.
+  // A *derived* item is a file or directory that a view's Engine computes from the view's data. It
+  // can change without a lease recall, so it gets an empty stamp, for which stillTrue() is false.
+  // As a result, a readdir reply never passes the item's attributes to the kernel.
   Stamp stamp(InodeId ino) const override {
     return isDerived(ino) ? Stamp{} : cacheBelow_.stamp(ino);
   }
@@ -93,17 +94,19 @@ class MountedViews final : public Filesystem, private KernelCache {
     const std::string kind;
     std::unique_ptr<Engine> engine;      // null if the kind or version is unknown to this program
     std::unordered_set<InodeId> cached;  // derived directories whose attributes the kernel may keep
-    // close(2) does not wait for the release of a draft (draft.h). The release holds this mutex, so
-    // that lookups and listings wait until the draft is committed or refused.
+    // release() holds this mutex while it commits a draft: an open file's unsaved writes (draft.h).
+    // close(2) may have returned by then, so lookups and listings wait here for the outcome.
     AsyncMutex releasing;
   };
   using ViewPtr = std::shared_ptr<View>;
-  // An item that an engine shows: derived from its data, or a stored file.
+  // An item that an engine shows, with its view and path. The item is either derived or a *stored
+  // file*: a real inode, such as a document (Item::file).
   struct Place {
     ViewPtr view;
     std::string path;
     Item item = {};
-    // True if create() made the inode for one open file. The path may not exist yet.
+    // True if create() made this Place, for the file that it opened. Until that file is committed,
+    // the engine may show nothing at `path`.
     bool created = false;
   };
   struct OpenShown {
@@ -113,8 +116,9 @@ class MountedViews final : public Filesystem, private KernelCache {
     bool readOnly = false;
   };
   using OpenPtr = std::shared_ptr<OpenShown>;
-  // The deleter of the shared_ptr<Handle> for a file that an engine shows. That pointer refers to
-  // no Handle; the deleter carries the open file instead.
+  // Filesystem identifies an open file by a shared_ptr<Handle>, but a file that an engine shows has
+  // no Handle. Such a file gets a shared_ptr with this deleter, which carries the OpenPtr. shown()
+  // returns that OpenPtr, or null for an ordinary file.
   struct HandleOf {
     OpenPtr open;
     void operator()(Handle*) const {}
@@ -126,8 +130,8 @@ class MountedViews final : public Filesystem, private KernelCache {
   static constexpr uint64_t kDerivedBit = 1ull << 63;
   static bool isDerived(InodeId ino) { return (ino.value & kDerivedBit) != 0; }
   [[nodiscard]] bool isShown(InodeId ino) const { return isDerived(ino) || places_.contains(ino); }
-  // Returns the view at `directory`, or null. No view needs loading here: noted() loads it when
-  // the kernel looks the directory up.
+  // Returns the view at `directory`, or null. This function never loads a view: noted() has already
+  // done that when the kernel looked the directory up.
   [[nodiscard]] ViewPtr viewAt(InodeId directory) const {
     auto at = views_.find(directory);
     return at == views_.end() ? nullptr : at->second;
@@ -135,8 +139,9 @@ class MountedViews final : public Filesystem, private KernelCache {
   [[nodiscard]] bool inView(InodeId parent) const { return isDerived(parent) || viewAt(parent); }
 
   // view_lifecycle.cc
-  // Returns the result of `task`. If that result is a directory with kViewMark, loads its view. If
-  // it is a directory without the mark, retires any view that is loaded for the directory.
+  // Returns the result of `task`, and keeps `views_` up to date if that result is a directory. If
+  // the directory has the xattr kViewMark, its view is loaded. If not, any view that is still
+  // loaded for it is unloaded (retire()).
   Task<Result<Attr>> noted(Task<Result<Attr>> task);
   Task<Result<void>> load(Attr directory);
   void retire(InodeId directory);
@@ -150,15 +155,17 @@ class MountedViews final : public Filesystem, private KernelCache {
   // mounted_views.cc
   // Returns the Place of `name` in `parent`, with `item` not filled in. Null outside views.
   [[nodiscard]] std::optional<Place> pathAt(InodeId parent, const std::string& name) const;
-  // Like pathAt(), but also null if the engine does not manage the path.
+  // Like pathAt(), but also null if the engine does not manage the path (Engine::manages()).
   [[nodiscard]] std::optional<Place> managedAt(InodeId parent, const std::string& name) const;
   [[nodiscard]] bool nests(InodeId parent, const std::string& name) const;
-  // Null if the engine shows nothing under this name; an ordinary file may have the name. Requires:
+  // Asks the engine for `name`. Null means that the name may belong to an ordinary file: `parent`
+  // is the view's top directory, and the engine neither shows nor manages the name. Requires:
   // inView(parent).
   Task<Result<std::optional<Place>>> find(InodeId parent, std::string name);
   Task<Result<Attr>> remember(Place place);
   [[nodiscard]] Result<Place> placeOf(InodeId ino) const;
-  // Like placeOf(), but looks the item up again if the inode is not tied to one version.
+  // Like placeOf(), but refreshes `item` from the engine. No refresh is done for a stored file, for
+  // an item that never changes (Item::version is not 0), or if Place::created is set.
   Task<Result<Place>> currentPlace(InodeId ino);
   Task<Result<Attr>> directoryOf(View& view) { return below_->getattr(view.directory); }
   Task<void> forgetDerived(InodeId directory);
@@ -167,9 +174,9 @@ class MountedViews final : public Filesystem, private KernelCache {
   static Attr describe(InodeId ino, const Item& item, const Attr& directory);
   Task<Result<std::vector<DirEntry>>> listing(Place place, InodeId dir);
 
-  // A commit can remove a stored file between the kernel's lookup and its next request. The kernel
-  // repeats a call only once after ESTALE, which may not be enough. So requests for the removed
-  // inode are redirected to the file's next version.
+  // A commit can replace a stored file with a new inode between the kernel's lookup and its next
+  // request. Replying ESTALE is not enough: the kernel retries only once, and another commit may
+  // intervene. So the next three functions redirect requests for the old inode to the new one.
   [[nodiscard]] std::optional<Attr> storedFileOf(InodeId ino) const;
   Task<Result<void>> followCommit(InodeId ino, Attr gone);
   template <class T, class Operation>
@@ -205,7 +212,7 @@ class MountedViews final : public Filesystem, private KernelCache {
   const std::unique_ptr<Filesystem> below_;
   KernelCache& cacheBelow_;
   std::unordered_map<InodeId, ViewPtr> views_;
-  std::list<ViewPtr> retired_;                 // views removed or forgotten, but still in use
+  std::list<ViewPtr> retired_;                 // unloaded views that are still in use
   std::unordered_map<InodeId, Place> places_;  // the shown items that the kernel may ask for
   std::unordered_multimap<InodeId, OpenPtr> open_;
   // The listings that readdir() is returning page by page, by directory.

@@ -1,5 +1,5 @@
-// An open file of a view. The defaults suit a file that applies each write at once. For a file that
-// commits its writes together, see draft.h. One reactor thread.
+// An open file of a view. OpenItem's default methods suit a file that applies each write at once.
+// For a file that commits its writes together, see draft.h. One reactor thread.
 #pragma once
 
 #include <optional>
@@ -9,19 +9,20 @@
 
 namespace cairn::client::views {
 
-// A file or directory that an engine shows.
+// A file or directory in a view. The view's *engine* (engine.h) supplies it.
 struct Item {
   bool directory = false;
   bool takesInput = false;  // true if the item can be written
   uint64_t size = 0;        // must be exact, because tools ask for the size before they read
   int64_t mtimeNs = 0;
-  // If not 0, the attributes and bytes of this item never change. The next version of the path gets
-  // another inode number.
+  // If not 0, identifies one fixed state of the attributes and bytes at this path. After a change,
+  // the engine returns an item with another `version`, which gets another inode number.
   uint64_t version = 0;
   // Set if the item is a *stored* file: a real inode in the view's directory, such as a document.
   // Such a file is shown under its own name and inode.
   std::optional<Attr> file = {};
-  bool permanent = false;  // true for a derived directory that exists as long as its view does
+  // True for a directory that has no real inode, and that exists as long as its view does.
+  bool permanent = false;
 };
 
 class OpenItem {
@@ -36,7 +37,7 @@ class OpenItem {
   }
   virtual Task<Result<void>> resize(uint64_t size) { co_return {}; }
 
-  // Returns an error that write() has not reported. Each error is returned once.
+  // For close(2): an error that write() has not reported. Each error is returned once.
   virtual Result<void> closeError() { return {}; }
   // close(2) of one descriptor.
   virtual Task<Result<void>> flush() { co_return closeError(); }
@@ -47,9 +48,9 @@ class OpenItem {
 
   // The size that this open file sees, if that differs from the item's size.
   [[nodiscard]] virtual std::optional<uint64_t> ownSize() const { return std::nullopt; }
-  // True if released() can change the view.
+  // True if this open file holds uncommitted changes, so that released() can still change the view.
   [[nodiscard]] virtual bool unsaved() const { return false; }
-  // The version that this open file has committed last.
+  // The item as of this open file's latest commit, if known.
   [[nodiscard]] virtual std::optional<Item> saved() const { return std::nullopt; }
   // Called when the mode, owner or times of the stored file have changed.
   virtual Task<Result<void>> attributesChanged(AttrChange change) { co_return {}; }

@@ -9,7 +9,7 @@
 namespace cairn::client::views {
 
 inline constexpr const char* kStateName = ".cairn";
-// Values of kViewMark: a kind, and the version of its format.
+// Values of the extended attribute kViewMark (views.h): the kind of view, and its format version.
 inline constexpr std::string_view kTimeSeriesKind = "timeseries 2";
 inline constexpr std::string_view kDocumentsKind = "documents 1";
 inline constexpr std::string_view kKeyValueKind = "kv 1";
@@ -23,7 +23,7 @@ inline bool inSnapshot(InodeId ino) {
   return (ino.value >> 48) != 0;
 }
 
-// The owner of the files that an engine creates in the view's directory.
+// The owner of the files that a view creates for itself: the owner of the view's `directory`.
 inline Maker ownerOf(const Attr& directory) {
   return {.uid = directory.uid, .gid = directory.gid, .umask = 0};
 }

@@ -14,8 +14,8 @@ namespace cairn::client {
 // kind's format: "timeseries 2". Setting the value to "" removes the view and its data.
 // Removing the attribute fails with kPermission.
 inline constexpr std::string_view kViewMark = "user.cairn.kind";
-// The root directory has one attribute for each view. The attribute's name is this prefix,
-// followed by the view's inode number.
+// The filesystem's root directory has one extended attribute for each view, so that tools can find
+// all views. Its name is this prefix, followed by the inode number of the view's directory.
 inline constexpr std::string_view kViewRecord = "trusted.cairn.view.";
 
 // Wraps `below` and shows its views. Calls for ordinary files and directories are passed to

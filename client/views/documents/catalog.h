@@ -1,5 +1,6 @@
-// The records of a collection inside one transaction: its documents, their index entries and their
-// ages. FORMAT.md lists the keys. One reactor thread.
+// Reads and changes the catalog of a collection within one transaction. The catalog has a record
+// for each document, the index entries, and a list of the documents by the time of their last save.
+// FORMAT.md lists the keys. One reactor thread.
 #pragma once
 
 #include "client/views/documents/rules.h"
@@ -8,13 +9,14 @@
 namespace cairn::client::views::documents {
 
 struct Record {
-  // The sequence number of the document's last line in the change feed; 0 if the document has no
-  // record.
+  // The sequence number of the document's latest entry in the change feed. 0: the catalog has no
+  // record of the document.
   uint64_t sequence = 0;
+  // `lineBytes`: the size of the document as a line of .all.jsonl.
   uint64_t savedMs = 0, fileBytes = 0, lineBytes = 0;
   // True if the document violates the schema, has too many indexed values, or is not valid JSON.
   bool misfit = false;
-  Strings terms = {};
+  Strings terms = {};  // the document's index entries, each as "FIELD/VALUE"
   bool operator==(const Record&) const = default;
 };
 using Records = std::vector<std::pair<std::string, Record>>;  // by name
@@ -22,7 +24,7 @@ using Records = std::vector<std::pair<std::string, Record>>;  // by name
 // The pass over all documents after a change of the schema or of the indexed fields.
 struct Survey {
   bool running = false;
-  bool listsMisfits = false;
+  bool listsMisfits = false;  // true: report all misfits in .rejected.jsonl; false: only new ones
   uint64_t checked = 0;
   std::string after = {};  // the name of the last checked document
   bool operator==(const Survey&) const = default;
@@ -41,25 +43,28 @@ class Catalog {
 
   kv::Transaction& transaction;
   Totals totals;
-  // Call after the last change of a Collection::Step.
+  // Writes `totals` to the transaction. A function that changes the catalog (a Collection::Step)
+  // must call this after its last change.
   void saveTotals();
 
   Task<Result<Record>> find(std::string name);
   // Returns up to `limit` documents whose names sort after `after`. The page ends early once the
   // documents' files add up to 8 MiB.
   Task<Result<Records>> page(std::string after, size_t limit = 256);
-  // `before` is the current record. If `after` is a default Record, the record is removed.
+  // Replaces the record of document `name` with `after`. `before` must be its current record. If
+  // `after` is a default-constructed Record, the record is removed.
   void replace(const std::string& name, const Record& before, const Record& after);
 
-  // Up to `limit` documents that were saved at or before `timeMs`. Makes `oldestMs` exact.
+  // Returns the names of up to `limit` documents that were last saved at or before `timeMs`. Also
+  // sets `totals.oldestMs` to the lowest Record::savedMs of all documents.
   Task<Result<std::vector<std::string>>> savedUntil(uint64_t timeMs, size_t limit);
 
   // The index is a tree of the paths ".by/FIELD/VALUE/NAME" and ".misfits/NAME". Returns the
-  // Record::sequence of the document at such a path, or 0.
+  // Record::sequence of the document at such a path, or 0 if the index has no such path.
   Task<Result<uint64_t>> sequenceAt(std::string path);
-  // Returns the next names after `after` in the index directory `path`. `limit` counts index
-  // entries, not names: all entries below one subdirectory give only that subdirectory's name.
-  // Empty at the end of the directory.
+  // Lists the index directory `path`, starting after the name `after`. Only an empty result means
+  // the end of the directory. A short one does not: `limit` counts index entries, and all entries
+  // below one subdirectory give a single name.
   Task<Result<std::vector<std::string>>> children(std::string path, std::string after,
                                                   size_t limit);
 

@@ -17,16 +17,18 @@ struct Change {
   std::string name;
   std::optional<std::string_view> text = {};  // null: a removal
   Metadata metadata = {};
-  std::optional<InodeId> expected = {};  // the name must have this inode; 0: must be absent
-  bool renamed = false;                  // a stored document is renamed; it may violate the schema
-  std::string label = {};                // prefix for error messages, such as "line 3: "
-  // An empty unnamed file for the text. If none is given, commit() makes one. commit() releases the
-  // handle, unless the text is refused before being written.
+  std::optional<InodeId> expected = {};  // if set, `name` must have this inode; 0: must be absent
+  // True if `text` is that of a stored document that is being renamed. The text is then accepted
+  // even if it does not fit the rules.
+  bool renamed = false;
+  std::string label = {};  // prefix for error messages, such as "line 3: "
+  // An empty unnamed file into which commit() writes `text`. If none is given, commit() makes one.
+  // commit() releases the handle, unless it refuses some change's text before writing any file.
   Filesystem::Opened file = {};
 
   // Set by commit().
   bool incomplete = false;  // true if the text is invalid, but appending could make it valid
-  std::optional<uint64_t> examinedUnder = {};
+  std::optional<uint64_t> examinedUnder = {};  // the id of the Rules that gave `findings`
   Findings findings = {};
 };
 
@@ -43,13 +45,16 @@ class Collection {
   Task<Result<void>> commit(std::span<Change> changes, Caller caller);
   // Commits one removal. Works even if the pool is full.
   Task<Result<void>> remove(std::string name, Caller caller);
-  // Applies a merge patch to the version that is current under the lock. `ifNew` is the metadata to
-  // use if the document does not exist.
+  // Applies a JSON merge patch to the document's current version. The lock of the catalog's
+  // kv::Store keeps other writers out meanwhile. `ifNew` is the metadata to use if the document
+  // does not exist.
   Task<Result<void>> merge(std::string name, const Json& patch, Metadata ifNew, Caller caller);
 
   // When settle() completes, every earlier commit is fully visible in the directory. settle() also
-  // removes expired documents and resumes a survey. It calls `reading` on the same state of the
-  // catalog that the returned Totals describe. `reading` may be called more than once.
+  // removes expired documents. In the background, it resumes an unfinished *survey*: the pass that
+  // applies new rules to the stored documents.
+  // If `reading` is given, settle() calls it with the catalog, perhaps several times. The last call
+  // sees the catalog in the state that the returned Totals describe.
   using Step = std::function<Task<Result<void>>(Catalog&)>;
   Task<Result<Totals>> settle(Step reading = {});
   template <class T>
@@ -60,7 +65,7 @@ class Collection {
     co_return result;
   }
 
-  // The schema and settings as the last Step saw them.
+  // The schema and settings as of this object's last access to the catalog.
   [[nodiscard]] const Rules& rules() const { return *rules_; }
   // The text of .status.json.
   Task<Result<std::string>> status();

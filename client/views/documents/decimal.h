@@ -21,7 +21,8 @@ class Decimal {
   [[nodiscard]] bool isInteger() const { return exponent_ >= 0; }
   // Null unless the number is an integer from 0 to 2^64 - 1.
   [[nodiscard]] std::optional<uint64_t> toUnsigned() const;
-  // True for a positive number with at most 18 significant digits.
+  // True if this number can be the divisor in isMultipleOf(): it is positive and has at most 18
+  // significant digits.
   [[nodiscard]] bool canDivide() const;
   // Requires: divisor.canDivide().
   [[nodiscard]] bool isMultipleOf(const Decimal& divisor) const;

@@ -20,7 +20,7 @@ struct Metadata {
 struct Content {
   Attr attr;
   std::string text;
-  Metadata metadata;  // `exact` is set, `mtimeNs` is not
+  Metadata metadata;  // as metadataOf() returns it
 };
 
 // Returns the file's metadata, with `exact` set. Leaves out the mtime and privileges (set-user-ID,
@@ -31,12 +31,14 @@ Task<Result<std::string>> readRange(Filesystem& fs, std::shared_ptr<Handle> file
                                     uint64_t length, Reading how = {.quiet = true});
 // Errors: kStale if the file is gone, kTooBig if it is too large for a document.
 Task<Result<Content>> readFile(Filesystem& fs, InodeId ino, Caller caller = {});
-// Null if the name is absent. Errors: kInvalid if it is not a regular file; kTooBig.
+// Returns nullopt if `directory` has no entry `name`. Errors: kInvalid if the entry is not a
+// regular file; kTooBig as for readFile().
 Task<Result<std::optional<Content>>> readNamed(Filesystem& fs, InodeId directory, std::string name,
                                                Caller caller = {});
 
-// Writes `text` durably into the unnamed file `file`, creating it first if `file` has no handle.
-// The caller releases the handle, also after an error.
+// Writes `text` durably into `file`, a file without a name (as with O_TMPFILE). If `file.handle` is
+// null, first creates such a file in `directory` and assigns it to `file`. The caller must release
+// the handle, even after an error.
 Task<Result<void>> writeUnnamed(Env& env, Filesystem& fs, InodeId directory, std::string_view text,
                                 const Metadata& metadata, Caller caller, Filesystem::Opened& file);
 
@@ -45,9 +47,10 @@ inline bool isShared(const Attr& directory) {
   return (directory.mode & (S_IWGRP | S_IWOTH)) != 0;
 }
 
-// True if the caller has the permission `right` (R_OK or W_OK) on `file`. Assumes that the caller
-// has that permission on `directory`. The engine acts with the rights of the mount, so it must call
-// this function whenever the kernel has checked only the directory.
+// True if `caller` has the permission `right` (R_OK or W_OK) on `file`. The view opens files with
+// the rights of the mount, not those of `caller`. So it must call this whenever the kernel has
+// checked only the directory. Requires: `caller` has `right` on `directory`; the function uses that
+// to infer membership in the directory's group.
 bool mayAccess(const Caller& caller, const Attr& file, const Attr& directory, uint32_t right);
 
 // Runs `job` for 0 to count - 1, several at a time. Stops at the first error, and returns it.

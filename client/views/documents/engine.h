@@ -5,7 +5,8 @@
 
 namespace cairn::client::views::documents {
 
-// `state`: the hidden directory in `directory`. `env` and `fs` outlive the engine.
+// `directory` is the view's directory, and `state` is its hidden subdirectory `.cairn`. `env` and
+// `fs` outlive the engine.
 std::unique_ptr<Engine> makeEngine(Env& env, Filesystem& fs, InodeId directory, InodeId state,
                                    Maker owner);
 

@@ -1,5 +1,5 @@
-// A JSON text (RFC 8259), checked and parsed. A value takes 8 bytes plus its text, and a number
-// keeps all its digits. Immutable, so any thread may read it.
+// A JSON text (RFC 8259), checked and parsed. In memory, each value takes 8 bytes plus its text.
+// Numbers are kept as text, so they lose no digits. Immutable, so any thread may read it.
 #pragma once
 
 #include <cstdint>
@@ -39,7 +39,7 @@ class Json {
   // each value.
   struct Node {
     uint32_t type : 3;
-    uint32_t size : 29;  // scalar: bytes of text; container: children
+    uint32_t size : 29;  // scalar: length of its text; container: number of children
     uint32_t place;      // scalar: offset in texts_; container: index after its last descendant
   };
   std::deque<Node> nodes_;
@@ -58,10 +58,12 @@ class Json::Value {
   [[nodiscard]] std::string_view text() const;
   // The number of children.
   [[nodiscard]] size_t size() const { return isContainer() ? node().size : 0; }
-  // Requires: the value is a child of an object.
+  // The key under which this value is stored, as a string value. Requires: this value is a child of
+  // an object.
   [[nodiscard]] Value keyValue() const { return {*json_, index_ - 1}; }
   [[nodiscard]] std::string_view key() const { return keyValue().text(); }
-  // A linear search. Null if the key is absent or the value is not an object.
+  // Returns the child with the key `wanted`, by linear search. Returns nullopt if the key is absent
+  // or this value is not an object.
   [[nodiscard]] std::optional<Value> find(std::string_view wanted) const;
   // A number that identifies the value within its Json.
   [[nodiscard]] uint32_t id() const { return index_; }

@@ -1,5 +1,5 @@
-// The system calls that a collection answers itself. One reactor thread; the collection outlives
-// the open files.
+// The opens and renames that a collection (a directory of documents) handles itself. One reactor
+// thread; the collection must outlive the files that are opened here.
 #pragma once
 
 #include "client/views/documents/collection.h"
@@ -18,7 +18,8 @@ std::shared_ptr<OpenItem> openAllLines(Collection& collection, const OpenRequest
 
 // Requires: at least one of source and target is a document or a rules file.
 Task<Result<void>> renameDocument(Collection& collection, RenameRequest request);
-// Commits the files in the directory `request.from`, then removes it.
+// Commits all files of the directory `request.from` to the collection as one batch. Then removes
+// that directory with its files.
 Task<Result<void>> commitBatch(Collection& collection, RenameRequest request);
 
 }  // namespace cairn::client::views::documents

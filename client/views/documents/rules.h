@@ -14,7 +14,8 @@ inline constexpr const char* kSettingsName = ".settings.json";
 inline bool isRulesName(std::string_view name) {
   return name == kSchemaName || name == kSettingsName;
 }
-// Excludes names that begin with '.' or '#': editors use them for lock files and automatic saves.
+// A name that begins with '.' or '#' is not a document: editors use such names for lock files and
+// automatic saves.
 inline bool isDocumentName(std::string_view name) {
   return name.ends_with(".json") && !name.starts_with('.') && !name.starts_with('#') &&
          !name.contains('/');
@@ -33,18 +34,21 @@ struct Settings {
 struct Findings {
   // The document's size as a file, and as a line of .all.jsonl.
   uint64_t fileBytes = 0, lineBytes = 0;
-  // The document's index entries, each "FIELD/VALUE" like its path in .by.
+  // The document's index entries. Each has the form "FIELD/VALUE", and means that the document is
+  // listed in the directory .by/FIELD/VALUE.
   Strings terms;
   std::string misfit;  // the first broken rule; empty if the document fits
 };
 
 struct Rules {
-  uint64_t id = 0;  // changes with the schema or settings file; 0: neither has ever existed
+  // Changes whenever the schema file or the settings file changes. 0: neither has ever existed.
+  uint64_t id = 0;
   std::optional<Schema> schema;
   Settings settings;
 
-  // Loads the file `name`, which is kSchemaName or kSettingsName. Pass an empty `text` if the file
-  // is absent. Errors: kInvalid, with what is wrong in the text; kTooBig above 1 MiB.
+  // Loads `text` as the content of the file `name`, which is kSchemaName or kSettingsName. Pass an
+  // empty `text` if the file is absent. Errors: kInvalid, with a message that says what is wrong;
+  // kTooBig if `text` exceeds 1 MiB.
   Result<void> load(std::string_view name, std::string_view text);
 
   [[nodiscard]] std::expected<Findings, JsonError> examine(std::string_view text) const;

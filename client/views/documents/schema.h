@@ -18,7 +18,7 @@ class Schema {
   // Errors: kInvalid; the message names the keyword that is wrong or not supported.
   static Result<Schema> compile(const Json& source);
 
-  // The first violation, as "at /total: ...". Null if the document fits.
+  // Describes the first violation, as in "at /total: ...". nullopt if the document is valid.
   [[nodiscard]] std::optional<std::string> violation(const Json& document) const;
 
  private:

@@ -1,5 +1,6 @@
-// One compiled subschema. The fields have the names of their keywords in draft 7. Null or empty:
-// the keyword is absent.
+// One compiled subschema of a JSON Schema (draft 7). Most fields are named after their keyword. A
+// field is null or empty if its keyword is absent. A Count holds a pair of keywords, such as
+// minLength and maxLength.
 #pragma once
 
 #include <re2/re2.h>
@@ -30,7 +31,8 @@ struct SchemaRule {
   bool refusesAll = false;  // true for the schema `false`
   Ptr ref = nullptr;
   Names type;
-  // One set each for `enum` and `const`: the allowed values, as canonical JSON texts.
+  // The values that `enum` and `const` allow, as canonical JSON texts. Each keyword adds one set,
+  // and a valid value is in every set.
   std::vector<Names> choices;
 
   std::optional<Decimal> minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf;

@@ -1,9 +1,13 @@
-// Renames and unlinks files in a collection's directory to match the collection's log. A turn (the
-// writes that share one append; see kv/store.h) links its new files into `.cairn/staged` and
-// appends a log record that lists the changed names. It then renames the new files into place and
-// unlinks the removed names. The append is the commit: after a crash, the next holder of the lock
-// completes the listed changes and removes all other staged files, except notes (see
-// removeUnlogged()). One reactor thread.
+// Renames and unlinks files in a collection's directory to match the collection's log. A *step* is
+// one transaction, and a *turn* is a batch of steps that share one append to the log (kv/store.h).
+// A turn does three things, in this order:
+//   - It links its new files into `.cairn/staged`.
+//   - It appends a log record that lists the changed names. This append is the commit.
+//   - It renames the new files into place, and unlinks the removed names.
+// After a crash, the next mount that takes the view's file lock completes the listed changes. That
+// mount also removes all other staged files, except notes (see removeUnlogged()).
+//
+// One reactor thread.
 #pragma once
 
 #include <set>
@@ -22,14 +26,14 @@ class Stage final : public kv::SideEffects {
         owner_(std::move(owner)) {}
 
   // When the turn commits, the unnamed `file` gets `name`. If `file` is 0, the name is removed.
-  // Requires: the calling step has made a change in its transaction, and will not fail after this
-  // call.
+  // Requires: the calling step has already written to its kv::Transaction, and will not fail after
+  // this call.
   void add(const std::string& name, InodeId file, Caller caller);
   [[nodiscard]] bool changes(const std::string& name) const { return added_.contains(name); }
   // The file that `name` refers to, or 0. Includes the changes of this turn's earlier steps.
   Task<Result<InodeId>> current(std::string name);
 
-  // Removes a document without appending to the log, because a full pool can refuse the append.
+  // Removes a document without appending to the log. For use when a full pool refuses the append.
   // Leaves a *note*: an empty staged file with the document's name. The note means that the catalog
   // (catalog.h) may still list the removed document.
   Task<Result<void>> removeUnlogged(std::string name, Caller caller, std::shared_ptr<Handle> lock);

@@ -13,7 +13,7 @@ struct Feed {
   char prefix;  // the first byte of the feed's keys in the Store
   uint64_t limitBytes;
 
-  // Appends {"seq":N,"time":T,FIELDS} and returns N, which counts from 1 without gaps.
+  // Appends {"seq":N,"time":T,FIELDS} and returns N. Lines are numbered from 1, without gaps.
   Task<Result<uint64_t>> append(Transaction& t, std::string fields) const;
   Task<Result<Item>> describe(Transaction& t) const;
   [[nodiscard]] std::shared_ptr<OpenItem> open(Store& store) const;

@@ -1,4 +1,5 @@
-// Pieces of the JSON lines in feeds. Pure.
+// Formats values for the JSON lines of a feed: a file that lists changes or rejected writes
+// (feed.h). Pure.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,6 @@
-// A path in a key-value view. Directories before the key add conditions or a TTL to a write:
+// A path in a key-value view. Prefixes add conditions or a time to live (TTL) to a write:
 //   path := (".if/" KEY "=" VERSION "/" | ".ttl/" TIME "/")* KEY
+// For example, a write to .if/a=7/.ttl/30s/b sets b for 30 s, but only if a has version 7.
 #pragma once
 
 #include "client/views/kv/keys.h"
@@ -13,10 +14,10 @@ struct KeyPath {
   };
   std::vector<Condition> conditions;
   std::optional<uint64_t> ttlMs;
-  std::optional<std::string> key;  // null: the path is a directory
+  std::optional<std::string> key;  // null: the path ends before KEY, so it names a directory
 
   // Errors: kNotFound if the path does not have the form above, or KEY begins with a dot;
-  // kNameTooLong; kInvalid for a wrong name, condition or time.
+  // kNameTooLong; kInvalid for a malformed condition or TIME, or a needless escape sequence in KEY.
   static Result<KeyPath> parse(std::string_view path);
 
   // Errors: kStale if a condition does not hold; the message names the condition.

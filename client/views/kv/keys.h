@@ -1,5 +1,5 @@
-// The keys of a key-value view inside one transaction. Each change adds a line to the feed. One
-// reactor thread.
+// The keys of a key-value view inside one transaction. Each change adds a numbered line to the
+// view's *feed*, the file `.changes.jsonl` (feed.h). One reactor thread.
 #pragma once
 
 #include "client/views/kv/transaction.h"
@@ -9,7 +9,7 @@ namespace cairn::client::views::kv {
 inline constexpr size_t kMaxValueBytes = 1 * kMiB;
 
 struct KeyInfo {
-  uint64_t version = 0;  // the feed's sequence number of the last write; 0: the key is absent
+  uint64_t version = 0;  // the number of the feed line for the last write; 0: the key is absent
   uint64_t sizeBytes = 0, writtenMs = 0;
   uint64_t expiresMs = 0;  // 0: never
   [[nodiscard]] bool exists() const { return version != 0; }
@@ -35,8 +35,8 @@ class Keys {
   Task<Result<std::optional<std::string>>> value(std::string key);
   // Returns about `limit` keys. A key that exists during the whole listing appears on exactly one
   // page. The listing starts at cursor 0.
-  // Errors: kTooBig once the transaction has listed 200,000 keys (a page counts as at least 1,000),
-  // because a running transaction may block all writers.
+  // Errors: kTooBig once the transaction has listed 200,000 keys, because a long transaction may
+  // block all writers. For this limit, a page of fewer than 1,000 keys counts as 1,000.
   Task<Result<KeyPage>> page(uint64_t cursor, size_t limit);
 
   // Returns the new version. Without `expiresMs`, the key keeps its expiry.
@@ -46,14 +46,14 @@ class Keys {
   // Returns false if the key is absent.
   Task<Result<bool>> remove(std::string key) { return drop(std::move(key), "delete"); }
 
-  // True if a key may expire at or before `timeMs`. False positives are possible.
+  // False if no key expires at or before `timeMs`. True means only that some key might.
   [[nodiscard]] bool mayExpire(uint64_t timeMs) const {
     return nextExpiryMs_ != 0 && nextExpiryMs_ <= timeMs;
   }
   // Removes a bounded number of expired keys.
   Task<Result<void>> expire();
-  // Makes find() and value() skip expired keys. Used for reads when the pool is too full to store
-  // the removals of expire().
+  // Makes find() and value() skip expired keys. Reads use this when expire() cannot store its
+  // removals because the pool is full.
   void hideExpired() { hiddenUntilMs_ = transaction.nowMs(); }
 
  private:

@@ -8,8 +8,9 @@ namespace cairn::client::views::kv {
 
 class LayeredCursor {
  public:
-  // Both lists have the oldest first, and the layers are newer than the tables. Requires: the
-  // layers outlive the cursor, and no key is removed from them while the cursor exists.
+  // `ids` selects the tables to read. `ids` and `layers` are each ordered from oldest to newest,
+  // and every layer is newer than every table. Requires: the layers outlive the cursor, and no
+  // entry is removed from them while the cursor exists.
   LayeredCursor(storage::Tables& tables, std::span<const storage::TableId> ids,
                 const std::vector<const Entries*>& layers)
       : stored_(tables, ids) {

@@ -1,4 +1,5 @@
-// Keys as file names, and numbers in names and attributes. Pure.
+// Converts between keys and file names, and parses the numbers that appear in paths and extended
+// attributes. Pure functions.
 #pragma once
 
 #include <cstdint>
@@ -8,8 +9,8 @@
 
 namespace cairn::client::views::kv {
 
-// A slash becomes %2F, a zero byte %00 and a leading dot %2E. A percent sign becomes %25 only
-// before 2F, 00, 2E or 25.
+// A slash becomes %2F, a zero byte %00 and a leading dot %2E. A percent sign becomes %25, but only
+// where the key itself contains %2F, %00, %2E or %25. So "50%" stays, and "a%2F" becomes "a%252F".
 std::string fileNameOf(std::string_view key);
 // The inverse of fileNameOf(). Null if no key has this file name.
 std::optional<std::string> keyOf(std::string_view fileName);
@@ -21,7 +22,8 @@ inline constexpr uint64_t kMaxTtlMs = 1000ull * 365 * 86'400'000;
 // time is not between 1 ms and kMaxTtlMs.
 std::optional<uint64_t> parseTtlMs(std::string_view text);
 
-// Removes the first name from `path`, and returns it.
+// Removes the first component from `path`, and returns it: for "a/b/c", returns "a" and leaves
+// "b/c".
 std::string_view takeName(std::string_view& path);
 
 // True if an editor would use `name` for the backup of `original`.

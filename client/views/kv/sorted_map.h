@@ -1,6 +1,6 @@
-// A durable sorted map that all mounts share: a log-structured merge tree in the files of
-// storage/. Each mount keeps a copy of the logs' entries in memory, and reads the tables on demand.
-// FORMAT.md describes the bytes.
+// A durable sorted map that all mounts share: a log-structured merge tree, built from the logs and
+// tables of client/views/storage. Each mount keeps a copy of the logs' entries in memory, and reads
+// the tables on demand. FORMAT.md describes the bytes.
 //
 // A key that exists never has an empty value. get() returns an empty value for an absent key, and
 // appending an empty value erases the key. One reactor thread.
@@ -16,14 +16,14 @@ namespace cairn::client::views::kv {
 using Entries = std::map<std::string, std::string, std::less<>>;
 
 inline constexpr size_t kMaxAppendBytes = 15 * kMiB;
-// An entry whose key begins with this byte sets a floor, which drops a range of keys without
-// erasing each one. Example: with the entry "!f" -> "f50", compaction drops every key that begins
-// with 'f' and sorts before "f50".
+// If a key begins with this byte, its value is a *floor*, which erases many keys at once.
+// Compaction drops every key that has the same first byte as a floor and sorts before it. Example:
+// the entry "!f" -> "f50" drops "f49", but neither "f50" nor "e1".
 inline constexpr char kFloorPrefix = '!';
 
-// Part of the format; tests use smaller sizes.
+// The default sizes are part of the format (FORMAT.md). Only tests use other, smaller ones.
 struct LogSizes {
-  uint64_t sealBytes = 4 * kMiB;  // a log that has reached this size is sealed and compacted
+  uint64_t sealBytes = 4 * kMiB;  // a log of this size is sealed (closed), and later compacted
   uint64_t maxBytes = 16 * kMiB;  // the size limit of a log; leaves room for one large record
 };
 
@@ -31,15 +31,16 @@ class SortedMap final : private storage::LogFollower {
  public:
   SortedMap(storage::Files& files, LogSizes sizes);
 
-  // Catches up with the other mounts. Errors: kCorrupt if a record is damaged or missing. Skipping
-  // the record would show old values and give out versions twice.
+  // Reads what other mounts have appended. Errors: kCorrupt if a record is damaged or missing. Such
+  // a record is not skipped: readers would see old values, and writers would reuse version numbers.
   Task<Result<void>> refresh();
-  // The number of appends that this object has seen. get(), scan() and compact() can advance it.
+  // The sequence number of the newest append, by any mount, that this object has seen. It can also
+  // advance during get(), scan() and compact(), because they may call refresh().
   [[nodiscard]] uint64_t sequence() const { return sequence_; }
 
   Task<Result<std::string>> get(std::string key);
-  // The first `limit` entries in [from, to). Entries in `overlays` override the stored entries. The
-  // oldest overlay comes first.
+  // The first `limit` entries in [from, to). Entries in `overlays` override the stored entries, and
+  // a later overlay overrides an earlier one.
   Task<Result<Entries>> scan(std::string from, std::string to, size_t limit,
                              std::vector<const Entries*> overlays = {});
 
@@ -61,8 +62,8 @@ class SortedMap final : private storage::LogFollower {
   };
   Result<void> onManifest(const storage::ManifestPtr& manifest) override;
   bool onRecord(storage::LogPosition at, const storage::Record& record) override;
-  // Call after a read of the tables in `used` has failed. Succeeds if the cause is that a
-  // compaction has replaced them; the read may then be repeated.
+  // Decides whether to repeat a read of tables that failed with `error`. `used` is the manifest
+  // that listed the tables. Success means: a compaction has replaced them, so repeat the read.
   Task<Result<void>> mayRepeat(Error error, storage::ManifestPtr used);
   Task<Result<Entries>> scanOnce(std::string from, std::string to, size_t limit,
                                  std::vector<const Entries*> layers);

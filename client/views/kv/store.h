@@ -1,10 +1,10 @@
 // Serializable transactions on a SortedMap, across all mounts. Key-value views keep their data in a
-// Store. Document views keep their index and their feeds in one.
+// Store. Document views keep their index and their change feeds in a Store too.
 //
-// A *step* is one transaction. One worker runs all steps of this mount, one at a time. A *turn*
-// takes the view's file lock, runs all queued write steps, and stores their changes with one
-// append. The append succeeds only if the mount's session still holds the lock, so a mount that has
-// lost the lock changes nothing.
+// A *step* is one transaction. One worker runs all steps of this mount, one at a time. Write steps
+// run in batches, called *turns*. In a turn, the worker holds the view's file lock, runs the queued
+// write steps, and stores their changes with one append to the map's log. The append succeeds only
+// if the mount's session still holds the lock, so a mount that has lost the lock changes nothing.
 //
 // One reactor thread. Call close() before the object is destroyed.
 #pragma once
@@ -15,15 +15,17 @@
 
 namespace cairn::client::views::kv {
 
-// Changes outside the map that must happen if and only if a turn is stored. Each function runs
-// under `lock`. No step of any mount runs between an append and its apply() or recover().
+// Changes outside the map that must happen if and only if a turn is *stored*, that is, appended to
+// the log. Each function is called with the view's file lock held; `lock` is the handle that holds
+// it. Once a turn is stored, no step of any mount runs until apply() or recover() has made that
+// turn's side effects.
 class SideEffects {
  public:
-  // Called before the append. Records the intended changes in `turn`.
+  // Called before the append. Records the intended side effects in `turn`.
   virtual Task<Result<void>> prepare(Transaction& turn, std::shared_ptr<Handle> lock) = 0;
   virtual Task<Result<void>> apply(std::shared_ptr<Handle> lock) = 0;
-  // Completes the changes that the last stored turn intended. Also undoes a prepare() whose turn
-  // was never appended.
+  // Completes the side effects that prepare() recorded in the last stored turn. Also undoes a
+  // prepare() whose turn was never stored.
   virtual Task<Result<void>> recover(Transaction& stored, std::shared_ptr<Handle> lock) = 0;
 
  protected:
@@ -42,8 +44,8 @@ class Store {
   // The step sees one consistent state, which includes every write that has completed on any mount.
   // The step may run more than once.
   Task<Result<void>> read(Step step) { return submit(reads_, std::move(step)); }
-  // The step runs at most once. If it fails, its changes are dropped. Durable when it completes.
-  // After kIo or kLeaseLost the outcome is unknown.
+  // The step runs at most once. Its changes are durable when write() succeeds, and are dropped if
+  // the step fails. After kIo or kLeaseLost the outcome is unknown.
   Task<Result<void>> write(Step step);
 
   // read() for a step that has a result.

@@ -1,4 +1,6 @@
-// Reads of a SortedMap, with changes on top that are not stored yet. One reactor thread.
+// A transaction on a SortedMap. It buffers changes until they are stored, and its reads see the map
+// with these changes applied. The reads and changes of one caller are a *step*. A *turn* is a batch
+// of steps that share one Transaction object and are stored together (store.h). One reactor thread.
 #pragma once
 
 #include "client/views/kv/sorted_map.h"
@@ -39,15 +41,15 @@ class Transaction {
     co_return co_await map_.get(std::move(key));
   }
 
-  // The first `limit` entries that begin with `prefix` and are not below `from`. Requires: the last
-  // byte of `prefix` is ASCII.
+  // The first `limit` entries whose keys begin with `prefix` and do not sort before `from`.
+  // Requires: the last byte of `prefix` is ASCII.
   Task<Result<Entries>> scan(const std::string& prefix, const std::string& from, size_t limit) {
     std::string end = prefix;
     ++end.back();
     return map_.scan(std::max(prefix, from), std::move(end), limit, {&accepted_, &step_});
   }
 
-  // Requires: `value` is not empty.
+  // An empty `value` erases the key, so empty values cannot be stored.
   void put(std::string key, std::string value) {
     stepBytes_ += key.size() + value.size() + kLengthBytes;
     step_.insert_or_assign(std::move(key), std::move(value));

@@ -25,7 +25,7 @@ class ValueDraft final : public Draft {
   Env& env_;
   Database& database_;
   KeyPath path_;
-  // True if a commit appends the bytes to the value that the key has at the time of the commit.
+  // True if a commit appends the bytes to the key's latest value instead of replacing that value.
   const bool appends_;
   std::optional<Item> saved_;
 };

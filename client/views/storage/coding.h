@@ -52,7 +52,8 @@ void putOrdered(std::string& to, T value) {
   putFixed(to, std::byteswap(value));
 }
 
-// Reads any bytes safely. After the first error good() is false, and every call gives 0 or "".
+// Safe to use on any input, including damaged data. After the first error good() is false, and
+// every call gives 0 or "".
 class Decoder {
  public:
   explicit Decoder(std::string_view bytes = {}) : at_(bytes.data()), end_(at_ + bytes.size()) {}
@@ -73,7 +74,8 @@ class Decoder {
     reject();
     return 0;
   }
-  // Reads the length of a list whose items take at least one byte each.
+  // Reads the number of items in a list. Each item takes at least one byte, so a number above the
+  // remaining bytes is an error.
   size_t count() { return upTo(rest().size()); }
   std::string_view take(uint64_t size) {
     if (size <= static_cast<size_t>(end_ - at_)) return {std::exchange(at_, at_ + size), size};

@@ -1,5 +1,6 @@
-// The files of one directory, as an engine uses them. Open files are shared, and closed after one
-// to two idle seconds. So an idle mount holds neither write leases nor the space of removed files.
+// The files of one directory, as the storage engine of a view uses them. Callers share open files.
+// A file that is unused for one to two seconds is closed. So an idle mount holds neither write
+// leases nor the space of removed files.
 //
 // One reactor thread. Drop every FilePtr and call close() before the object is destroyed.
 #pragma once
@@ -32,16 +33,16 @@ class Files {
   Task<Result<Attr>> findOrCreate(std::string name, uint32_t mode = 0600);
   // Returns an open file that other callers may share. Errors: kStale if the file was removed.
   Task<Result<FilePtr>> open(InodeId ino, int flags);
-  // Call after an error, so that the next open() opens the file again. The shared handles may
-  // belong to an expired session.
+  // Forgets the shared open files of `ino`, so that the next open() opens it anew. Call after an
+  // error, because their handles may belong to an expired session.
   void discard(InodeId ino);
 
   // Exactly `length` bytes. Errors: kStale if the file was removed, kCorrupt if it is too short.
   Task<Result<std::string>> read(InodeId ino, uint64_t offset, uint64_t length);
-  // Not durable before fsync. `bytes` outlives the call.
+  // The data is not durable before fsync. Requires: `bytes` stays valid until the call completes.
   Task<Result<void>> write(FilePtr file, uint64_t offset, std::string_view bytes);
-  // Sets the content of a file in one step. Durable when it completes. If `lock` is given, the
-  // call fails unless the current session holds that lock.
+  // Creates or replaces a file atomically. Durable when it completes. If `lock` (a handle from
+  // lock()) is given, the call fails unless the current session holds that lock.
   Task<Result<void>> replace(std::string name, std::string bytes,
                              std::shared_ptr<Handle> lock = {});
   // A missing file is no error.
@@ -49,7 +50,7 @@ class Files {
   Task<Result<std::vector<std::string>>> names();
 
   // Takes the exclusive lock of a file. Creates the file if it is missing. Errors: kWouldBlock if
-  // the lock is taken and `wait` is null; kInterrupted.
+  // another owner holds the lock and `wait` is null; kInterrupted.
   Task<Result<FilePtr>> lock(std::string name, std::shared_ptr<LockWait> wait = {});
 
   Task<void> close();

@@ -1,6 +1,6 @@
-// The file `manifest` names the tables of a view, and the first log that is not yet compacted
-// into them. Only the holder of the view's compaction lock changes the manifest.
-// One reactor thread.
+// The file `manifest` describes a view's compacted data. It lists the tables, and gives the number
+// of the first log that is not yet compacted. Only the holder of the view's compaction lock changes
+// the manifest. One reactor thread.
 #pragma once
 
 #include "client/views/storage/files.h"
@@ -14,7 +14,7 @@ std::string logName(uint64_t number);
 struct Manifest {
   uint64_t generation = 0;  // 0: the view has no manifest yet
   uint64_t firstLog = 1;
-  std::vector<TableId> tables;  // in the order that the engine gives them
+  std::vector<TableId> tables;  // the view's engine chooses their order
   std::string body;             // the engine's own state
 };
 using ManifestPtr = std::shared_ptr<const Manifest>;
@@ -32,7 +32,8 @@ class ManifestFile {
   Task<Result<ManifestPtr>> current();
   // Stores `next` as the next generation, then removes the tables and logs that it replaces.
   // Durable when it completes. Requires: the new tables are finished, and all logs before
-  // `next.firstLog` are sealed. Fails without a change if `lock` was lost.
+  // `next.firstLog` are sealed (take no more appends). `lock` is the handle that holds the
+  // compaction lock. If that lock was lost, the call fails and changes nothing.
   Task<Result<void>> publish(Manifest next, std::shared_ptr<Handle> lock);
   // Removes the files that a failed compactor has left. Requires: no table is being built.
   Task<Result<void>> removeLeftovers(std::shared_ptr<Handle> lock);

@@ -11,7 +11,7 @@ namespace cairn::client::views::storage {
 inline constexpr size_t kRecordHeadBytes = 32;
 inline constexpr size_t kMaxRecordBodyBytes = 16u << 20;
 
-// The engine defines the meaning of all three fields.
+// The view's engine (time series or key-value, for example) gives all three fields their meaning.
 struct Record {
   uint32_t kind = 0;
   uint64_t tag = 0;
@@ -21,12 +21,13 @@ struct Record {
 void putRecord(std::string& to, const Record& record);
 
 struct Scanned {
-  size_t bytes = 0;  // consumed; the remaining bytes are the start of an incomplete record
-  size_t damaged = 0;
+  size_t bytes = 0;    // bytes scanned; any further bytes are the start of an incomplete record
+  size_t damaged = 0;  // damaged records; a stretch without a valid record head counts as one
 };
 
-// Calls `take` with each whole record and its offset in `bytes`. Skips zeros and damaged records.
-// A record for which `take` returns false counts as damaged.
+// Calls `take` with each whole record and its offset in `bytes`. Damaged records are skipped and
+// counted. A record for which `take` returns false also counts as damaged. Zero padding at the end
+// of `bytes` is skipped, and is not damage.
 Scanned scanRecords(std::string_view bytes, const std::function<bool(size_t, const Record&)>& take);
 
 }  // namespace cairn::client::views::storage

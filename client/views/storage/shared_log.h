@@ -1,11 +1,13 @@
-// The logs of a view, `log.1`, `log.2` and so on, which all mounts append to and follow.
+// The logs of a view: `log.1`, `log.2` and so on. Every mount appends to them and *follows* them,
+// that is, reads their new records in order.
 //
 // Invariants:
 //   - A log whose size has reached `logBytes` is sealed, and takes no more appends.
 //   - A log takes appends only after the log before it is sealed.
-//   - A mount first looks a log up, then reads the manifest. It uses the log only if that manifest
-//     shows the log as not yet compacted. Reason: a mount that was paused may recreate the file of
-//     a log that is already compacted, and records in that file would be lost.
+//   - A mount uses a log's file only if the manifest (manifest.h) shows the log as not yet
+//     compacted. It must read that manifest after it has looked up the file. The file's existence
+//     proves nothing: a paused mount may create the file again after compaction has removed it, and
+//     records appended to that file would be lost.
 //
 // One reactor thread; one object for each view and Filesystem.
 #pragma once
@@ -20,7 +22,7 @@ struct LogPosition {
   auto operator<=>(const LogPosition&) const = default;
 };
 
-// Part of an engine's format: all mounts must use the same values.
+// These limits are part of a view's stored format: all mounts must use the same values.
 struct LogLimits {
   uint64_t logBytes = 32 * kMiB;
   uint64_t maxLogs = 3;  // the most logs that may wait for compaction; bounds the replay
@@ -29,7 +31,8 @@ struct LogLimits {
 class LogFollower {
  public:
   // Called before the first record, and again for each newer manifest. All logs before
-  // `manifest->firstLog` are compacted. They may have held records that onRecord() has not seen.
+  // `manifest->firstLog` are compacted. follow() skips those logs, even if onRecord() has not yet
+  // been called for all their records.
   virtual Result<void> onManifest(const ManifestPtr& manifest) = 0;
   // Called once for each record, in order. Returns false if the record is malformed.
   virtual bool onRecord(LogPosition at, const Record& record) = 0;
@@ -42,22 +45,23 @@ class SharedLog {
  public:
   SharedLog(Files& files, ManifestFile& manifest, LogLimits limits = {});
 
-  // Appends `records`, made by putRecord(), to the log that is not sealed: all or none, durable
-  // when it completes. If `lock` is given, the append fails unless the current session holds that
-  // lock. `records` outlives the call.
+  // Appends `records`, made by putRecord(), to the first unsealed log. The append is atomic, and
+  // durable when it completes. `lock`, if given, is a handle through which a file lock was taken;
+  // the append fails unless the current session holds that lock. `records` must outlive the call.
   // Errors: kBusyTryLater if `maxLogs` logs are sealed (compact, then repeat); kTooBig if no log
   // can hold the records; kStale if the view was removed.
   Task<Result<void>> append(std::string_view records, std::shared_ptr<Handle> lock = {});
 
-  // Does the work of append() and follow(), but does not read the records back. Requires: all
-  // writers append only under the file lock that `lock` holds, and follow() has run since the
-  // caller took that lock.
+  // Like append() followed by follow(), but where possible passes `records` to `follower` from
+  // memory instead of reading them back from the log. Requires: every writer appends only while it
+  // holds the same file lock; the caller holds that lock through `lock`; and follow() has run since
+  // the caller took it.
   Task<Result<void>> appendFollowed(std::string_view records, std::shared_ptr<Handle> lock,
                                     LogFollower& follower);
 
-  // The two steps of append(). Call them separately if the records are valid only in a particular
-  // log. openLog() gives the number of the log to try. appendTo() gives false, and writes nothing,
-  // if that log is sealed.
+  // The two steps of append(). Call them separately if the contents of the records depend on which
+  // log they go to. openLog() gives the number of the log to try. appendTo() gives false, and
+  // writes nothing, if that log is sealed.
   Task<Result<uint64_t>> openLog();
   Task<Result<bool>> appendTo(uint64_t log, std::string_view records,
                               std::shared_ptr<Handle> lock = {});

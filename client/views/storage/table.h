@@ -68,8 +68,8 @@ class TableCursor {
   size_t page_ = 0, entry_ = 0;
 };
 
-// Reads several tables as one sorted sequence, in which each key appears once. `ids`: the oldest
-// table first.
+// Reads several tables as one sorted sequence, in which each key appears once. `ids` must list the
+// tables from the oldest to the newest.
 class MergedCursor {
  public:
   MergedCursor(Tables& tables, std::span<const TableId> ids);

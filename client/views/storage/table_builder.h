@@ -1,5 +1,5 @@
-// Writes an immutable sorted table. If no manifest names the table, ManifestFile::removeLeftovers()
-// removes its file. One reactor thread, one call at a time.
+// Writes an immutable sorted table. If the table is never added to a manifest,
+// ManifestFile::removeLeftovers() later removes its file. One reactor thread, one call at a time.
 #pragma once
 
 #include "client/views/storage/manifest.h"
@@ -11,8 +11,8 @@ class TableBuilder {
  public:
   explicit TableBuilder(Files& files) : files_(files), id_(files.env.random.next()) {}
 
-  // Requires: keys ascend strictly. If only cursors will read the key, set `forGet` to false. The
-  // key then takes no room in the table's Bloom filter.
+  // Requires: keys ascend strictly. Set `forGet` to false if the key will be read only by cursors,
+  // never by Tables::get(). The key then takes no room in the table's Bloom filter.
   void add(std::string_view key, std::string_view value, bool forGet = true);
   // Call drain() when full() is true, to bound the memory.
   [[nodiscard]] bool full() const { return unwritten_.size() >= kMiB; }

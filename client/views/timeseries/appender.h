@@ -1,5 +1,6 @@
-// Writes samples and deletions to the log. Batches that arrive during an append are written
-// together in the next append. One reactor thread.
+// Writes samples and deletions to the log. Batches that arrive while a write to the log is in
+// progress are stored together by the next write. The samples of one such write are called a
+// *turn*. One reactor thread.
 #pragma once
 
 #include <deque>
@@ -13,14 +14,14 @@ class Appender {
  public:
   Appender(Store& store, OwnFiles& own, Maintenance& maintenance);
 
-  // When append() completes, all samples that were not refused are durable. After an error, some
-  // samples may be stored; repeating the batch is harmless.
+  // Returns the samples that it refused; all others are then durable. After an error, some samples
+  // may be stored; repeating the batch is harmless.
   Task<Result<Refusals>> append(Batch batch);
   // Durable when it completes.
   Task<Result<void>> remove(SeriesId series, std::vector<Day> days);
 
  private:
-  // A stretch of a batch that fits into one append.
+  // Consecutive samples of a batch that fit into one write to the log.
   struct Part {
     const Batch& batch;
     std::span<const Batch::Sample> samples;
@@ -42,7 +43,8 @@ class Appender {
   Task<Result<void>> write(const Turn& turn);
   Task<Result<void>> enterLog(uint64_t log);
   [[nodiscard]] TimeRange acceptedTimes() const;
-  // Returns an empty string if a series is not cached or a sample is refused.
+  // Encodes the turn's samples as log records. Returns an empty string if `numbers_` lacks the
+  // SeriesId of any sample, or if any sample's time is outside acceptedTimes().
   [[nodiscard]] std::string encodeFromCache(const Turn& turn);
   Task<Result<bool>> writeWithLookups(uint64_t log, const Turn& turn);
   Task<Result<Encoded>> encodeWithLookups(Reader& reader, const Turn& turn);
@@ -54,8 +56,8 @@ class Appender {
 
   AsyncMutex writing_;
   NumberCache numbers_;
-  // The log number and the value of Catalog::retirements at the last call to enterLog(). That
-  // function removes retired series from `numbers_`.
+  // The log number and Catalog::retirements, as of the last enterLog(). If that counter has
+  // changed, enterLog() removes the series that are not in Catalog::live from `numbers_`.
   uint64_t log_ = 0, retirements_ = 0;
   std::vector<Sample> samples_;
 };

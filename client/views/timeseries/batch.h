@@ -1,4 +1,4 @@
-// Samples on their way into a view, and how a series is named.
+// Batches of samples to be written to a view, and the names of series.
 #pragma once
 
 #include <cstdint>
@@ -41,8 +41,9 @@ Result<void> checkTime(int64_t timeMs);
 // True if `bytes` is valid UTF-8 without zero bytes.
 bool isText(std::string_view bytes);
 
-// Each sample names its series by a key. A key is a SeriesName, or the labels as a protocol has
-// encoded them. A writer decodes and checks an encoded key only the first time it sees that key.
+// Each sample names its series by a key. A key is either a SeriesName or an *encoded* key: the
+// series' labels in the wire format of the protocol that delivered them. A writer decodes and
+// checks an encoded key only the first time it sees that key.
 class Batch {
  public:
   struct Sample {
@@ -50,8 +51,8 @@ class Batch {
     int64_t timeMs = 0;  // has passed checkTime()
     double value = 0;
   };
-  // The decoded name is never longer than the key. Errors: kInvalid, with the series and the
-  // reason.
+  // Converts an encoded key to a SeriesName, which is never longer than the key. Errors: kInvalid;
+  // the message gives the series and the reason.
   using KeyDecoder = Result<SeriesName> (*)(std::string_view key);
 
   Batch() = default;

@@ -1,4 +1,4 @@
-// Bits in a string, the least significant bit of each byte first.
+// Writes and reads bits in a string. Each byte is filled from its least significant bit upward.
 #pragma once
 
 #include <algorithm>
@@ -34,7 +34,8 @@ class BitWriter {
   unsigned used_ = 0;
 };
 
-// A read past the end returns zeros. finish() then puts the Decoder into its error state.
+// A read past the end returns zeros. After such a read, finish() puts the Decoder `in` into its
+// error state.
 class BitReader {
  public:
   explicit BitReader(storage::Decoder& in) : in_(in), bytes_(in.rest()) {}

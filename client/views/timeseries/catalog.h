@@ -8,13 +8,16 @@ namespace cairn::client::views::timeseries {
 
 using storage::TableId;
 
+// One table file of a Run (below). Its data is sorted by *column*. A column holds either the
+// samples of one series, or one statistic of that series' roll-up, such as the minimum.
 struct Block {
   TableId table = 0;
   uint64_t sizeBytes = 0;
   uint64_t lastColumn = 0;
 };
 
-// The output of one compaction for one window, or the roll-ups of one day.
+// Either the samples that one compaction wrote for one window (two hours), or the roll-ups of one
+// day.
 struct Run {
   std::vector<Block> blocks;  // in the order of their columns
   uint64_t level = 0;         // how many times the run's samples were merged
@@ -38,20 +41,21 @@ struct Catalog {
   uint64_t firstLog = 1;
   std::map<Day, StoredDay> days;
   Day firstRawDay = 0;  // retention has dropped the samples of all earlier days
-  // Writers refuse samples for all earlier days. Never less than `firstRawDay`.
+  // Writers refuse samples for all days before this one. Never less than `firstRawDay`.
   Day firstOpenDay = 0;
 
   std::vector<TableId> index;  // the oldest table first
   std::vector<uint64_t> indexBytes;
   SeriesId nextSeries = 0;
   SeriesSet live;  // series with samples or roll-ups in `days`
-  // Series that have left `live`, keyed by a log number N. In logs before N, a writer may still use
-  // their cached SeriesIds. To open log N or a later one, the writer must read a manifest that
-  // shows the retirement. It must then define such a series again (log its name and SeriesId)
-  // before using its SeriesId. The name stays in the index at least until `firstLog` reaches N.
+  // A series is *retired* when it leaves `live`. Once a writer learns of the retirement, it logs
+  // the series' name again before it uses the SeriesId. Until then it may log samples with only the
+  // cached id, so the index must keep the name for a while. retired[N] holds the series whose names
+  // must stay until `firstLog` reaches N. From log N on, every writer knows of the retirement,
+  // because it must read a newer manifest to open that log.
   std::map<uint64_t, SeriesSet> retired;
-  // Grows whenever series are retired. A writer that sees it change checks its cached series
-  // numbers.
+  // Grows whenever series are retired. A writer that sees it change drops the cached SeriesIds that
+  // are not in `live`.
   uint64_t retirements = 0;
 
   [[nodiscard]] uint64_t sizeBytes() const;

@@ -1,7 +1,8 @@
-// A page of a block: the chunks of consecutive columns. A column is a series, or one statistic of a
-// series' roll-up, such as the minimum. A chunk here is a compressed list of points of one column,
-// not a chunk of a file. Series that are scraped together have the same timestamps, which a page
-// stores only once.
+// Builds and reads pages, the values in the sorted tables of a time series store (run.h).
+//   - A *page* holds the chunks of consecutive columns.
+//   - A *chunk* here is a compressed list of points of one column, not a chunk of a file.
+//   - A *column* is a series, or one statistic of a series' hourly roll-ups, such as the minimum.
+// Series that are scraped together have the same timestamps, which a page stores only once.
 #pragma once
 
 #include <unordered_map>
@@ -15,12 +16,13 @@ inline constexpr size_t kMaxChunkPoints = 8192;
 
 class ChunkPageBuilder {
  public:
-  // Requires: `column` is at least that of the previous call; 1 to kMaxChunkPoints points.
+  // Adds one chunk. Requires: `column` is not less than in the previous call, and `points` holds 1
+  // to kMaxChunkPoints points.
   void add(Column column, std::span<const Point> points);
   [[nodiscard]] bool empty() const { return chunks_ == 0; }
   [[nodiscard]] bool full() const;
   [[nodiscard]] Column lastColumn() const { return lastColumn_; }
-  // Leaves the builder empty.
+  // Returns the encoded page, and leaves the builder empty.
   std::string take();
 
  private:
@@ -39,7 +41,8 @@ class ChunkPageReader {
   // Appends the points of the column. Requires: columns ascend from call to call.
   // Errors: kCorrupt.
   Result<void> read(Column column, Points& to);
-  // True if no chunk is left. The column that was read last may continue on the next page.
+  // True if no chunk is left on this page. In that case the column of the last read() may have more
+  // points on the next page.
   [[nodiscard]] bool exhausted() const { return directory_.atEnd(); }
 
  private:

@@ -1,6 +1,7 @@
-// One change of a view's catalog: writes new tables, then publishes them in one step.
-// Requires: the compaction lock is held, and the store was refreshed under it. If run() fails, it
-// has changed nothing. If flushLog() fails, discard this object. One reactor thread.
+// One change of a view's catalog. flushLog() and run() write new tables; publish() then makes them
+// visible in one step. If run() fails, it has changed nothing. If flushLog() fails, discard this
+// object. One reactor thread.
+// Requires: the compaction lock is held, and Store::refresh() was called after taking it.
 #pragma once
 
 #include "client/views/timeseries/compaction_plan.h"
@@ -15,7 +16,7 @@ class Compaction {
   // The catalog with all changes so far, published or not.
   [[nodiscard]] const Catalog& catalog() const { return catalog_; }
   // Turns the oldest uncompacted log (Catalog::firstLog) into blocks and an index table.
-  // Requires: that log is sealed.
+  // Requires: that log is sealed, that is, closed to further writes.
   Task<Result<void>> flushLog();
   Task<Result<void>> run(Job job);
   // The changes are durable when the call completes.

@@ -1,4 +1,5 @@
-// Decides what a compactor does next with the blocks and the index. Pure functions.
+// Decides what a compactor does next with the blocks and the index. catalog.h defines blocks, runs
+// and windows. Pure functions.
 #pragma once
 
 #include <set>
@@ -20,7 +21,9 @@ struct Job {
   Kind kind;
   Day day = 0;
   Window window = 0;
-  size_t first = 0;  // a merge takes the runs or tables from this position to the newest
+  // A merge takes the window's runs (kMergeWindow) or the tables of Catalog::index (kMergeIndex),
+  // from this position to the newest.
+  size_t first = 0;
 
   bool operator==(const Job&) const = default;
 };
@@ -30,16 +33,16 @@ struct Circumstances {
   int64_t nowMs = 0;
   bool thorough = false;           // if true, compact as far as possible, whatever it costs
   std::set<Day> damagedDays = {};  // these days are not merged or rolled up
-  // All days before this day are closed to writers, and no log has samples for them.
+  // The days before this one get no more samples: writers refuse them, and no log holds any.
   Day firstUnsettledDay = 0;
 };
 
-// The part of the size limit that is set aside for the open log.
+// The bytes of Settings::maxBytes that are set aside for the log that writers append to.
 uint64_t logAllowance(const Settings& settings);
 // True if the whole day is older than `ageMs`.
 bool expired(Day day, uint64_t ageMs, int64_t nowMs);
 
-// The blocks that retention will drop, and that no roll-up needs.
+// The blocks that retention will drop, except those whose samples must first be rolled up.
 std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstances& now);
 std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now);
 // Returns a retention job if one is due; otherwise a merge or a roll-up, if one is due.

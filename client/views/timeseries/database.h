@@ -1,5 +1,6 @@
-// A time series view as a database: the interface of the gateway, and of the files in a mount.
-// README.md explains the parts. One reactor thread; close() after the last call has completed.
+// A time series view as a database. Both the gateway and the view's files in a mount use this
+// interface. README.md explains the parts. One reactor thread; call close() after the last call has
+// completed.
 #pragma once
 
 #include "client/views/timeseries/appender.h"
@@ -13,7 +14,8 @@ struct Selected {
 
 class Database {
  public:
-  // `directory` is the view's directory, and `state` is its `.cairn`. New files belong to `owner`.
+  // `directory` is the view's directory, and `state` is its hidden subdirectory `.cairn`. New files
+  // belong to `owner`.
   Database(Env& env, Filesystem& fs, InodeId directory, InodeId state, Maker owner,
            Geometry geometry = {});
 
@@ -28,8 +30,8 @@ class Database {
   // The series that have samples in the range. Errors: kTooBig if the call needs more than
   // `mostBytes` of memory.
   Task<Result<std::vector<Selected>>> select(Selector selector, TimeRange range, size_t mostBytes);
-  // The text of `.query/NAME`. Errors: kInvalid; kTooBig if the query exceeds the limits in
-  // the view's settings.
+  // Runs the query `name` and returns the result, which is the content of the file `.query/NAME`.
+  // Errors: kInvalid; kTooBig if the query exceeds the limits in the view's settings.
   Task<Result<std::string>> query(std::string name);
 
   [[nodiscard]] Env& env() { return store_.files.env; }

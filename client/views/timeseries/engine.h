@@ -5,7 +5,8 @@
 
 namespace cairn::client::views {
 
-// `directory` is the view's directory, and `state` is its `.cairn`. New files belong to `owner`.
+// `directory` is the view's directory, and `state` is its hidden subdirectory `.cairn`. New files
+// belong to `owner`.
 std::unique_ptr<Engine> makeTimeSeries(Env& env, Filesystem& fs, InodeId directory, InodeId state,
                                        Maker owner);
 

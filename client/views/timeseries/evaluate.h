@@ -6,8 +6,8 @@
 
 namespace cairn::client::views::timeseries {
 
-// Returns one line for each series or group, sorted. Errors: kTooBig if the query needs more than
-// `mostBytes` of memory.
+// Returns sorted lines: one for each series or, if the query combines series, one for each group of
+// combined series. Errors: kTooBig if the query needs more than `mostBytes` of memory.
 Task<Result<std::string>> evaluate(Reader& reader, Query query, int64_t nowMs, size_t mostBytes);
 
 }  // namespace cairn::client::views::timeseries

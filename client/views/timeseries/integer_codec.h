@@ -8,7 +8,7 @@
 
 namespace cairn::client::views::timeseries {
 
-// Does not store the length of the list, so readIntegers() needs a span of the same length.
+// putIntegers() does not store the list's length: give readIntegers() a span of that length.
 void putIntegers(std::string& to, std::span<const uint64_t> values);
 void readIntegers(storage::Decoder& in, std::span<uint64_t> values);
 

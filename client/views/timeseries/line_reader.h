@@ -46,7 +46,8 @@ class LineReader {
     while (n < rest_.size() && !isBlank(rest_[n])) ++n;
     return cut(n);
   }
-  // Reads a quoted string, including its closing quote. Requires: the opening quote was taken.
+  // Returns the unescaped content of a quoted string, and takes its closing quote. Requires: the
+  // opening quote was taken.
   Result<std::string> text() {
     std::string out;
     while (true) {

@@ -6,8 +6,8 @@
 
 namespace cairn::client::views::timeseries {
 
-// The most bytes that one sample and the definition of its series take in a log, excluding the
-// series' name.
+// An upper bound on the log bytes for one sample plus the definition of its series. The series'
+// name is not counted.
 inline constexpr size_t kMaxLoggedSampleBytes = 32;
 
 // Each of these three functions appends one record to `to`.

@@ -1,4 +1,4 @@
-// Compaction and retention in the background. Every process that writes to a view takes part; the
+// Compaction and retention in the background. Every process that writes to a view runs them; the
 // lock `.cairn/lock` admits one process at a time. One reactor thread.
 #pragma once
 
@@ -16,7 +16,8 @@ class Maintenance {
   void schedule();
   // Like schedule(), but the task looks for work at once.
   void wake();
-  // Like SharedLog::openLog(), but waits for compaction if LogLimits::maxLogs logs are sealed.
+  // Returns the number of the log to append to, like SharedLog::openLog(). If too many logs await
+  // compaction (LogLimits::maxLogs), waits for a compaction instead of returning kBusyTryLater.
   // Fails if that compaction fails.
   Task<Result<uint64_t>> openLog();
   // Compacts everything that was written before the call, as far as possible.

@@ -17,7 +17,7 @@ struct Matcher {
   // The types have the same numbers as in Prometheus' remote read protocol.
   enum Type : uint8_t { kEqual, kNotEqual, kMatches, kMatchesNot };
 
-  // Errors: kInvalid if RE2 does not take the pattern.
+  // Errors: kInvalid if `type` is kMatches or kMatchesNot, and RE2 rejects the pattern `value`.
   static Result<Matcher> make(Type type, std::string label, std::string value);
   // True if the label value `text` meets the condition. For a missing label, pass "". Patterns are
   // anchored at both ends.

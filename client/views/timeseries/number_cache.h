@@ -1,4 +1,4 @@
-// Caches the numbers of the series that a writer has seen. A series is found by a 96-bit hash of
+// Caches the SeriesId of each series that a writer has seen. A series is found by a 96-bit hash of
 // its key. A slot of the hash table takes 16 bytes and stores no name. The hash's seed is secret
 // and differs between processes. Not thread-safe.
 #pragma once
@@ -17,10 +17,9 @@ class NumberCache {
 
   explicit NumberCache(uint64_t seed) : seed_(seed) {}
 
-  // Also prefetches the key's slot into the CPU cache. For speed, hash many keys before calling
-  // find() for them.
-  // `encoded` is true if the key holds labels in a protocol's encoding, and false if the key is a
-  // SeriesName; see Batch.
+  // Hashes the key, and prefetches its slot into the CPU cache. For speed, hash many keys before
+  // calling find() for them. `encoded`: true if the key is a series' labels in a protocol's wire
+  // format, false if it is a SeriesName (see Batch).
   [[nodiscard]] Hash hash(std::string_view key, bool encoded) const;
   [[nodiscard]] SeriesId find(Hash hash) const { return slots_[placeOf(hash)].series; }
   void insert(Hash hash, SeriesId series);

@@ -1,7 +1,7 @@
-// Gives series their numbers for one append, and enforces the limits on series.
-// Requires: take `.cairn/series-lock` before creating the Reader that is passed to the constructor.
-// Hold the lock until definitions() are appended to the log. The lock keeps two writers from giving
-// out the same number.
+// For one append to the log, looks up the number (SeriesId) of each series, and assigns numbers to
+// new series. Enforces the limits on series.
+// Requires: `.cairn/series-lock` is held from before `reader` is created until definitions() are
+// appended to the log. The lock keeps two writers from giving out the same number.
 #pragma once
 
 #include "client/views/timeseries/reader.h"
@@ -15,7 +15,7 @@ class Numbering {
 
   // Errors: kInvalid if a limit refuses the series; also the errors of Reader.
   Task<Result<SeriesId>> numberOf(SeriesName name);
-  // The series that the append must define.
+  // The series that the append must define in the log: new ones, and retired ones (catalog.h).
   [[nodiscard]] const std::map<SeriesName, SeriesId>& definitions() const { return definitions_; }
 
  private:

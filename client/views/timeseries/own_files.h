@@ -15,10 +15,10 @@ class OwnFiles {
   // `directory` is the top directory of the view.
   OwnFiles(Store& store, InodeId directory);
 
-  // Makes the files that are missing.
+  // Creates each of the two files if it is missing.
   Task<Result<void>> create();
   // Reads settings.json. If the file is missing, empty or invalid, the last good settings stay in
-  // force, also after a restart. Wrong settings are listed in rejected.jsonl.
+  // force, also after a restart. If the file is invalid, the reason is appended to rejected.jsonl.
   Task<Result<void>> reloadSettings();
   [[nodiscard]] const Settings& settings() const { return settings_; }
   // Appends to rejected.jsonl. If that fails, writes a warning to Env::log.

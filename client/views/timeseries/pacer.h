@@ -8,7 +8,8 @@ namespace cairn::client::views::timeseries {
 
 class Pacer {
  public:
-  // Work is measured in samples. An entry (a series or an index entry) counts as this many samples.
+  // Work is measured in samples. An *entry* (a series, or a record of the index) with N samples
+  // costs kEntryCost + N.
   static constexpr size_t kEntryCost = 16;
 
   Pacer(Reactor& reactor, const Event& closing, TimePoint deadline = TimePoint::max())

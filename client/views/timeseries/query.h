@@ -11,9 +11,11 @@ enum class Reduction : uint8_t { kSum, kAvg, kMin, kMax, kCount, kLast, kIncreas
 
 struct Query {
   Selector selector;
+  // The time at which the query is evaluated. Default: the current time if `overTime` is set,
+  // otherwise the greatest possible time.
   std::optional<int64_t> atMs;
   // Reduces each series to one value, using its samples in the interval (atMs - rangeMs, atMs]. If
-  // `overTime` is not set, the value is the series' latest sample.
+  // `overTime` is not set, the value is the series' latest sample at or before `atMs`.
   std::optional<Reduction> overTime;
   int64_t rangeMs = 0;
   // Combines the series that have the same values for the labels in `by`.

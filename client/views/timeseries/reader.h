@@ -1,6 +1,6 @@
-// Reads series and samples from one catalog and from the logs that are newer than it. Store::read()
-// makes readers.
-// Errors of every call: those of storage::Tables and of Pacer. One reactor thread.
+// Reads series and samples from one catalog (the compacted part of a view) and from the logs that
+// are newer than that catalog. Store::read() makes readers. Any call can fail with an error of
+// storage::Tables or of Pacer. One reactor thread.
 #pragma once
 
 #include <set>
@@ -22,23 +22,22 @@ class Reader {
 
   // ---- Series (reader_series.cc) ----
 
-  // Returns the number of the series at `path` (METRIC/SERIES). The series may have no data.
+  // Returns the id of the series at `path` (METRIC/SERIES). The series may have no data.
   Task<Result<std::optional<SeriesId>>> find(std::string path);
   // Returns an empty name if the series' definition was damaged.
   Task<Result<SeriesName>> nameOf(SeriesId series);
   Task<Result<bool>> hasData(SeriesId series);
-  // Returns the directory names of the metrics that have data.
+  // Returns the metrics that have data, each as the name of its directory in the view.
   Task<Result<std::set<std::string>>> metrics();
-  // Returns the directory names of up to `most` series of the metric. Skips series without data.
+  // Like metrics(), for the series of one metric. Returns at most `most` names.
   Task<Result<std::set<std::string>>> seriesOf(std::string metric, size_t most);
-  // May include series without data.
+  // Returns the series that match `selector`. The result may include series without data.
   Task<Result<SeriesSet>> select(const Selector& selector);
 
   // ---- Samples (reader_samples.cc) ----
 
-  // The days on which the series has data. A day before Catalog::firstRawDay has no samples left,
-  // and counts if it has roll-ups of the series. Any other day counts if it has samples of the
-  // series.
+  // The days on which the series has data. From Catalog::firstRawDay on, that means samples.
+  // Earlier days have only roll-ups (hourly summaries) left.
   Task<Result<std::set<Day>>> days(SeriesId series);
   // Returns the normalized points (see normalize()) of each series that has points in the range.
   // Errors: kTooBig if the result takes more than `mostBytes` of memory.
@@ -54,8 +53,8 @@ class Reader {
 
  private:
   [[nodiscard]] bool deletedInLogs(SeriesId series, Day day) const;
-  // Applies the deletions and samples of all logs to `points`, which were read from blocks. Then
-  // normalizes `points`.
+  // `points` holds the series' points from the catalog. Applies the deletions and samples of all
+  // logs to them, and then normalizes them.
   void applyLogs(SeriesId series, TimeRange range, Points& points) const;
   [[nodiscard]] std::set<Day> daysInLogs(SeriesId series) const;
   Task<Result<void>> addWithData(SeriesIndex::Paths paths, size_t most, std::set<std::string>& to);

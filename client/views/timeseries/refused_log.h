@@ -12,8 +12,9 @@ namespace cairn::client::views::timeseries {
 
 inline constexpr const char* kRefusedName = "rejected.jsonl";
 
-// Returns a line of JSON for each refused line, with the fields time, line and reason. If many
-// lines were refused, only the first ones are listed, and a last JSON line counts the others.
+// Returns the text for rejected.jsonl. Each refused line becomes a JSON object with the fields
+// `time`, `line` and `reason`. If many lines were refused, only the first ones are listed, and a
+// last object counts the others.
 std::string describeRefused(const Refusals& refusals, WallNs now);
 
 // Appends `text` to rejected.jsonl in `directory`. If the file is larger than 16 MiB, it is emptied

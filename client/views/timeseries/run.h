@@ -1,6 +1,10 @@
-// Writes and reads runs. A run consists of blocks. A block is a sorted table whose values are pages
-// of chunks. Here a chunk is a compressed list of points of one column. A column is a series, or
-// one statistic of a series' roll-ups, such as the minimum (FORMAT.md).
+// Writes and reads runs. A *run* holds either the samples that one compaction wrote for a two-hour
+// *window*, or the roll-ups (hourly statistics) of one day. "Block" and "chunk" do not have their
+// usual Cairn meanings here (FORMAT.md):
+//   - A run consists of blocks.
+//   - A block is a sorted table. Each of its values is a page, which holds chunks.
+//   - A chunk is a compressed list of points of one column.
+//   - A column is a series, or one statistic of a series' roll-ups, such as the minimum.
 // One reactor thread, one call at a time.
 #pragma once
 
@@ -15,7 +19,8 @@ class RunWriter {
  public:
   RunWriter(storage::Files& files, uint64_t blockBytes) : files_(files), blockBytes_(blockBytes) {}
 
-  // Requires: columns ascend from call to call, and the points are normalized (see normalize()).
+  // Requires: columns ascend from call to call. The points are *normalized*: sorted by time, and no
+  // two have the same time (see normalize()).
   Task<Result<void>> add(Column column, std::span<const Point> points);
   // The blocks are durable when the call completes. A run without points has no blocks.
   Task<Result<Run>> finish();
@@ -42,7 +47,7 @@ class RunReader {
   [[nodiscard]] bool hides(SeriesId series) const { return run_.deleted.contains(series); }
 
  private:
-  // Moves to the next page that ends at or after the column. If there is none, page_ is empty.
+  // Moves to the next page whose last column is at least `column`. If there is none, resets page_.
   Task<Result<void>> advance(Column column);
 
   storage::Tables& tables_;

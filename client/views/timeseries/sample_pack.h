@@ -1,5 +1,5 @@
-// Holds samples in memory. They take about as much space here as in a log. The points of one series
-// form a group. Immutable.
+// An immutable set of samples in memory. They take about as many bytes as in the view's log. The
+// points of one series are stored together and are called a *group*.
 #pragma once
 
 #include "client/views/timeseries/series.h"
@@ -17,21 +17,22 @@ class SamplePack {
   // that occurs in `samples` to `seen`.
   SamplePack(std::vector<Sample>& samples, SeriesSet& seen);
 
-  // The place where the next read() continues. Valid only for reading series in ascending order.
+  // The place where the next read() continues. A Position only moves forward, so the read() calls
+  // that share one must ask for series in ascending order.
   struct Position {
     size_t offset = 0;
     SeriesId series = 0;  // the series of the group at `offset`
   };
   [[nodiscard]] Position begin() const { return marks_.empty() ? Position{} : marks_.front(); }
-  // Returns a position at most 32 groups before the series' group.
+  // Returns a position from which read() finds `series` after skipping at most 32 groups.
   [[nodiscard]] Position near(SeriesId series) const;
   // Appends the points of the series, and moves `at` past them.
   void read(SeriesId series, Position& at, Points& to) const;
   [[nodiscard]] TimeRange times() const { return times_; }
 
  private:
-  // For each group: the size of its points in bytes, the points, and the difference between the
-  // next group's series number and its own.
+  // For each group: the size of its points in bytes, the points, and the next group's SeriesId
+  // minus this group's SeriesId.
   std::string bytes_;
   std::vector<Position> marks_;
   TimeRange times_ = TimeRange::none();

@@ -1,5 +1,6 @@
-// The content of one log, in memory. Not thread-safe; no call suspends. The maps only grow, so
-// their iterators stay valid while a reader is suspended.
+// A segment is the content of one log of a time series view, held in memory. Not thread-safe; no
+// call suspends. Entries are never removed from the maps that its accessors return, so a reader can
+// keep iterators into them while it is suspended.
 #pragma once
 
 #include <map>
@@ -18,34 +19,35 @@ class Segment {
     if (series >= nextSeries_) nextSeries_ = series + 1;
     if (recent_.size() == kPackSamples) pack();
   }
-  // Hides the series' existing samples on `day`, but not those added later. This covers the samples
-  // in this segment, in older logs and in blocks.
+  // Hides the series' existing samples on `day`, whether they are in this segment, in older logs or
+  // in blocks (the compacted tables, see catalog.h). Samples that are added later stay visible.
   void remove(SeriesId series, Day day);
 
-  // Applies the segment to `points`, which come from older logs and blocks. Removes the points of
-  // deleted days, then appends the segment's samples in `range` in the order of their arrival.
+  // On entry, `points` holds the series' points from older logs and blocks. The call removes the
+  // points of the days that this segment deletes. It then appends the segment's own samples that
+  // lie in `range`, in the order of their arrival.
   void apply(SeriesId series, TimeRange range, Points& points);
   // The series that have samples in this segment. May include series whose samples were deleted.
   const SeriesSet& sampled();
 
-  // For each deleted day: how many samples had been added to the segment when the day was last
-  // deleted.
+  // For each deleted day: how many samples the segment had when that day was last deleted. Samples
+  // beyond that count arrived after the deletion, and stay visible.
   using DeletedDays = std::map<Day, uint64_t>;
   [[nodiscard]] const std::map<SeriesId, DeletedDays>& deletions() const { return deletions_; }
   [[nodiscard]] bool deletes(SeriesId series, Day day) const { return hidden(series, day, 0); }
   [[nodiscard]] const std::map<SeriesId, SeriesName>& names() const { return names_; }
   [[nodiscard]] const std::map<std::string, SeriesId, std::less<>>& paths() const { return paths_; }
-  // Greater than every series number in the segment, including numbers whose definition was
-  // damaged.
+  // Greater than every series number in the segment. A series counts even if it has only samples
+  // and no name, which happens if its definition in the log was damaged.
   [[nodiscard]] SeriesId nextSeries() const { return nextSeries_; }
   [[nodiscard]] TimeRange times() const { return times_; }
 
-  // Reads many series faster than apply(). Requires: the log is sealed.
+  // Reads many series faster than apply(). Requires: the log is sealed (takes no more appends).
   class Scan {
    public:
     explicit Scan(Segment& segment);
-    // Replaces the content of `to` with the normalized points (see normalize()) of the series.
-    // Requires: series ascend from call to call.
+    // Sets `to` to the points of the series, sorted and deduplicated by normalize(). Requires:
+    // `series` is greater than in the previous call.
     void read(SeriesId series, Points& to);
 
    private:

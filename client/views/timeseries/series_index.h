@@ -33,8 +33,9 @@ struct SeriesIndex {
                                Pacer& pacer) const;
 };
 
-// Writes the segment's series definitions, and `days`. For each day that the segment has changed,
-// `days` holds all series of that day, not only the added ones.
+// Writes an index table with the segment's series definitions and the entries of `days`. `days`
+// maps each day that the segment has changed to all series of that day, not only to those that the
+// segment added.
 Task<Result<void>> writeIndex(storage::TableBuilder& table, const Segment& segment,
                               const std::map<Day, SeriesSet>& days, Pacer& pacer);
 

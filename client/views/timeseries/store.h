@@ -1,5 +1,6 @@
-// The state of a time series view in one process: the catalog, and an in-memory copy of the logs
-// that are newer than the catalog. One reactor thread; call close() before the Store is destroyed.
+// The state of a time series view in one process: the catalog, which describes the compacted data,
+// and a *segment* for each log that is not compacted yet. A segment is a copy of the log in memory.
+// One reactor thread; call close() before the Store is destroyed.
 #pragma once
 
 #include "client/views/storage/shared_log.h"
@@ -16,7 +17,7 @@ struct Geometry {
 
 class Store final : storage::LogFollower {
  public:
-  // `state`: the directory `.cairn`.
+  // `state` is the inode of the view's directory `.cairn`.
   Store(Env& env, Filesystem& fs, InodeId state, Maker owner, Geometry geometry);
 
   const Geometry geometry;
@@ -33,8 +34,8 @@ class Store final : storage::LogFollower {
   // The segments as of the last refresh. Do not keep the reference across a co_await.
   [[nodiscard]] const Segments& segments() const { return segments_; }
 
-  // Refreshes, and awaits `question(Reader&)`. Repeats both if a compactor removes a table
-  // meanwhile.
+  // Calls refresh(), and then awaits `question(reader)` and returns its result. If compaction
+  // removes a table that the reader needs, both steps are repeated with a new Reader.
   template <class Question>
   std::invoke_result_t<Question, Reader&> read(Question question,
                                                TimePoint deadline = TimePoint::max()) {

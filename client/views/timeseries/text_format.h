@@ -10,8 +10,8 @@ namespace cairn::client::views::timeseries {
 
 inline constexpr size_t kMaxLineBytes = 64 * 1024;
 
-// Parses one line, given without its line ending. Comments and blank lines add nothing.
-// Errors: kInvalid, with the reason.
+// Parses one line, given without its line ending. A sample without a time gets `nowMs`. Comments
+// and blank lines add nothing to the batch. Errors: kInvalid, with the reason.
 Result<void> parseLine(std::string_view line, int64_t nowMs, Batch& to);
 
 // Parses every line of `text`. Invalid lines go into `refused`, and the samples of the others into

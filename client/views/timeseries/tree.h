@@ -1,4 +1,4 @@
-// The directories of metrics and series, and the files in them, as a Reader shows them.
+// Presents the data of a Reader as a tree: directories of metrics and series, and their files.
 // Requires: reference arguments stay valid until a call completes.
 // Errors of every call: kNotFound, and those of Reader.
 #pragma once
@@ -49,9 +49,11 @@ struct Deletion {
   std::vector<Day> days;
 };
 // Returns the data to delete for an unlink(2) or rmdir(2) of the path.
-// Errors: kNotEmpty for a directory that still has entries. The directory `1h` counts as empty
-// unless it has roll-ups of a day whose samples retention has dropped. Roll-ups of other days are
-// deleted when the samples of their day are deleted.
+// Errors: kNotEmpty for a directory that still has entries.
+//
+// While a day has samples, its roll-ups can be deleted only together with those samples, and do not
+// count as entries of `1h`. Only the days before Catalog::firstRawDay count there: retention has
+// dropped their samples.
 Task<Result<Deletion>> deletionOf(Reader& reader, const TreePath& path);
 
 }  // namespace cairn::client::views::timeseries

@@ -11,7 +11,8 @@ namespace cairn::client::views::timeseries {
 // The first byte of an encoded list of values names its codec.
 enum class ValueCodec : uint8_t { kRaw, kConstant, kDecimal, kNearDecimal, kDictionary, kXor };
 
-// Requires: at least one value. The length of the list is not stored.
+// putValues() requires at least one value. It does not store the number of values, so the span
+// given to readValues() must have the original length.
 void putValues(std::string& to, std::span<const uint64_t> values);
 void readValues(storage::Decoder& in, std::span<uint64_t> values);
 
