@@ -1,5 +1,5 @@
-// The files of the audit trail: blocks of compressed records, each with a header and a filter
-// (FORMAT.md). Any thread.
+// The files of the audit trail (FORMAT.md). A file is a sequence of blocks. Each block has a
+// header, a Bloom filter for searches, and compressed records. Any thread.
 #pragma once
 
 #include <functional>
@@ -9,7 +9,8 @@
 
 namespace cairn::audit {
 
-// A block ends as soon as its encoded records (its run, see record.h) exceed this size.
+// A *run* is the encoded records of one block, before compression (record.h). A block ends as soon
+// as its run exceeds this size.
 inline constexpr size_t kRunBytes = 256u << 10;
 
 // Returns the name of the file whose first record has the number `first`.
@@ -17,7 +18,8 @@ std::string fileName(uint64_t first);
 // The inverse of fileName().
 std::optional<uint64_t> firstInFile(std::string_view name);
 
-// Values derived from the records of a block and from the preceding head of the hash chain.
+// Describes one block. analyze() computes it from the block's records and the preceding head of the
+// hash chain. The *head* is the chain's latest hash (record.h).
 struct Summary {
   uint64_t first = 0, last = 0;
   int64_t oldestUs = 0, newestUs = 0;

@@ -1,5 +1,6 @@
-// Plain files on the filesystem of KvFactory::files(), which the simulator replaces. Every call
-// blocks, so a daemon must call these functions on its thread pool. Error messages name the file.
+// Reads and writes plain files. Pass KvFactory::files() as `files`, so that the simulator can
+// replace the filesystem. Every call blocks, so a daemon must call these functions on its thread
+// pool. Error messages name the file.
 #pragma once
 
 #include "common/base/result.h"

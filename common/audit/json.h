@@ -1,13 +1,14 @@
-// Records as text. The fields are listed in cairn-audit(7). Any thread.
+// Formats audit records as text. The fields are listed in cairn-audit(7). Any thread.
 #pragma once
 
 #include "common/audit/record.h"
 
 namespace cairn::audit {
 
-// Formats microseconds since the Unix epoch as in 2026-01-31T23:59:59.123456Z
+// Formats a Unix time, given in microseconds. Example: 2026-01-31T23:59:59.123456Z
 std::string timestamp(int64_t us);
-// Returns Record::detail, or Seal::name() if the record is a seal.
+// Returns Record::detail. If the detail is an encoded Seal (the op is kSealOp), returns that seal's
+// name() instead.
 std::string detailText(const Record& record);
 
 // Returns one JSON object, without a line feed. The field names follow the Elastic Common Schema.

@@ -1,4 +1,5 @@
-// The conditions of a search, and the Bloom filter that lets a search skip blocks. Any thread.
+// The conditions of a search in the audit trail. makeFilter() builds the Bloom filter of a block of
+// records (block.h); a search uses it to skip blocks that cannot match. Any thread.
 #pragma once
 
 #include <span>
@@ -9,8 +10,8 @@ namespace cairn::audit {
 
 // A field that keeps its default value matches every record.
 struct Query {
-  // An fnmatch(3) pattern. It must match the record's path, its new path, or a directory above
-  // either. "*" also matches slashes.
+  // An fnmatch(3) pattern, in which "*" also matches slashes. It must match the record's path, the
+  // record's new path, or an ancestor directory of one of these two.
   std::string path = {};
   uint32_t uid = kUnknownId;  // matches Record::uid or Record::loginUid
   std::string host = {};      // matches Record::host or Record::address

@@ -13,7 +13,7 @@
 namespace cairn::audit {
 
 inline constexpr uint32_t kUnknownId = UINT32_MAX;
-// The operation of a record whose `detail` is an encoded Seal.
+// If Record::op has this value, Record::detail is an encoded Seal.
 inline constexpr std::string_view kSealOp = "seal";
 
 struct Record {

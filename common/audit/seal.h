@@ -1,6 +1,6 @@
-// A seal is a signature over the head of the audit trail's hash chain (FORMAT.md). Each secret key
-// signs one seal. The hash of that key then becomes the next key, so a stolen key cannot sign
-// earlier seals. Any thread.
+// A seal is a signature over the *head*, the latest hash in the audit trail's hash chain
+// (FORMAT.md). Each secret key signs one seal, and the hash of that key is the next secret key. A
+// hash cannot be reversed, so a stolen key cannot be used to forge earlier seals. Any thread.
 #pragma once
 
 #include <optional>
@@ -14,7 +14,7 @@ struct Seal {
   static constexpr size_t kBytes = 232;
 
   Uuid cluster;
-  uint64_t first = 1;   // records with lower numbers have expired
+  uint64_t first = 1;   // the oldest record that is kept; earlier ones have expired
   uint64_t number = 0;  // the newest record that `head` covers
   int64_t timeUs = 0;
   Digest head{};

@@ -21,11 +21,13 @@ class Sink {
   // `env` must outlive the sink.
   Sink(Env& env, Destination to) : env_(env), to_(std::move(to)) {}
 
-  // For a file, the records are durable on completion. A syslog server acknowledges nothing, so
-  // after an error the records of earlier calls may be lost too. The next call reconnects. An empty
-  // `run` tests the connection.
+  // `run` is a sequence of encoded records (appendToRun() in record.h).
+  // To a file: the records are durable on completion.
+  // To a syslog server: the server acknowledges nothing. So an error can mean that records of
+  // earlier, successful calls were lost too. The call after an error reconnects. An empty `run`
+  // only tests the connection.
   Task<Result<void>> send(std::string run);
-  // Ends a send() that waits for a slow server.
+  // Makes a waiting send() to a syslog server fail, and all later ones too.
   void stop();
   // True if the last send() failed because the server had closed the connection cleanly. A clean
   // close means that the server read all the data that it received.

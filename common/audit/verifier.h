@@ -1,6 +1,6 @@
 // Checks the files of an audit trail: the checksums, the hash chain, the search filters and the
-// seals (seal.h). Copies of seals may be kept elsewhere; the trail must contain those seals too.
-// One thread.
+// seals (seal.h). If copies of seals are kept elsewhere, such as at the OSDs, pass them to
+// expect(). The verifier then also checks that the trail contains these seals. One thread.
 #pragma once
 
 #include <deque>
@@ -17,8 +17,9 @@ struct Verdict {
   uint64_t unsealed = 0;  // records not covered by the newest seal
   int64_t oldestUs = 0, newestUs = 0;
   std::optional<Seal> newestSeal;
-  // An expected seal (Verifier::expect()) cannot be checked if its record has expired or lies
-  // before the verifier's `from`. This text describes the newest such seal; empty if there is none.
+  // Describes the newest seal that was given to Verifier::expect() but could not be checked; empty
+  // if there is none. A seal cannot be checked if its record has expired from the trail, or lies
+  // before the verifier's `from`.
   std::string expiredSeal;
 };
 

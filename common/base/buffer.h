@@ -1,13 +1,14 @@
 // Aligned, reference-counted byte buffers for bulk data. Data moves between sockets and disks
 // without a copy.
 //
-// BufferPool keeps freed blocks in power-of-two classes from 4 KiB to 4 MiB, because the first
-// access to fresh memory costs more than copying the data would. The pool may own an arena: one
-// contiguous region that can be registered with io_uring. Blocks come from the arena until it is
-// exhausted.
+// BufferPool keeps freed blocks for reuse, in power-of-two size classes from 4 KiB to 4 MiB. The
+// reason: the page faults of fresh memory cost more than a copy of the data would. The pool may own
+// an arena: one contiguous region that can be registered with io_uring. Blocks come from the arena
+// until it is exhausted.
 //
 // Thread: a pool and its buffers may be used on any thread. Only one thread at a time may use a
-// given Buffer object. Ownership: the memory lives until the pool and the last Buffer are gone.
+// given Buffer object. Ownership: a Buffer may outlive its pool; the pool's memory lives until the
+// pool and all its Buffers are gone.
 #pragma once
 
 #include <sys/uio.h>
@@ -78,9 +79,10 @@ class Buffer {
 
 class BufferPool {
  public:
-  // `limitBytes` bounds the memory cached for reuse; the callers' queues bound the memory in use.
-  // The arena takes another `arenaBytes` of address space, rounded up to 4 MiB. It uses physical
-  // memory only once it is touched or registered.
+  // `limitBytes` bounds only the memory cached for reuse. The pool does not bound the memory in
+  // use; callers do that by limiting their queues. `arenaBytes` is the size of the arena, rounded
+  // up to 4 MiB, and comes on top of that limit. The arena uses no physical memory until it is
+  // touched or registered.
   explicit BufferPool(size_t limitBytes = 256u << 20, size_t arenaBytes = 0);
   ~BufferPool();
   BufferPool(const BufferPool&) = delete;

@@ -43,7 +43,7 @@ class Encoder {
 };
 
 // Reads what Encoder wrote. After a malformed or missing field, done() is false and further fields
-// read as zero or empty. Only rest() still returns the remaining input.
+// read as zero or empty. The exception is rest(), which still returns the remaining input.
 class Decoder {
  public:
   explicit Decoder(std::string_view in) : in_(in) {}

@@ -48,14 +48,14 @@ enum class Errc : uint16_t {
   // Communication errors. All of these are retryable.
   kUnavailable = 60,   // no connection, still starting, no lease, or a replica is down
   kTimeout = 61,       // the deadline passed; the request may or may not have been executed
-  kStaleEpoch = 62,    // the sender's map is older than ours: fetch the map, try again
+  kStaleEpoch = 62,    // the request's map epoch is too old: fetch the map, try again
   kNotLeader = 63,     // the receiver is not the leader: ask another member
   kBusyTryLater = 64,  // a limit was reached (queue, bytes in flight)
   // Not to be retried.
-  kCanceled = 80,        // this end is shutting down
+  kCanceled = 80,        // the local side is shutting down
   kBadMessage = 81,      // a peer violated the protocol
-  kWrongCluster = 82,    // the peer or the directory belongs to another cluster
-  kVersion = 83,         // the peer or the directory uses an unknown format
+  kWrongCluster = 82,    // the peer or the data directory belongs to another cluster
+  kVersion = 83,         // the peer or the data directory uses an unknown format
   kSessionExpired = 84,  // the session was fenced; its unflushed data is lost
   kLeaseLost = 85,       // the session does not hold the required lease (LEASES.md)
 };

@@ -8,8 +8,9 @@
 
 namespace cairn {
 
-// Length of the printable UTF-8 sequence at the start of `text`; 0 for anything else. C1 controls
-// are not printable: terminals act on them.
+// Returns the length in bytes of the first character of `text`. Returns 0 if `text` does not begin
+// with valid UTF-8, or begins with a control character. That includes the C1 controls (U+0080 to
+// U+009F), because terminals act on them.
 size_t printableUtf8(std::string_view text);
 
 // Returns `text` as one line, with unprintable bytes escaped like \n, \t or \x1b. For messages that

@@ -19,7 +19,7 @@ uint64_t roomOn(const OsdEntry& osd);
 bool isFull(const OsdEntry& osd);
 
 // `bytesFree` is the user data that the pool can take before any of its OSDs is full. Chunks go to
-// groups at random, so there is a margin for an OSD that gets more than its share.
+// groups at random, so an OSD may get more than its share; `bytesFree` is reduced to allow for it.
 // `bytesTotal` is bytesFree + dataBytes(used), where `used` is the raw space in use on all OSDs on
 // which the pool may store data.
 Capacity capacity(const ClusterMap& map, const Pool& pool);

@@ -27,7 +27,8 @@ struct OsdEntry {
   bool up = false, in = false;
   // The values in the OSD's latest report. A change of these values creates no new epoch.
   uint64_t bytesUsed = 0, bytesTotal = 0;
-  // The part of bytesTotal that new data cannot use. As last reported; never stored on disk.
+  // The part of bytesTotal that new data cannot use. It comes from the OSD's latest report, and the
+  // MDS does not store it on disk.
   uint64_t bytesReserved = 0;
   uint32_t pid = 0;
   uint64_t incarnation = 0;
@@ -42,10 +43,10 @@ struct PlacementGroup {
   MapEpoch epoch;              // the epoch in which `osds` or `joining` last changed
   std::vector<OsdId> osds;     // in sync: each holds every acknowledged write; first = primary
   std::vector<OsdId> joining;  // up, and being brought up to date; disjoint from `osds`
-  // OSDs that went down and left `osds`, but still hold every acknowledged write. Since they left,
-  // the group has had too few members to acknowledge a write.
+  // OSDs that went down and left `osds`, but have missed no acknowledged write. Ever since they
+  // left, the group has had fewer than Pool::minSize members in sync: too few to acknowledge one.
   std::vector<OsdId> complete;
-  // Erasure-coded pools: the shard of each member. The MDS also lists non-members that are known to
+  // Erasure-coded pools: the shard of each member. Also lists the non-members that the MDS knows to
   // hold a shard, so that a returning OSD can reuse its data. Empty in a replicated pool, whose
   // members all hold shard 0.
   std::map<OsdId, uint8_t> shards = {};
@@ -78,9 +79,10 @@ struct Pool {
   [[nodiscard]] bool erasureCoded() const { return replicas == 0; }
   // The number of in-sync members that a read needs.
   [[nodiscard]] size_t needed() const { return erasureCoded() ? ecData : 1; }
-  // The default minSize. Replicated pools: half of the copies, rounded up. Erasure-coded
-  // pools: K+1 shards, so that acknowledged data survives one more loss. With a single parity shard
-  // the default is K, because the first failure would otherwise stop all writes.
+  // The default minSize:
+  //  - Replicated: half of the copies, rounded up.
+  //  - Two or more parity shards: ecData + 1, so that acknowledged data survives one more loss.
+  //  - One parity shard: ecData, because the first failure would otherwise stop all writes.
   [[nodiscard]] uint16_t usualMinSize() const;
   // "3x" or "4+2".
   [[nodiscard]] std::string redundancy() const;
@@ -89,8 +91,8 @@ struct Pool {
   [[nodiscard]] PgIndex pgOf(ChunkId chunk) const;
 };
 
-// The client sessions that OSDs refuse: ids below `below` that are not in `alive`. Session ids grow
-// and are never reused, so this covers all ended sessions without listing them.
+// OSDs refuse a client session if its id is less than `below` and is not in `alive`. Session ids
+// grow and are never reused, so this covers all ended sessions without listing them.
 struct Fence {
   SessionId below;
   std::set<SessionId> alive;  // only ids that are less than `below`

@@ -6,7 +6,7 @@
 
 namespace cairn {
 
-// True if the pool may store data on the OSD.
+// True if the pool may store data on the OSD: the OSD is marked in, and its device class fits.
 bool serves(const OsdEntry& osd, const Pool& pool);
 
 // Ordered from good to bad. A group has the worst state that applies.

@@ -44,10 +44,11 @@ struct Setting {
 
 class Config {
  public:
-  // Reads `file` (if given) and then `overrides` ("section.key" -> text). An empty text unsets the
-  // key. An unknown key, a bad unit, a value out of bounds or a TOML error gives kInvalid with the
-  // file, line, key, reason and the allowed values. One file may serve several programs: keys that
-  // belong to another program are validated and then ignored.
+  // Reads `file` (if given) and then `overrides` ("section.key" -> text). A key with an empty value
+  // becomes unset, even if it has a default. One file may serve several programs: keys that belong
+  // to another program are validated and then ignored.
+  // Errors: kInvalid for an unknown key, a bad unit, a value out of bounds or a TOML error. The
+  // message gives the file, line, key, reason and allowed values.
   static Result<Config> load(std::span<const Setting> table, std::optional<std::string> file,
                              const std::map<std::string, std::string>& overrides = {});
 

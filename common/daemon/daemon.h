@@ -44,11 +44,11 @@ struct DaemonSpec {
   // holds `log_level` and `metrics_listen`.
   std::string section;
   std::span<const Setting> settings;
-  // Adds the options that only this daemon has. The variables that they set must outlive
-  // runDaemon(). May be empty.
+  // Optional. Adds the command-line options that only this daemon has. The variables that they set
+  // must outlive runDaemon().
   std::function<void(CLI::App&)> addOptions;
-  // Called after parsing. True if this run does a one-off job instead of serving; then no metrics
-  // port is opened. May be empty.
+  // Optional; called after the command line is parsed. Returns true if the process is to do a
+  // one-off job instead of serving. In that case no metrics port is opened.
   std::function<bool()> isErrand;
   // How much of the buffer pool's memory to register with io_uring, if that memory can be locked.
   // For daemons that move data between disk and network.

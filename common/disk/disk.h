@@ -18,8 +18,9 @@ namespace cairn {
 class File {
  public:
   virtual ~File() = default;  // no operation may be in flight
-  // Offsets and sizes are multiples of kBlockSize, memory is kBlockSize-aligned. Reads past the end
-  // fail (kInvalid). A device error is kIo. The Buffer is held until the operation has ended.
+  // For read() and write(): offsets, sizes and memory addresses must be multiples of kBlockSize.
+  // The operation keeps its Buffers alive until it ends. A device error is kIo.
+  // A read past the end of the file fails with kInvalid.
   virtual Task<Result<void>> read(Buffer into, uint64_t offset) = 0;
   // The data is readable when the write completes. With `durable` (RWF_DSYNC) it is then also
   // durable; otherwise only after sync(). A power loss may keep all, none or any subset of the
@@ -49,9 +50,10 @@ class Disk {
   // and says what to use instead.
   virtual Task<Result<std::unique_ptr<File>>> open(std::string path, OpenOptions options) = 0;
   // Creates a directory that only its owner may enter, and any missing parents. Returns false if
-  // the directory already existed. Simulated disks have no directories: any path may be created.
+  // the directory already existed. A simulated disk lets open() create a file even if the file's
+  // directory does not exist.
   virtual Task<Result<bool>> makeDirectory(std::string /*path*/) { co_return false; }
-  // Removes an unused file or an empty directory. Errors: kNotFound, kNotEmpty.
+  // Removes an empty directory, or a file that is not open. Errors: kNotFound, kNotEmpty.
   virtual Task<Result<void>> remove(std::string path) {
     co_return fail(Errc::kNotSupported, "cannot remove " + path);
   }

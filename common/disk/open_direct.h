@@ -15,8 +15,9 @@ struct DirectFile {
   uint64_t sizeBytes = 0;
 };
 
-// As Disk::open. If the call creates the file, the file's size, zeroed range and name are durable
-// on return. If the call fails, it removes any file that it created.
+// As Disk::open. If the call creates the file, the file's name, its size and the zeros of
+// OpenOptions::zeroBytes are durable on return. If the call fails, it removes any file that it
+// created.
 Result<DirectFile> openDirect(const std::string& path, const OpenOptions& options);
 
 // As Disk::makeDirectory and Disk::remove; durable when they return.

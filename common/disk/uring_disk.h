@@ -2,8 +2,9 @@
 // reactor must outlive the UringDisk and its files.
 //
 // open() may reserve and zero space, so it runs on the reactor's thread pool. Reads and writes are
-// io_uring operations. If an operation's memory is a single piece of the registered arena, it is
-// passed as a fixed buffer. A durable write is RWF_DSYNC, sync() is fdatasync.
+// io_uring operations. An operation uses io_uring's fixed buffers if its memory is one contiguous
+// range within the region given to UringReactor::registerArena(). A durable write is RWF_DSYNC,
+// sync() is fdatasync.
 #pragma once
 
 #include "common/disk/disk.h"

@@ -1,10 +1,13 @@
 // A Disk wrapper that detects when the disk stalls operations without returning errors.
 //
 // Latency alone is a poor measure: even on a good disk, the last of many operations waits for all
-// the others. Instead, this class measures "lost time". Lost time grows while the oldest operation
-// has been waiting for longer than kSlow. Each completed operation reduces the lost time by that
-// operation's expected duration on a slow hard disk. So a burst of large writes leaves no lost
-// time. But if a disk takes a second per operation, much of the elapsed time counts as lost.
+// the others. Instead, this class measures *lost time*:
+//   - It grows with the clock while the oldest operation in flight is older than kSlow. Otherwise
+//     it shrinks by 0.2 s per second.
+//   - When an operation completes, it shrinks by the time that a slow hard disk would need for that
+//     operation.
+// So a burst of large writes leaves no lost time. But if a disk takes a second per operation, much
+// of the elapsed time counts as lost.
 //
 // Opening and removing are not watched. One reactor thread.
 #pragma once
@@ -35,9 +38,9 @@ class WatchedDisk final : public Disk {
     return disk_.freeBytes(std::move(path));
   }
 
-  // The current lost time (defined above). It shrinks by 0.2 s per second while no operation is
-  // slow. Call this several times a second: a long gap between checks is taken as a stall of the
-  // process, not of the disk.
+  // Updates and returns the lost time. Call this several times a second: the time between two
+  // updates counts as at most 0.3 s, because a longer gap may be a stall of the process, not of the
+  // disk.
   [[nodiscard]] Duration lost();
   // When an operation was last seen to be slow.
   [[nodiscard]] TimePoint slowAt() {

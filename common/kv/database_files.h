@@ -12,12 +12,12 @@
 
 namespace cairn {
 
-// Succeeds if these files exist: CURRENT; the MANIFEST named in CURRENT; the tables and the log
-// listed in that MANIFEST. Requires: no process has the database open. The call blocks.
+// Checks that these files exist: the MANIFEST named in CURRENT, and the tables and the log listed
+// in that MANIFEST. Requires: no process has the database open. The call blocks.
 //
-// If CURRENT is missing, the call tries to recreate it durably. That requires exactly one MANIFEST
-// in the directory. This MANIFEST must be readable, and all files that it lists must exist. Returns
-// true if CURRENT was recreated. Nothing else is ever changed.
+// If CURRENT is missing, the call recreates it durably and returns true. That requires exactly one
+// MANIFEST in the directory, which is readable and lists no missing file. Nothing else is ever
+// changed.
 //
 // Errors: kNotFound or kCorrupt, with the name of the missing or damaged file and the remedy.
 Result<bool> completeDatabaseFiles(const std::string& path);

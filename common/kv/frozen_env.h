@@ -3,7 +3,7 @@
 // that happens in an in-memory overlay of the existing files.
 //
 // After freeze() no file can be created: background compactions fail, and reads continue. The
-// overlay's memory use is therefore bounded by the size of the log. Any thread.
+// overlay's memory use is therefore bounded by the size of the log. Thread-safe.
 #pragma once
 
 #include <map>

@@ -57,8 +57,8 @@ class Kv {
   virtual Result<std::string> get(std::string_view key) = 0;
   // Writes the batch atomically. The batch survives a crash of this process. It is sure to survive
   // a power loss only after sync(), or if `durable` is set; `durable` blocks this thread until the
-  // disk has the data. A power loss keeps a prefix of the batches, in the order of writing. After a
-  // failed write or sync, all later writes and syncs fail until the database is reopened.
+  // disk has the data. If a batch survives a power loss, so do all earlier batches. After a failed
+  // write or sync, all later writes and syncs fail until the database is reopened.
   virtual Result<void> write(KvBatch& batch, bool durable = false) = 0;
   // Iterates over a consistent snapshot, which does not show later writes.
   virtual std::unique_ptr<KvIterator> iterate() = 0;

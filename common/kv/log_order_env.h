@@ -8,10 +8,11 @@
 //   1. A log is fully durable before the next one accepts its first record. So a power loss always
 //      leaves a prefix of the writes, synced or not. If a batch with an "applied up to here" mark
 //      survives, all earlier batches survive too.
-//   2. Opening a database retires its old logs permanently: the switch of CURRENT to the new
-//      MANIFEST is durable before the first write. LevelDB does not sync that rename. If a power
-//      loss undid the rename after writes to the new log, LevelDB would replay the old logs before
-//      the new one. An earlier crash may have torn those old logs.
+//   2. Logs from before the latest open are never replayed once the new log has been written to.
+//      At open, LevelDB starts a new log and retires the old ones: it replaces the file CURRENT by
+//      a rename, so that CURRENT names a new MANIFEST. LevelDB does not sync that rename; this
+//      wrapper does. Otherwise a power loss could undo it, and LevelDB would replay the old logs
+//      and then the new one. That is unsafe, because an earlier crash may have torn the old logs.
 //   3. After a log fails once (append, flush or sync), neither it nor a later log accepts writes
 //      until the database is reopened. After a failed append the log may end in half a record, and
 //      after a failed fsync the kernel may have dropped the pages.
@@ -19,9 +20,9 @@
 // The wrapper also lets syncLog() run on another thread while appends continue. (LevelDB's own
 // synced write blocks every writer during the fsync.)
 //
-// Finally, the wrapper hides a log tail that a power loss left zero-filled. Such a tail occurs
-// because some file systems extend a file before they write its data. LevelDB in paranoid mode
-// would report it as damage.
+// Finally, a power loss can leave zeros at the end of a log, because some file systems extend a
+// file before they write its data. LevelDB in paranoid mode would report these zeros as damage, so
+// the wrapper omits them when LevelDB reads the log.
 #pragma once
 
 #include <atomic>
@@ -43,7 +44,7 @@ class LogSink {
   virtual leveldb::Status sync() = 0;
 };
 
-// One for each open database. `base` is not owned. nullptr selects the host's file system.
+// One for each open database. `base` is not owned; if it is null, the host's file system is used.
 class LogOrderEnv final : public leveldb::EnvWrapper {
  public:
   explicit LogOrderEnv(leveldb::Env* base);

@@ -10,7 +10,7 @@ namespace cairn {
 
 struct Manifest {
   std::set<uint64_t> tables;  // file numbers
-  uint64_t log = 0;           // the oldest log that is still needed; 0: none yet
+  uint64_t log = 0;           // number of the oldest write-ahead log still needed; 0: none yet
 };
 
 // Returns nullopt if the MANIFEST is damaged or empty. A torn end is not damage: it is ignored, as

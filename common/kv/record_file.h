@@ -1,5 +1,6 @@
 // A file of records, ascending by key: one LevelDB table, compressed and with a checksum for each
-// block. It is created atomically. Any thread, one at a time. Calls are blocking.
+// block. It is created atomically. Any thread may use an object, but only one thread at a time.
+// Calls are blocking.
 #pragma once
 
 #include <memory>

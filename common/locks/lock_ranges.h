@@ -28,8 +28,8 @@ struct LockPiece {
 
 class LockRanges {
  public:
-  // Replaces the locks in the range; kNone unlocks it. Adjacent pieces of the same type are merged
-  // with `piece`, and the merged piece has `piece.pid`.
+  // Replaces the locks in the range of `piece`; type kNone unlocks the range. Adjacent pieces of
+  // the same type are merged with `piece`, and the merged piece has `piece.pid`.
   void set(const LockPiece& piece);
   // The pieces in the range, clipped to it.
   [[nodiscard]] std::vector<LockPiece> within(uint64_t start, uint64_t end) const;

@@ -25,9 +25,9 @@ struct SocketAddress {
 // If the host is an IPv4 or IPv6 literal, fills `out` and returns true. Never blocks.
 bool literalAddress(const Endpoint& endpoint, SocketAddress& out);
 
-// Returns all addresses of a host (a name or a literal), in the order in which to try them. The
-// resolver blocks, so do not call this on the reactor's thread. Errors: kUnavailable if the name
-// cannot be resolved at present.
+// Returns all addresses of a host (a name or a literal), in the order in which to try them.
+// `passive`: the addresses are for listening (AI_PASSIVE). The resolver blocks, so do not call this
+// on the reactor's thread. Errors: kUnavailable if the name cannot be resolved at present.
 Result<std::vector<SocketAddress>> resolve(const Endpoint& endpoint, bool passive);
 
 }  // namespace cairn

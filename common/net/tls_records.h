@@ -1,9 +1,10 @@
 // Protects the records of one direction of a TLS 1.3 connection after its handshake, with
 // TLS_AES_128_GCM_SHA256 (RFC 8446, 5.2 and 7.2). The cipher and the key derivation are OpenSSL's.
-// Pure; one thread.
+// No I/O; one thread.
 //
 // SSL_read() and SSL_write() each copy the data twice. The copies take two thirds as long as the
-// cipher itself. This class encrypts from the caller's memory and decrypts into it.
+// cipher itself. This class exists to avoid them: it encrypts directly from the caller's memory,
+// and decrypts directly into it.
 #pragma once
 
 #include <array>
@@ -31,7 +32,7 @@ class TlsRecords {
   TlsRecords(const TlsRecords&) = delete;
   TlsRecords& operator=(const TlsRecords&) = delete;
 
-  // Changes to the next key. Call after sealing or opening a KeyUpdate message.
+  // Switches to the next key. Call after sealing or opening a KeyUpdate message.
   void nextKey();
 
   // Writes one record whose content is `parts`, at most kMaxContent bytes in all. Returns the

@@ -1,5 +1,5 @@
-// TLS 1.3 over another Stream, opened with a secret that both ends have (a pre-shared key, with a
-// fresh Diffie-Hellman exchange for each connection). There are no certificates. Without the secret
+// TLS 1.3 over another Stream. The ends authenticate with a shared secret (a pre-shared key), not
+// with certificates. Each connection also has a fresh Diffie-Hellman exchange. Without the secret
 // the handshake fails at both ends. The rules of Stream apply, including those for threads. Call
 // handshake() first.
 #pragma once
@@ -25,8 +25,8 @@ class TlsStream final : public Stream {
   // The sender changes its encryption key after it has sent this many bytes. AES-GCM allows 2^24.5
   // records per key (RFC 8446, 5.5).
   static constexpr uint64_t kBytesPerKey = 64 * kGiB;
-  // A client has one secret; a server accepts any of `secrets`. `received`: bytes already read from
-  // `below`.
+  // `secrets`: one for a client. A server may have several, and accepts a client with any of them.
+  // `received`: bytes already read from `below`.
   TlsStream(std::unique_ptr<Stream> below, Role role, std::vector<TlsSecret> secrets,
             Bytes received = {}, uint64_t bytesPerKey = kBytesPerKey);
 

@@ -19,8 +19,9 @@ class UringNetwork final : public Network {
   explicit UringNetwork(UringReactor& reactor) : reactor_(reactor) {}
 
   Task<Result<std::unique_ptr<Stream>>> connect(Endpoint to, Duration timeout) override;
-  // For start-up. Blocks during a name lookup, but the host is usually a literal. Also blocks for
-  // up to a second if a killed earlier process still holds the port.
+  // Call only at start-up, because it can block the thread. It blocks for a lookup if `at` has a
+  // host name instead of the usual numeric address. It also retries for up to a second if the port
+  // is in use, because a process that was just killed may still hold the port.
   Result<std::unique_ptr<Listener>> listen(Endpoint at) override;
   // Takes over a socket that is already listening: a Unix socket, or a socket passed by the service
   // manager.

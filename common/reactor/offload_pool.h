@@ -1,6 +1,6 @@
 // A few threads for jobs that block, either on local resources or on other machines (see `Blocks`).
-// Threads are started when jobs need them. At most `maxThreads` - 1 of them run jobs that wait for
-// other machines, so one is left for local work. An eventfd tells the reactor that jobs have
+// Threads are started when jobs need them. Jobs that wait for other machines may occupy all threads
+// but one, so one thread is left for local work. An eventfd tells the reactor that jobs have
 // finished. submit() and takeDone() are called on the reactor's thread; jobs run on a pool thread,
 // with every signal blocked.
 #pragma once

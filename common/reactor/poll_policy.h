@@ -1,8 +1,10 @@
 // Decides whether an idle reactor polls its ring for a moment before it sleeps. Waking a thread on
 // an idle CPU takes longer than serving a small request, above all in a virtual machine. Pure.
 //
-// Polling stops when several waits in a row have each taken longer than a poll may last. It also
-// pauses for a while if other threads often need the CPU. Polling would not help in either case.
+// A *wait* lasts from the moment the reactor becomes idle until its next event. A wait is *long* if
+// it exceeds the time limit of a poll. Polling pauses in two cases:
+//   - Several waits in a row were long, so events are too rare for a poll to catch one.
+//   - Other threads often need the CPU (see polled()).
 #pragma once
 
 #include <algorithm>
@@ -22,9 +24,10 @@ class PollPolicy {
   [[nodiscard]] TimePoint until(TimePoint now) const {
     return longWaits_ < kLongWaits && now + kCredit >= paidAt_ ? now + limit_ : now;
   }
-  // Records that a poll with the deadline `until` ended at `now`. A late end (an overrun) means
-  // that the reactor yielded to a thread that kept the CPU. Sleeping is then faster than polling,
-  // because the scheduler prefers a thread that wakes up. So frequent overruns pause polling.
+  // Records that a poll with the deadline `until` ended at `now`. A poll that ends more than
+  // kOverrun late is an *overrun*: the reactor yielded the CPU during the poll, and another thread
+  // kept the CPU. A sleeping reactor would have got it back sooner, because the scheduler prefers a
+  // thread that wakes up.
   void polled(TimePoint until, TimePoint now) {
     if (now - until > kOverrun)
       paidAt_ = std::max(paidAt_, now) + std::min((now - until) * kPauseFactor, kMaxPause);
@@ -37,14 +40,15 @@ class PollPolicy {
  private:
   static constexpr int kLongWaits = 3;  // polling stops after this many long waits in a row
   static constexpr Duration kOverrun = 500us, kMaxPause = 1s;
-  // Each overrun adds a debt of this many times its length, so overruns cost at most 2 % of the
-  // time. Polling pauses while the debt exceeds kCredit; a rare overrun thus causes no pause.
+  // Each overrun adds to a *debt* of time: a poll that ends 1 ms late adds 50 ms. The debt shrinks
+  // as time passes, and polling pauses while it exceeds kCredit. So overruns cost at most 2 % of
+  // the time, and a rare overrun causes no pause.
   static constexpr int kPauseFactor = 50;
   static constexpr Duration kCredit = 500ms;
 
   Duration limit_;
   int longWaits_ = kLongWaits;
-  TimePoint paidAt_{};  // when the debt will be zero; it shrinks by 1 s per second
+  TimePoint paidAt_{};  // when the debt will be zero; so the debt is paidAt_ - now
 };
 
 }  // namespace cairn

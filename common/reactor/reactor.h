@@ -46,7 +46,8 @@ class Timer {
 };
 
 // What offloaded work waits for: local disks and processors (kHere), or other machines
-// (kElsewhere). Remote work may take arbitrarily long, and never holds up local work.
+// (kElsewhere). kElsewhere work, such as a name lookup, may take arbitrarily long. It never delays
+// kHere work.
 enum class Blocks : uint8_t { kHere, kElsewhere };
 
 class Reactor {

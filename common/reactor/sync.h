@@ -1,5 +1,6 @@
-// Synchronization primitives for the coroutines of one reactor. They are not thread-safe, and the
-// only fairness is FIFO order. Woken coroutines are posted, never resumed inside the waking call.
+// Synchronization primitives for the coroutines of one reactor. They are not thread-safe. Waiters
+// are served in FIFO order; there is no other fairness guarantee. A woken coroutine resumes later,
+// from the reactor's loop, never inside the call that wakes it.
 #pragma once
 
 #include <coroutine>
@@ -191,7 +192,8 @@ class TaskScope {
   TaskScope(const TaskScope&) = delete;
   TaskScope& operator=(const TaskScope&) = delete;
 
-  // Starts `task` from the loop. An escaping exception has no handler and stops the process.
+  // `task` starts later, from the reactor's loop, not inside this call. An exception that escapes
+  // from the task stops the process.
   void spawn(Task<void> task);
   // Waits until every task has ended, including tasks spawned meanwhile.
   Task<void> join();
@@ -205,8 +207,8 @@ class TaskScope {
   size_t running_ = 0;
 };
 
-// Runs all tasks concurrently and returns their results in order. If any throw, it waits for all to
-// end and rethrows the first exception in the order of `tasks`.
+// Runs all tasks concurrently, waits for all to end, and returns their results in order. If tasks
+// throw, rethrows the exception of the one that comes first in `tasks`.
 template <class T>
 Task<std::vector<T>> whenAll(Reactor& reactor, std::vector<Task<T>> tasks);
 Task<void> whenAll(Reactor& reactor, std::vector<Task<void>> tasks);

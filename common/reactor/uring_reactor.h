@@ -7,9 +7,9 @@
 // submits all prepared operations and waits for the first completion. Finally, the loop delivers
 // all completions. That last step resumes the waiting coroutines directly, without posting them.
 //
-// Ownership: the issuer of an operation keeps its memory valid until the completion. The destructor
-// cancels operations in flight and waits until the kernel has released them, without notifying
-// their Completions.
+// Ownership: the issuer of an operation must keep the operation's memory valid until it completes.
+// The destructor cancels operations in flight and waits until the kernel has released them, without
+// notifying their Completions.
 #pragma once
 
 #include <liburing.h>
@@ -117,10 +117,11 @@ class UringReactor final : public Reactor {
 
   // Registers `arena` (BufferPool::arena()), so that the kernel need not pin its pages for each
   // disk operation. The arena must outlive the reactor. Call this once. Returns false if the arena
-  // cannot be locked (RLIMIT_MEMLOCK; an unprivileged user's limit must be at least four times the
-  // arena's size). Everything still works then, a little slower.
+  // cannot be locked in memory, or if it exceeds a quarter of RLIMIT_MEMLOCK and the user is not
+  // root. Everything still works then, a little slower.
   bool registerArena(MutBytes arena);
-  // True if all of [data, data + size) is registered. The buffer index is then 0.
+  // True if all of [data, data + size) is registered. For such memory, pass 0 as the buffer index
+  // of io_uring's fixed-buffer operations.
   [[nodiscard]] bool isRegistered(const void* data, size_t size) const {
     auto* p = static_cast<const uint8_t*>(data);
     return p >= arena_.data() && p + size <= arena_.data() + arena_.size();

@@ -13,12 +13,12 @@ namespace cairn::sim {
 
 // How a node ends.
 enum class Crash : uint8_t {
-  kProcess,  // SIGKILL: written data stays, as in a page cache; the host ends the connections
+  kProcess,  // SIGKILL: unsynced data survives, as in a page cache, and peers are disconnected
   kPower,    // power loss of the host: some unsynced data is lost, and peers are not notified
 };
 
-// The link from one host to another, in one direction. To cut or heal a link, use SimFabric,
-// because waiting traffic must be woken.
+// The link from one host to another, in one direction. These options cannot cut or heal a link. Use
+// SimFabric for that: it also wakes the traffic that waits for the link.
 struct LinkOptions {
   Duration latency = 40us;
   Duration jitter = 20us;  // uniform random extra latency per segment; order is kept
@@ -47,8 +47,8 @@ struct DiskFaults {
   double lostWrite = 0;    // reported done, never stored
   double misdirected = 0;  // stored at another block of the same file
   double unreadable = 0;   // a stored block gives kIo until it is written again
-  // Limits the faults above to the file with this path, from byte offset `from` on. Empty: all
-  // files.
+  // If `file` is not empty, the faults above hit only the file with that path, from byte offset
+  // `from` on.
   std::string file = {};
   uint64_t from = 0;
   double tornBlock = 0.25;  // on power loss: an unsynced block mixes old and new 512-byte sectors

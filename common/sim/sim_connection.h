@@ -1,5 +1,5 @@
-// The inside of a simulated connection: two sides and the two pipes between them. Shared by the two
-// streams and by the events in flight. All on the world's thread.
+// The state of a simulated connection: two sides and the two pipes between them. The two SimStreams
+// and the scheduled events share this state. Use it on the SimWorld's thread.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +30,7 @@ struct Pipe {
   std::deque<Segment> inFlight;
   size_t inFlightBytes = 0;
   TimePoint lastDelivery;
-  uint64_t generation = 0;  // deliveries scheduled in another generation are ignored
+  uint64_t generation = 0;  // changing it cancels the deliveries that are already scheduled
   bool stalled = false;     // true while nothing gets through and the segments wait
   // At the receiver: arrived and not read.
   std::deque<std::vector<uint8_t>> unread;
@@ -62,13 +62,13 @@ struct Connection : std::enable_shared_from_this<Connection> {
 
   [[nodiscard]] const std::string& hostOf(int i) const;
   void send(int from, Segment segment);
-  // Fails the side's own operations without notifying the peer.
+  // Makes the reads and writes of side `i` fail with `error`. The other side is not notified.
   void breakSide(int i, Error error);
-  // Replaces everything in flight from this side with a reset.
+  // Drops the undelivered segments of side `from`, and sends a reset to the other side.
   void sendReset(int from);
   // Local shutdown: written data still arrives, followed by the end of the stream.
   void close(int i);
-  // True if traffic can reach the other side.
+  // True if traffic from side `from` can reach the other side.
   [[nodiscard]] bool passable(int from) const;
   void unstall(int from);
 

@@ -2,11 +2,11 @@
 // with the contract of common/disk/disk.h.
 //
 // Every block keeps its durable version and the versions written since. A write completes after the
-// disk's latency, and its data is then readable. Operations in flight complete in any order. On
-// power loss, each unsynced block ends up as its durable version, any later version, or a mix of
-// 512-byte sectors from two versions. If a write is in flight at the power loss, a random subset of
-// its blocks is treated as written but unsynced. When only the process dies, its writes in flight
-// are stored whole, in part or not at all.
+// disk's latency, and its data is then readable. Operations in flight complete in any order.
+//   - On power loss, each unsynced block ends up as its durable version, any later version, or a
+//     mix of 512-byte sectors from two versions. A write in flight leaves a random subset of its
+//     blocks written but unsynced.
+//   - When only the process dies, its writes in flight are stored whole, in part or not at all.
 #pragma once
 
 #include <array>
@@ -43,7 +43,8 @@ class StoredFile {
   // Offsets and lengths are multiples of kBlockSize and inside the file.
   void read(uint64_t offset, MutBytes into) const;
   void write(uint64_t offset, Bytes bytes, bool durable);
-  // Pass this value to syncTo() to make all writes up to now durable.
+  // Returns a number that stands for the writes made so far. Passing it to syncTo() makes those
+  // writes durable.
   [[nodiscard]] uint64_t version() const { return version_; }
   void syncTo(uint64_t version);
   void losePower(Random& random, uint64_t tornPer1024);
@@ -103,7 +104,8 @@ class SimDiskStore {
   // True if anything is below this directory.
   [[nodiscard]] bool anyBelow(const std::string& directory) const;
   std::set<std::string> directories;
-  // How long an operation of `bytes` takes now.
+  // Queues a transfer of `bytes` bytes behind the earlier ones. Returns the time until it is done,
+  // plus the latency `base` with jitter.
   Duration transit(Duration base, size_t bytes);
   std::list<WriteInFlight> inFlight;
   // Called when a process dies. Releases its locks, and stores its writes in flight fully, partly

@@ -2,12 +2,13 @@
 // to it (SimKvEnv, one per process).
 //
 // The model is a journaling file system in its usual mode (ext4, XFS):
-//   - Appended bytes are durable after a sync of the file. On power loss an unsynced tail is cut at
-//     a random point; sometimes the lost part remains as zeros.
-//   - Creations, renames and removals become durable in order: power loss keeps a prefix of them.
-//     Syncing a file makes durable the last change of that file's name, and all earlier changes of
-//     any name. Syncing a MANIFEST makes all changes of names durable, because LevelDB's real
-//     environment also syncs the directory then.
+//   - Appended bytes are durable after a sync of the file. On power loss the unsynced bytes are
+//     lost from a random point on. Sometimes the file keeps its size, and the lost bytes read as
+//     zeros.
+//   - Changes of names (creations, renames and removals) become durable in order: power loss keeps
+//     a prefix of them. Syncing a file makes the last change of its name durable, and so all
+//     earlier changes of names too. Syncing a MANIFEST makes all changes of names durable, because
+//     LevelDB's real environment also syncs the directory then.
 //   - A killed process loses nothing that it wrote. (The real environment buffers 64 KiB in the
 //     process, but LevelDB flushes every log record at once, and syncs other files before it relies
 //     on them.)
@@ -92,12 +93,12 @@ class SimKvEnv final : public leveldb::Env {
   // Makes every later change fail, and releases the locks.
   void freeze();
   [[nodiscard]] bool frozen() const { return frozen_; }
-  // Calls `f` once, just before the `n`-th change takes effect. Changes are counted from this call.
+  // Calls `f` once, just before the `n`-th change takes effect; 1 means the next change.
   void beforeMutation(uint64_t n, std::function<void()> f);
   [[nodiscard]] uint64_t mutations() const { return mutations_; }
 
   [[nodiscard]] bool hasBackground() const { return !background_.empty(); }
-  // Schedules the background work as an event of the node, within `delay`.
+  // Schedules a call of runBackground() on the node's reactor, at a random time within `delay`.
   void planBackground(Duration delay);
   // Runs LevelDB's scheduled work, including any that is scheduled meanwhile.
   void runBackground();

@@ -19,7 +19,7 @@ struct SimMachine {
 
   const std::string host;
   bool powered = true;
-  SimDiskStore disk;  // files of Disk, with their latencies and faults
+  SimDiskStore disk;  // the files behind Env::disk, with their latencies and faults
   SimVolume kv;       // the file system of the databases
   std::map<uint16_t, SimListener*> ports;
   uint16_t nextPort = 40000;

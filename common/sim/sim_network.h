@@ -1,9 +1,12 @@
 // The simulated network: TCP-like byte streams between processes. Bytes arrive in order, after the
 // link's latency, in pieces of random size. Buffers are bounded, so a stalled reader blocks the
-// writer. A cut link loses no data and reports no error: traffic waits (TCP would retransmit) until
-// the link heals or, with LinkOptions::resetAfter, until the sender gives up. A caller therefore
-// notices a half-open connection only through a reset or its own timeout. A host that lost power is
-// silent; once it is up again, it answers traffic of old connections with a reset.
+// writer.
+//
+// A cut link loses no data and reports no error: traffic waits until the link heals, as TCP would
+// retransmit it. If LinkOptions::resetAfter is set and traffic has waited that long, the connection
+// breaks at the sender's end. A host that lost power is silent; once it is up again, it answers
+// traffic of old connections with a reset. So a process notices a half-open connection only through
+// a reset or its own timeout.
 #pragma once
 
 #include <deque>

@@ -2,10 +2,10 @@
 // SimWorld::addNode. Even a killed node is kept until the world ends, because its coroutines still
 // have to unwind. Persistent state belongs to the host (SimMachine).
 //
-// A killed node has no more effect on anything outside it. Its running and later operations end
-// with kCanceled. The result is always posted to the reactor, never delivered inside the call. The
-// daemon thus unwinds through its normal shutdown path. The harness calls the daemon's stop() and
-// drains the node.
+// A killed node has no more effect on anything outside it. Its operations end with kCanceled, both
+// those in flight and those started later. Even a later operation suspends first, and gets that
+// error through the reactor. So a killed daemon can unwind through its normal shutdown path: the
+// harness calls the daemon's stop(), and then waits for the node's tasks to end (SimWorld::drain).
 #pragma once
 
 #include <functional>
@@ -46,9 +46,9 @@ struct NodeOptions {
   LogLevel logLevel = LogLevel::kInfo;
 };
 
-// A running operation of a node. It lives in the frame of the coroutine that awaits it. The
-// operation ends through an event of the world, or when the node dies. `co_await op` returns the
-// result of the first end().
+// A running operation of a node. It lives in the frame of the coroutine that awaits it. end() is
+// called by a simulated event, such as a timer, or when the node dies. `co_await op` returns the
+// result given to the first end().
 class SimOp {
  public:
   explicit SimOp(SimNode& node);

@@ -1,5 +1,6 @@
-// The reactor of one simulated process. All its code runs inside run(), which the world calls as an
-// event. While the process is paused (SIGSTOP), its work queues up in order.
+// The reactor of one simulated process. All code of the process runs inside run(), the reactor's
+// loop. SimWorld calls run() from its event queue. While the process is paused (SIGSTOP), its work
+// queues up in order.
 #pragma once
 
 #include <deque>

@@ -8,8 +8,8 @@
 //   SimNode& again = world.addNode("host1");                 // finds the host's disk and database
 //
 // Everything runs inside run(), runUntil(), await(), drain() and step(), on the caller's thread. A
-// task spawned on a node must not outlive the world or any object that the task uses. drain() waits
-// for such tasks.
+// task spawned on a node must not outlive the world or any object that the task uses. Call drain()
+// to wait until a node's tasks have ended.
 #pragma once
 
 #include <functional>
@@ -45,8 +45,10 @@ enum class TraceKind : uint8_t {
 };
 
 struct WorldOptions {
-  size_t pipeBytes = 256u << 10;  // a connection's capacity per direction, including unread bytes
-  bool logToStderr = false;       // nodes log to standard error, not into logText()
+  // A connection's capacity per direction. It covers bytes in transit, and bytes that have arrived
+  // but are not read yet.
+  size_t pipeBytes = 256u << 10;
+  bool logToStderr = false;  // nodes log to standard error, not into logText()
 };
 
 class SimWorld {
@@ -76,12 +78,12 @@ class SimWorld {
   [[nodiscard]] const std::vector<std::unique_ptr<SimNode>>& nodes() const { return nodes_; }
   // SIGKILL. Does nothing to a node that is dead.
   void kill(SimNode& node);
-  // Kills every process of the host and simulates the loss of unsynced data. The host stays silent
-  // until the next addNode.
+  // Kills every process of the host and simulates the loss of unsynced data. The host answers no
+  // network traffic until addNode() powers it on again.
   void powerOff(const std::string& host);
   void crash(SimNode& node, Crash how);
-  // Crashes the node once, in the middle of its database's work: just before the `mutations`-th
-  // file change takes effect. Changes are counted from this call.
+  // Arranges one crash of the node, just before the n-th change to its database's files takes
+  // effect. n is `mutations`, counted from this call.
   void crashDuringKv(SimNode& node, uint64_t mutations, Crash how);
   void pause(SimNode& node);  // like SIGSTOP: code stops, but I/O in flight continues
   void resume(SimNode& node);
@@ -113,7 +115,7 @@ class SimWorld {
   // The log output of all nodes.
   [[nodiscard]] std::string logText() const;
 
-  // ---- For the simulation ----
+  // ---- For the simulator's own components ----
   void schedule(Duration delay, std::function<void()> f) { scheduleAt(now_ + delay, std::move(f)); }
   void scheduleAt(TimePoint at, std::function<void()> f) { push(at, std::move(f), false); }
   [[nodiscard]] int logFd() const { return logFd_; }

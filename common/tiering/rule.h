@@ -1,4 +1,4 @@
-// Rules and pins of tiering as values (mds/tiering/README.md). Pure; any thread.
+// Value types for the rules and pins of tiering (mds/tiering/README.md). Pure; any thread.
 #pragma once
 
 #include <span>
@@ -17,7 +17,8 @@ namespace tiering {
 
 inline constexpr size_t kMaxStages = 16;
 inline constexpr uint32_t kChunksPerMove = 16;
-// A TierEntry lists only the chunks whose index is below this number.
+// When the MDS lists a directory for tiering, the entry of a file (schema::TierEntry) names only
+// the chunks with an index below this number.
 inline constexpr uint32_t kChunksPerEntry = 16;
 inline constexpr Duration kLongestAge = 100 * 366 * 24h;
 // A move between pools never fills an OSD above this percentage.
@@ -31,7 +32,7 @@ uint64_t bytesAtMark(const OsdEntry& osd, unsigned percent);
 struct Stage {
   PoolId pool;
   Duration after{};          // files of at least this age belong in this stage
-  bool byMtime = false;      // if true, reads do not reset a file's age
+  bool byMtime = false;      // if true, age counts from the mtime, so reads do not reset it
   uint64_t largerBytes = 0;  // only files above this size move to this stage
   bool operator==(const Stage&) const = default;
 };
@@ -41,7 +42,7 @@ struct Rule {
   // If a pool is fuller than `highPercent` (the high mark), files move to a later stage until the
   // pool is down to `lowPercent` (the low mark).
   uint8_t highPercent = 80, lowPercent = 70;
-  bool overflow = false;  // if true, new chunks go to a later stage while their pool is full
+  bool overflow = false;  // if true, new chunks go to a later stage while the file's pool is full
   // A file is hot if one of its chunks was read in at least this many of the last kHeatPeriods
   // periods. 0: no file is hot.
   uint8_t heatReads = 3;
@@ -61,8 +62,8 @@ struct Rule {
 struct Pin {
   PoolId pool;         // the pool that keeps the files; unset: no pin
   WallNs untilNs = 0;  // when the pin expires; 0: never
-  // True if cairn-tierd pinned the file because it is hot. Such a file may still be evicted if its
-  // pool is above the high mark.
+  // True if cairn-tierd pinned the file because it is hot. Such a pin gives way if its pool is
+  // above the high mark: the file may then move to a later stage.
   bool byHeat = false;
 
   bool operator==(const Pin&) const = default;
@@ -72,7 +73,8 @@ struct Pin {
   void write(schema::TierPin::Builder out) const;
 };
 
-// The rule and pin that are set on one inode, or that are in effect for it.
+// A rule and a pin. An inode's *own* policy is the one set on the inode itself. Its *effective*
+// policy also includes what it inherits from the directories above it.
 struct Policy {
   InodeId ino;
   Rule rule;
@@ -81,8 +83,10 @@ struct Policy {
   bool operator==(const Policy&) const = default;
   explicit operator bool() const { return rule || pin.pool; }
   // Call this on a directory's effective policy. Returns the effective policy of an inode in that
-  // directory, given the inode's `own` policy. A rule in `own` replaces the inherited rule and pin.
-  // A pin in `own` replaces only the pin.
+  // directory, given the inode's `own` policy. A rule in `own` overrides both the inherited rule
+  // and the inherited pin. A pin in `own` overrides only the inherited pin. An expired pin in
+  // `own` is ignored. A heat pin (Pin::byHeat) is also ignored if it would override a pin, or if
+  // its pool is not the first stage of the effective rule.
   [[nodiscard]] Policy refinedBy(const Policy& own, WallNs now) const;
 
   static Policy read(schema::TierPolicy::Reader in);

@@ -31,12 +31,12 @@ struct Slot {
   uint64_t salt = 0;        // chosen at random by format(); invalidates older logs in the region
   uint64_t sequence = 0;    // of two valid slots, the one with the higher number is current
   uint64_t ringBlocks = 0;  // checked against the region given to open()
-  // Position (see BatchHeader) of the oldest batch that may still be needed. If there is none, the
-  // position of the next batch to be written (the head).
+  // Position (see BatchHeader) of the oldest batch that may still be needed. If no batch is needed,
+  // it is the position of the next batch to be written (the head).
   uint64_t tailPosition = 0;
   uint64_t tailBatchLsn = 0;  // first Lsn of the batch at `tailPosition`
-  uint64_t trimmedLsn = 0;    // records up to here are not needed
-  uint64_t durableLsn = 0;    // records up to here were durable when the slot was written
+  uint64_t trimmedLsn = 0;    // records up to this Lsn are not needed
+  uint64_t durableLsn = 0;    // records up to this Lsn were durable when the slot was written
   uint32_t reserved2 = 0;
   uint32_t crc = 0;  // checksum of all preceding fields
 };
@@ -74,7 +74,7 @@ struct RingGeometry {
   [[nodiscard]] uint64_t blockOffset(uint64_t position) const {
     return offset + (kSlots + position % ringBlocks) * kBlockSize;
   }
-  // How many of `blocks` from `position` on lie before the ring's end.
+  // For a range of `blocks` blocks that starts at `position`: how many lie before the ring wraps.
   [[nodiscard]] uint64_t blocksBeforeWrap(uint64_t position, uint64_t blocks) const {
     uint64_t left = ringBlocks - position % ringBlocks;
     return blocks < left ? blocks : left;

@@ -4,14 +4,14 @@
 //
 // Invariants
 //   - append() completes only when the record, and every record with a smaller Lsn, is durable.
-//   - After a crash, open() replays exactly the records from the trim point to the last durable
-//     one, in order. Records are written in batches. An unfinished batch at the end is dropped. A
-//     damaged batch *before* a valid one is treated as corruption, not as the end of the log, so
-//     open() fails.
+//   - After a crash, open() replays exactly the durable records that follow the last durable trim,
+//     in order.
+//   - Records are written in batches. open() drops a damaged batch at the end of the log as an
+//     unfinished write. But if a valid batch follows it, or a checkpoint has recorded it as
+//     durable, open() fails with kCorrupt.
 //   - A record is overwritten only after a trim() has covered it and that trim is durable.
 //
-// One reactor thread. The caller owns the Env, the File and the objects that `replay` uses. They
-// must outlive the log.
+// One reactor thread. The Env and the File must outlive the log.
 #pragma once
 
 #include <deque>
@@ -41,17 +41,18 @@ class RingLog {
   // Writes an empty log; durable when it completes. `identity` ensures that records left in the
   // region by another log are never read.
   static Task<Result<void>> format(Env& env, File& file, Region region, Uuid identity);
-  // Replays the log and makes it ready for append(). Damage gives kCorrupt, with the offset and the
-  // remedy. An error from `replay` aborts the open.
+  // Calls `replay` for each record, and makes the log ready for append(). An error from `replay`
+  // aborts the open. Errors: kCorrupt if the log is damaged; the message gives the offset and tells
+  // the operator what to do.
   static Task<Result<std::unique_ptr<RingLog>>> open(Env& env, File& file, Region region,
                                                      Uuid identity, Replay replay);
   // Requires: close() was called.
   virtual ~RingLog() = default;
 
-  // Queues one record, the concatenation of `parts` (at most a quarter of the region), and
-  // completes when it is durable. If `assigned` is not null, it receives the record's Lsn at once.
-  // If the log is full, waits for a trim(). An I/O error fails this and every later append, and the
-  // log's owner must stop.
+  // Queues the concatenation of `parts` as one record, and completes when it is durable. A record
+  // may take at most a quarter of the region. If `assigned` is not null, it receives the record's
+  // Lsn at once. If the log is full, waits for a trim(). After an I/O error, this append and all
+  // later ones fail, and the log's owner must stop.
   virtual Task<Result<Lsn>> append(std::vector<Buffer> parts, Lsn* assigned = nullptr) = 0;
   // Records up to and including `lsn` are not needed any more. The trim becomes durable with the
   // next batch or checkpoint().

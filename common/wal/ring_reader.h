@@ -20,7 +20,7 @@ struct BatchPlace {
 // The state that a writer needs to continue the log.
 struct RingState {
   RingId id;
-  // Slot::sequence of the current checkpoint slot.
+  // Slot::sequence of the current *checkpoint slot*, the block that says where replay starts.
   uint64_t slotSequence = 0;
   // That slot's tailPosition. No block from there to the head may be overwritten.
   uint64_t slotTailPosition = 0;
@@ -30,10 +30,11 @@ struct RingState {
   Lsn trimmedLsn = 0;
 };
 
-// `replay` is called for each record after the latest durable trim, in order. An error from
-// `replay` aborts the read.
-// Errors: kCorrupt if there is damage before a valid batch, or if the log ends before the slot's
-// durableLsn; kWrongCluster if the log has another identity; kVersion if its format is newer.
+// Calls `replay`, in order, for each record that no durable RingLog::trim() has discarded. An error
+// from `replay` aborts the read.
+// Errors: kCorrupt if there is damage before a valid batch, or if the log lacks records that the
+// checkpoint slot declares durable (Slot::durableLsn); kWrongCluster if the log has another
+// identity; kVersion if its format is newer.
 Task<Result<RingState>> readRing(Env& env, File& file, RingLog::Region region, Uuid identity,
                                  RingLog::Replay replay);
 

@@ -30,14 +30,14 @@ struct Handshake {
   Secret clientRandom{}, serverRandom{};
   std::string reached;    // HOST:PORT of the server, as seen by the client
   bool required = false;  // true if the server refuses peers that do not prove the key
-  // True if the client must reconnect with TLS, because it is or may be on another machine.
+  // True if the client must reconnect with TLS, because the two ends may be on different machines.
   bool encrypt = false;
 };
 
 class ClusterKeys {
  public:
   struct Options {
-    std::string file;                  // empty: use the path that a server sends
+    std::string file;                  // the key file; if empty, a server sends the path (adopt())
     bool required = true;              // if true and `file` is set, refuse peers without a key
     std::string machine;               // identifies this machine and its network namespace
     std::function<uint64_t()> random;  // must be unpredictable, like systemRandom64()
@@ -62,14 +62,14 @@ class ClusterKeys {
   [[nodiscard]] bool known();
   // True if this process refuses peers that do not prove they have the key.
   [[nodiscard]] bool required();
-  // Records that a server has proved the key. `required` means that the server refuses peers
-  // without a key; from then on, this process refuses them too.
+  // Records that a server has proved the key. `required` is true if that server refuses peers
+  // without a key. This process then refuses such peers too.
   void met(bool required) {
     met_ = true;
     demanded_ |= required;
   }
-  // True if a server has proved the key before. A server that gives no proof is then an impostor.
-  // The client may still retry, because the real server may come back at that address.
+  // True once any server has proved the key. After that, a server that gives no proof counts as an
+  // impostor. The client may still retry, because the real server may come back at that address.
   [[nodiscard]] bool hasMet() const { return met_; }
   [[nodiscard]] const std::string& file() const { return file_; }
 

@@ -30,7 +30,7 @@ class FrameReader {
   Task<Result<InMessage>> next();
   // The next byte, without consuming it.
   Task<Result<uint8_t>> peek() { return in_.peek(); }
-  // Bytes received but not yet part of a message.
+  // Bytes that were read from the stream but that next() has not consumed yet.
   [[nodiscard]] Bytes staged() const { return in_.staged(); }
   void setLimits(FrameLimits limits) { limits_ = limits; }
 

@@ -90,12 +90,15 @@ class RpcClient {
   Task<Result<std::shared_ptr<Connection>>> connected(TimePoint deadline);
   Task<void> establish();
   Task<Result<void>> tryEstablish();
-  // Connects and does the handshake, inside TLS if `secret` is set. Returns the last reply. Sets
-  // `secret` if the peer asks for a new connection with TLS.
+  // Connects and does the handshake, inside TLS if `secret` is set. Returns the peer's reply to the
+  // last hello of the handshake. If the peer asks for TLS, sets `secret`; the caller must then call
+  // reach() again.
   Task<Result<InMessage>> reach(std::optional<TlsSecret>& secret);
   Task<Result<InMessage>> greet(std::shared_ptr<Connection> conn, std::optional<TlsSecret>& secret);
-  // The error for a server that does not prove the key. It is retryable only if this end has a
-  // session id or daemon id, and some server has already proved the key.
+  // The error for a server that does not prove that it has the cluster's key. Normally kPermission.
+  // It is the retryable kUnavailable if this end is a session or daemon (Identity::peer is not 0),
+  // and some server has proved the key to this process before. A retry can help, because the real
+  // server may come back at that address.
   [[nodiscard]] std::unexpected<Error> distrust(std::string why) const;
   Task<Result<InMessage>> exchange(std::shared_ptr<Connection> conn, OutMessage message,
                                    Duration timeout);
@@ -146,9 +149,9 @@ class RpcHandler {
   // reply.
   virtual Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) = 0;
   virtual void onConnected(RpcPeer& peer) { (void)peer; }
-  // Called when the connection is gone. Replies to its running requests will be dropped. This
-  // peer's next handshake waits until those requests have ended. So if one of those requests is
-  // waiting for a different peer, the handler should end that request at once.
+  // Called when the connection is gone. Some of its requests may still be running; their replies
+  // will be dropped. The peer cannot complete a new handshake until they have ended. So the handler
+  // should at once end any of them that is waiting for another peer.
   virtual void onClosing(RpcPeer& peer) { (void)peer; }
   virtual void onDisconnected(RpcPeer& peer) { (void)peer; }  // last call for this peer
 };
