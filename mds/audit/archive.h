@@ -1,9 +1,13 @@
 // The directory that holds the files of the audit trail. Every call blocks. Any thread may call,
 // but only one at a time.
 //
-// Invariant: bytes are cut from a file only if the database has the records in those bytes, or
-// after the bytes were copied to NAME.damaged. Damaged archived records stay in place, so that
-// `cairn audit verify` can report them.
+// Records are first stored in the MDS's database, and later appended to these files in blocks. A
+// record is *archived* once the database has noted that the files hold it. A *run* is a sequence of
+// encoded records (common/audit/record.h).
+//
+// Invariant: cutting off the end of a file loses no record. Either the database still has those
+// records, or the bytes are first copied to NAME.damaged. Archived records stay in place even if
+// they are damaged, so that `cairn audit verify` can report them.
 #pragma once
 
 #include <map>
@@ -20,13 +24,14 @@ struct AuditSearch {
   bool oldestFirst = false;
   uint64_t next = 0;            // number of the next record to examine
   uint32_t limit = UINT32_MAX;  // how many more records to find
-  std::string found = {};       // the matching records, as a run (common/audit/record.h)
+  std::string found = {};       // the matching records, as a run
   std::vector<std::string> problems = {};
   // Set if the search skipped records because of an error that may be temporary.
   std::optional<Error> unread = {};
 
   [[nodiscard]] bool full() const { return limit == 0 || found.size() >= audit::kRunBytes; }
-  // Adds the matching records of `run` to `found`, starting at `next`. Stops when full().
+  // Adds the matching records of `run` to `found`, starting at the record numbered `next`. Stops
+  // when full().
   Result<void> look(std::string_view run);
 };
 
@@ -36,16 +41,16 @@ class AuditArchive {
   AuditArchive(leveldb::Env& files, std::string directory, uint64_t fileBytes)
       : files_(files), directory_(std::move(directory)), fileBytes_(fileBytes) {}
 
-  // Opens the archive and returns the summary of its newest block. The database must hold the
-  // records from `archived` + 1 to `last`. If the archive's final block contains only records of
-  // that range, it may be torn or unsynced. So such a block is always discarded, and the summary is
-  // that of the block before it.
+  // Opens the archive. `archived` is the number of the last archived record, and `last` that of the
+  // newest record. Requires: the database holds the records from `archived` + 1 to `last`.
+  // If all records of the final block are in that range, open() discards the block: even if it
+  // looks intact, it may not be synced. Returns the summary of the newest block that remains.
   Result<audit::Summary> open(uint64_t archived, uint64_t last);
-  // Appends `run` as one block. Durable when it returns. After an error the same run may be
-  // appended again.
+  // Appends `run` as one block. `before` is the head of the trail's hash chain before the run's
+  // first record. Durable when it returns. After an error the same run may be appended again.
   Result<void> append(const audit::Digest& before, std::string_view run);
-  // Advances the search by one file. `last` is the number of the last archived record; the caller
-  // must get later records from the database.
+  // Continues the search through one file: the one that holds the record `search.next`. `last` is
+  // the number of the last archived record; the caller must get later records from the database.
   void search(AuditSearch& search, uint64_t last);
   Result<std::string> read(uint64_t file, uint64_t offset, uint64_t length);
 
@@ -56,9 +61,9 @@ class AuditArchive {
   };
   // Reads the directory again.
   Result<Listing> list();
-  // Returns the number of the first record to keep, or 0 if all files stay. The oldest files expire
-  // while the total exceeds `bytes`. Files whose newest record is older than `oldestUs` expire too.
-  // The newest file always stays.
+  // Returns the number of the first record to keep, or 0 if all files stay. Files expire oldest
+  // first, until the rest total at most `bytes`. A file also expires if its newest record is from
+  // before the time `oldestUs`. The newest file always stays.
   uint64_t firstToKeep(uint64_t bytes, int64_t oldestUs);
   Result<void> removeBefore(uint64_t first);
 
@@ -82,7 +87,9 @@ class AuditArchive {
   std::map<uint64_t, TrailFile> all_;  // all files, by the number of their first record
   uint64_t current_ = 0;               // the file that takes the next block, or 0
   uint64_t next_ = 0;                  // the record number that must come next in `current_`
-  bool torn_ = false;                  // true if `current_` may extend past TrailFile::bytes
+  // True if the file `current_` may be longer on disk than its TrailFile::bytes, for example after
+  // a failed append. The next append() first cuts off the excess.
+  bool torn_ = false;
 };
 
 }  // namespace cairn::mds

@@ -1,6 +1,6 @@
-// The leader's work on the audit trail: it moves records from the database to files, seals (signs)
-// the records, keeps the files within their size and age limits, and answers searches. See
-// README.md. One reactor thread.
+// Maintains the audit trail on the leading MDS. The Auditor moves records from the database to
+// files, seals (signs) the records, keeps the files within their size and age limits, and answers
+// searches. See README.md. One reactor thread.
 #pragma once
 
 #include "mds/audit/archive.h"
@@ -31,10 +31,10 @@ class Auditor {
 
   // ---- Defined in requests.cc ----
   Task<Result<OutMessage>> answer(schema::AuditRequest::Reader request);
-  // Checks whether `change` may run. Errors: kNoSpace if the trail is full and `refuseWhenFull` is
-  // set. (That option refuses changes instead of dropping old records to make room.) Only changes
-  // of names, attributes and xattrs, and audited reads, can be refused. A change that the client
-  // has already shown to its application is never refused.
+  // Checks whether `change` may run. With AuditOptions::refuseWhenFull, a full trail does not drop
+  // old records. Instead, admits() returns kNoSpace for changes of names, attributes or xattrs, and
+  // for audited reads. A setattr that the client held back (Setattr.heldNs) is never refused,
+  // because the application has already seen its effect.
   [[nodiscard]] Result<void> admits(schema::Mutation::Reader change) const;
   // The problems that `cairn status` shows.
   [[nodiscard]] std::vector<std::string> problems() const;
@@ -56,7 +56,8 @@ class Auditor {
   Task<void> run();
   Task<void> fillNames();
   [[nodiscard]] Result<void> nextNamesReadable() const;
-  // 2 * `reserveBytes` minus the disk's free bytes, or 0 if that is negative.
+  // The trail's disk should have 2 * AuditOptions::reserveBytes free. Returns how many bytes are
+  // missing, or 0 if there is enough free space.
   Task<uint64_t> shortfall();
   Task<Result<void>> tend(bool sealing);
   Task<Result<void>> archive(bool all);
@@ -82,7 +83,7 @@ class Auditor {
   std::string published_;
   std::string problem_;  // why the last write of the files failed
   std::string fillProblem_;
-  uint64_t expiredBefore_ = 0;  // the first record to keep, as the next seal will state it
+  uint64_t expiredBefore_ = 0;  // the first record to keep; the next seal states this number
   bool started_ = false;
   Event stopped_;
   TaskScope scope_;

@@ -10,8 +10,8 @@ namespace cairn::mds {
 struct State;
 
 // Call before the command is executed, while the old names and permissions still exist.
-// Housekeeping commands produce no records. Errors are those of the database; a malformed command
-// throws kj::Exception.
+// Routine commands, such as the allocation of chunks, produce no records. Errors are those of the
+// database; a malformed command throws kj::Exception.
 Result<std::vector<audit::Record>> describeCommand(State& state, schema::Command::Reader command);
 
 // Call after the command. Appends the records to the trail, unless `outcome` is retryable.

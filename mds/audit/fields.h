@@ -9,7 +9,7 @@
 
 namespace cairn::mds {
 
-// A command as its schema describes it.
+// A command as text, with the names that its Cap'n Proto schema gives to the operation and fields.
 struct CommandFields {
   std::string op;      // poolCreate becomes "pool-create"
   std::string detail;  // "name=cold replicas=2": the fields that do not have their default value

@@ -1,5 +1,6 @@
-// Sends every record to mds.audit_forward, in order. The trail itself is the queue: a slow or
-// unreachable receiver delays no change. Records may be sent twice. One reactor thread.
+// Sends every audit record, in order, to the receiver that the setting mds.audit_forward names.
+// The records are read back from the audit trail, so a slow or unreachable receiver does not delay
+// changes to the filesystem. Records may be sent twice. One reactor thread.
 #pragma once
 
 #include <deque>
@@ -16,8 +17,9 @@ class AuditForwarder {
   // `positionFile` stores the number of the last record that has reached the receiver.
   AuditForwarder(Env& env, const audit::Destination& to, std::string positionFile, Search search);
 
-  // Runs until stop(). Sending starts after record N, where N is the lower of `last` and the number
-  // in `positionFile`.
+  // Runs until stop(). `last` is the number of the newest record that the trail had when the MDS
+  // started. Sending resumes after `last` or after the number in `positionFile`, whichever is
+  // lower.
   Task<void> run(uint64_t last);
   void stop();
 

@@ -1,9 +1,9 @@
 // Maps an inode to its path. Part of the state machine: every answer depends only on the database,
 // not on what is cached. One thread.
 //
-// The index is updated only while the trail is on. After the trail is turned on, fill() brings the
-// index up to date in steps. Until that is done, a query returns a name from the index only if the
-// directory still has that name for the inode.
+// The index is updated only while the audit trail is on. After the trail is turned on, fill()
+// brings the index up to date in steps. Until complete() is true, the index may have stale names; a
+// query then checks each name against its directory, and skips the stale ones.
 #pragma once
 
 #include <optional>
@@ -30,8 +30,8 @@ class NameIndex {
   explicit NameIndex(State& state) : state_(state) {}
   Result<void> load();
 
-  // For both calls, `child.nlink` must count the name: raise it before add(), and lower it after
-  // remove().
+  // During both calls, `child.nlink` must include the link `name`. So increment `nlink` before
+  // add(), and decrement it after remove().
   Result<void> add(const Inode& child, Name name);
   Result<void> remove(const Inode& child, const Name& name);
 
@@ -43,8 +43,9 @@ class NameIndex {
 
   // Returns at most eight names, the oldest first.
   Result<std::vector<Name>> namesOf(InodeId ino);
-  // If an ancestor is unknown or the path is too long, the path begins with "#INODE". Requires: no
-  // command is partly executed, because results are cached.
+  // If an ancestor is unknown or the path is too long, the result starts at an inode number instead
+  // of the root, as in "#123/dir/file". Results are cached, so do not call this while a command of
+  // the state machine is partly executed.
   Result<std::string> pathOf(InodeId ino);
   Result<std::string> pathOf(InodeId directory, std::string_view name);
 

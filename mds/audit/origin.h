@@ -9,7 +9,8 @@
 
 namespace cairn::mds {
 
-// Valid as long as the request exists. A default Origin stands for the leader itself.
+// Points into the request, so it is valid only while the request exists. A default-constructed
+// Origin means that the MDS (the leader) issued the command itself.
 struct Origin {
   // The room that write() needs in a Draft (mds/server/proposer.h), in 8-byte words.
   static constexpr size_t kWords = 72;
@@ -21,7 +22,8 @@ struct Origin {
   void write(schema::Command::Builder command) const;
 };
 
-// kInvalid if a text is too long. A malformed message throws kj::Exception.
+// Checks the sizes in `caller`. Errors: kInvalid if the process name, the host name or the whole
+// structure is too long. A malformed message throws kj::Exception.
 Result<void> checkCaller(schema::Caller::Reader caller);
 
 }  // namespace cairn::mds

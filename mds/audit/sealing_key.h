@@ -1,5 +1,5 @@
-// The file with the secret key for the next seal. The key is never in a log, database or dump. The
-// function below blocks the calling thread.
+// Manages the file that holds the secret key for signing the audit trail's next seal. The key is
+// never in a log, database or dump. The function below blocks the calling thread.
 #pragma once
 
 #include "common/audit/files.h"
@@ -8,10 +8,11 @@
 namespace cairn::mds {
 
 // Returns the secret key for the seal after `previous`. When it returns, the file durably holds
-// this key and no other. If the file holds the key that signed `previous`, the next key is derived
-// from it. If the file already holds the next key, that key is returned. The argument `fresh`
-// becomes the key if there is no previous seal, if the file is missing, or if the file holds
-// neither of these keys. Any other failure to read the file is an error.
+// this key and no other. The result is:
+//   - the file's key, if `previous` announces the matching public key (Seal::nextKey);
+//   - a key derived from the file's key, if the file's key signed `previous`;
+//   - `fresh` otherwise, also if the file is missing or there is no previous seal.
+// Fails if the file exists but cannot be read.
 Result<audit::Digest> advanceSealingKey(leveldb::Env& files, const std::string& path,
                                         const std::optional<audit::Seal>& previous,
                                         const audit::Digest& fresh);

@@ -1,6 +1,9 @@
-// The part of the audit trail that belongs to the state machine: the head of the chain, the records
-// that are not archived yet, the newest seal, and the watched directories. It changes only inside
-// apply(), in the transaction of the commands. One thread.
+// The part of the audit trail that belongs to the state machine:
+//   - the *head*: the latest hash in the chain of hashes over all records;
+//   - the records that are not archived yet;
+//   - the newest *seal*, a signature over the head as it was at some time (common/audit/seal.h);
+//   - the *watched* directories. Below these, the trail records reads as well as changes.
+// This state changes only inside apply(), in the transaction of the commands. One thread.
 #pragma once
 
 #include <set>
@@ -43,7 +46,8 @@ class AuditTrail {
     uint64_t last = 0;
     std::string bytes;
   };
-  // Reads the records from `first` to `last`. Stops early once their size reaches `bytes`.
+  // Reads the records numbered `first` to `last`. Stops early once it has read at least `bytes`
+  // bytes. Run::last is the number of the last record read.
   // Requires: archived() < first <= last <= last().
   Result<Run> read(uint64_t first, uint64_t last, size_t bytes);
 

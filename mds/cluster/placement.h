@@ -13,13 +13,13 @@ struct Candidate {
   uint32_t domain = 0;  // failure domains are numbered from 0, without gaps
 };
 
-// The *usable* OSDs, which may store the pool's data, sorted by id. They are `in` (up or down),
-// have the pool's class, and have a weight above 0. If the pool's failure domain is the host (or
-// rack), OSDs without a host (or rack) share one unnamed domain.
+// Returns the *usable* OSDs, sorted by id. An OSD is usable if it may store the pool's data: it is
+// marked `in`, has the pool's class, and has a weight above 0. It need not be up. If the pool's
+// failure domain is the host, all OSDs without a host name count as one domain; likewise for racks.
 std::vector<Candidate> candidates(const ClusterMap& map, const Pool& pool);
 
-// Number of failure domains with a usable OSD. Placing all members of a group takes pool.width() of
-// them.
+// Number of failure domains with a usable OSD. A group with all its members needs pool.width()
+// domains.
 size_t usableDomains(const ClusterMap& map, const Pool& pool);
 
 // Returns the failure domain HOST if `map` has enough hosts to put each member of a group on a
@@ -27,15 +27,17 @@ size_t usableDomains(const ClusterMap& map, const Pool& pool);
 schema::FailureDomain chooseFailureDomain(const ClusterMap& map, const Pool& pool);
 
 // Number of groups for a new pool: a power of two in [128, 8192], chosen so that each OSD holds
-// about 100 groups. The number is fixed for the pool's life. The minimum lets a small cluster grow
-// to about 40 OSDs with an even spread. The whole map is sent in one message of at most 1 MiB, so a
-// pool may take at most kMaxPoolBytes: for example, 8192 groups of four members, or 2048 groups of
-// a 16+4 code.
+// about 100 groups. The number is fixed for the pool's life. With the minimum of 128, a small
+// cluster can grow to about 40 OSDs and still spread its data evenly.
+// The number is also limited so that the pool's groups take at most kMaxPoolBytes of the cluster
+// map, because the whole map is sent in one message of at most 1 MiB. That allows, for example,
+// 8192 groups of four members, or 2048 groups of a 16+4 code.
 uint32_t choosePgCount(const ClusterMap& map, const Pool& pool);
 inline constexpr uint32_t kMinPgCount = 128;
 inline constexpr uint32_t kMaxPgCount = 8192;
 inline constexpr size_t kMaxPoolBytes = 576 << 10;
-// Size of one group in the map message, assuming as many joining as in-sync members.
+// Size of one group in the map message, assuming pool.width() in-sync members plus pool.width()
+// joining members.
 size_t groupBytes(const Pool& pool);
 
 }  // namespace cairn::mds

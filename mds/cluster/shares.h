@@ -9,14 +9,15 @@ namespace cairn::mds {
 
 struct Claim {
   uint64_t weight = 0;
-  uint32_t has = 0;
+  uint32_t has = 0;  // the units that it holds before the division
   uint64_t tie = 0;  // breaks ties; unique per claim
 };
 
-// Divides `total` by weight. Each share is capped at `most`, and the excess goes to the others by
-// weight. Shares are rounded down or up. Rounding up favors the claims that already hold more units
-// (`has`) than their rounded-down share, so that rounding moves no units needlessly. Distributes
-// all of `total` unless every share reaches the cap. Requires: all weights are above 0.
+// Divides `total` units among the claims in proportion to their weights, and returns each claim's
+// share. Each share is capped at `most`, and the excess goes to the other claims by weight.
+// Distributes all of `total` unless every share reaches the cap. Requires: all weights are above 0.
+// A fractional share is rounded down, or up while units are left over. Claims that already hold
+// more than their rounded-down share are rounded up first, so that no unit moves needlessly.
 std::vector<uint32_t> divide(uint64_t total, uint32_t most, const std::vector<Claim>& claims);
 
 }  // namespace cairn::mds

@@ -1,16 +1,15 @@
 // Targets: the OSDs that each placement group of a pool should be on. Targets are stored, and
 // corrected as little as possible when OSDs, weights or the pool change. Computing them from the
-// map alone cannot both give each OSD its exact share of the groups and move little data. With
-// hashing, the shares are off by a few percent. Fixing that by rehashing after each change doubles
-// the data moved.
+// map alone cannot give both exact shares and few moves. A hash misses an OSD's share of groups by
+// a few percent, and evening that out afresh after each change would double the data moved.
 //
-// After a correction (tested):
+// After a correction the following holds, and tests check it:
 //   - All members of a group are usable (placement.h) and in distinct failure domains. A group has
 //     Pool.width() members, or one per domain if there are fewer domains.
 //   - Each failure domain, and each OSD in it, has a number of groups proportional to its weight,
-//     rounded down or up. A domain holds at most one copy of each group; if its share by weight
-//     exceeds the pool's number of groups, the other domains divide the excess by weight. The
-//     primary roles are divided among the OSDs in proportion to their numbers of groups.
+//     rounded down or up. One exception: a domain holds at most one member of each group. If its
+//     weight calls for more groups than the pool has, the other domains share the excess by weight.
+//   - Each OSD is the primary of about the same fraction of the groups that it holds.
 //   - Barely more data moves than these shares require. A returning OSD gets back nearly all the
 //     groups whose data it still has.
 //   - The groups of one OSD have their other copies spread over all OSDs, so all OSDs take part in

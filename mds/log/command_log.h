@@ -1,6 +1,6 @@
-// The interface of the command log. A *member* is a metadata server that keeps the log. The only
-// implementation is a ring log on a single member; the interface also suits a replicated group of
-// members (C-Raft). One reactor thread. Records of the single member's log: mds/log/FORMAT.md.
+// The interface of the command log. A *member* is a metadata server that keeps the log. The
+// interface allows several members that replicate the log (C-Raft). The only implementation has a
+// single member, and stores the log as a ring in one file (mds/log/FORMAT.md). One reactor thread.
 #pragma once
 
 #include <functional>
@@ -39,7 +39,8 @@ class CommandLog {
   // error stops the log permanently: the daemon must exit, and recovery determines the outcome.
   virtual Task<Result<LogIndex>> append(Buffer command) = 0;
   [[nodiscard]] virtual bool isLeader() const = 0;
-  // Requires: all commands up to `upTo` are durable in the state machine.
+  // Lets the log drop the commands up to `upTo`. Requires: their effects are durable in the state
+  // machine's database.
   virtual void trim(LogIndex upTo) = 0;
   // Used fraction of the capacity: 0 empty .. 1 full. While the log is full, append() waits for a
   // trim.
@@ -52,7 +53,8 @@ class CommandLog {
   static Task<Result<void>> makeSingle(Env& env, SingleLogOptions options);
   // Opens a single member's log file, and first replays the commands after `applied` through
   // `onCommitted`. Errors: kBusy (another process has it open), kWrongCluster, kNotFound (missing
-  // although the database has commands), kCorrupt (damaged, or not contiguous with the database).
+  // although the database has commands), kCorrupt (damaged, or the log does not continue from
+  // `applied`).
   static Task<Result<std::unique_ptr<CommandLog>>> openSingle(Env& env, SingleLogOptions options,
                                                               OnCommitted onCommitted);
 };

@@ -8,18 +8,18 @@
 namespace cairn::mds::ops {
 
 // Called when the data or owner changes: new contents or a new owner must not inherit a program's
-// privileges. S_ISGID stays if group execution is off, because that combination marked mandatory
-// locking (chown(2)).
+// privileges. S_ISGID stays if S_IXGRP is not set: such a mode grants no privilege, but is the
+// traditional mark for mandatory locking (chown(2)).
 inline void clearSuid(Inode& inode) {
   if (inode.isDirectory()) return;
   inode.mode &= ~static_cast<uint32_t>(S_ISUID);
   if ((inode.mode & S_IXGRP) != 0) inode.mode &= ~static_cast<uint32_t>(S_ISGID);
 }
 
-// Called when `session` changes a file's data or size. Inode::writer names the one session that may
-// have left bytes past the end of the file. This function sets that field to `session`, unless
-// `session` still has to clean the tail. `cleaned` is true if the session has zeroed the tail, or
-// if this change leaves the tail clean.
+// Called when `session` changes a file's data or size. Makes `session` the Inode::writer: the one
+// session that may have left bytes in the tail (past the end of the file). Does nothing if
+// `session` has yet to zero the tail (Inode::tailUncleanFor()), unless `cleaned` is set. Set
+// `cleaned` if the session has zeroed the tail, or if this change leaves no old data there.
 inline void noteWriter(Inode& file, SessionId session, bool cleaned) {
   if (cleaned || !file.tailUncleanFor(session)) file.writer = session;
 }

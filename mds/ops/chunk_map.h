@@ -6,7 +6,7 @@
 namespace cairn::mds::ops {
 
 // Maximum number of chunks that one command frees. A larger truncation *condemns* the remaining
-// chunks: they are hidden at once, and purge frees them later.
+// chunks: they are hidden at once, and later `purge` commands free them.
 inline constexpr size_t kMaxDiscards = 4096;
 // The command that unlinks an inode also frees it, if the inode has at most this many chunks and at
 // most this many xattrs.
@@ -16,23 +16,24 @@ inline constexpr uint32_t kMaxChunksPerCommand = 1024;
 // Maximum number of large truncations of one file that may wait for purge at the same time.
 inline constexpr size_t kMaxCondemned = 16;
 
-// Maximum number of chunks that one command may request with `near` (see allocate()).
+// Maximum number of `near` ids in one allocChunks command (see allocate()).
 inline constexpr uint32_t kMaxNear = 64;
 
-// Allocates a chunk at `index`, where the file must have none. Prefers a group that accepts writes.
-// The pool is the file's, unless the command names an overflow pool. If `near` is set, uses the
-// group to which the id `near` hashes in that pool, provided that the group accepts writes.
+// Allocates a chunk at `index`. Requires: the file has no chunk there.
+//  - Pool: the command's `overflowPool`, which is set if the file's pool is full; else the file's.
+//  - Group: the one to which the chunk id `near` hashes, so that the two chunks can share blocks.
+//    If `near` is unset or its group accepts no writes: any group, preferably one that does.
 Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near = {});
 // Allocates a chunk in a group with full redundancy, without adding it to a chunk map. Returns no
 // id if no such group is found.
 ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool);
-// True if `chunk` is in the file's pool, and in a group that allocate() could choose there for
-// `near`. Also true if the file's pool does not exist.
+// True if `chunk` is in the file's pool, and in the group to which `near` hashes. If that group
+// accepts no writes, being in the pool is enough. Also true if the file's pool does not exist.
 bool isNear(OpContext& ctx, const Inode& file, const Chunk& chunk, ChunkId near);
 // Records that the chunk holds data. Does nothing if `chunk` is not the file's chunk at `index`.
 Result<void> markWritten(OpContext& ctx, const Inode& file, uint32_t index, ChunkId chunk);
-// Allocates a *spare*: an empty chunk into which a client copies the frozen `chunk`. Uses the same
-// group if that group accepts writes. The chunk's previous spare becomes garbage.
+// Allocates a *spare*: an empty chunk into which a client copies the frozen `chunk`. Uses the group
+// of `chunk` if that group accepts writes. The chunk's previous spare becomes garbage.
 ChunkId allocateSpare(OpContext& ctx, const Inode& file, const Chunk& chunk);
 // Replaces the chunk at `index` with `spare`, its copy. Does nothing if `spare` is not the chunk's
 // current spare.

@@ -1,9 +1,10 @@
 // The context of one command: the state, the command's own values (time, session), the inodes it
 // has touched and its reply. Lives for one command; one thread.
 //
-// A failed operation has no effect. Records go to the transaction, which is rolled back on failure.
-// All other changes stay here until finish() moves them into the state. So operations may mix
-// checks and changes in any order, and return an error at any point.
+// A failed operation has no effect. Changes of database records go to the state's transaction,
+// which is rolled back on failure. All other changes stay in this object until finish() moves them
+// into the state. So operations may mix checks and changes in any order, and return an error at any
+// point.
 //
 // Asking twice for one inode returns the same object, which stays valid until the command ends. A
 // rename within one directory relies on this.
@@ -34,24 +35,25 @@ class OpContext {
   [[nodiscard]] int64_t timeNs() const { return command_.getTimeNs(); }
 
   // ---- inodes ----
-  // kStale if the inode is gone, or is unlinked and has no holder (a session that keeps it open).
+  // kStale if the inode does not exist, or if it is unlinked and no session keeps it open.
   Result<Inode*> inode(InodeId ino);
-  // Like inode(), but also returns an inode that only waits to be purged. nullptr if there is no
-  // record.
+  // Returns any inode that still has a record, even an unlinked one that no session keeps open.
+  // nullptr if there is no record.
   Result<Inode*> storedInode(InodeId ino);
-  // Like inode(); also kNotDirectory, and kNotFound for a removed directory that is still open.
+  // Like inode(). Further errors: kNotDirectory; kNotFound if it is removed but still open.
   Result<Inode*> directory(InodeId ino);
-  // Like inode(); also kIsDirectory, and kInvalid for other types that are not regular files.
+  // Like inode(). Further errors: kIsDirectory; kInvalid for any other non-regular file.
   Result<Inode*> regularFile(InodeId ino);
   // Creates an inode with number, generation and times set; the caller links it.
   Inode& newInode(uint32_t mode, uint32_t uid, uint32_t gid, PoolId pool);
   // The root directory of a new filesystem.
   Inode& newRoot(PoolId pool);
-  // Stores the record without raising the inode's change version. Do not use it in a command that
-  // also changes the inode.
+  // Stores the record without raising the inode's change version, for example for a new atime. Do
+  // not combine it with touch(), changed() or modified() on the same inode in one command: after
+  // store(), they would not raise the version.
   void store(Inode& inode) { loaded(inode).dirty = true; }
-  // Stores the changed record and raises its change version, once per command. Keeps the old record
-  // if it is visible in a snapshot.
+  // Stores the changed record and raises its change version, at most once per command. If the
+  // previous record belongs to a snapshot, it is kept as an old version.
   void touch(Inode& inode);
   // Call when the inode changed in a way that stat(2) shows. Calls touch() and sets ctime.
   void changed(Inode& inode);
@@ -64,26 +66,27 @@ class OpContext {
   void dropInode(Inode& inode);
 
   // ---- snapshots (mds/state/versions.h) ----
-  // The number of the newest snapshot that sees (contains) the inode or its contents, or 0 if there
-  // is none. Ignores the changes made by this command.
+  // The number of the newest snapshot that *sees* the inode, or 0 if there is none. A snapshot sees
+  // the inodes that it contains, and their contents. Ignores the changes made by this command.
   uint64_t snapshotOf(InodeId ino);
   // Whether a snapshot holds the chunk: then the chunk must not change.
   bool isFrozen(const Inode& file, ChunkId chunk) {
     return chunk.value < state_.snapshots.bound(snapshotOf(file.ino));
   }
-  // Holds old records for snapshots. A record's `since` is the number of the newest snapshot at the
-  // time the record was written. If snapshotOf() is greater than `since`, a snapshot sees the
-  // record: save the record here before changing or deleting it.
+  // Keeps old versions of records for snapshots. A record's `since` is the number of the newest
+  // snapshot that existed when the record was written. So a snapshot sees a record of inode `ino`
+  // if snapshotOf(ino) > since. Save such a record here before changing or deleting it.
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
   void setParentsFilled() { parentsFilled_ = true; }
-  // everySec 0 removes the schedule.
+  // Sets the directory's schedule, or removes it if `schedule.everySec` is 0.
   void putSchedule(InodeId dir, const Schedule& schedule) { newSchedules_[dir] = schedule; }
   void dropSnapshot(uint64_t number) { newSnapshots_[number] = std::nullopt; }
 
-  // ---- orphans: inodes with work left to do (state_machine.h) ----
-  // The sessions that hold the orphan; nullptr if the inode is not an orphan. Valid until that
-  // orphan changes.
+  // ---- orphans (state_machine.h) ----
+  // An orphan is an inode that is unlinked, or whose truncation left chunks to purge. Returns the
+  // sessions that keep the orphan open; nullptr if the inode is not an orphan. The pointer is valid
+  // until that orphan changes.
   [[nodiscard]] const std::vector<SessionId>* orphan(InodeId ino) const;
   void setOrphan(InodeId ino, std::vector<SessionId> holders) {
     orphans_[ino] = std::move(holders);
@@ -120,7 +123,7 @@ class OpContext {
   void replyEntry(const Inode& inode, const std::vector<Chunk>& chunks = {});
   void replyChunks(const std::vector<Chunk>& chunks);
 
-  // Saves the old versions of changed inodes that snapshots see. Call before finish().
+  // For each changed inode, saves the previous record if a snapshot sees it. Call before finish().
   Result<void> preserveInodes();
   // Ends a command that succeeded: writes its inodes and moves the rest into the state. Cannot
   // fail.

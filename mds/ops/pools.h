@@ -6,7 +6,8 @@
 
 namespace cairn::mds::ops {
 
-// 0 selects the default. Errors: kInvalid outside [pool.needed(), pool.width()].
+// A `minSize` of 0 selects the pool's default. Errors: kInvalid if any other value lies outside
+// [pool.needed(), pool.width()].
 inline Result<void> setMinSize(Pool& pool, uint16_t minSize) {
   const size_t least = pool.needed();
   if (minSize != 0 && (minSize < least || minSize > pool.width()))
@@ -17,8 +18,8 @@ inline Result<void> setMinSize(Pool& pool, uint16_t minSize) {
   return {};
 }
 
-// Adds `pool` with `pgCount` groups, in a new epoch. Requires: `pool` is validated, and has no id
-// or groups yet.
+// Adds `pool` with `pgCount` groups, in a new epoch. With `autoDomain`, the MDS chooses the pool's
+// failure domain to suit the OSDs. Requires: `pool` is validated, and has no id or groups yet.
 inline PoolId addPool(OpContext& ctx, Pool pool, bool autoDomain, uint32_t pgCount) {
   ClusterState& cluster = ctx.changeCluster();
   const PoolId id(ctx.counters().nextPool++);

@@ -1,13 +1,15 @@
-// Checks a new snapshot's name. The server also runs this check before it blocks writers.
+// Checks a new snapshot's name. The check runs twice: before the MDS pauses writers for the
+// snapshot, and again when the command is applied.
 #pragma once
 
 #include "mds/state/state_machine.h"
 
 namespace cairn::mds::ops {
 
-// kExists if the existing snapshot `there` conflicts with a new snapshot called `name`. The new
-// snapshot covers `dir` if `file` is empty. Otherwise it covers only that file in `dir`.
-// Snapshots of different files may have the same name.
+// Checks that a new snapshot called `name` does not clash with `there`, an existing snapshot. The
+// new snapshot is of the directory `dir` or, if `file` is not empty, of that file in `dir`. Errors:
+// kExists if `there` already uses `name` in `dir`/.snap. As an exception, snapshots of two
+// different files may share a name.
 Result<void> checkNameFree(const Snapshot& there, InodeId dir, std::string_view file,
                            std::string_view name);
 

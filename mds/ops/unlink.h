@@ -5,13 +5,15 @@
 
 namespace cairn::mds::ops {
 
-// Drops one link (a directory has only one). When the last link is dropped, an inode that has
-// holders becomes an orphan. Its holders are the sessions that have it open, as listed in the
-// command's openBy. With `keep`, the command's own session is a holder too, unless the inode is a
-// regular file (Remove.keep in mds.capnp). An inode without holders is freed, so `victim` may be
-// gone afterwards.
+// Drops one link (a directory has only one). If that was the last link and the inode has no
+// *holders*, calls release(), so `victim` may be gone afterwards. If it has holders, it stays as an
+// *orphan*: an inode without a name. The holders are:
+//   - the sessions that have the inode open, as listed in the command's openBy;
+//   - the session that sent the command, if `keep` is set and the inode is not a regular file
+//     (Remove.keep in mds.capnp).
 Result<void> dropName(OpContext& ctx, Inode& victim, bool keep);
-// Frees an unlinked inode without holders: at once if it is small, otherwise in steps by purge.
+// Frees an unlinked inode that has no holders. An inode with few chunks and xattrs is freed at
+// once. A larger one becomes an orphan, which later `purge` commands free in steps.
 Result<void> release(OpContext& ctx, Inode& inode);
 // Frees up to `budget` chunks and xattrs of an unlinked inode without holders. Frees the inode
 // itself once it has no chunks or xattrs left. Subtracts the work from `budget`.

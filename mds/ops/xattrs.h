@@ -18,19 +18,21 @@ inline constexpr std::string_view kViewMark = "user.cairn.kind";
 Result<bool> hasXattr(OpContext& ctx, const Inode& inode, std::string_view name);
 // Errors: kNoSpace if the names would exceed the limit of listxattr(2).
 Result<void> putXattr(OpContext& ctx, Inode& inode, std::string_view name, std::string_view value);
-// Keeps the xattr, if it exists, for snapshots that see it. Call before changing or deleting it.
+// Saves the xattr's current value if a snapshot still needs that value. Call before changing or
+// deleting the xattr. Does nothing if the xattr does not exist.
 Result<void> preserveXattr(OpContext& ctx, const Inode& inode, std::string_view name);
 // Returns false if the xattr did not exist.
 Result<bool> dropXattr(OpContext& ctx, Inode& inode, std::string_view name);
 
-// Removes security.capability (capabilities(7)) when any user changes a file's data or owner.
+// Removes the xattr security.capability (capabilities(7)). Call when a file's data or owner is
+// changed, even by root.
 Result<void> dropCapability(OpContext& ctx, Inode& inode);
 
 // The ACL stored under kAccessAcl or kDefaultAcl; nullopt: none.
 Result<std::optional<Acl>> aclOf(OpContext& ctx, const Inode& inode, std::string_view name);
-// Stores the access list and updates the mode to match.
+// Stores the access ACL and updates the mode to match.
 Result<void> setAccessAcl(OpContext& ctx, Inode& inode, const Acl& acl);
-// chmod(2): sets the permission bits and updates the access list to match.
+// chmod(2): sets the permission bits and updates the access ACL to match.
 Result<void> setMode(OpContext& ctx, Inode& inode, uint32_t mode);
 // Sets the mode and the inherited ACLs of a new inode in `dir`. `umask` applies only if no ACL is
 // inherited.

@@ -26,12 +26,13 @@ inline constexpr uint32_t kMaxGroupChanges = 16384;
 inline constexpr size_t kMaxCommandBytes = 1u << 20;
 inline constexpr size_t kMaxLabelBytes = 1024;  // addresses, host names, mount points
 inline constexpr size_t kMaxPoolNameBytes = 64;
-// Upper bound of the serial numbers of leases. The server counts them up from its start time, in
-// nanoseconds since 1970.
+// A reclaim is refused unless its lease serial (sequence number) is below this bound. The server's
+// own serials stay below it: they count up from the server's start time in nanoseconds since 1970.
 inline constexpr uint64_t kSerialsEnd = uint64_t{1} << 62;
 
-// Errors: kPermission if the command is reserved for the leader, or the peer's role may not send
-// it; kInvalid, kNameTooLong, kTooBig (a limit). Throws kj::Exception if the message is damaged.
+// Errors: kPermission if the command is reserved for the leading MDS, or is not allowed for `role`;
+// kInvalid; kNameTooLong; kTooBig if the request exceeds a limit. Throws kj::Exception if the
+// message is damaged.
 Result<void> admit(schema::MdsRequest::Reader request, schema::Hello::Role role);
 
 // "lookup", "make", …: for metrics and logs.

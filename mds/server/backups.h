@@ -1,6 +1,6 @@
 // Writes periodic dumps of the database (mds/state/dump.h) while the server runs, and keeps old
 // dumps up to a size limit. Each dump reads every record, so it also finds damage. One reactor
-// thread; the dump itself is written on a pool thread.
+// thread; the dump itself is written on a worker thread.
 #pragma once
 
 #include <atomic>
@@ -49,7 +49,8 @@ class Backups {
 
   // For `cairn status`: the metadata damage that a dump found. Empty again once a dump succeeds.
   [[nodiscard]] const std::string& damage() const { return damage_; }
-  // For `cairn status`: why a dump failed, if not from damage. Empty again once a dump succeeds.
+  // For `cairn status`: why a dump failed, if the cause was not damaged metadata. Empty again once
+  // a dump succeeds.
   [[nodiscard]] const std::string& problem() const { return problem_; }
 
  private:
@@ -66,7 +67,7 @@ class Backups {
   const BackupOptions options_;
   AsyncMutex turn_;
   Event stopped_;
-  std::atomic<bool> stop_ = false;  // tells the pool thread to cancel the dump
+  std::atomic<bool> stop_ = false;  // tells the worker thread to cancel the dump
   std::string damage_, problem_;
 };
 

@@ -1,10 +1,11 @@
 // Ties a waiting request to its connection, so that closing the connection ends the wait. One
 // reactor thread.
 //
-// A request may wait for a name or a lease that another client holds. Once its connection closes,
-// the reply cannot be delivered and the wait must end. The client's next connection is accepted
-// only after the old one's requests have ended (common/wire/PROTOCOL.md). Other requests may be
-// waiting for a lease that the client can return only over that next connection.
+// A request may wait for a name or a lease that another client holds. Once the request's connection
+// closes, the reply cannot be delivered. The wait must then end, or it could cause a deadlock:
+//  - The MDS accepts the client's next connection only after all requests of the old connection
+//    have ended (common/wire/PROTOCOL.md).
+//  - Until then the client cannot return its leases, and other clients may be waiting for them.
 #pragma once
 
 #include <coroutine>
@@ -32,9 +33,9 @@ class Caller {
   [[nodiscard]] Result<void> mayWait() const;
   [[nodiscard]] bool gone() const { return gone_; }
 
-  // Maximum number of waits per connection. It is far below RpcLimits::maxInFlight, so that a
-  // connection always has room for requests that unblock other clients. Such requests never wait
-  // for another client themselves.
+  // Maximum number of waits per connection. It is far below RpcLimits::maxInFlight, so waiting
+  // requests cannot fill a connection. There is always room for a request that unblocks another
+  // client, such as the return of a lease. Such a request never waits for another client itself.
   static constexpr size_t kMaxWaits = 1024;
 
  private:
@@ -43,8 +44,8 @@ class Caller {
   bool gone_ = false;
 };
 
-// `co_await wait` suspends until wake() or until the caller leaves. Wakeups may be spurious, so
-// recheck the condition. One coroutine may await it repeatedly.
+// `co_await wait` suspends until wake() or until the connection closes (Caller::leave()). Wakeups
+// may be spurious, so recheck the condition. One coroutine may await it repeatedly.
 class Wait {
  public:
   Wait(Reactor& reactor, Caller& caller) : reactor_(reactor), caller_(caller) {}

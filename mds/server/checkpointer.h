@@ -1,6 +1,7 @@
-// Syncs the database and trims the log. Runs when the log is half full, and within a bounded time
-// after a change, so that the next start replays little. Between checkpoints, it writes buffered
-// changes to the database once a second. One reactor thread.
+// Takes checkpoints, so that the next start has little to replay. A checkpoint syncs the database
+// and trims the command log. One is taken when the log is half full, and otherwise every 30 s if
+// anything has changed. Between checkpoints, the state machine's buffered changes are written to
+// the database once a second. One reactor thread.
 #pragma once
 
 #include "common/base/env.h"

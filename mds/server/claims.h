@@ -1,10 +1,12 @@
 // Per-inode FIFO queues of claims, which decide whether a claim proceeds or waits. A plain data
 // structure, used by leases.h. One reactor thread.
 //
-// A claim is a session's request to change an inode or to acquire something on it. Changes run
-// concurrently. An acquiring claim asks for a lease, or for the current attributes of a file that
-// another session writes. Such a claim excludes the claims of other sessions. There is no
-// overtaking: a claim is admitted when it is compatible with all earlier claims on its inode.
+// A claim is a session's request on an inode. There are two sorts:
+//   - A *change* modifies the inode.
+//   - An *acquiring* claim asks for a lease, or for the current attributes of a file that another
+//     session writes.
+// Two claims conflict if they are of different sessions and at least one of them is acquiring. A
+// claim is admitted when it conflicts with no earlier claim on its inode, admitted or waiting.
 #pragma once
 
 #include <cstdint>
@@ -20,14 +22,14 @@ enum class ClaimKind : uint8_t { kChange, kAcquireRead, kAcquireWrite };
 
 class Claims {
  public:
-  // One claim on one inode. The claimant owns it and must dequeue it before destroying it.
+  // One claim on one inode. The caller owns the Entry, and must remove() it before destroying it.
   struct Entry {
     InodeId ino;
     SessionId session;
     ClaimKind kind = ClaimKind::kChange;
     bool admitted = false;  // set once the claim may proceed; never reset
     Entry *previous = nullptr, *next = nullptr;
-    void* owner = nullptr;  // for the claimant's own use
+    void* owner = nullptr;  // for the caller's use
   };
 
   Claims() = default;
@@ -40,7 +42,7 @@ class Claims {
   // Calls `admit` for each claim that the removal unblocks.
   void remove(Entry& entry, const std::function<void(Entry&)>& admit);
   void forEachAdmitted(InodeId ino, const std::function<void(Entry&)>& f) const;
-  // Whether another session has a claim on the inode, admitted or not.
+  // True if a session other than `session` has a claim on the inode, admitted or waiting.
   [[nodiscard]] bool foreign(InodeId ino, SessionId session) const;
   [[nodiscard]] size_t size() const { return size_; }
 

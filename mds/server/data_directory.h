@@ -1,12 +1,13 @@
-// The data directory of cairn-mds on the host's file system. The directory records its cluster and
-// format, and admits one daemon at a time. The methods block the thread, so call them before
+// The data directory of cairn-mds on the host's file system. It records its cluster and its format.
+// Only one daemon may use it at a time. The methods block the thread, so call them before
 // serving. A new directory is not durable until commit().
 //
-//   version   the format's number; other formats are refused (kVersion)
+//   version   the number of the directory's format; any but kDirectoryFormat is refused (kVersion)
 //   cluster   the cluster's UUID
 //   lock      locked (flock) while a daemon uses the directory; holds its process id
 //   making    exists while the directory is being created: the other files are not valid yet
-//   backup/   dumps, unless mds.backup is set; kept even if the other files are cleared
+//   backup/   dumps of the metadata, unless mds.backup names another place; prepare() and
+//             discard() do not remove it
 //   restoring/, replaced-TIME/   the new and the old metadata of a restore
 //   audit/    the files of the audit trail, see mds/audit/README.md
 //   meta/     LevelDB, see mds/FORMAT.md
@@ -26,17 +27,17 @@ inline constexpr int kDirectoryFormat = 1;
 
 class DataDirectory {
  public:
-  // Inspects `path` and locks it if it exists; creates nothing yet. Errors: kBusy (the message
-  // names the process that uses the directory), kVersion, kCorrupt, kInvalid (the directory
-  // contains unrelated files).
+  // Inspects `path`, and locks it if it is already a data directory. Does not create the directory.
+  // Errors: kBusy (the message names the process that uses the directory), kVersion, kCorrupt,
+  // kInvalid (the directory contains unrelated files), kNotFound (only `backup/` is left).
   static Result<DataDirectory> open(const std::string& path);
   DataDirectory(DataDirectory&& o) noexcept;
   DataDirectory& operator=(DataDirectory&&) = delete;
   ~DataDirectory();
 
-  // Checks that the log and all database files of an existing cluster are present, before they are
-  // opened. True if CURRENT was missing and has been rewritten (common/kv/database_files.h);
-  // changes nothing else. Errors: kNotFound, kCorrupt.
+  // Call before opening the log and the database of an existing cluster. Checks that all their
+  // files are present. Returns true if LevelDB's file CURRENT was missing and this call recreated
+  // it (common/kv/database_files.h). Changes nothing else. Errors: kNotFound, kCorrupt.
   [[nodiscard]] Result<bool> completeFiles() const;
 
   // True if the directory holds no cluster yet; prepare() and commit() create one.
@@ -44,8 +45,8 @@ class DataDirectory {
   [[nodiscard]] const std::string& path() const { return path_; }
   [[nodiscard]] Uuid cluster() const { return cluster_; }
 
-  // Requires: fresh(). Creates and locks the directory, clears the remains of an interrupted start,
-  // and picks the cluster's UUID.
+  // Requires: fresh(). Creates and locks the directory, clears the remains of an interrupted
+  // creation, and picks the cluster's UUID.
   Result<void> prepare();
   // ---- Replacing the metadata, even if it is damaged (mds/server/restore.h) ----
   // Locks the directory; creates it if it is missing. Errors: kBusy, kInvalid (it contains
@@ -57,7 +58,7 @@ class DataDirectory {
   // path. The path is empty if there was no old metadata.
   Result<std::string> replaceMetadata(WallNs now);
 
-  // Durably marks the directory as complete.
+  // Finishes the creation that prepare() began: durably marks the directory as complete.
   Result<void> commit();
   // Undoes prepare() and clears the directory.
   void discard();

@@ -1,5 +1,5 @@
-// Cap'n Proto messages as one bare segment. The log stores commands in this form, and the state
-// machine returns replies in it. Any thread.
+// Cap'n Proto messages that consist of one segment, without the usual segment table in front. The
+// log stores commands in this form, and the state machine returns replies in it. Any thread.
 #pragma once
 
 #include "common/schema/kj_fix.h"
@@ -21,7 +21,8 @@ namespace cairn::mds {
 // damaged message.
 class FlatReader {
  public:
-  // Aligned `bytes` must outlive the reader. Unaligned `bytes` are copied.
+  // If `bytes` is aligned to 8 bytes, it is read in place and must outlive the reader. Otherwise it
+  // is copied.
   explicit FlatReader(Bytes bytes)
       : segment_(aligned(bytes)),
         reader_(kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>>(&segment_, 1), limits()) {}
@@ -42,7 +43,8 @@ class FlatReader {
     std::memcpy(copy_.data(), bytes.data(), words * sizeof(capnp::word));
     return {reinterpret_cast<const capnp::word*>(copy_.data()), words};
   }
-  // These are our own messages: they can be large, and amplification is no risk.
+  // Raises Cap'n Proto's traversal limit, because the messages can be large. The limit guards
+  // against hostile input, but the MDS builds these messages itself.
   static capnp::ReaderOptions limits() {
     capnp::ReaderOptions o;
     o.traversalLimitInWords = uint64_t{1} << 30;

@@ -1,37 +1,42 @@
 // Turns primaries' reports about their members into groupReport commands, and decides whether the
 // reporter or the reported member is at fault. One reactor thread.
 //
-// Accepting a report is always safe. A report names an epoch. It is valid only while the group has
-// that epoch, and only if it comes from the primary of that epoch. Each valid report changes the
-// epoch, so the first of two conflicting reports wins. A primary acknowledges a write that a member
-// lacks only after that member has left `osds`. So the remaining members hold every acknowledged
-// write, whether the primary stays or leaves. The next primary serves only after all OSDs have
-// adopted the epoch that made it primary (OsdMonitor::adopted). The decision thus affects only
-// availability, not the data.
+// The OSD at fault is removed from the group. A wrong choice affects only availability. The data is
+// always safe:
+//   - A report is valid only while the group has the epoch that the report names, and only if it
+//     comes from the primary of that epoch. An accepted report changes the epoch, so the first of
+//     two conflicting reports wins.
+//   - If a member lacks a write, the primary acknowledges the write only after that member has left
+//     the in-sync list (`osds`). So the remaining members hold every acknowledged write.
+//   - The next primary serves only after all OSDs have adopted the epoch that made it primary
+//     (OsdMonitor::adopted).
 //
 // A primary *accuses* a member by reporting it as failed. A false accusation is harmless while
-// Pool.minSize members remain: the accused OSD rejoins. But suppose the primary cannot reach the
-// other members, although they reach each other and the MDS reaches every member. Removing the
-// accused members would stop the group for as long as the network partition lasts, so it is better
-// to remove the primary.
-//   - The primary cannot tell a partition from two machines dying together. If they are dead, the
-//     primary may be the only member left and must not be removed. So a report that would take the
-//     group below minSize waits for a *hearing*: the reporter and each accused OSD must send two
-//     more heartbeats, which proves that they are alive. A dead OSD is marked down instead, which
-//     changes the epoch and ends the hearing. Thus the accused members stay if the reporter dies
-//     just after sending its report. Writes wait during the hearing, as they would without the
-//     report.
-//   - If all are alive, the reporter is removed on two conditions. First, at least two other
-//     members are up (in sync or joining). Second, the reporter has accused all of them in the last
-//     few seconds. Otherwise the accused members are removed. With only one other member, either of
-//     the two may be the one that is cut off. The primary then stays, because it at least serves
-//     reads and nothing has to move.
+// Pool.minSize members remain: the accused OSD rejoins. But suppose a network partition cuts the
+// primary off from the other members, while the MDS still reaches them all. Removing the accused
+// members would stop the group until the partition ends, so it is better to remove the primary. If
+// the accused members are dead, however, the primary must stay. The primary cannot tell the two
+// cases apart.
+//
+// So a report that would take the group below minSize waits for a *hearing*: the reporter and each
+// accused OSD must prove that they are alive, by sending two more heartbeats. Writes wait
+// meanwhile; they would be waiting for the accused members anyway. A hearing ends in one of three
+// ways:
+//   - One of these OSDs is dead and is marked down. That changes the epoch, and the report is
+//     dropped. So if the reporter has died, the accused members stay.
+//   - All are alive, and the reporter is cut off: it has accused every other member (in sync or
+//     joining) in the last few seconds, and there are at least two of those. The reporter is
+//     removed.
+//   - Otherwise the accused members are removed. This includes a group of two, where either OSD may
+//     be the one that is cut off. Keeping its primary means that reads go on and nothing has to
+//     move.
 // A member is never removed if the group could not be read without it (group_report.cc).
 //
 // A pool of two copies has minSize 1 by default. The primary alone is then enough, so its report is
 // accepted without a hearing.
 //
-// A hearing is kept in memory only: the primary repeats its report until the group's epoch changes.
+// A hearing is kept in memory only. It begins anew after a restart of the MDS, because the primary
+// repeats its report until the group's epoch changes.
 #pragma once
 
 #include <map>
@@ -46,12 +51,14 @@ class GroupReports {
   // `env`, `state`, `proposer` and `osds` must outlive this object.
   GroupReports(Env& env, StateMachine& state, Proposer& proposer, OsdMonitor& osds);
 
-  // Handles a report. On completion, changes that need no hearing are applied; the rest follow
-  // later. Skips invalid or stale changes. Fails only if the log fails.
+  // Handles a report. Each of `changes` says that one member has failed or is in sync. Invalid or
+  // stale changes are skipped. Changes that need a hearing are left to decide(); the others are
+  // applied before the call completes. Fails only if the command log fails.
   Task<Result<void>> report(OsdId reporter, capnp::List<schema::GroupChange>::Reader changes);
   // Decides the hearings that are due.
   Task<void> decide();
-  // The server was paused for `gap`; accusations do not age during that time.
+  // Call when this MDS process was stopped or starved for `gap`. That time does not count towards
+  // the age of accusations.
   void forgive(Duration gap);
 
   [[nodiscard]] size_t hearings() const { return hearings_.size(); }

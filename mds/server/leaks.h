@@ -1,7 +1,8 @@
-// Removes chunks that OSDs store but no record references. An administrator submits the suspects
-// (`cairn fsck --repair`). The server verifies them itself: it scans all chunk maps and the garbage
-// queue page by page while it keeps serving. mds/ops/chunks_leaked.cc explains why a chunk stays
-// unreferenced once the scan has found no reference to it. One reactor thread.
+// Removes chunks that are stored on OSDs but are not referenced by any metadata record. An
+// administrator submits the *suspects*: chunks that seem unreferenced (`cairn fsck --repair`). The
+// server verifies them itself: it scans the chunks of all files and snapshots, and the garbage
+// queue, page by page while it keeps serving. A chunk that the scan finds unreferenced cannot gain
+// a reference later; mds/ops/chunks_leaked.cc explains why. One reactor thread.
 #pragma once
 
 #include <vector>
@@ -21,13 +22,13 @@ struct Suspect {
 
 struct Leaked {
   std::vector<Suspect> chunks;  // ascending
-  ChunkId below;                // only ids below this were checked; fixed when the scan began
+  ChunkId below;                // only lower ids were checked; chosen when the scan starts
 };
 
-// Returns the `suspects` that no record references. Never returns ids at or above `Leaked::below`,
-// ids that the MDS skipped (`State::foreignChunks`), or chunks of pools that do not exist. Yields
-// after every `page` records. `state` and `caller` must outlive the task. Errors: kUnavailable if
-// the connection of `caller` has closed.
+// Returns the unreferenced `suspects`. Never returns ids at or above `Leaked::below`, ids that this
+// metadata never allocated (`State::foreignChunks`), or chunks of pools that do not exist. Yields
+// after every `page` records. `state` and `caller` must outlive the task.
+// Errors: kUnavailable if the connection of `caller` has closed.
 Task<Result<Leaked>> findLeaked(Reactor& reactor, StateMachine& state,
                                 std::vector<Suspect> suspects, const Caller& caller,
                                 size_t page = 1024);

@@ -1,6 +1,7 @@
-// Records lease holders (common/schema/LEASES.md) and unanswered recalls. A plain data structure;
-// leases.h makes the decisions and waits. Volatile: sessions reclaim their leases after a restart.
-// One reactor thread.
+// Records lease holders (common/schema/LEASES.md) and unanswered recalls. This is a plain data
+// structure; the code that decides and waits is in leases.h. Each lease has a *serial*, a number
+// that is greater for a later grant. The table is kept only in memory: after a restart of the MDS,
+// sessions *reclaim* their leases. One reactor thread.
 //
 // Invariant: while a session holds a write lease, no other session holds any lease on that inode.
 // Callers of grant() must ensure this; the table asserts it.
@@ -54,26 +55,26 @@ class LeaseTable {
 
   // Sets the session's lease to exactly `mode`. Cancels an unanswered recall of the previous lease.
   void grant(SessionId session, InodeId ino, LeaseMode mode, uint64_t serial);
-  // Called by each grant of a write lease. May be empty.
+  // If set, grant() calls this for each write lease that it grants.
   std::function<void(InodeId)> onWriter;
 
-  // Records that all sessions but `except` must downgrade to `keep`. Returns only the recalls that
-  // have not been sent yet.
+  // Records that all sessions but `except` must downgrade to `keep`. Returns the recalls that the
+  // caller must send. A session gets no recall if its lease is at most `keep`, or if an earlier
+  // recall already asks for `keep` or less.
   std::vector<Recall> recall(InodeId ino, SessionId except, LeaseMode keep, TimePoint now);
 
   struct GivenBack {
     bool less = false;                    // true if the lease was downgraded or dropped
-    std::optional<TimePoint> recalledAt;  // send time of the recall, if fully answered
+    std::optional<TimePoint> recalledAt;  // if a recall was satisfied: when it was sent
   };
   // Downgrades the lease to at most `keep` (kNone or kRead). No effect if the session holds no
-  // lease. Also no effect if `serial` is older than the lease's serial: the lease was then granted
-  // again meanwhile.
+  // lease, or if `serial` is older than the lease's serial (the lease was granted again since).
   GivenBack giveBack(SessionId session, InodeId ino, uint64_t serial, LeaseMode keep,
                      TimePoint now);
   // Gives a reclaimed lease the new `serial`, and downgrades it to `atMost` if it is stronger.
   // Unlike grant(), it does not cancel an unanswered recall. True if the lease was downgraded.
   bool renew(SessionId session, InodeId ino, LeaseMode atMost, uint64_t serial, TimePoint now);
-  // Drops the session's leases with an older serial and returns their inodes.
+  // Drops the session's leases whose serial is below `serial`, and returns their inodes.
   std::vector<InodeId> dropOlder(SessionId session, uint64_t serial);
   // Drops all leases of an ended session and returns their inodes.
   std::vector<InodeId> dropSession(SessionId session);
@@ -90,7 +91,8 @@ class LeaseTable {
   [[nodiscard]] std::vector<Debtor> debtors() const;
   // Sessions with an unanswered recall on this inode, and when each recall was sent.
   [[nodiscard]] std::vector<Debtor> debtors(InodeId ino) const;
-  // The server was paused for `gap`; recalls do not age during that time.
+  // Call after the MDS was paused for `gap`. That time does not count towards the age of unanswered
+  // recalls.
   void forgive(Duration gap);
 
  private:

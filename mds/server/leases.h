@@ -1,17 +1,18 @@
-// The server's side of leases (common/schema/LEASES.md): grants, recalls and returns, and claims,
-// which wait until all conflicting leases are returned. One reactor thread.
+// The server's side of leases (common/schema/LEASES.md): grants, recalls and returns. A request
+// uses a Claim to wait until all conflicting leases are returned. One reactor thread.
 //
 // Why there is no deadlock. A request waits, in this order, for
-//   1. names (NameLocks). It locks no further name once it has a claim.
+//   1. the locks on names (NameLocks). The request locks no further name once it has a claim.
 //   2. its single claim. The claim enters the queues of all its inodes in one step and waits only
 //      for earlier claims, so claims cannot form a cycle, whatever inodes they share.
-//   3. the return of leases on these inodes. A client returns a lease once its operations under
-//      that lease have ended. These operations wait only for OSDs and for the holder's own requests
-//      (commitWrite and the like, leaseReturn, reclaim, keepalive). Those requests never wait for
-//      another client. A client that does not answer is expired, see overdue().
+//   3. the return of leases on these inodes. The holder returns a lease once its operations under
+//      that lease have ended. These operations wait only for OSDs and for *holder requests* to the
+//      MDS: commitWrite and the like, leaseReturn, reclaim, keepalive. A holder request never waits
+//      for another client. A client that does not answer is expired, see overdue().
 //   4. RemovalGate and the command itself, which wait only for the log.
-// Also, a connection always has room for a holder's requests (Caller::kMaxWaits). Waiting requests
-// do not keep a new connection from replacing the old one (Caller::leave).
+// The number of waiting requests on a connection is limited (Caller::kMaxWaits), so holder requests
+// always find room. Waits end when the connection closes (Caller::leave), so they do not block the
+// client's new connection.
 #pragma once
 
 #include <array>
@@ -35,9 +36,9 @@ namespace cairn::mds {
 
 class Leases {
  public:
-  // Push sends a recall if the session is connected. Destroying a Claim only wakes the next claims,
-  // which call Push later, from the event loop. So a recall is always sent after the reply that
-  // granted the lease. `env` and `sessions` must outlive this object.
+  // `push` sends a recall if the session is connected. A recall never overtakes the reply that
+  // granted the lease: ~Claim() only wakes the next claims, and these send their recalls later,
+  // from the event loop. `env` and `sessions` must outlive this object.
   using Push = std::function<void(const Recall&)>;
   Leases(Env& env, const Sessions& sessions, Push push);
 
@@ -47,10 +48,10 @@ class Leases {
 
   // ---- claims ----
 
-  // A request's intent to change some inodes, or to acquire their leases or current attributes.
-  // While the claim exists, another session is granted a lease on them only through an earlier
-  // claim. Once ready() is true, no other session holds a conflicting lease. Keep the claim until
-  // the reply is built and its leases are granted.
+  // A request's intent to change some inodes, to get a lease on them, or to read their current
+  // attributes. While the claim exists, another session gets a lease on these inodes only through a
+  // claim that was queued earlier. Once ready() is true, no other session holds a conflicting
+  // lease. Keep the claim until the reply is built and the reply's leases are granted.
   class Claim {
    public:
     static constexpr size_t kMaxInodes = 4;
@@ -86,11 +87,12 @@ class Leases {
     Wait wait_;
   };
 
-  // Pauses writes to the files that `covers` selects, so that the MDS knows of all writes to them.
-  // In flush(), clients write back their buffered data but keep running. After close(), they stop
-  // writing until the Freeze is destroyed. A Freeze waits only for lease returns, reclaims, and
-  // links and renames that are being logged (Moving). The only claims that it blocks are those that
-  // acquire a write lease.
+  // Pauses writes to the files that `covers` selects, so that no client has uncommitted changes to
+  // them. Use it in two steps:
+  //   1. flush() makes clients write back their buffered data, but lets them go on writing.
+  //   2. close() stops their writes until the Freeze is destroyed.
+  // A Freeze waits only for lease returns, for reclaims, and for links and renames that are being
+  // logged (Moving). The only claims that it blocks are those that acquire a write lease.
   class Freeze {
    public:
     using Covers = std::function<bool(InodeId)>;
@@ -99,10 +101,12 @@ class Leases {
     Freeze(const Freeze&) = delete;
     Freeze& operator=(const Freeze&) = delete;
 
-    // Recalls the write leases once. When it completes, all earlier writes are committed.
+    // Recalls the write leases, but does not block new ones. When it completes, all writes from
+    // before the call are committed.
     Task<Result<void>> flush();
-    // Recalls the write leases and blocks new ones. Also blocks hard links, and renames between
-    // directories. False if a session still holds a write lease after `patience`.
+    // Blocks new write leases, hard links, and renames between directories. Waits for the links and
+    // renames in progress, then recalls the write leases and waits for their return. Returns false
+    // if either wait exceeds `patience`.
     Task<Result<bool>> close(Duration patience);
     // Waits until `done` returns true. Calls `done` at every lease return and every look(). False
     // if `patience` runs out first.
@@ -117,10 +121,11 @@ class Leases {
     Wait wait_;
     bool closed_ = false;
   };
-  // A hard link, or a rename between directories, can change which files a Freeze covers, so move()
-  // waits while any Freeze is blocking writers (Freeze::close). In turn, Freeze::close waits until
-  // the Moving that move() returned is destroyed. A request that holds a Moving may wait only for
-  // the log.
+  // Marks a hard link, or a rename between directories, as in progress. Such an operation can
+  // change which files a Freeze covers, so the two exclude each other:
+  //   - move(), which returns a Moving, waits while any Freeze is blocking writers (Freeze::close).
+  //   - Freeze::close waits until every Moving is destroyed.
+  // A request that holds a Moving may wait only for the log.
   class Moving {
    public:
     Moving() = default;
@@ -145,11 +150,13 @@ class Leases {
   // Recalls all leases on inodes for which `wanted` is true. Does not wait.
   void recallAll(const std::function<bool(InodeId)>& wanted);
 
-  // True if another session may be writing the file, so that our attributes may be stale.
+  // True if a session other than `session` may be writing the file. The MDS's attributes of the
+  // file may then be stale.
   [[nodiscard]] bool behind(SessionId session, const Inode& inode) const;
-  // True if the file's chunks must hold no data past the end of the file. This is so if no session
-  // is writing the file, the tail is not marked unclean, and the last writer's session is still
-  // alive. That writer would extend the file without zeroing the tail, and so expose such data.
+  // True if data past the end of the file would be an error; `cairn fsck` looks for such data. The
+  // conditions: no session is writing the file, the tail is not marked unclean, and the last
+  // writer's session is still alive. That session would extend the file without zeroing the tail
+  // first, so the data would become visible.
   [[nodiscard]] bool sealed(const Inode& file) const {
     return !behind({}, file) && !file.tailUnclean && sessions_.alive(file.writer);
   }
@@ -159,7 +166,8 @@ class Leases {
 
   // ---- grants ----
 
-  // Computes Attr.watched: whether opens for reading go to the audit trail. May be empty.
+  // A hook that computes Attr.watched: whether the audit trail records each open of the inode for
+  // reading. If the hook is not set, no inode is watched.
   std::function<bool(const Inode&)> watched;
 
   // `told` is called whenever any request grants a write lease.
@@ -170,14 +178,16 @@ class Leases {
   class Grants {
    public:
     Grants(Leases& leases, SessionId session) : leases_(leases), session_(session) {}
-    // Writes the inode's attributes for this session and piggybacks a lease: `wanted`, or a weaker
-    // mode if that conflicts. Never downgrades the session's lease. If `claim` is given, it must be
-    // a ready, acquiring claim of this session. At least the acquired mode is then granted.
+    // Writes the inode's attributes into the reply, and grants the session a lease if possible. The
+    // lease has the mode `wanted`, or a weaker one if `wanted` conflicts. It is never weaker than
+    // the lease that the session already holds, or than the lease that `claim` acquires.
+    // Requires: `claim` is null, or it belongs to this session, is ready(), and has kind
+    // kAcquireRead or kAcquireWrite.
     void attr(const Inode& inode, schema::Attr::Builder attr, LeaseMode wanted = LeaseMode::kRead,
               const Claim* claim = nullptr);
     // Grants a read lease on the directory if possible. True if it was granted.
     bool directory(InodeId dir);
-    // The serial of the granted leases; 0: none was granted.
+    // The serial (sequence number) that all leases of this reply share; 0 if none was granted.
     [[nodiscard]] uint64_t serial() const { return serial_; }
 
    private:
@@ -190,9 +200,10 @@ class Leases {
   // ---- returns, reclaims and the end of sessions ----
 
   void giveBack(SessionId session, schema::LeaseReturn::Reader back, TimePoint now);
-  // Handles one part of a reclaim. For the first part on a connection, pass `serial` 0. Returns the
-  // serial to pass with the other parts. If a listed lease conflicts, it is recalled at once; a
-  // correct client lists no such lease.
+  // A long reclaim arrives in several parts; this handles one. For the first part on a connection,
+  // pass `serial` 0. Returns the serial to pass with the other parts. A listed lease is recalled at
+  // once if it conflicts with a Freeze, or with another session's lease or claim. A correct client
+  // lists no such lease.
   uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial);
   // Completes a reclaim and drops the leases that the session did not list. Returns the session's
   // unanswered recalls, to be resent after the reply.
@@ -202,11 +213,12 @@ class Leases {
   // The inode is gone.
   void dropInode(InodeId ino);
 
-  // Returns the sessions to expire. A session is a candidate if it has not answered a recall, or if
-  // a request is waiting for its reclaim. A candidate is returned if it has been silent for
-  // `silence`, or if more than `patience` has passed since the recall (for a reclaim: since
-  // start()). `patience` counts from `ableSince` at the earliest, because the session may have been
-  // unable to write back before then.
+  // Returns the sessions to expire. A session qualifies only if it keeps others waiting, for its
+  // answer to a recall or for its reclaim. In addition, one of these must hold:
+  //   - It has been silent for more than `silence`.
+  //   - More than `patience` has passed since the recall (for a reclaim: since start()). Time
+  //     before `ableSince` does not count, because the session may have been unable to write back
+  //     to the OSDs until then.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence, Duration patience,
                                                TimePoint ableSince) const;
   // The server was paused for `gap`; that time does not count towards timeouts.
@@ -217,8 +229,8 @@ class Leases {
   // The time from a recall to its answer.
   [[nodiscard]] const LatencyHistogram& answers() const { return answers_; }
 
-  // A session that holds this many leases gets only explicitly requested leases. Bounds the memory
-  // that one client can use by browsing the namespace.
+  // A session with this many leases gets new ones only on request, not piggybacked on replies.
+  // Bounds the memory that one client can use by browsing the namespace.
   static constexpr size_t kMaxLeasesPerSession = 500'000;
 
  private:

@@ -1,13 +1,14 @@
-// Before a lock request is refused, sends each conflicting session a *probe*, which asks whether
-// the session still holds its locks (common/schema/LOCKS.md). An application may have released a
-// lock by closing its file, and the MDS may not know that yet. One reactor thread.
+// A *probe* asks a session whether it still holds its locks on an inode (common/schema/LOCKS.md).
+// The MDS probes each conflicting session before it refuses a lock request. The reason: an
+// application may have released a lock by closing its file, and the MDS may not know that yet. One
+// reactor thread.
 //
 // At most one probe per session and inode is in flight, however many requests need one. A probe's
 // reply counts only for the requests that arrived before the probe was sent. Later requests need
 // the next probe, which is sent as soon as that reply arrives.
 //
-// After a probe times out, requests for that inode stop waiting for the session. This lasts until
-// the probe's reply arrives.
+// If a probe times out, lock requests for that inode stop waiting for that session. The session
+// gets no new probe for the inode until its late reply arrives.
 #pragma once
 
 #include <functional>
@@ -34,11 +35,12 @@ class LockProbes {
   using Push = std::function<void(const LockProbe&)>;
   LockProbes(Reactor& reactor, Push push) : reactor_(reactor), push_(std::move(push)) {}
 
-  // Returns the probe to wait for, which is sent no earlier than this call.
+  // Returns the probe to wait for. It is sent at once or, if another probe is in flight, after the
+  // reply to that one. If that other probe has timed out, the result is already settled().
   LockProbe ask(SessionId session, InodeId ino);
   // True if the probe was answered or timed out, or the session is gone.
   [[nodiscard]] bool settled(const LockProbe& probe) const;
-  // Woken whenever some probe may have been settled.
+  // While a Waiter exists, its `wait` is woken whenever any probe may have become settled.
   class Waiter {
    public:
     Waiter(LockProbes& probes, Wait& wait) : probes_(probes) {
@@ -59,11 +61,12 @@ class LockProbes {
   // Resends unanswered probes over a new connection.
   void resend(SessionId session);
   void drop(SessionId session);
-  // True if the server is waiting for this session to answer a probe.
+  // True if the session has an unanswered probe that has not timed out.
   [[nodiscard]] bool awaits(SessionId session) const;
-  // Stops waiting for probes sent before `sentBefore`, except probes to the sessions in `ending`.
+  // Marks the probes that were sent before `sentBefore` as timed out. Skips the probes of the
+  // sessions in `ending`, which are about to be expired.
   void giveUp(TimePoint sentBefore, const std::vector<SessionId>& ending);
-  // The server was paused for `gap`; probes do not age during that time.
+  // Call after the MDS was paused for `gap`. That time does not count towards a probe's timeout.
   void forgive(Duration gap);
 
  private:

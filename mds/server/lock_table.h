@@ -1,13 +1,15 @@
-// Records the holders of file locks and their waiters (common/schema/LOCKS.md). A plain data
-// structure: it grants locks as Linux does on one machine, and never waits itself (locks.h does).
-// Volatile: sessions reclaim their locks after a restart. One reactor thread.
+// Records the file locks that are held, and the requests that wait for one
+// (common/schema/LOCKS.md). It grants locks as Linux does on one machine. This is a plain data
+// structure whose calls never block; locks.h does the waiting. Kept in memory only: sessions
+// reclaim their locks after a restart of the MDS. One reactor thread.
 //
 // Invariant: if an owner has a write lock on a byte, no other owner locks that byte in the same
 // LockSpace.
 //
 // Costs: one owner's locked ranges (pieces) are found in logarithmic time. A request is compared
-// with every other owner in that space of the inode. A read request skips this comparison if there
-// is no write lock. Dropping a session or an inode takes time proportional to its locks.
+// with the locks of every other owner in the same LockSpace of the inode. A request for a read lock
+// skips this comparison if no write lock is held there. Dropping a session or an inode takes time
+// proportional to its locks.
 #pragma once
 
 #include <list>
@@ -52,9 +54,10 @@ class LockTable {
   LockTable(const LockTable&) = delete;
   LockTable& operator=(const LockTable&) = delete;
 
-  // Locks or unlocks. If `wait` is given, a conflicting request is queued and the result is
-  // kWaiting. `wait` is an id, unique among the session's waits. kTooMany means that a limit is
-  // reached. Nothing changes then, except that a flock upgrade or downgrade releases the old lock.
+  // Locks or unlocks. On a conflict, if `wait` is given, queues the request under that id and
+  // returns kWaiting. The id must be unique among the session's waiting requests. kTooMany means
+  // that one of the kMax limits below is reached. A refused request has no effect, with one
+  // exception: a request that changes the type of a flock always releases the old lock first.
   LockOutcome set(const FileLock& lock, std::optional<uint64_t> wait, TimePoint now = {});
   // The conflicting lock with the lowest offset.
   [[nodiscard]] std::optional<FileLock> test(const FileLock& lock) const;
@@ -64,27 +67,28 @@ class LockTable {
   bool cancel(SessionId session, uint64_t wait);
   [[nodiscard]] bool waits(SessionId session, uint64_t wait) const;
 
-  // Replaces all locks of the session and cancels its waits. Skips conflicting locks, and returns
-  // false if there were any.
+  // Replaces all locks of the session with `locks`, and cancels its waits. An entry of `locks` that
+  // conflicts with a held lock is skipped. Returns false if any was skipped.
   bool replace(SessionId session, const std::vector<FileLock>& locks);
   void dropSession(SessionId session) { replace(session, {}); }
-  // Drops the locks of a deleted inode. Each waiting request gets its grant, and that lock is
-  // dropped too.
+  // Drops the locks of a deleted inode. Each waiting request is granted (see takeGrants()), so that
+  // its wait ends. The locks granted in this way are dropped at once.
   void dropInode(InodeId ino);
 
   // The grants to waiters since the last call, in order.
   std::vector<LockGrant> takeGrants() { return std::exchange(grants_, {}); }
-  // The serial of the last change.
+  // Grows with each lock or unlock. Each reply and grant carries this number, so that clients can
+  // apply them in order.
   [[nodiscard]] uint64_t serial() const { return serial_; }
 
-  // A lock holder that blocks waiters on the inode. `since` is when the earliest wait began.
+  // A process whose locks block waiting requests. `since` is when the oldest such request arrived.
   struct Blocker {
     SessionId session;
     uint32_t pid = 0;
     TimePoint since;
   };
   [[nodiscard]] std::vector<Blocker> blockers(InodeId ino) const;
-  // True if another session waits for a lock that this one holds.
+  // True if another session waits for a lock that `session` holds.
   [[nodiscard]] bool blocksOthers(SessionId session) const;
   [[nodiscard]] bool anyOn(InodeId ino) const;
   [[nodiscard]] size_t size() const { return size_; }  // number of locked ranges

@@ -3,10 +3,12 @@
 // thread.
 //
 // A request does not block on a conflicting lock: the reply says that it is queued, and the grant
-// is pushed later. A reply is delayed in only two cases. After a restart, a request waits for other
-// sessions to reclaim their locks. Before a request is refused, it waits for the conflicting
-// sessions to answer probes (lock_probes.h). Both waits are short, because overdue() limits the
-// wait for a silent session. They end early if the request's connection closes.
+// is pushed later. A reply is delayed in only two cases:
+//   - After a restart, a request waits for other sessions to *reclaim* (list again) their locks.
+//   - Before a request is refused, each session with a conflicting lock gets a *probe*, which asks
+//     whether the lock is still held (lock_probes.h). The request waits for the answers.
+// Both waits are short, because overdue() limits the wait for a silent session. Both end early if
+// the request's connection closes.
 #pragma once
 
 #include <functional>
@@ -25,9 +27,9 @@ namespace cairn::mds {
 
 class Locks {
  public:
-  // `push` sends a grant if the session is connected. If a request causes a grant to another
-  // session, that grant may be sent before the request's reply. A waiter always gets its "waiting"
-  // reply before the grant. `reactor` and `sessions` must outlive this object.
+  // `push` sends a grant if the session is connected. If a request of session A frees a lock that
+  // session B waits for, B's grant may be sent before A's reply. But B always gets its own
+  // "waiting" reply before its grant. `reactor` and `sessions` must outlive this object.
   using Push = std::function<void(const LockGrant&)>;
   Locks(Reactor& reactor, const Sessions& sessions, Push push, LockProbes::Push probe)
       : reactor_(reactor),
@@ -42,17 +44,18 @@ class Locks {
     LockOutcome outcome = LockOutcome::kGranted;
     uint64_t serial = 0;
   };
-  // kUnavailable, kBusyTryLater: see Caller. kInvalid: the session has not reclaimed, or already
-  // has a wait with the id `wait`.
+  // Locks or unlocks. A conflicting request is queued if `wait` is set, and refused otherwise.
+  // `wait` is the id of the queued request. Errors: kUnavailable, kBusyTryLater (see Caller);
+  // kInvalid if the session has not reclaimed, or already has a queued request with that id.
   Task<Result<Done>> set(Caller& caller, FileLock lock, std::optional<uint64_t> wait);
   // Refuses all requests of `lock.owner` on `lock.ino` that have no reply yet. Call it when that
-  // owner is gone. Otherwise such a request could still be granted, and its lock, without a live
-  // owner, would block later requests.
+  // owner is gone. Otherwise such a request could still be granted, and the ownerless lock would
+  // block later requests.
   void abandon(const FileLock& lock);
   Task<Result<std::optional<FileLock>>> test(Caller& caller, FileLock lock);
   void cancel(SessionId session, uint64_t wait) { table_.cancel(session, wait); }
-  // Handles a probe reply: the session has reported every close on the inode that finished before
-  // the probe was sent.
+  // Handles the reply to a probe. If a close(2) of the inode finished before the probe was sent,
+  // the session has reported its unlocks by the time of this reply.
   void probed(const LockProbe& probe) { probes_.answered(probe); }
 
   // Replaces all locks of the session and cancels its waits. False if the session claims a lock
@@ -68,8 +71,8 @@ class Locks {
   // session. Session A blocks session B if:
   //   - B waits for A's lock, reclaim or probe reply, or
   //   - A's lock has just caused a request of B to be refused.
-  // Also gives up on probes that have been unanswered for longer than `silence`, except probes to
-  // the returned sessions.
+  // Also stops waiting for probes that have been unanswered for longer than `silence`. Probes to
+  // the returned sessions are the exception: they stay pending until drop().
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence);
   // The server was paused for `gap`; that time does not count towards timeouts.
   void forgive(Duration gap) {
@@ -94,7 +97,8 @@ class Locks {
   // Waits until every other session has reclaimed, or the request is abandoned.
   Task<Result<void>> settled(Caller& caller, const Asking& asking);
   void wakeUnsettled();
-  // Waits until the probes of all conflicting holders are settled, or the request is abandoned.
+  // Probes each session that holds a conflicting lock. Waits until each of them has answered, timed
+  // out or ended. Returns early if the request is abandoned.
   Task<Result<void>> askHolders(Caller& caller, const Asking& asking);
   void pushGrants();
 

@@ -1,14 +1,15 @@
-// Restored metadata has stale in-sync lists: an OSD that left a group after the dump could become
-// its primary and serve old data. Each OSD stores the newest cluster map that it has acted on. The
+// The search for the newest cluster map, after the metadata was restored from a dump. The restored
+// map has stale in-sync lists: an OSD that left a group after the dump could become that group's
+// primary and serve old data. Each OSD stores the newest cluster map that it has acted on. The
 // search asks all OSDs for their maps and adopts the newest. One reactor thread.
 //
 // During the search (StateMachine::mapLost()):
 //   - no OSD holds a lease, so nothing is read or written, and requests wait;
 //   - registrations and heartbeats of OSDs change nothing; each OSD keeps its id.
-// The search waits for an answer from every OSD that has sent a heartbeat, or that is up in the
-// newest map found so far. All other OSDs are down in that map and need not answer: they have held
-// no lease since they went down, and so have acted on no newer map. An administrator can end the
-// wait for an OSD by marking it out (skip()).
+// The search waits for an answer from every OSD that has sent a heartbeat, and from every OSD that
+// is up in the newest map found so far. An OSD that is down in that map and has sent no heartbeat
+// need not answer: it has held no lease since it went down, and so has acted on no newer map. An
+// administrator can end the wait for an OSD by marking it out (skip()).
 //
 // An OSD of an older release stores no map. Such an OSD counts as having answered.
 #pragma once
@@ -30,8 +31,9 @@ class MapSearch {
       : env_(env), state_(state), proposer_(proposer) {}
 
   [[nodiscard]] bool lasts() const { return state_.mapLost(); }
-  // The id for an OSD that registers. `known` is the id in its hello, if any. Errors: kUnavailable
-  // if the OSD is new; it must retry later.
+  // The id for an OSD that registers. Returns `known`, the id in the OSD's hello, if that is set.
+  // Otherwise looks up `store`, the UUID of the OSD's store, in the newest map so far. Errors:
+  // kUnavailable if that map lacks `store`; the OSD must retry later.
   Task<Result<OsdId>> idFor(OsdId known, Uuid store);
   // Handles a heartbeat and fills in `reply`. When it completes, the search may be over.
   Task<Result<void>> heartbeat(schema::Heartbeat::Reader beat, schema::MapReply::Builder reply);

@@ -30,9 +30,11 @@ struct MdsOptions {
   // Enough connections for all sessions, plus OSDs and tools.
   RpcLimits limits{.maxConnections = Sessions::kMaxSessions + 8192};
   ServerOptions server;  // Mds itself sets `cluster`, `directory`, `advertise` and `onFatal`
-  // Returns the address to advertise for the bound port. If empty, the host of `listen` is used.
+  // Returns the address to advertise for the bound port. If this function is not set, the address
+  // is the host of `listen` with that port.
   std::function<Result<Endpoint>(uint16_t port)> addr;
-  // Called once a new database and log are complete, before the first reply. May be empty.
+  // Optional; meant for use with `create`. start() calls it after it has created or opened the
+  // database and the log, and before the server listens.
   std::function<Result<void>()> onMade;
 };
 
@@ -45,10 +47,12 @@ class Mds {
   Mds(const Mds&) = delete;
   Mds& operator=(const Mds&) = delete;
 
-  // Refuses new requests, ends running ones, and closes the log and the database. Call it once.
+  // Refuses new requests, ends running ones, and closes the log. Call it once. The destructor
+  // closes the database.
   Task<void> stop();
 
-  // Set when the log or the database has failed, so that no change is possible. See failure().
+  // Set when the log or the database has failed; the metadata then cannot be changed any more.
+  // failure() gives the reason.
   [[nodiscard]] Event& failed() { return failed_; }
   [[nodiscard]] const Error& failure() const { return failure_; }
   // For /healthz.

@@ -1,11 +1,13 @@
-// Cleans up orphans: inodes that are unlinked, or have *condemned* chunks (cut off by truncation,
-// but not freed yet). An orphan's *holders* are the sessions that may have it open. The keeper
-// removes stale holders from the state machine. An unlinked orphan with no holder is purged
-// completely. Other orphans lose only their condemned chunks. Purging is done in steps. One reactor
-// thread.
+// Frees (*purges*) orphans, in steps. An *orphan* is an inode of one or both of these kinds:
+//  - It is unlinked. It is purged once it has no *holders*: sessions that may have it open.
+//  - It has *condemned* chunks, which a truncation has cut off but not freed. These chunks are
+//    purged even while the inode is linked or has holders.
+// One reactor thread.
 //
-// The keeper compares the state machine's orphans with the open table instead of tracking single
-// releases. So the next pass finds any release that was missed or lost in a crash.
+// The keeper does not track individual closes. Instead, each pass over the orphans compares their
+// holders (Orphan::holders) with the inodes that the sessions have open (Sessions), and removes the
+// holders that have closed the orphan. So the next pass finds any close that was missed, or lost in
+// a crash.
 #pragma once
 
 #include "common/base/env.h"

@@ -2,20 +2,20 @@
 // lost. Heartbeat data is kept in memory only. One reactor thread.
 //
 // Why marking an OSD down is safe: the OSD's lease starts when it sends a heartbeat. Our timeout
-// starts when that heartbeat arrives, and is longer than the lease. After we decide to mark the OSD
-// down, its heartbeats wait until that command is applied. So none of these heartbeats gets a new
-// lease on the old map, in which the OSD is still up. Hence an OSD that is down in the map holds no
-// lease.
+// starts when that heartbeat arrives, and is longer than the lease. So the lease has ended when we
+// decide to mark the OSD down. From then on, we hold back the replies to its heartbeats until the
+// command that marks it down is applied. So the OSD gets no new lease on the old map, in which it
+// is still up. As a result, an OSD that is down in the map holds no lease.
 //
-// adopted(). An OSD that replaces another must not serve while the old one may still serve. An OSD
-// acts on its current map, under a lease. That map has at least the epoch that the OSD reported in
-// a heartbeat, because an OSD process never goes back to an older map. A new process has no lease
-// before its first heartbeat reply. So `actsOn`, the oldest map that an OSD may still act on, is
-//   - 0 (it may act on any map) if the OSD was up when this server started, until it reports an
-//     epoch;
-//   - unset (it acts on no map) after the OSD is marked down or registers after a restart, until
-//     its next heartbeat reply;
-//   - then the epoch of that reply, and later the newest epoch that the OSD has reported.
+// Why adopted() exists: an OSD that replaces another in a group must not serve while the old one
+// may still serve. An OSD serves only under a lease, and only by its current map: it *acts on* that
+// map. An OSD process never goes back to an older map, and a new process has no lease before its
+// first heartbeat reply. For each OSD, `actsOn` is the epoch of the oldest map that it may act on:
+//   - If the OSD was up when this server started, `actsOn` is 0 (any map) until the OSD reports an
+//     epoch.
+//   - When the OSD is marked down, or registers after a restart, `actsOn` is unset (no map). The
+//     next heartbeat reply sets it to the epoch of the current map.
+//   - While it is set, `actsOn` rises with the epochs that the OSD reports in its heartbeats.
 // adopted() is the minimum of all `actsOn` that are set: no OSD acts on an older map, now or later.
 #pragma once
 
@@ -54,7 +54,7 @@ class OsdMonitor {
  public:
   struct Options {
     Duration lease = 1500ms;
-    Duration outAfter = 10min;  // down time until an OSD is put out; 0: never
+    Duration outAfter = 10min;  // an OSD that is down this long is marked lost; 0: never
   };
   // `env`, `state` and `proposer` must outlive this object.
   OsdMonitor(Env& env, StateMachine& state, Proposer& proposer, Options options);
@@ -63,11 +63,12 @@ class OsdMonitor {
   void start();
   // Call after the OSD's registration has been applied.
   void registered(OsdId id);
-  // Marks the OSD up if the map has it down. The caller must reply with the map and a lease without
-  // suspending first. Errors: kNotFound if the OSD must register (again).
+  // Records a heartbeat, and marks the OSD up if it is down in the map. The caller must then reply
+  // with the map and a lease, without suspending between this call's end and the reply. Errors:
+  // kNotFound if the OSD must register (again).
   Task<Result<void>> heartbeat(schema::Heartbeat::Reader beat);
-  // Call when an OSD has given up its lease in order to rest (unfit_osds.h). The next check() marks
-  // it down.
+  // Call when an OSD has given up its lease and stopped serving because its disk is unfit
+  // (unfit_osds.h). The next check() marks it down.
   void resigned(OsdId id);
   // Marks an OSD down if it has been silent for too long. Marks it lost (puts it out, so that its
   // data is rebuilt on other OSDs) if it has been down for too long.
@@ -76,24 +77,25 @@ class OsdMonitor {
   void forgive(Duration gap, TimePoint now);
 
   [[nodiscard]] Duration lease() const { return options_.lease; }
-  // Every OSD that may serve has this epoch or a newer one; 0 while that is not known.
+  // Every OSD that may serve has a map of this epoch or a newer one. Returns 0 until all those OSDs
+  // have a known epoch (see the top of this file).
   [[nodiscard]] MapEpoch adopted() const;
-  // The number of the OSD's heartbeats since this server started. If it grows by two after some
-  // moment, the OSD was alive after that moment: an OSD sends a heartbeat only after the reply to
-  // the previous one.
+  // The number of the OSD's heartbeats since this server started. If the number grows by two after
+  // a moment T, the OSD was alive after T. The first of the two heartbeats may have been sent
+  // before T, but the OSD sends the second only after the reply to the first.
   [[nodiscard]] uint64_t beats(OsdId id) const;
   // The state machine's map, with the latest heartbeat data.
   [[nodiscard]] ClusterMap currentMap() const;
   // The pools that use a nearly full OSD, in ascending order.
   [[nodiscard]] std::vector<PoolId> nearlyFull() const;
-  // Explains why OSDs that have been down for too long are not put out, and what to do. Empty if
-  // nothing prevents putting them out.
+  // If too many OSDs are down at once, check() marks none of them lost. Returns a message that
+  // explains this and says what to do. Empty unless an OSD would otherwise be marked lost.
   [[nodiscard]] std::string whyNotOut() const;
-  // How long the OSD has been down, as far as this process knows.
+  // How long the OSD has been down. Time before this server started does not count.
   [[nodiscard]] Duration downFor(OsdId id) const;
   [[nodiscard]] size_t upCount() const;
-  // The time of the latest check() that found an unwritable group, or of start() if none did. Only
-  // groups with a member list count.
+  // When check() last found a group that accepts no writes; the time of start() if it never did.
+  // Groups without any in-sync member are ignored.
   [[nodiscard]] TimePoint writableSince() const { return writableSince_; }
   // The activity reported by the OSDs that are up.
   [[nodiscard]] std::map<OsdId, Activity> activities() const;
@@ -116,7 +118,7 @@ class OsdMonitor {
     uint64_t beats = 0;
     uint64_t bytesUsed = 0, bytesTotal = 0, bytesReserved = 0;
     bool nearlyFull = false;
-    bool told = false;  // set once this incarnation has sent a heartbeat
+    bool told = false;  // set once the OSD's current process (`incarnation`) has sent a heartbeat
     uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0;
     ScrubProgress scrub;
     std::set<GroupKey> damaged;

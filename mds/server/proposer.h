@@ -1,9 +1,10 @@
 // The path of a change: command -> log -> state machine -> reply. Stamps commands with the leader's
-// time and a random number, and returns each reply to the command's proposer. One reactor thread.
+// time and a random number, and returns each reply to the caller that proposed the command. One
+// reactor thread.
 //
-// A command in flight is identified by its random number. Its log index would not do: propose()
-// learns the index only after the command is applied. Also, a follower in a replicated log applies
-// commands that another server proposed and will answer.
+// The random number matches an applied command to the propose() that waits for it. The log index
+// cannot do that, because propose() learns the index only after the command is applied. Also, with
+// a replicated log, a follower applies commands for which none of its own propose() calls waits.
 #pragma once
 
 #include <functional>
@@ -35,7 +36,7 @@ class Proposer {
   // Called for every applied command, in order, before the command's propose() returns. Also called
   // for the commands that are replayed at the start.
   using Observer = std::function<void(schema::Command::Reader, const Applied&)>;
-  // Called after a group of commands was applied.
+  // Called at the end of onCommitted(), after all commands of that call were applied.
   using AfterGroup = std::function<void()>;
 
   // `env` and `state` must outlive this object.
@@ -43,11 +44,11 @@ class Proposer {
   // Sets the log for all later commands. `log` must outlive every propose().
   void attach(CommandLog& log) { log_ = &log; }
 
-  // For CommandLog: applies the commands.
+  // Called by CommandLog with committed commands. Applies them to the state machine.
   Result<void> onCommitted(LogIndex first, std::span<const Bytes> commands);
 
   // Returns the state machine's serialized MdsReply (see Applied), or its Error. Durable when it
-  // completes. If an error has stopped the log, onFatal has been called.
+  // completes. If an error stops the log, onFatal is called before propose() returns.
   Task<Result<std::string>> propose(Draft draft);
 
   // Called once when the log or the database has failed: no further change is possible.

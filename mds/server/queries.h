@@ -1,6 +1,7 @@
-// Builds replies, with their leases, from the current state: lookup, getattr, readdir, readlink,
-// extended attributes, chunks, resolve. One reactor thread. Nothing here waits; the caller must
-// first wait for other writers (Leases::behind).
+// Builds the replies to queries from the current state: lookup, getattr, readdir, readlink,
+// extended attributes, chunks, resolve. Leases are granted through `grants`, as part of the reply.
+// One reactor thread. Nothing here waits. If another session may be writing a file
+// (Leases::behind), the caller must first wait for that session's write lease to be returned.
 #pragma once
 
 #include "mds/server/leases.h"
@@ -13,12 +14,13 @@ class Queries {
   Queries(StateMachine& state, const Leases& leases) : state_(state), leases_(leases) {}
 
   using Grants = Leases::Grants;
-  // `found` is the result of state.lookup(). For sessions that take leases, kNotFound becomes the
-  // reply `none`, which they can cache under a lease on the directory.
+  // `found` is the result of state.lookup(). `leases` says whether the session takes leases. If it
+  // does, a missing name gives the reply `none` instead of the error kNotFound. The client can
+  // cache that reply under a lease on the directory.
   Result<OutMessage> lookup(InodeId parent, const Result<Inode>& found, bool leases,
                             Grants& grants);
   OutMessage attr(const Inode& inode, Grants& grants);
-  // Returns as many entries as were asked for, but never more than the limits of admission.h. For a
+  // Returns a page of entries from StateMachine::readdir, within the limits of admission.h. For a
   // session that takes leases, omits the attributes of files that another session may be writing.
   Result<OutMessage> readdir(schema::Readdir::Reader args, SessionId session, bool leases,
                              Grants& grants);
@@ -29,7 +31,7 @@ class Queries {
   Result<OutMessage> chunkList(schema::ChunkListPlace::Reader after);
   // kNotDirectory if the path goes through a non-directory. Symbolic links are not followed.
   Result<Inode> resolve(std::string_view path);
-  // The reply to an open or lease request: the attributes and the first chunks.
+  // The reply to an open or lease request: the attributes and the start of the chunk map.
   Result<OutMessage> entry(const Inode& inode, Grants& grants, LeaseMode wanted = LeaseMode::kRead,
                            const Leases::Claim* claim = nullptr);
   // The same, written into an existing reply.

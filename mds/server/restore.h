@@ -1,4 +1,5 @@
-// Restores a dump into a data directory. No server runs meanwhile, and no existing data is deleted.
+// Restores a dump into the data directory of a stopped MDS. The old metadata is moved aside, not
+// deleted.
 #pragma once
 
 #include <string>
@@ -19,9 +20,10 @@ struct Restored {
   std::string replaced;  // where the earlier metadata was moved; empty: there was none
 };
 
-// Durable when it completes. The new database is made beside the old one: an error, or a crash,
-// leaves the old one in place. Errors: kBusy (a daemon uses the directory), kWrongCluster,
-// kCorrupt (the dump is damaged), any file system error.
+// Durable when it completes. Builds the new metadata beside the old, and then exchanges the two by
+// several renames. An error or a crash before the renames leaves the old metadata in place.
+// Errors: kBusy (a daemon uses the directory), kWrongCluster, kCorrupt (the dump is damaged), any
+// file system error.
 Task<Result<Restored>> restoreMetadata(Env& env, RestoreOptions options);
 
 }  // namespace cairn::mds

@@ -1,7 +1,8 @@
-// Decides which scheduled snapshots are kept. In "24h7d4w", "24h" keeps the newest snapshot of each
-// of the last 24 hours that have a snapshot. "7d" and "4w" do the same for days and weeks. A
-// snapshot stays if any part keeps it. Units: m minutes, h hours, d days, w weeks (from Monday), M
-// months, y years, all in UTC. Pure functions.
+// Decides which scheduled snapshots are kept. A retention such as "24h7d4w" consists of parts. The
+// part "24h" keeps one snapshot, the newest, from each of the last 24 clock hours; hours without a
+// snapshot do not count towards the 24. "7d" and "4w" do the same for days and weeks. A snapshot
+// stays if any part keeps it. Units: m minutes, h hours, d days, w weeks (from Monday), M months, y
+// years, all in UTC. Pure functions.
 #pragma once
 
 #include <string_view>

@@ -2,8 +2,9 @@
 // queries, keeps volatile state (open files, heartbeats), and runs background work. See README.md
 // for its concepts. One reactor thread.
 //
-// A change is durable when it is acknowledged. The state machine applies a session's numbered
-// change exactly once, however often it is sent. Reads see every change acknowledged before them.
+// A change is durable when it is acknowledged. If a change carries a session and a sequence number,
+// the state machine applies it exactly once, however often it is sent. Reads see every change
+// acknowledged before them.
 #pragma once
 
 #include <functional>
@@ -78,8 +79,8 @@ class Server final : public RpcHandler {
     return proposer_.onCommitted(first, commands);
   }
   // Call after the log is replayed. Creates a cluster if the database is empty, loads the existing
-  // sessions, and starts the background work. `log` outlives close(). Errors: kWrongCluster if the
-  // database belongs to another cluster.
+  // sessions, and starts the background work. `log` must live until close() completes. Errors:
+  // kWrongCluster if the database belongs to another cluster.
   Task<Result<void>> start(CommandLog& log);
   // Cancels a running dump. Call it before closing the RpcServer: some requests wait for the dump,
   // which may take minutes.
@@ -105,9 +106,9 @@ class Server final : public RpcHandler {
     Connection(RpcPeer& p, SessionId s) : peer(&p), session(s) {}
     RpcPeer* peer;
     SessionId session;
-    OsdId osd;  // set if the peer is an OSD that has its id
+    OsdId osd;  // set if the peer is an OSD and has been given an id
     Caller caller;
-    uint64_t reclaimSerial = 0;   // serial of the reclaim in progress
+    uint64_t reclaimSerial = 0;   // from Leases::reclaim(), while a reclaim is in progress
     std::vector<FileLock> locks;  // locks that this reclaim has listed so far
   };
   using Answer = Result<OutMessage>;
@@ -133,8 +134,9 @@ class Server final : public RpcHandler {
   Task<Answer> accessed(schema::MdsRequest::Reader request);
   void pushAccessed(SessionId session, const std::vector<InodeId>& inodes);
   void addTimes(Answer& answer, InodeId ino);
-  // requests.cc: queries, which first wait for other sessions' pending writes. `claim` is held
-  // until the reply is built.
+  // requests.cc: queries. If another session may have pending writes to the inode, a query first
+  // calls settle(), which waits for those writes and sets `claim`. The query must keep the claim
+  // until its reply is built.
   using MaybeClaim = std::optional<Leases::Claim>;
   Task<Answer> lookup(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> queryInode(schema::MdsRequest::Reader request, InodeId ino, RpcPeer& peer);
@@ -154,8 +156,7 @@ class Server final : public RpcHandler {
   // snapshots.cc
   Task<Answer> snapshotCreate(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> changeSnapshots(schema::MdsRequest::Reader request, RpcPeer& peer);
-  // A snapshot to take. takeSnapshot() also gets the `request` if a client or administrator sent
-  // one.
+  // A snapshot to take.
   struct Wanted {
     InodeId dir;
     std::string name;  // empty: named after the current time
@@ -164,6 +165,7 @@ class Server final : public RpcHandler {
     std::string file = {};  // not empty: only this file of `dir`
   };
   Result<InodeId> checkSnapshot(const Wanted& wanted, bool repeated);
+  // Pass `request` if a client asked for the snapshot, so that a retry is recognized.
   Task<Result<uint64_t>> takeSnapshot(Wanted wanted, Caller& caller,
                                       schema::MdsRequest::Reader request = {});
   Answer schedules();
@@ -181,7 +183,7 @@ class Server final : public RpcHandler {
   Answer status();
   [[nodiscard]] Activity activity() const;
   void writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder reply);
-  // Tells a client the current time, which pools are nearly full, and whether space is being freed.
+  // Fills in the list of nearly full pools, whether space is being freed, and the current time.
   void writeSpace(schema::MapReply::Builder reply);
   // lock_requests.cc
   Task<Answer> lock(schema::MdsRequest::Reader request, RpcPeer& peer);
@@ -224,8 +226,8 @@ class Server final : public RpcHandler {
   Backups backups_;
   MapSearch search_;
   std::unique_ptr<Auditor> auditor_;
-  // The map epoch in our metadata when this server started. If an OSD's first heartbeat shows a
-  // newer map, the OSD got that map from newer metadata. Our metadata is then an old copy.
+  // The map epoch in our metadata when this server started. If an OSD's first heartbeat reports a
+  // higher epoch, our metadata is an old copy (map_search.h).
   MapEpoch before_;
   std::set<OsdId> met_;
   CommandLog* log_ = nullptr;
@@ -237,7 +239,7 @@ class Server final : public RpcHandler {
   std::unordered_map<SessionId, RpcPeer*> peerOf_;            // each session's newest connection
   std::unordered_map<std::string_view, OpMetrics*> metrics_;  // by operationName()
   MapEpoch pushed_;                                           // the last epoch announced to peers
-  std::set<PoolId> placed_;  // pools in which every group has a member list
+  std::set<PoolId> placed_;  // pools in which every group has at least one in-sync member
   bool serving_ = false;
   // Lets gauges detect that this Server is destroyed.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
@@ -247,7 +249,7 @@ class Server final : public RpcHandler {
   TaskScope scope_;
 };
 
-// The answer that the state machine built.
+// Wraps `reply`, a serialized MdsReply from the state machine, in a message that can be sent.
 OutMessage answerOf(const std::string& reply);
 
 }  // namespace cairn::mds

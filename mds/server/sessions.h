@@ -2,14 +2,15 @@
 // whether it has *reclaimed* (listed its open files and leases) since this server started. One
 // reactor thread.
 //
-// After a restart no open files or leases are known. Until a session has reclaimed, it counts as a
-// holder of every inode, so a removed file stays as an orphan. Requests that could conflict with
-// its leases wait (leases.h). An ended session holds no orphans.
+// An *orphan* is an inode that has lost its last name. It is kept while a live session *holds* it,
+// that is, may have it open. After a restart the MDS knows no open files or leases. So until a
+// session has reclaimed, it counts as a holder of every inode, and requests that could conflict
+// with that session's leases wait (leases.h).
 //
-// Once a session has reclaimed, it holds only the orphans that it has open, with one exception. The
-// session may have created and opened a file without receiving the reply. It cannot reclaim that
-// file, and will retry the request. So the session counts as the file's holder until it
-// acknowledges the reply.
+// A session that has reclaimed holds the inodes that it has open. It may also hold a file that it
+// does not know yet: if the reply to a request that created and opened the file was lost in the
+// restart, the reclaim cannot list the file. The session holds such a file until the client has
+// retried the request and acknowledged the reply.
 #pragma once
 
 #include <map>
@@ -29,8 +30,8 @@ class Sessions {
  public:
   struct State {
     TimePoint heard;
-    bool leases = false;                    // true if it answers recalls and so may hold leases
-    bool snapshots = false;                 // true if it replaces frozen chunks before a change
+    bool leases = false;                    // the client answers recalls, so it may hold leases
+    bool snapshots = false;                 // the client never overwrites a frozen chunk
     bool refused = false;                   // see refuse()
     std::optional<Activity> activity = {};  // nullopt: no report since this MDS started
   };
@@ -76,15 +77,18 @@ class Sessions {
   }
   // Sessions that have been silent for more than `longerThan`.
   [[nodiscard]] std::vector<SessionId> silent(TimePoint now, Duration longerThan) const;
-  // The server was paused for `gap`, ending at `now`. That time does not count as silence.
+  // Call when this server was paused for the last `gap`. That time does not count as silence.
   void forgive(Duration gap, TimePoint now);
 
-  // Records one batch of the session's open inodes. If `last` is true, the reclaim is complete.
+  // Records one batch of a reclaim: the session has `inodes` open. If `leases` is true, sets
+  // State::leases. `last` is true for the batch that completes the reclaim.
   void reclaim(SessionId id, const std::vector<InodeId>& inodes, bool leases, bool last);
-  // After a restart: the session's mutation `seq` created and opened the inode, but the reply may
-  // not have arrived.
+  // Call after a restart if the session's mutation `seq` created and opened `ino`, and the client
+  // may have missed the reply. The session holds `ino` until heardAnswers() covers `seq`.
   void noteMade(SessionId id, uint64_t seq, InodeId ino) { made_[{id, seq}] = ino; }
-  // The session acknowledges the replies to mutations [from, to). True if that may free an orphan.
+  // Call when the session acknowledges the replies to its mutations with `seq` in [from, to).
+  // Returns true if noteMade() had recorded one of them; an orphan may then have lost its last
+  // holder.
   bool heardAnswers(SessionId id, uint64_t from, uint64_t to);
   // Errors: kTooManyFiles if the session is at its limit and does not have this inode open already.
   [[nodiscard]] Result<void> mayOpen(SessionId id, InodeId ino) const;
@@ -107,7 +111,7 @@ class Sessions {
   [[nodiscard]] const OpenTable& opens() const { return opens_; }
 
   static constexpr size_t kMaxSessions = 65536;
-  // This many open inodes fit in one reclaim message.
+  // Low enough that all open inodes of a session fit in one reclaim message.
   static constexpr size_t kMaxOpensPerSession = 100'000;
 
  private:

@@ -1,6 +1,6 @@
-// Keeps a reserve on the metadata's own file system. When free space is below the reserve, nothing
-// new is created, so that removals and database compactions still have the room that they need. One
-// reactor thread.
+// Keeps some space free on the local file system that holds the MDS's database. Below this reserve,
+// the MDS refuses to create names, xattrs, chunks and pools. So removals and database compactions
+// still have the room that they need. One reactor thread.
 #pragma once
 
 #include <string>
@@ -23,9 +23,9 @@ class SpaceWatch {
 
   // Measures the free space.
   Task<void> look();
-  // kNoSpace: the change would add to the metadata, and there is no room.
+  // Errors: kNoSpace if problem() is not empty and `change` creates a name, xattr, chunk or pool.
   [[nodiscard]] Result<void> admits(schema::Mutation::Reader change) const;
-  // A sentence for `cairn status` while free space is below the reserve; otherwise empty.
+  // A sentence for `cairn status` if free space is below the reserve or unknown; otherwise empty.
   [[nodiscard]] const std::string& problem() const { return problem_; }
 
  private:

@@ -24,8 +24,8 @@ Health judge(const ClusterMap& map, const std::function<Duration(OsdId)>& downFo
 std::vector<std::string> judgeDisks(const ClusterMap& map, const std::map<OsdId, DiskDamage>& disks,
                                     WallNs now);
 
-// Estimated bytes per pool. OSDs report only their total use. This function divides it among the
-// pools by chunk count.
+// Estimates the bytes of data in each pool, without redundancy. OSDs report only their total use,
+// so this function divides that among the pools, by their chunk counts and redundancy.
 std::map<PoolId, uint64_t> poolBytes(const ClusterMap& map,
                                      const std::map<PoolId, uint64_t>& chunks);
 

@@ -26,8 +26,9 @@ class UnfitOsds {
     std::string why;
     bool rests = false;
     TimePoint last;  // latest report
-    // The map epoch and the other resting OSDs for which `rests` was computed. The result is cached
-    // because computing it scans all groups, and heartbeats are frequent.
+    // The inputs of `rests`: the map epoch, and the other resting OSDs. `rests` is recomputed only
+    // if they change, because the computation scans all groups of the OSD and heartbeats are
+    // frequent.
     MapEpoch epoch;
     std::vector<OsdId> beside;
   };
@@ -39,7 +40,8 @@ class UnfitOsds {
   // True if the OSD should rest.
   bool heard(const ClusterMap& map, OsdId id, std::string why, TimePoint now);
 
-  // OSDs that have reported an unfit disk since `then`. Dead OSDs stop reporting and drop out.
+  // The unfit OSDs whose latest report came at or after `then`. This leaves out dead OSDs, which
+  // stop reporting.
   [[nodiscard]] std::map<OsdId, Unfit> since(TimePoint then) const;
 
  private:

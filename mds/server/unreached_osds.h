@@ -1,6 +1,6 @@
 // OSDs that are up in the cluster map but that clients cannot reach, for example because of a
-// firewall or a name that one machine cannot resolve. In memory only, because keepalives repeat the
-// reports. One reactor thread.
+// firewall or a name that one machine cannot resolve. Clients report these OSDs in their
+// keepalives. The reports are repeated, so they are kept in memory only. One reactor thread.
 #pragma once
 
 #include <map>

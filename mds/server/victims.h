@@ -1,17 +1,20 @@
-// Keeps a removal's victim (the inode that loses its name) and the victim's holders stable until
-// the command is applied. One reactor thread.
+// Keeps the victim of a remove or rename, and the victim's holders, from changing until the command
+// is applied. The *victim* is the inode that loses its name. Its *holders* are the sessions that
+// may have it open. One reactor thread.
 //
-// When a remove or rename command is proposed, it lists the sessions that have the victim open. The
-// command is applied a little later. Two things must not change in between. The first is the inode
-// that the name refers to: NameLocks serializes commands that bind or unbind one name. The second
-// is the set of sessions that may hold the inode: RemovalGate blocks opens. Only names and inodes
-// that are being removed cause waits, with one exception: a move between pools enters the
-// RemovalGate while it switches a file's chunks. This keeps a concurrent open from returning the
-// old chunk ids (mds/tiering/moves.cc).
+// A remove or rename command lists the victim's holders when it is proposed, and is applied a
+// little later. In between:
+//   - NameLocks keeps the name bound to the same inode. It serializes the commands that bind or
+//     unbind one name.
+//   - RemovalGate keeps new sessions from becoming holders. It blocks opens of the victim.
+// Requests for other names and inodes do not wait.
 //
-// A name lock may be held for a long time, because its holder waits for other clients to return
-// leases. So a wait for a name lock ends if the caller's connection closes. A removal or move
-// inside the gate waits only for the log, so waits at the gate are short.
+// A move between pools also uses the RemovalGate, while it switches a file's chunks. This keeps a
+// concurrent open from returning the old chunk ids (mds/tiering/moves.cc).
+//
+// A name lock may be held for a long time, because the request that has the lock waits for other
+// clients to return leases. So a wait for a name lock ends if the caller's connection closes. A
+// RemovalGate::Guard is held only briefly: its owner waits only for the command log.
 #pragma once
 
 #include <deque>

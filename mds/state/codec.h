@@ -1,5 +1,5 @@
-// The encodings of the fields in records: see mds/FORMAT.md. Fixed integers are little-endian in
-// values; keys use big-endian so that they sort (keys.h). Pure functions, no ownership.
+// Encodes and decodes the fields of MDS records (mds/FORMAT.md). Fixed-width integers are
+// little-endian in values, and big-endian in keys so that the keys sort (keys.h). Pure.
 #pragma once
 
 #include "common/base/codec.h"

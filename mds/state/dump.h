@@ -22,12 +22,12 @@ struct DumpInfo {
 struct DumpLimits {
   // Another thread may set it to end the dump with kCanceled.
   const std::atomic<bool>* stop = nullptr;
-  uint64_t bytes = UINT64_MAX;  // a larger file gives kNoSpace
+  uint64_t bytes = UINT64_MAX;  // the dump fails with kNoSpace if its file would be larger
 };
 
-// Writes `records` to `path`, decoding each one. Errors: kCorrupt (describes the first damaged
-// record or block, and counts the others); kCanceled or kNoSpace (see DumpLimits); any file system
-// error. An error leaves no new file.
+// Writes `records` to `path`. Also decodes each record, to detect damage. An error leaves no new
+// file. Errors: kCorrupt, whose message describes the first damage and counts the rest; kCanceled
+// or kNoSpace (see DumpLimits); any file system error.
 Result<DumpInfo> writeDump(leveldb::Env& files, const std::string& path, KvIterator& records,
                            WallNs now, DumpLimits limits);
 
@@ -38,9 +38,9 @@ Result<DumpInfo> readDumpInfo(leveldb::Env& files, const std::string& path);
 // Writes all records of the dump into the empty database `into`, durably. Verifies all checksums of
 // the dump first.
 //
-// OSDs and mounts have changed since the dump. So sessions and their replies are not restored:
-// mounts open new sessions with empty caches. Inode numbers that may have been allocated between
-// the dump and `now` are skipped.
+// The state of OSDs and mounts may be newer than the dump. So sessions and their stored replies are
+// not restored: mounts open new sessions with empty caches. Also, the counter of inode numbers is
+// advanced past all numbers that may have been allocated between the dump and `now`.
 Result<DumpInfo> readDump(leveldb::Env& files, const std::string& path, Kv& into, WallNs now);
 
 }  // namespace cairn::mds

@@ -18,9 +18,9 @@
 
 namespace cairn::mds {
 
-// Chunks that a large truncation left to be freed in steps. A chunk is condemned if its index is at
-// least `from` and its id is less than `below`. Ids grow, so chunks allocated later are not
-// affected.
+// A large truncation frees its chunks in several steps. The chunks that still wait to be freed are
+// *condemned*. A chunk of the file is condemned if its index is at least `from` and its id is less
+// than `below`. Ids grow, so chunks allocated later are not affected.
 struct Condemned {
   uint32_t from = 0;
   uint64_t below = 0;
@@ -37,19 +37,22 @@ struct Inode {
   // Regular files: true if there may be nonzero bytes past the end of the file, in the chunk that
   // contains the end or in later chunks.
   bool tailUnclean = false;
-  // Regular files: the only session that may have uncommitted data past the end. A session becomes
-  // the writer when it creates and opens the file, cleans the tail, or changes the size. 0: no
-  // writer is recorded, so every session treats the tail as unclean if the file has chunks.
+  // Regular files: the only session that may have uncommitted data past the end of the file. A
+  // session becomes the writer when it creates and opens the file in one request, cleans the tail,
+  // or changes the size (noteWriter() has all cases). If the file has chunks, all other sessions
+  // treat the tail as unclean. 0: no writer.
   SessionId writer;
-  // The parent directory. For a non-directory, set only if it has one name and the parent is known.
+  // The parent directory, or 0 if it is not recorded. It is always 0 for a non-directory with
+  // several hard links, and may be 0 for one with a single link.
   InodeId parent;
   uint64_t changeVersion = 0, dataVersion = 0;
   std::string target;  // symlinks: the path that the link points to
   uint32_t xattrCount = 0, xattrListBytes = 0;
   std::vector<Condemned> condemned;  // regular files; ascending in both `from` and `below`
-  // Snapshot numbers (mds/state/versions.h), set when this record is written. `since`: the newest
-  // snapshot in the filesystem at that time; only later snapshots can contain this record. `seen`:
-  // the newest snapshot that contains the inode, or 0.
+  // Two snapshot numbers (mds/state/versions.h), as of the last time that this record was written:
+  //   - `since`: the newest snapshot in the whole filesystem. Only later snapshots can contain this
+  //     version of the record.
+  //   - `seen`: the newest snapshot that contains an earlier version of this inode; 0 if none does.
   uint64_t since = 0, seen = 0;
   bool linkable = false;  // true if made without a name (O_TMPFILE) and never linked since
   // Regular files: true if the file may have holes inside chunks, or space reserved past the end.
@@ -57,18 +60,18 @@ struct Inode {
   std::optional<uint64_t> blocks;  // stored 4 KiB blocks of a sparse file; empty if not counted
   bool view = false;  // true for a directory with the xattr user.cairn.kind (client/views)
 
-  // True if the chunk only waits to be freed. Queries hide such chunks.
+  // True if the chunk is condemned (see Condemned). Queries hide such chunks.
   [[nodiscard]] bool condemns(uint32_t index, ChunkId id) const;
   [[nodiscard]] bool isDirectory() const;
   [[nodiscard]] bool isRegular() const;
   [[nodiscard]] bool isSymlink() const;
-  // True if this session must zero the tail (Attr.tailUnclean) before it extends the file: an
-  // expired writer may have left uncommitted data there. A file without chunks has no such data,
-  // because OSDs hold only chunks that are in the chunk map.
+  // True if `session` must zero the tail (Attr.tailUnclean) before it extends the file: an expired
+  // writer may have left uncommitted data there. A file without chunks has no such data, because
+  // OSDs hold only chunks that are in the chunk map.
   [[nodiscard]] bool tailUncleanFor(SessionId session) const {
     return tailUnclean || (writer != session && chunkCount != 0);
   }
-  // The size that the file's chunks would have if they had no holes, in blocks of 4 KiB.
+  // The number of 4 KiB blocks that the file would store if its chunks had no holes.
   [[nodiscard]] uint64_t denseBlocks() const;
   void write(schema::Attr::Builder attr) const;
 };

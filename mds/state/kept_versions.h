@@ -1,5 +1,6 @@
 // Saves old versions of records for snapshots (versions.h), and disposes of them when a snapshot is
-// purged. Every change goes to the transaction. Lives for one command; one thread.
+// purged. All changes are written to the state's transaction (State::txn). Use a new KeptVersions
+// for each command. One thread.
 #pragma once
 
 #include "mds/state/state.h"
@@ -11,8 +12,8 @@ class KeptVersions {
   // `state` must outlive this object.
   explicit KeptVersions(State& state) : state_(state) {}
 
-  // Each of these methods saves the stored record as a version. `last` is the newest snapshot that
-  // sees the record.
+  // Each of these methods reads the record's current value from the transaction, and saves that
+  // value as a version. `last` is the newest snapshot that sees the record.
   void keepInode(InodeId ino, uint64_t last);
   void keepDentry(InodeId dir, std::string_view name, uint64_t last);
   void keepXattr(InodeId ino, std::string_view name, uint64_t last);
@@ -23,12 +24,13 @@ class KeptVersions {
     std::vector<ChunkRecord> freed;  // chunks that no snapshot sees any more
     bool all = false;                // true if the snapshot has no versions left
   };
-  // Handles up to `budget` versions of snapshot `number`. Each version passes to the next older
-  // snapshot that sees it. If there is no such snapshot, the version is deleted.
+  // Processes up to `budget` of the versions that are kept for snapshot `number`. A version that
+  // older snapshots also see is reassigned to the newest of those snapshots. Any other version is
+  // deleted.
   Result<Purged> purge(uint64_t number, size_t budget);
 
-  // Writes the lists by which purge() finds the versions. Call it once, after the command has
-  // succeeded.
+  // Writes, for each snapshot, the list of the versions that this command has saved for it. purge()
+  // reads these lists. Call once, after the command has succeeded.
   void finish();
 
  private:

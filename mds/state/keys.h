@@ -11,8 +11,8 @@
 namespace cairn::mds {
 
 // A name's position in its directory, 3 .. 2^63-1: the top 63 bits of the name's XXH3-64 hash. Only
-// 63 bits are used because the readdir offset of FUSE is a signed 64-bit number. 0, 1 and 2 stand
-// for the start, "." and "..".
+// 63 bits are used because the readdir offset of FUSE is a signed 64-bit number. Three values are
+// reserved: 0 is the start of the directory, 1 is ".", and 2 is "..".
 uint64_t nameCookie(std::string_view name);
 inline constexpr uint64_t kCookieDot = 1, kCookieDotDot = 2, kLastCookie = (1ull << 63) - 1;
 
@@ -51,21 +51,22 @@ std::string mapPool(PoolId id);
 std::string mapGroup(PoolId pool, PgIndex pg);
 std::string mapGroups(PoolId pool);  // prefix
 
-// Snapshots and old versions of records. The versions of a record share a prefix derived from its
-// key, and sort by the last snapshot that sees them.
+// Snapshots and versions. A *version* is an old value of a record, kept because a snapshot shows it
+// (versions.h). `last` is the number of the newest snapshot that shows the version. The versions of
+// one record share a prefix derived from the record's key, and sort by `last`.
 std::string snapshotHeader();
 std::string parentsFilled();
 std::string snapshot(uint64_t number);
 std::string snapshots();  // prefix
 std::string schedule(InodeId dir);
 std::string schedules();                     // prefix
-std::string versions(std::string_view key);  // prefix; of an inode, dentry, xattr or chunk
+std::string versions(std::string_view key);  // prefix; for inode, dentry, xattr and chunk keys
 std::string version(std::string_view key, uint64_t last);
 std::string versionsKept(uint64_t last);  // prefix
 std::string versionsKept(uint64_t last, LogIndex by);
 // Given the key of a version, returns the key of the original record.
 std::string versioned(std::string_view version);
-// Given the key of a version, returns the newest snapshot that sees the version.
+// Given the key of a version, returns its `last`.
 uint64_t lastOf(std::string_view version);
 
 // Fields of a key at a byte offset; 0 if the key is too short (verify() reports such keys).

@@ -1,5 +1,5 @@
-// The StateMachine on a Kv: one transaction per group of commands, one context per command
-// (mds/ops/context.h). Private to mds/state.
+// Implements StateMachine on a Kv. Commands that are applied together share one transaction, and
+// each command has its own OpContext (mds/ops/context.h). Private to mds/state.
 #pragma once
 
 #include "mds/state/state.h"
@@ -60,7 +60,8 @@ class Machine final : public StateMachine {
   [[nodiscard]] ChunkId nextChunk() const override { return ChunkId{state_.counters.nextChunk}; }
 
  private:
-  // views.cc: inodes inside snapshots. Their inode numbers include a view number (versions.h).
+  // views.cc: inodes inside snapshots. The upper 16 bits of their inode numbers are a *view
+  // number*, which selects the snapshot (versions.h).
   Result<const Snapshot*> snapshotIn(InodeId ino) const;
   Result<bool> shows(const Snapshot& snapshot, InodeId dir);
   Result<Inode> viewed(InodeId ino);
@@ -78,7 +79,7 @@ class Machine final : public StateMachine {
   kj::Array<capnp::word> scratch_;  // OpContext's reply buffer; all zeros between commands
   // The garbage queue is empty below this position, so garbage() can skip LevelDB's tombstones.
   uint64_t garbageFrom_ = 1;
-  std::optional<Error> broken_;  // why apply() may not go on
+  std::optional<Error> broken_;  // once set, apply() and writeBack() fail with this error
 };
 
 }  // namespace cairn::mds

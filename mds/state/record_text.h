@@ -8,9 +8,11 @@
 
 namespace cairn::mds {
 
-// One line, no newline: the kind, the key, and the main fields as name=value. This applies to
-// inodes, dentries, xattrs, chunks and their old versions, and to garbage, sessions, snapshots and
-// counters. Other records are shown in hexadecimal. Errors: kCorrupt, kVersion (see records.h).
+// Returns one line without a newline. For the following records, the line has the kind, the key,
+// and the main fields as name=value:
+//   - inodes, dentries, xattrs and chunks, both live and as old versions;
+//   - garbage, sessions, snapshots and counters.
+// Other records are shown in hexadecimal. Errors: kCorrupt, kVersion (see records.h).
 Result<std::string> recordText(std::string_view key, std::string_view value);
 
 }  // namespace cairn::mds

@@ -13,15 +13,15 @@
 
 namespace cairn::mds {
 
-// The counters record, written with every group of commands.
+// The counters record, written with every batch of commands.
 struct Counters {
   LogIndex applied;
   uint64_t nextInode = 2;  // 1 is the root
   uint64_t nextChunk = 1, nextSession = 1, nextGarbage = 1;
   uint32_t nextOsd = 1, nextPool = 1;
   Counts counts;
-  // True once a chunk has been allocated. Until then there is no data to move, so groups may be
-  // placed anew, regardless of their current OSDs.
+  // True once a chunk has been allocated. Until then there is no data to move, so a placement group
+  // may be given any OSDs, regardless of its current ones.
   bool stored = false;
   bool old = false;  // true if the database has format 3 (StateMachine::upgrade)
   bool operator==(const Counters&) const = default;
@@ -41,15 +41,17 @@ struct XattrRecord {
 struct ChunkRecord {
   ChunkId id;
   PoolId pool;
-  bool written = false;  // see Chunk
+  bool written = false;  // for `written`, `spare` and `first`, see Chunk (state_machine.h)
   ChunkId spare = {};
   ChunkId first = {};
 
   [[nodiscard]] ChunkId birth() const { return first ? first : id; }
 };
 
-// A stored reply, with the session's acknowledgements at that time. Loading takes the highest
-// `ackedBelow` of the session's replies and the union of their `answered`.
+// The stored reply to a mutation (`applied`). The other two fields record which replies the client
+// had acknowledged by then: those with a sequence number below `ackedBelow` or in `answered`. When
+// a session is loaded, it gets the highest `ackedBelow` of its records and the union of their
+// `answered`.
 struct ReplyRecord {
   uint64_t ackedBelow = 0;
   IntervalSet answered;
@@ -58,7 +60,7 @@ struct ReplyRecord {
 
 // References to a pool.
 struct PoolUse {
-  uint64_t chunks = 0;   // the pool's chunks that are in chunk maps
+  uint64_t chunks = 0;   // chunks in chunk maps or snapshots, spares, and lent chunks
   uint64_t inodes = 0;   // inodes whose new chunks or new files go to this pool
   uint64_t garbage = 0;  // chunks whose space was not given back yet
   bool operator==(const PoolUse&) const = default;
@@ -77,7 +79,9 @@ struct FenceRecord {
 // A pool without its groups, which have records of their own.
 struct PoolRecord {
   Pool pool;
-  bool autoDomain = false;  // true while the failure domain still adapts to the registered OSDs
+  // If true, the MDS chooses Pool::failureDomain again as OSDs register. The flag is cleared once
+  // the pool's groups may hold data.
+  bool autoDomain = false;
   uint32_t pgCount = 0;
 };
 
@@ -89,7 +93,7 @@ std::string encodeSnapshot(const Snapshot& snapshot);
 std::string encodeSchedule(const Schedule& schedule);
 std::string encodeSnapshotHeader(uint64_t last);
 std::string encodeMark();  // a marker without content
-// The keys of the record versions that one command has saved for snapshots.
+// `versions`: the keys under which one command has saved old versions of records for a snapshot.
 std::string encodeKept(const std::vector<std::string>& versions);
 std::string encodeOrphan(const std::vector<SessionId>& holders);
 std::string encodeSession(const SessionInfo& session);
@@ -99,7 +103,7 @@ std::string encodePoolUse(const PoolUse& use);
 std::string encodeMapHeader(const MapHeader& header);
 std::string encodeFence(const FenceRecord& fence);
 std::string encodePause();  // a marker: rebalancing or tiering is paused, or the map is lost
-std::string encodeForeign(uint64_t end);
+std::string encodeForeign(uint64_t end);  // the end of a range in State::foreignChunks()
 std::string encodeAway(const std::vector<OsdId>& away);
 std::string encodeTargets(const Members& targets);
 std::string encodeOsd(const OsdEntry& osd);

@@ -17,6 +17,8 @@
 
 namespace cairn::mds {
 
+// A session numbers its mutations. It *acknowledges* a sequence number when it has received the
+// reply to that mutation. The MDS stores each reply until then.
 struct Session {
   SessionInfo info;
   uint64_t ackedBelow = 1;        // all lower sequence numbers are acknowledged
@@ -31,14 +33,15 @@ struct ClusterState {
   // True if the map comes from an old copy of the metadata, and OSDs hold newer maps
   // (mds/server/map_search.h).
   bool mapLost = false;
-  // The targets of each pool's groups (mds/cluster/targets.h), including groups that have no member
-  // list yet.
+  // The *targets* of each pool's groups: the OSDs that each group should be on
+  // (mds/cluster/targets.h). Includes groups that have no member list yet.
   std::map<PoolId, Members> targets;
-  // Per group, the OSDs that left `osds` but keep their data (mds/ops/groups.h). No empty lists.
+  // For each group, the OSDs that have left PlacementGroup::osds but keep their data
+  // (mds/ops/groups.h). A group without such OSDs has no entry.
   std::map<std::pair<PoolId, PgIndex>, std::vector<OsdId>> away;
 };
 
-// All snapshots that are not purged yet.
+// All snapshots, including those that are removed but whose saved records are not purged yet.
 struct Snapshots {
   uint64_t last = 0;  // number of the last snapshot taken
   std::map<uint64_t, Snapshot> all;
@@ -54,7 +57,8 @@ struct Snapshots {
     byHome.erase({all.at(number).home(), number});
     all.erase(number);
   }
-  // True if the directory, or a single file in it, has a snapshot that is not removed.
+  // True if `dir`/.snap shows any snapshot: one of `dir` itself, or one of a single file in `dir`.
+  // Removed snapshots do not count.
   [[nodiscard]] bool shownOf(InodeId dir) const;
   // The newest snapshot with a number below `below`; 0: none.
   [[nodiscard]] uint64_t newest(uint64_t below = UINT64_MAX) const;
@@ -76,12 +80,14 @@ struct State {
   std::map<SessionId, Session> sessions;
   ClusterState cluster;
   std::map<PoolId, PoolUse> poolUse;
-  // Also kept in memory, because the leader lists them often and LevelDB scans tombstones slowly.
+  // The inodes with work left for `purge` (see Orphan), each with its holders. This is a copy of
+  // the database's records: the MDS lists them often, and LevelDB scans tombstones slowly.
   std::map<InodeId, std::vector<SessionId>> orphans;
-  std::set<InodeId> condemned;  // the orphans that have condemned chunks
+  // The orphans that have *condemned* chunks: chunks that are cut off the file but not yet freed.
+  std::set<InodeId> condemned;
   AuditTrail trail{*this};
   Snapshots snapshots;
-  bool parentsFilled = false;             // see StateMachine
+  bool parentsFilled = false;             // see StateMachine::parentsFilled()
   std::map<InodeId, Schedule> schedules;  // by directory
 
   [[nodiscard]] bool bootstrapped() const { return static_cast<bool>(cluster.map.cluster); }
@@ -95,8 +101,9 @@ struct State {
   Result<std::optional<ChunkRecord>> chunk(InodeId ino, uint32_t index);
   Result<std::optional<XattrRecord>> xattr(InodeId ino, std::string_view name);
   Result<std::optional<ChunkRecord>> garbage(uint64_t position);
-  // The entries of all directories after position (dir, cookie), each with its directory. Returns
-  // at most `limit` entries, unless that would separate names that share a cookie.
+  // Scans the entries of all directories in the order of (directory, cookie), starting after
+  // (`dir`, `cookie`). Returns each entry with its directory. Stops after `limit` entries, but adds
+  // any further entries that have the same directory and cookie as the last one.
   Result<std::vector<std::pair<InodeId, Dentry>>> dentriesBehind(InodeId dir, uint64_t cookie,
                                                                  size_t limit);
   // Chunk records of `ino` with an index in [from, to), at most `limit`, condemned ones included.
@@ -117,7 +124,8 @@ struct State {
   void putGarbage(uint64_t position, ChunkId id, PoolId pool);
   void eraseGarbage(uint64_t position);
   void putForeignChunks(uint64_t from, uint64_t to);
-  // These also change memory, which cannot be rolled back. Only OpContext::finish() may call them.
+  // The following also change the in-memory parts, which cannot be rolled back. Only
+  // OpContext::finish() may call them.
   void setInode(const Inode& record);
   void dropInode(InodeId ino);
   void setOrphan(InodeId ino, std::vector<SessionId> holders);
@@ -134,20 +142,23 @@ struct State {
   void setCluster(ClusterState next);
 
   // ---- versions.cc: records as seen by snapshots ----
-  // Returns the record as snapshot `number` sees it: the oldest version saved for that snapshot or
-  // a later one. Without such a version, returns the live record, or nullopt if that is missing.
-  // The caller must check that the record predates the snapshot.
+  // Returns the record as snapshot `number` sees it (versions.h). Saved versions of a record are
+  // labelled with snapshot numbers; the result is the first version labelled `number` or higher. If
+  // there is none, returns the live record, or nullopt if that is missing too. The caller must
+  // check the record's field `since`: if `since >= number`, the record was written after the
+  // snapshot and does not exist in it.
   Result<std::optional<std::string>> recordAt(std::string_view key, uint64_t number);
   Result<std::optional<Inode>> inodeAt(InodeId ino, uint64_t number);
   Result<std::optional<DentryRecord>> dentryAt(InodeId dir, std::string_view name, uint64_t number);
-  // The entries after `cookie`. Returns at most `limit` entries, unless that would separate names
-  // that share a cookie.
+  // The entries after `cookie`. Stops after `limit` entries, but adds any further entries that have
+  // the same cookie as the last one.
   Result<std::vector<Dentry>> dentriesAt(InodeId dir, uint64_t number, uint64_t cookie,
                                          size_t limit);
   Result<std::vector<std::string>> xattrNamesAt(InodeId ino, uint64_t number);
   Result<std::vector<Chunk>> chunksAt(InodeId ino, uint64_t number, uint32_t from, uint32_t to);
-  // The newest snapshot that contains the live inode; 0: none. The inode's record may have changed
-  // since that snapshot. If a parent is unknown, any snapshot may count as containing the inode.
+  // The newest snapshot that contains any version of this live inode; 0: none. If the inode's
+  // parents cannot be followed up to the root, the result may be too high: a newer snapshot that
+  // does not contain the inode.
   Result<uint64_t> newestOf(InodeId ino);
   // Like newestOf(), but starts from the inode as snapshot `number` sees it, and considers only
   // older snapshots.

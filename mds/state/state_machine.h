@@ -1,19 +1,19 @@
 // The deterministic state machine behind the command log: namespace, chunk map, orphans, garbage,
 // sessions, cluster map. The same commands applied to the same state give the same state and the
-// same answers, on every member and in simulation. Keys and values: mds/FORMAT.md. One reactor
-// thread; apply() and queries never wait.
+// same answers, on every metadata server and in simulation. Keys and values: mds/FORMAT.md. One
+// reactor thread; apply() and queries never wait.
 //
 // Invariants (checked by StateMachine::verify and by the model tests)
 //   - A file's nlink is the number of its dentries. A directory's nlink is 2 + subdirectories, and
 //     its size is the number of its entries.
 //   - Every inode but the root has a dentry or is an orphan. Every dentry refers to an inode.
 //   - Every chunk id is in at most one of: an inode's chunk map, the chunks kept by snapshots, the
-//     garbage queue. An id moves only forward through this list. It starts in a chunk map, with one
-//     exception: the new chunk of a move between pools is first *lent*, and is in none of the three
-//     until that move ends (mds/tiering). If the leader finds a leaked id, which no record
-//     references, it queues the id as garbage (mds/ops/chunks_leaked.cc). No id is reused.
+//     garbage queue. An id passes through these three only in that order, and is never reused.
+//     Lent and leaked chunks are in none of them. A *lent* chunk is the target of an unfinished
+//     move between pools (mds/tiering). A *leaked* chunk is one that no record references; the MDS
+//     queues it as garbage when it finds it (mds/ops/chunks_leaked.cc).
 //   - applied() grows by one for each command, in the same atomic batch as the command's effects.
-//     Replaying an index at or below it changes nothing.
+//     Replaying a command whose index is at or below applied() changes nothing.
 //   - A session's mutation `seq` is executed at most once. A retry gets the stored reply, or
 //     kInvalid once the session has acknowledged that reply.
 //   - The map's fence covers every expired session and no live one. fenceEpoch() is the epoch of
@@ -57,8 +57,8 @@ struct Chunk {
   // Chunks are allocated ahead of the writer, so an unmarked chunk may never have reached an OSD.
   bool written = false;
   bool frozen = false;  // true if a snapshot holds it
-  ChunkId spare = {};   // the copy that will replace it (mds/ops/commit_write.cc)
-  ChunkId first = {};   // its id before it first moved to another pool; none: it never moved
+  ChunkId spare = {};   // the writable copy that will replace it (mds/ops/commit_write.cc)
+  ChunkId first = {};   // its id before it first moved to another pool; 0 if it never moved
 
   // The chunk's id before any move between pools. A snapshot holds the chunk if this id is below
   // Snapshot::bound.
@@ -69,7 +69,8 @@ struct Chunk {
 struct FileChunk {
   InodeId ino;
   Chunk chunk;
-  // If only snapshots hold the chunk: the view of the newest such snapshot (versions.h). Else 0.
+  // If only snapshots hold the chunk: Snapshot::view of the newest such snapshot (versions.h).
+  // Otherwise 0.
   uint32_t view = 0;
 };
 
@@ -83,10 +84,10 @@ struct Garbage {
 struct Snapshot {
   uint64_t number = 0;
   InodeId source;
-  uint32_t view = 0;  // the upper bits of the inode numbers in it (mds/state/versions.h)
+  uint32_t view = 0;  // the upper bits of all inode numbers in this snapshot (versions.h)
   int64_t timeNs = 0;
   uint64_t bound = 0;      // all chunk ids allocated before the snapshot are below this
-  bool removed = false;    // set once it is removed; its versions remain until they are purged
+  bool removed = false;    // true once removed; the records saved for it remain until purged
   bool scheduled = false;  // true if taken by the directory's schedule, which removes it later
   std::string name;
   // For a snapshot of one file: the file's directory and name when the snapshot was taken.
@@ -96,7 +97,8 @@ struct Snapshot {
   [[nodiscard]] bool isOfFile() const { return !file.empty(); }
   // The directory in whose `.snap` the snapshot is created and removed.
   [[nodiscard]] InodeId home() const { return isOfFile() ? fileDir : source; }
-  // True if the snapshot is shown as `dir`/.snap/`as`, or as a file inside `dir`/.snap/`as`.
+  // True if the snapshot is shown at `dir`/.snap/`as`. A snapshot of one file is shown as an entry
+  // of `dir`/.snap/`as`.
   [[nodiscard]] bool isAt(InodeId dir, std::string_view as) const {
     return !removed && home() == dir && name == as;
   }
@@ -105,7 +107,7 @@ struct Snapshot {
 // Automatic snapshots of one directory.
 struct Schedule {
   uint32_t everySec = 0;
-  std::string keep;
+  std::string keep;    // which snapshots to keep, like "24h7d4w" (mds/server/retention.h)
   int64_t lastNs = 0;  // when the last snapshot was taken
   bool operator==(const Schedule&) const = default;
 };
@@ -116,9 +118,10 @@ struct SessionInfo {
   uint32_t pid = 0;
 };
 
-// An inode with work left for `purge`. Either it is unlinked, or a truncation removed more chunks
-// than one command frees. A truncated inode that is still linked has no holders. An unlinked inode
-// is purged once it has no holders; condemned chunks are purged at any time.
+// An inode with work left for `purge`. There are two cases:
+//   - The inode is unlinked. It is purged once it has no *holders*: sessions that may have it open.
+//   - A truncation removed more chunks than one command frees. The remaining chunks are
+//     *condemned*, and are purged at any time. While such an inode is linked, `holders` is empty.
 struct Orphan {
   InodeId ino;
   std::vector<SessionId> holders;  // empty: purge the inode if it is unlinked
@@ -139,9 +142,8 @@ struct Counts {
 
 struct StateOptions {
   size_t cacheBytes = 64u << 20;  // size of the inode and dentry cache in front of the database
-  // Changes stay in memory until they total this many bytes. Successive commands rewrite the same
-  // records (counters, a directory, a session's reply), and the database then gets each record only
-  // once.
+  // Changes stay in memory until they total this many bytes. Successive commands often rewrite the
+  // same record (counters, a directory, a session's reply); the database gets only its last value.
   size_t batchBytes = 0;
   // Position of a name in its directory; tests supply a weak hash so that names collide. Fixed for
   // the database's life. nullptr: nameCookie (mds/state/keys.h).
@@ -161,10 +163,11 @@ class StateMachine {
   static Result<std::unique_ptr<StateMachine>> open(std::unique_ptr<Kv> kv,
                                                     StateOptions options = {});
 
-  // Converts format 3 to 4; returns false if no conversion is needed. On format 3, apply() refuses
-  // all commands, because this release could give them different results. So the replay of the log
-  // succeeds only if the older release has applied all of it. Call this only after a successful
-  // replay. Durable when it returns; after an interruption, the next call resumes.
+  // Converts format 3 to 4; returns false if no conversion is needed. Durable when it returns;
+  // after an interruption, the next call resumes.
+  // Requires: the log was replayed without an error. For that, the older release must have applied
+  // the whole log. apply() refuses to execute commands on a database of format 3, because this
+  // release could give them different results.
   virtual Result<bool> upgrade() = 0;
 
   [[nodiscard]] virtual LogIndex applied() const = 0;
@@ -185,8 +188,8 @@ class StateMachine {
   virtual Result<Inode> inode(InodeId ino) = 0;
   virtual Result<Inode> lookup(InodeId parent, std::string_view name) = 0;  // "." and ".." too
   // Returns the entries after `cookie`; pass 0 to start. "." and ".." have the cookies 1 and 2.
-  // Returns at most `limit` entries, unless that would separate names that share a cookie. An empty
-  // result marks the end of the directory.
+  // Returns at most `limit` entries, or more if that is needed to keep names with the same cookie
+  // together. An empty result marks the end of the directory.
   virtual Result<std::vector<Dentry>> readdir(InodeId dir, uint64_t cookie, size_t limit) = 0;
   virtual Result<std::string> getxattr(InodeId ino, std::string_view name) = 0;
   virtual Result<std::vector<std::string>> listxattr(InodeId ino) = 0;
@@ -200,20 +203,20 @@ class StateMachine {
   [[nodiscard]] virtual const std::map<InodeId, Schedule>& schedules() const = 0;
   // True once Inode::parent has been filled in for all files that predate this field.
   [[nodiscard]] virtual bool parentsFilled() const = 0;
-  // Returns one page of the chunks that removing the snapshot would free. Chunks are ordered by the
-  // log index of the command that saved their record for this snapshot (versions.h). The page
-  // starts after index `after`. Sets `after` to the last index examined, or to zero if there was
-  // none to examine.
+  // Returns one page of the chunks that removing the snapshot would free. `after` is a cursor:
+  // start with zero, and call again until it is zero again. An empty page does not mean the end.
+  // (The cursor is the log index of a command that saved old records for the snapshot.)
   virtual Result<std::vector<Chunk>> onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) = 0;
-  // How many versions of records the snapshot keeps. Stops counting when it reaches `limit`.
+  // How many old versions of records were saved for the snapshot. Stops counting when it reaches
+  // `limit`.
   virtual Result<uint64_t> versionsKept(uint64_t number, uint64_t limit) = 0;
   // The snapshots that hold the inode and are not removed.
   virtual Result<std::vector<Snapshot>> snapshotsOf(InodeId ino) = 0;
-  // True if the inode is `dir` or lies below it. Also true if its parent is unknown: the file has
-  // several names, or predates Inode::parent.
+  // True if the inode is `dir` or lies below it. Also true if the inode's parent is unknown, which
+  // happens if a file has several names or predates the field Inode::parent.
   virtual Result<bool> maybeBelow(InodeId ino, InodeId dir) = 0;
-  // True if a snapshot holds data of the file. A mount may then write the file only if it can
-  // replace frozen chunks with spares.
+  // True if a snapshot holds data of the file. A client without support for snapshots must not
+  // write such a file: it would overwrite the frozen chunks instead of replacing them with spares.
   virtual Result<bool> holdsFrozen(InodeId file) = 0;
   // True if the mutation was applied and its reply is stored, so that a retry gets that reply.
   [[nodiscard]] virtual bool remembers(SessionId session, uint64_t seq) const = 0;
@@ -221,14 +224,14 @@ class StateMachine {
   using VisitAnswer = std::function<void(SessionId session, uint64_t seq, const Applied& answer)>;
   virtual Result<void> answers(const VisitAnswer& visit) = 0;
   [[nodiscard]] virtual const ClusterMap& map() const = 0;
-  // The groups that the OSD is in, may return to, or is a target of. A change of the OSD's state
-  // affects only these groups. Scans all groups. The result is constant within an epoch.
+  // The groups that a change of the OSD's state can affect: those that it is in, may return to, or
+  // is assigned to by placement. Scans all groups. The result is constant within an epoch.
   [[nodiscard]] virtual std::vector<std::pair<PoolId, PgIndex>> groupsOf(OsdId osd) const = 0;
   // The map epoch in which a session was last fenced; 0 if no session was ever fenced. OSDs with an
   // older map may still serve that session (MdsReply.barrier).
   [[nodiscard]] virtual MapEpoch fenceEpoch() const = 0;
   [[nodiscard]] virtual Counts counts() const = 0;
-  // Per pool: chunks in chunk maps.
+  // Per pool: the number of chunks in chunk maps or snapshots, plus spares and lent chunks.
   virtual std::map<PoolId, uint64_t> poolChunks() = 0;
 
   // Rules, pins and lent chunks (mds/tiering/records.h).
@@ -254,9 +257,9 @@ class StateMachine {
   // All records as they are now; later changes do not show. The iterator may be handed to another
   // thread, but only one thread may use it (mds/state/dump.h).
   virtual Result<std::unique_ptr<KvIterator>> records() = 0;
-  // Ids below nextChunk() that this metadata never allocated, because a start of the MDS skipped
-  // them (mds/ops/started.cc). If a chunk has such an id, this metadata is an old copy, and the
-  // chunk belongs to the newer metadata.
+  // The ids below nextChunk() that this database never allocated: each start of the MDS skips a
+  // range of ids (mds/ops/started.cc). If an OSD stores a chunk with such an id, this database is
+  // an old copy, and the chunk was allocated after that copy was made.
   virtual Result<IntervalSet> foreignChunks() = 0;
 };
 

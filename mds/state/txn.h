@@ -1,6 +1,6 @@
-// Buffers the database changes of the latest commands. Reads see these changes. commit() writes
-// them as one atomic batch, and rollback() undoes the changes of a failed command. One thread. The
-// state machine owns one Txn for its whole life.
+// Buffers the database changes of the commands applied since the last commit(). Reads see these
+// changes. commit() writes them as one atomic batch, and rollback() undoes the changes of a failed
+// command. One thread. The state machine owns one Txn for its whole life.
 //
 // Nothing is durable before Kv::sync().
 #pragma once
@@ -26,8 +26,9 @@ class Txn {
   Result<std::optional<std::string>> get(std::string_view key);
   void put(std::string key, std::string value);
   void del(std::string key);
-  // Calls `visit` for each key that starts with `prefix`, in order, beginning at `from`. Stops when
-  // `visit` returns false. `visit` must not change the transaction: collect, then change.
+  // Calls `visit` for each key that starts with `prefix` and is not below `from`, in order. `from`
+  // is a whole key, including the prefix. Stops when `visit` returns false. `visit` must not change
+  // the transaction; make any changes after scan() has returned.
   using Visit = std::function<bool(std::string_view key, std::string_view value)>;
   Result<void> scan(std::string_view prefix, std::string_view from, const Visit& visit);
 

@@ -1,16 +1,19 @@
 // Inodes in snapshots have numbers of their own, so that queries can treat them like live inodes.
-// The upper 16 bits select the view; the rest is the live inode's number. Pure functions.
+// The upper 16 bits of such a number are the *view*, which selects the snapshot (0: the live
+// filesystem). The other bits are the live inode's number. Pure functions.
 //
-// Visibility of records. Snapshots are numbered in creation order across the whole filesystem.
-// Taking one changes no live record. Before the first change to a record that is visible in a
-// snapshot, the record is saved as a version. The version gets the number of the newest snapshot
-// that sees it (OpContext::snapshotOf). So snapshot s sees the first version numbered s or higher,
-// or else the live record. If the record found was written after s was taken (`since`), it does not
-// exist in s.
+// Snapshots are numbered in creation order across the whole filesystem; that number is not the
+// view. Taking a snapshot changes no live record. A snapshot *sees* the records that are part of
+// it. The first change to such a record saves the old contents as a *version*. The version gets the
+// number of the newest snapshot that sees those contents (OpContext::snapshotOf).
+//
+// To read a record in snapshot s:
+//  1. Take the version with the lowest number that is at least s, or else the live record.
+//  2. If its field `since` is at least s, it was written after s was taken: s has no such record.
 //
 // An inode is seen by the snapshots taken of it and of the directories above it (State::newestOf).
-// When the inode's record is written after a snapshot, its field `seen` is set to the newest
-// snapshot that has seen the inode. That value stays valid wherever the inode moves.
+// Each write of the inode's record stores the number of the newest such snapshot in the field
+// `seen`. So that snapshot is still found after the inode has moved to another directory.
 #pragma once
 
 #include "common/base/ids.h"
@@ -32,9 +35,10 @@ inline InodeId liveOf(InodeId ino) {
   return InodeId(ino.value & ((uint64_t{1} << kViewShift) - 1));
 }
 
-// If several files of DIR each have a snapshot called NAME, the files appear together in
-// DIR/.snap/NAME. Like `.snap`, that directory can change, so it also lies in kListView. Its inode
-// number combines kFilesBit with the oldest such snapshot's number.
+// A snapshot may be of a single file. If the files DIR/a and DIR/b each have such a snapshot called
+// NAME, both appear in the one directory DIR/.snap/NAME. Like `.snap`, that directory changes as
+// snapshots come and go, so it also has the view number kListView. Its inode number combines
+// kFilesBit with the number of the oldest of these snapshots.
 inline constexpr uint64_t kFilesBit = uint64_t{1} << (kViewShift - 1);
 inline InodeId filesDirectory(uint64_t number) {
   return inView(kListView, InodeId(kFilesBit | number));

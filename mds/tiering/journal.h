@@ -1,7 +1,8 @@
-// Records each *switch*, in which a moved copy replaces its source chunk. The journal files lie
-// beside the metadata dumps (mds/FORMAT.md). A dump may refer to chunks that were moved and deleted
-// after it was taken. Without the journal, a restore would lose every file that was moved since the
-// dump. One reactor thread; the journal files are read and written on worker threads.
+// Records each *switch*: the step of a move between pools in which a chunk's copy replaces the
+// chunk in its file. The journal files lie beside the metadata dumps (mds/FORMAT.md). A dump may
+// refer to chunks that were moved and deleted after it was taken. Without the journal, a restore
+// would lose every file that was moved since the dump. One reactor thread; the journal files are
+// read and written on worker threads.
 #pragma once
 
 #include <functional>
@@ -18,8 +19,8 @@ class MoveJournal {
  public:
   using Entry = Switched;
 
-  // `directory` holds the dumps. If it is the empty string, no journal is kept. The references
-  // outlive the journal.
+  // `directory` holds the dumps. If it is the empty string, no journal is kept. `env` and `state`
+  // must outlive the journal.
   MoveJournal(Env& env, const StateMachine& state, std::string directory)
       : env_(env), state_(state), directory_(std::move(directory)), turn_(env.reactor) {}
 

@@ -2,10 +2,11 @@
 // ends them all. One reactor thread.
 //
 // A move copies chunks of a file to another pool. It completes with the *switch*, in which the
-// copies replace their sources in the file's chunk map.
+// copies replace their sources in the file's chunk map. A move may have a *hold* on the file. While
+// the hold lasts, no session gets a lease on the file.
 //
-// Invariant: the switch happens only if two conditions hold. First, no session has had the file's
-// write lease since the move began. Second, no session has any lease on the file at the switch.
+// Invariant: at the switch, no session has a lease on the file, and no session has had its write
+// lease since the move began.
 #pragma once
 
 #include <map>
@@ -22,13 +23,14 @@ namespace cairn::mds {
 
 class Moves {
  public:
-  // The references must outlive this object. A move sends no recall to a session that has been
-  // silent for `silence`.
+  // The references must outlive this object. `silence`: a move is refused if a holder of a lease on
+  // the file has been silent for longer than this.
   Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, const Sessions& sessions,
         RemovalGate& opens, MoveJournal& journal, Duration silence);
 
-  // Call before the first request. If the metadata was restored, redoes the switches in the
-  // journal. Releases all lent chunks.
+  // Call before the first request. If the metadata was restored from a dump, redoes the switches
+  // made after that dump, from the MoveJournal. Then turns all chunks that are still lent (the
+  // targets of unfinished moves) into garbage.
   Task<Result<void>> recover();
 
   // Errors: kStale, kInvalid, kBusy (the message says what is in the way), kWouldBlock (another
@@ -42,8 +44,9 @@ class Moves {
   void drop(uint64_t id);
   // Drops the moves that were begun over this connection.
   void disconnected(const Caller& caller);
-  // To be called several times a second: ends overdue moves and releases their lent chunks. Also
-  // ends overdue holds. While a move has a hold, no session gets a lease on the file.
+  // Call several times a second. Ends moves that were not renewed for a minute, and turns the
+  // unused copies of ended moves into garbage. Ends a hold after 5 s; the move continues without
+  // the hold.
   Task<void> sweep();
 
  private:

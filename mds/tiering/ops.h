@@ -11,10 +11,10 @@ Result<void> tier(OpContext& ctx, schema::TierCommand::Reader command);
 // Errors: kStale, kNotDirectory, kInvalid, kNotFound (the pool does not exist, or there is nothing
 // to remove).
 Result<void> setPolicy(OpContext& ctx, schema::TierSet::Reader args);
-// True if setPolicy() may change the inode itself. The leases on the inode must then be recalled
-// first.
+// True if setPolicy(args) may change the inode's pool as well as its rule or pin. If so, recall the
+// leases on the inode before calling setPolicy().
 bool changesLayout(schema::TierSet::Reader args);
-// Removes the policy of an inode that is freed.
+// Call when the inode is freed. Removes its policy (its rule and pin).
 Result<void> dropPolicy(OpContext& ctx, InodeId ino);
 // kBusy if a rule or a pin names the pool.
 Result<void> checkNoPolicyNames(OpContext& ctx, const Pool& pool);

@@ -1,6 +1,6 @@
-// Chooses another pool for a file's new chunks if the file's pool is full and the file's rule
-// allows overflow. The choice is stored in the logged command that allocates the chunks, because
-// the state machine does not know how full the OSDs are. One thread.
+// Chooses another pool for a file's new chunks if the file's pool is full and the file's tiering
+// rule allows that (`overflow`). The choice is stored in the logged command that allocates the
+// chunks, because the state machine does not know how full the OSDs are. One thread.
 #pragma once
 
 #include <set>
@@ -16,10 +16,10 @@ class Overflow {
   Overflow(Reactor& reactor, StateMachine& state, const OsdMonitor& osds)
       : reactor_(reactor), state_(state), osds_(osds) {}
 
-  // Call when some rule allows overflow. Until then, poolFor() costs nothing.
+  // Call when some rule allows overflow. Until then, poolFor() returns an unset PoolId at once.
   void enable() { enabled_ = true; }
-  // The pool for the chunks that the mutation allocates. Returns no pool if they go to their file's
-  // own pool.
+  // The pool for the chunks that the mutation allocates. Returns an unset PoolId if the chunks go
+  // to their file's own pool.
   PoolId poolFor(schema::Mutation::Reader mutation);
 
  private:

@@ -30,7 +30,7 @@ struct Switched {
 std::string encodeSwitched(const Switched& switched);
 std::string encodePolicy(const tiering::Policy& policy);
 Result<tiering::Policy> decodePolicy(std::string_view key, std::string_view value);
-// Whether a record under keys::kTiering can be decoded.
+// Fails if the record cannot be decoded. For keys that begin with keys::kTiering.
 Result<void> checkTierRecord(std::string_view key, std::string_view value);
 
 class TierRecords {
@@ -39,8 +39,8 @@ class TierRecords {
 
   // The inode's own policy. If it has none, the result has neither a rule nor a pin.
   Result<tiering::Policy> policy(InodeId ino);
-  // The policies of the inode and of the directories above it, the outermost first. If a file's
-  // parent is unknown, `directory` is used as its parent, if given.
+  // The policies of the inode and of the directories above it, the outermost first. `directory` is
+  // optional: it serves as the parent of a file that has no recorded one (Inode::parent).
   Result<std::vector<tiering::Policy>> inherited(InodeId ino, InodeId directory = {});
   // Visits the policies of inodes with numbers above `after`, ascending, until `visit` returns
   // false.
@@ -48,12 +48,13 @@ class TierRecords {
   Result<bool> paused();
   // The ids of all lent chunks, in ascending order.
   Result<std::vector<ChunkId>> lent();
-  // The Switched records that may not be in the journal (journal.h) yet, the oldest first.
+  // The Switched records that the journal (journal.h) may still lack, in order of the copies' chunk
+  // ids. The database keeps each record until the journal has it.
   Result<std::vector<Switched>> unjournaled();
-  // Returns the lowest id of a lent chunk or, if none is lent, the next id to be allocated. Chunks
-  // with lower ids cannot newly enter a chunk map. A search for leaked chunks must ignore ids at or
-  // above the result, because a lent chunk may enter a chunk map that the search has already
-  // scanned.
+  // Returns the limit for a search for leaked chunks: the lowest id of a lent chunk or, if none is
+  // lent, the next id to be allocated. Below the limit, a chunk that is in no chunk map will never
+  // enter one. The search must ignore all other ids, because a lent chunk may enter a chunk map
+  // that the search has already scanned.
   Result<ChunkId> settledBelow();
 
  private:

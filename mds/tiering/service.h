@@ -25,7 +25,7 @@ class TierService {
   // Call before the first request.
   Task<Result<void>> start();
   Task<void> run(Event& stopped);
-  // Changes are durable when it completes.
+  // Any change that the request makes is durable when the task completes.
   Task<Result<OutMessage>> handle(schema::TierRequest::Reader request, Caller& caller,
                                   Origin origin);
   void disconnected(const Caller& caller);
