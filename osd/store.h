@@ -6,9 +6,10 @@
 //    it completes. An interrupted mutation is atomic for each 4 KiB block.
 //  - Every 4 KiB block has a CRC32C, kept with its extent. read() verifies it and returns kCorrupt
 //    rather than wrong bytes.
-//  - An operation that fails with kNoSpace has changed nothing. Overwrites, remove(), zero() and
-//    clone() work on a full store. Two kinds of overwrite need new space: an overwrite of blocks
-//    that are shared with a clone, and one of more than 512 KiB with InParts::kNever.
+//  - An operation that fails with kNoSpace has changed nothing.
+//  - remove(), zero(), clone() and overwrites work on a full store. But an overwrite needs new
+//    space, and can fail, in two cases: its blocks are shared with a clone, or it exceeds 512 KiB
+//    and uses InParts::kNever.
 //  - A mutation must not run concurrently with an overlapping read or mutation of the same chunk:
 //    the caller locks (see osd/service). All other operations may run concurrently.
 //  - kIo or kCorrupt from the store's own metadata or log stops the store: every later mutation
@@ -41,10 +42,12 @@ struct StoreOptions {
   uint64_t sizeBytes = 0;            // total size of the files `block` and `log`; used by create()
   uint64_t walBytes = 256 * kMiB;    // size of the log, at least 4 MiB; used by create()
   uint64_t cacheBytes = 256 * kMiB;  // memory limit for cached chunk maps
-  // Free space that is kept for overwrites; new data may not use it. Limited to an eighth of the
+  // The *reserve*: free space that is kept for overwrites. New data may not use it. (It is
+  // unrelated to the blocks that allocate() reserves for a chunk.) Limited to an eighth of the
   // store.
   uint64_t reserveBytes = 64 * kMiB;
-  // Describes a device's existing contents. create() refuses the device unless the result is empty.
+  // Describes what a device already holds, such as a filesystem. create() accepts the device only
+  // if the description is empty.
   std::function<Result<std::string>(const std::string& device)> signatureOf = {};
 };
 
@@ -58,8 +61,8 @@ struct Space {
   bool nearlyFull = false;
 };
 
-// A block with no valid copy on any member is stored as zeros with this checksum, so that reads
-// fail. This does not count as disk damage.
+// If no member of the group has a valid copy of a block, the block is stored as zeros with this
+// deliberately wrong checksum, so that reads fail. Such a block does not count in DiskDamage.
 inline uint32_t lostBlockCrc() {
   return ~crc32cZeroBlock();
 }
@@ -157,13 +160,15 @@ class Store {
   // Durable when it completes.
   virtual Task<Result<void>> recordOsdId(OsdId id) = 0;
 
-  // How to handle an overwrite of more than 512 KiB if there is no free space. kIfNeeded writes in
-  // place, in several steps; a crash may leave the later steps undone. kNever returns kNoSpace.
-  // With kNever, the reserve (StoreOptions::reserveBytes) does not count as free space for blocks
-  // that are shared with a clone.
+  // How to handle an overwrite of more than 512 KiB if there is no free space.
+  //   kIfNeeded: writes in place, in several steps. After a crash, the later steps may be missing.
+  //   kNever: returns kNoSpace.
+  // Blocks shared with a clone cannot be overwritten in place. For these, kIfNeeded may take new
+  // space from the reserve (StoreOptions::reserveBytes); kNever may not.
   enum class InParts : uint8_t { kIfNeeded, kNever };
 
-  // Below, "whole blocks" means that offsets and lengths are in bytes, and are multiples of 4 KiB.
+  // Below, a comment that begins with "Whole blocks" states a requirement: offsets and lengths,
+  // which are in bytes, must be multiples of 4 KiB.
 
   // Whole blocks. Stores `data`. `crcs` has one CRC per block, which the caller has verified.
   // Creates the chunk if it does not exist, even after a removal. All mutations of a chunk must
@@ -172,9 +177,9 @@ class Store {
                                    std::vector<uint32_t> crcs, Stamp stamp,
                                    InParts inParts = InParts::kIfNeeded) = 0;
   // Like write(), but only into holes: if any block holds data, returns kExists and changes
-  // nothing. The fill is listed in GroupState::fills. It can be rolled back until the group's
-  // `committed` reaches its number. The caller must keep that list short, because each change of
-  // the group rewrites the list.
+  // nothing. Until the group's `committed` reaches the fill's number, the fill is listed in
+  // GroupState::fills and unfill() can roll it back. The caller must keep that list short, because
+  // each change of the group rewrites it.
   virtual Task<Result<void>> fill(ChunkId chunk, uint32_t offset, Buffer data,
                                   std::vector<uint32_t> crcs, Stamp stamp) = 0;
   // Rolls back the fill with number `stamp.version`: its blocks become holes again. Does nothing if
@@ -194,10 +199,10 @@ class Store {
   // absent.
   virtual Task<Result<void>> remove(std::vector<ChunkId> chunks, Stamp stamp) = 0;
   // Whole blocks. Gives the target range the contents of the source range without copying data:
-  // both reference the same places (physical blocks) until one is changed. Creates the target.
-  // Reservations are not cloned. For locking, this is a read of the source and a mutation of the
-  // target. Both ranges may be in one chunk. Errors: kInvalid if the ranges overlap; kNotFound if
-  // the source chunk does not exist.
+  // both reference the same places (physical blocks) until one is changed. Creates the target chunk
+  // if it is missing. Space reserved by allocate() is not cloned. For locking, this is a read of
+  // the source and a mutation of the target. Both ranges may be in one chunk. Errors: kInvalid if
+  // the ranges overlap; kNotFound if the source chunk does not exist.
   virtual Task<Result<void>> clone(ChunkId source, uint32_t sourceOffset, ChunkId target,
                                    uint32_t targetOffset, uint32_t length, Stamp stamp) = 0;
 
@@ -229,16 +234,17 @@ class Store {
 
   // All zero for an unknown group.
   virtual Result<GroupState> groupState(GroupId group) = 0;
-  // At most `limit` entries after `after`, sorted by (version, chunk). The cost depends on the size
-  // of the result, not of the group.
+  // The entries that follow `after` in the order of (version, chunk); at most `limit` of them. The
+  // cost depends on the size of the result, not of the group.
   virtual Result<std::vector<Changed>> changes(GroupId group, Changed after, size_t limit) = 0;
-  // The chunk's entry; nullopt if the chunk never existed or its removal was trimmed.
+  // The chunk's history entry; nullopt if the chunk never existed or its removal was trimmed.
   virtual Result<std::optional<Changed>> lastChange(ChunkId chunk) = 0;
   // All known groups, ascending.
   virtual Result<std::vector<GroupId>> groups() = 0;
   // Forgets the removals with numbers up to `upTo`. If a removal with such a number arrives later,
-  // it is carried out but not remembered. The work per call is bounded: if GroupState.trimmed shows
-  // that it stopped early, call again. Idempotent; not necessarily durable on return.
+  // the chunk is removed but gets no entry in the history. The work per call is bounded, so a call
+  // may stop early. Call again while GroupState::trimmed is below both `upTo` and GroupState::last.
+  // Idempotent; not necessarily durable on return.
   virtual Result<void> trimRemovals(GroupId group, ChunkVersion upTo) = 0;
   // Removes all chunks of the group and its history. Durable when it completes. After a failure or
   // crash, some chunks are gone, the rest are unchanged, and the group's `committed` is 0.
@@ -256,11 +262,10 @@ class Store {
   virtual Result<std::string> note(std::string_view name) = 0;
 };
 
-// The offline checker. It reads the whole store of a stopped OSD and changes nothing. It verifies
-// the superblock, the log, the metadata and every block's checksum. It also checks that no block is
-// leaked, that only shared blocks are used twice, and that each group's history agrees with its
-// chunks.
-// Progress and findings go to `report`, one line each.
+// checkStore() is the offline checker. It reads the whole store of a stopped OSD and changes
+// nothing. It verifies the superblock, the log, the metadata and every block's checksum. It also
+// checks that no block is leaked, that only shared blocks are used twice, and that each group's
+// history agrees with its chunks. Progress and findings go to `report`, one line each.
 struct CheckResult {
   uint64_t chunks = 0, blocks = 0, badBlocks = 0, otherErrors = 0;
   [[nodiscard]] bool clean() const { return badBlocks == 0 && otherErrors == 0; }

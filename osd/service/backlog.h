@@ -1,5 +1,6 @@
-// The data that a member may lack. For each chunk the backlog lists the blocks that may differ, or
-// the whole chunk if these blocks are not known.
+// The data that a member of a group may lack, and that recovery must compare with the primary's.
+// For each chunk the backlog lists the blocks that may differ, or the whole chunk if they are not
+// known.
 #pragma once
 
 #include <map>
@@ -26,10 +27,11 @@ class BlockSet {
   void add(const BlockSet& more);
 
   [[nodiscard]] bool isAll() const { return all_; }
-  // Sorted and not adjacent. If the list is empty and isAll() is false, no block differs; only the
-  // chunk's version may differ.
+  // The ranges are sorted, and no two of them touch. If the list is empty and isAll() is false, no
+  // block differs; only the chunk's version may differ.
   [[nodiscard]] const std::vector<BlockRange>& ranges() const { return ranges_; }
-  // Splits the set into batches of at most `blocks` blocks in at most `ranges` ranges.
+  // Splits the set into batches. Each batch has at most `blocks` blocks and at most `ranges`
+  // ranges.
   [[nodiscard]] std::vector<BlockSet> parts(uint32_t blocks, size_t ranges) const;
   // The number of blocks in the set. Requires: not isAll().
   [[nodiscard]] uint64_t count() const;

@@ -1,5 +1,6 @@
-// Identifies the shared blocks of one store by their places on its disk. Places of different stores
-// cannot be compared. One reactor thread.
+// Finds out which blocks of one store are shared. A block's place is its position on the store's
+// disk, so blocks with the same place are shared. Places of different stores cannot be compared.
+// One reactor thread.
 #pragma once
 
 #include <functional>
@@ -16,8 +17,8 @@ inline constexpr uint64_t kNoPlace = UINT64_MAX;  // the place of a hole
 // Where one member stores a range of a chunk.
 struct ChunkPlaces {
   ChunkVersion version;
-  // True if some block of the range is shared. Sharing with the chunk that holds this chunk's slots
-  // (its staged chunk, see erasure/shard_ids.h) does not count.
+  // True if some block of the range is shared. Sharing with this chunk's own slots does not count,
+  // because every change of a stripe causes it for a moment. (Slots: erasure/shard_ids.h.)
   bool shares = false;
   std::vector<PlacedRun> runs;
 
@@ -32,14 +33,15 @@ struct ChunkPlaces {
 Result<ChunkPlaces> placesHere(Store& store, ChunkId stored,
                                BlockRange blocks = {0, kBlocksPerChunk});
 
-// Maps places to blocks. If several blocks have the same place, the index keeps only the block that
-// was added last. So its size depends on the stored data, not on the number of snapshots.
+// Maps each place to one block that is stored there. If several blocks share a place, the index
+// keeps the one that was added last. So its size does not grow with the number of snapshots.
 class PlaceIndex {
  public:
   void add(ChunkId chunk, const std::vector<PlacedRun>& runs);
 
-  // Called for each match. `blocks` is a part of the `run` passed to find(). These blocks have the
-  // same places as the blocks of `chunk` from block `first` on.
+  // find() calls a Visit for each part of `run` whose places are in the index. `blocks` is that
+  // part, in block numbers of the run's chunk. `chunk` and `first` come from the index: block
+  // `blocks.from + i` has the same place as block `first + i` of `chunk`.
   using Visit = std::function<void(BlockRange blocks, ChunkId chunk, uint32_t first)>;
   void find(const PlacedRun& run, const Visit& visit) const;
 

@@ -18,7 +18,8 @@ namespace cairn::osd {
 
 class ChunkTable {
  public:
-  // How many removed ids are remembered, so that a late write does not recreate the chunk.
+  // bury() remembers the id of a removed chunk, so that a late write does not recreate the chunk.
+  // Only this many ids are kept; the oldest is forgotten first.
   static constexpr size_t kTombstones = 65536;
 
   struct Entry {

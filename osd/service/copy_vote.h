@@ -1,11 +1,12 @@
 // Compares the copies of a chunk block by block, as a deep scrub does, and decides which are right.
 //
-// Copies may differ although each matches its checksum: a store was reverted to an older state, or
-// a disk lost both a write and the store's record of that write. The majority then wins. The
-// primary wins a tie, because clients have read its copy.
+// Copies may differ although each matches its checksum. This happens if a store was reverted to an
+// older state, or if a disk lost both a write and the store's record of that write. If copies
+// differ, the majority wins. The primary wins a tie, because clients have read its copy.
 //
-// A copy votes only if its version is at least the primary's; an older copy is merely stale. One
-// reactor thread. The constructor's arguments must outlive the object.
+// A copy with an older version than the primary's does not vote; it is reported in Outcome::differ.
+//
+// One reactor thread. The constructor's arguments must outlive the object.
 #pragma once
 
 #include <set>
@@ -33,7 +34,8 @@ class CopyVote {
     uint64_t taken = 0;      // blocks that the primary replaced because it was outvoted
     std::set<OsdId> differ;  // members that must be made equal to the primary
   };
-  // Runs the vote among the in-sync members. Call it on the primary. A difference is not an error.
+  // Runs the vote. Call it on the primary; `members` are the other in-sync members to compare.
+  // Copies that differ are reported in the Outcome, not as an error.
   Task<Result<Outcome>> hold(GroupRef group, ChunkId chunk, std::vector<OsdId> members);
 
  private:

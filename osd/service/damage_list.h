@@ -1,14 +1,15 @@
 // Tracks chunks with lost blocks for as long as the loss lasts. `cairn fsck` lists them, and the
 // cluster's health counts them.
 //
-// An OSD *suspects* a chunk if it cannot read one of its own blocks of that chunk. A primary also
-// suspects a chunk if it finds no valid copy of a block. Suspects are kept in the store. A new
-// primary deep-scrubs the suspects of all members; blocks that it cannot repair are *lost*. So the
-// list survives restarts and changes of primary. A chunk is checked again when it changes, and when
-// another member becomes in-sync, because that member may have the lost blocks.
+// An OSD marks a chunk as a *suspect* if it cannot read one of its own blocks of the chunk. A
+// primary also does so if no member has a valid copy of a block. Each suspect is then checked:
+//   - The primary deep-scrubs the chunk. Blocks that it cannot repair are *lost*. It repeats the
+//     scrub when the chunk changes, and when a member becomes in-sync and may have those blocks.
+//   - Any other member only reads its own blocks again. Usually the primary has repaired them by
+//     then.
 //
-// A member that is not the primary checks a suspect by reading only its own blocks again. Usually
-// the primary has repaired them by the time of that check.
+// If the check confirms the damage, the OSD saves the suspect in its store. A new primary checks
+// the suspects of all members. So the list survives restarts and changes of primary.
 //
 // One reactor thread. The constructor's arguments must outlive the object.
 #pragma once
@@ -47,14 +48,14 @@ class DamageList {
   static constexpr size_t kMaxRanges = 256;
   // The chunks with lost blocks, in the groups that this OSD leads.
   [[nodiscard]] const std::map<ChunkId, Lost>& lost() const { return lost_; }
-  // The groups that have lost blocks or unchecked suspects. Returns at most `limit`, and only
-  // groups that this OSD leads.
+  // Up to `limit` groups that this OSD leads and that have lost blocks or unchecked suspects.
   [[nodiscard]] std::set<GroupId> damagedGroups(size_t limit) const;
-  // The group's suspects after `after`, ascending. This OSD need not lead the group.
+  // The group's suspects whose ids are greater than `after`, ascending. This OSD need not lead the
+  // group.
   [[nodiscard]] std::vector<ChunkId> suspects(GroupId group, ChunkId after, size_t limit) const;
 
-  // Reports that some of these blocks are unreadable on this OSD. A primary also calls it if no
-  // member has a valid copy.
+  // Makes the chunk a suspect. Call it if some of `blocks` are unreadable on this OSD or, on a
+  // primary, have no valid copy on any member.
   void suspect(GroupId group, ChunkId chunk, BlockRange blocks);
   // Reports that the chunk was written, zeroed or removed.
   void changed(ChunkId chunk);
@@ -93,7 +94,9 @@ class DamageList {
   Throttle& throttle_;
   std::map<ChunkId, Suspect> suspects_;
   std::map<ChunkId, Lost> lost_;
-  // When a group's members were last asked for their suspects. Each primaryship has its own Group.
+  // The state of a group when its members were last asked for their suspects. They are asked again
+  // if the epoch or the Group object differs; this OSD makes a new Group each time it becomes the
+  // group's primary.
   struct Asked {
     std::weak_ptr<Group> group;
     MapEpoch epoch;  // of the group

@@ -1,6 +1,6 @@
-// Decides whether the OSD's disk is fit to serve, from its behaviour over the last seconds. After
-// each repeated failure, the disk must work well for longer before it counts as fit again. One
-// reactor thread.
+// Decides whether the OSD's disk is fit to serve, from its behaviour over the last seconds. An
+// unfit disk must work well for some time before it counts as fit again. That time grows if the
+// disk fails repeatedly. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -15,8 +15,9 @@ struct DiskHealthOptions {
   // The disk is unfit if the time recently lost to slow operations (WatchedDisk::lost) exceeds
   // this.
   Duration mostLost = 1500ms;
-  // An unfit disk becomes fit after it has run for the period `proof` without a slow operation. If
-  // it fails again within ten such periods, the period doubles, up to `longestProof`.
+  // An unfit disk becomes fit after a trial period without a slow operation. The period normally
+  // lasts `proof`. It doubles, up to `longestProof`, each time the disk becomes unfit again soon:
+  // within ten times the length of its last trial period.
   Duration proof = 10s, longestProof = 10min;
 };
 

@@ -1,16 +1,16 @@
 // Makes another member's copy of a chunk equal to ours. Used for catching up, rebuilding, a new
 // primary's reconciliation, and the rollback of failed mutations.
 //
-// Blocks are compared by hash, and those that differ are sent as ordinary mutations. Each stretch
-// (1 MiB) is compared under a shared lock, so reads of it continue and writes to it wait. A write
-// to any other stretch goes ahead, and is either replicated to the member or added to the member's
-// backlog.
+// Blocks are compared by hash, and those that differ are sent as ordinary mutations. A chunk is
+// compared in stretches of 1 MiB. Each stretch is under a shared lock while it is compared, so
+// reads of it continue and writes to it wait. A write to any other stretch goes ahead, and is
+// either replicated to the member or added to the member's backlog.
 //
-// A damaged local block is repaired first. If that is impossible, the result may be kCorrupt,
-// depending on the member's copy: see lose().
+// If one of our own blocks is damaged, it is repaired first. If it cannot be repaired, lose()
+// handles the block, and the call may fail with kCorrupt.
 //
-// One reactor thread. Other errors: those of MemberCalls; kStaleEpoch when the primaryship has
-// ended.
+// One reactor thread. Errors besides kCorrupt: those of MemberCalls; kStaleEpoch when this OSD's
+// term as primary (its primaryship) has ended.
 #pragma once
 
 #include <algorithm>
@@ -34,24 +34,26 @@ class Equalizer {
   // Makes the whole chunk equal. If we lack the chunk, removes it on the member. With a throttle,
   // each stretch waits for a Throttle::Turn. Returns the bytes sent.
   Task<Result<uint64_t>> chunk(GroupRef group, ChunkId chunk, OsdId member, Throttle* throttle);
-  // Like chunk(), for the case that only these blocks and the chunk's version can differ.
+  // Like chunk(), but compares only `blocks` and the chunk's version. Requires: all other blocks
+  // are already equal.
   Task<Result<uint64_t>> blocks(GroupRef group, ChunkId chunk, OsdId member, BlockSet blocks,
                                 Throttle* throttle);
   // Like chunk(), for a range that the caller has locked exclusively.
   Task<Result<uint64_t>> range(GroupRef group, ChunkId chunk, OsdId member, BlockRange range);
 
-  // Copies the chunk from the member if the member's version is later than any that we know. In
-  // that case our store has lost acknowledged changes: it was reverted, or a disk dropped writes.
+  // Copies the chunk from the member to our store if the member's version is later than ours. If we
+  // have removed the chunk, our version is that of the removal. A later version on the member means
+  // that our store has lost acknowledged changes: it was reverted, or a disk dropped writes.
   // Returns the bytes replaced.
   Task<Result<uint64_t>> takeNewer(GroupRef group, ChunkId chunk, OsdId member, Throttle& throttle);
-  // Restores a missing or incomplete chunk from the first member that has it. Returns whether we
-  // have the chunk afterwards.
+  // Restores a chunk that is missing or incomplete in our store, from the first of `members` that
+  // has it. Returns whether we have the chunk afterwards.
   Task<Result<bool>> recall(GroupRef group, ChunkId chunk, std::vector<OsdId> members,
                             Throttle& throttle);
 
   struct Progress {
     uint64_t sent = 0;          // bytes sent to the member
-    bool changed = false;       // true if the member got a mutation, which carries our version
+    bool changed = false;       // true if we sent a mutation, and with it our chunk version
     uint32_t theirEnd = 0;      // end of the member's last stored block, in bytes
     ChunkVersion theirVersion;  // the member's version before the call; 0 if it lacked the chunk
 
@@ -67,13 +69,15 @@ class Equalizer {
   Task<Result<Progress>> level(const GroupRef& group, ChunkId chunk, Holder member,
                                BlockRange range, const ReadData& ours, ChunkVersion version);
   // Marks a locked block as lost on `member`. Call it if no in-sync member has a valid copy; `why`
-  // is the read error. A member in PlacementGroup::complete keeps its copy. Otherwise, if `member`
-  // has readable data in the block, the call fails with `why`. That data may be stale, but it may
-  // also be the last valid copy, so it must not be overwritten.
+  // is the read error. A readable block is left unchanged in two cases:
+  //   - `member` has every acknowledged write (it is in PlacementGroup::complete). The call
+  //     succeeds.
+  //   - Any other `member` has readable, nonzero data in the block. That data may be stale, but it
+  //     may also be the last valid copy. The call fails with `why`.
   Task<Result<Progress>> lose(const GroupRef& group, ChunkId chunk, Holder member, uint32_t block,
                               ChunkVersion version, Error why);
-  // Gives the member's chunk our version without changing data. Requires: block 0 of the chunk is
-  // locked. `hole`: that block is a hole; `exists`: the member has the chunk.
+  // Sets the version of the member's chunk to `version`, without changing data. `hole`: block 0 of
+  // the chunk is a hole. `exists`: the member has the chunk. Requires: block 0 is locked.
   Task<Result<void>> touch(const GroupRef& group, ChunkId chunk, Holder member, bool hole,
                            bool exists, ChunkVersion version);
   // Sends one mutation. Requires: its blocks are locked. Returns the bytes sent.
@@ -84,7 +88,7 @@ class Equalizer {
   Task<Throttle::Turn> turn(GroupRef group, Throttle& throttle);
   struct Compared {
     Progress progress;
-    bool told = false;  // true if the member has our version
+    bool told = false;  // true if the member has our version of the chunk, or a later one
   };
   // Locks one stretch and makes it equal. nullopt if we lack the chunk.
   Task<Result<std::optional<Compared>>> stretch(GroupRef group, ChunkId chunk, OsdId member,
@@ -114,8 +118,8 @@ class Equalizer {
 
 // The byte offset at which the chunk's last stored block ends.
 Result<uint32_t> endOf(Store& store, ChunkId chunk);
-// True if the store has the complete chunk. A chunk that is being restored from another member has
-// no version until it is complete.
+// True if the store has the chunk, and the chunk has a version. A missing chunk that is being
+// restored from another member gets its version only when the copy is complete.
 Result<bool> isWhole(Store& store, ChunkId chunk);
 // Hashes each block of a read result that covers `blocks` blocks.
 std::vector<BlockHash> hashesOf(const ReadData& data, uint32_t blocks);

@@ -1,10 +1,11 @@
 // The placement groups that this OSD leads: whether they are active, the numbering of their
 // mutations, and the progress of their joiners.
 //
-// One Group object is one primaryship. It begins when a map makes this OSD the primary. It ends
-// when a map no longer does so. It also ends when the lease expires, because another OSD may then
-// become primary without our knowledge. A task that works for a group holds a reference, and checks
-// `over` after every wait.
+// One Group object is one primaryship: one term of this OSD as the primary of one group. The term
+// begins when a cluster map makes this OSD the primary, and ends when a later map does not. It also
+// ends when this OSD's lease on the map expires, because another OSD may then become primary
+// without our knowledge. A task that works for a group holds a GroupRef, and checks Group::over
+// after every wait.
 //
 // One reactor thread; nothing here suspends.
 #pragma once
@@ -47,12 +48,14 @@ struct Joiner {
   bool listed = false;     // set once the initial backlog has been added to `behind`
   // The blocks in which the joiner may differ from the primary. Complete once `listed` is set.
   Backlog behind;
-  std::multiset<ChunkId> working;  // chunks taken from `behind` and now being made equal
+  std::multiset<ChunkId> working;  // chunks taken from `behind` and being recovered
   std::set<ChunkId> cloned;        // the source chunk of each clone that the joiner missed
   std::shared_ptr<Sharing> sharing;
-  // The number of fills (Store::fill) that the joiner was sent and still treats as uncommitted.
+  // The number of fills (Store::fill) sent to the joiner without a committed number (see
+  // Group::lacksCommitted). The joiner's store still lists them as uncommitted.
   size_t fills = 0;
-  // The joiner may have missed mutations in flight that have numbers below this one.
+  // While `following` is set, mutations from this number on are sent to the joiner. A mutation with
+  // a lower number can still be in flight without having been sent to the joiner.
   ChunkVersion followsFrom;
   // True if the MDS may already count the joiner as in sync. A mutation is then acknowledged only
   // if it is durable on the joiner, or if the MDS has confirmed the joiner's exclusion.
@@ -98,28 +101,29 @@ class Group {
   // when the primaryship ends.
   bool active = false;
   // Set once the active group has enough in-sync members (PoolKind::commits). From then on, the
-  // data that they agreed on at activation counts as committed. Until then, clients are not served:
-  // this OSD may have the only copy of an unacknowledged change, which would be lost if this OSD
-  // failed.
+  // data that all in-sync members held at activation counts as committed. Clients are not served
+  // before that: they could read an unacknowledged change that only this OSD has, and that would be
+  // lost if this OSD failed.
   bool committable = false;
-  // True if `committable` is set and every absent OSD must go through recovery before it can be in
-  // sync again (PoolKind::mayReturn is empty).
+  // True if both of these hold: `committable` is set, and no absent OSD can become in sync again
+  // without going through recovery (PoolKind::mayReturn is empty).
   bool alone = false;
   bool over = false;
-  // The members that were made equal at activation, or have been recovered since.
+  // The members whose data was made equal to the primary's, at activation or by a later recovery.
   std::vector<OsdId> inSync;
   std::map<OsdId, std::shared_ptr<Joiner>> joiners;
   const std::shared_ptr<UnderWay> mutations;
-  // The greatest GroupState::trimmed of the in-sync members. Removals up to this number may be
-  // missing from their histories.
+  // The greatest GroupState::trimmed of the in-sync members. Their histories may have forgotten
+  // chunk removals with numbers up to this one.
   ChunkVersion trimmed;
   Pulse changed;  // fires when a field above, the map or the committed number changes
 
   // ---- Numbers of mutations ----
-  // Sets the first number of this primaryship, so that no number of the group is used twice, even
-  // one that was never recorded. The numbers start at firstNumber(epoch) or above. They also leave
-  // a gap after `last`, for a primary that restarts within one epoch: its last mutations before the
-  // restart may be stored only on other members.
+  // Sets the first number of this primaryship. No number may be used twice in a group, not even one
+  // that an earlier primary took but never stored. So the first number is at least
+  // firstNumber(epoch), and also well above `last`, the greatest known number. That gap matters if
+  // a primary restarts within one epoch: its last mutations before the restart may be stored only
+  // on other members.
   void begin(ChunkVersion last, MapEpoch epoch) {
     constexpr uint64_t kMostUnderWay = 1 << 20;
     next_ = first_ = std::max(last.value + kMostUnderWay, firstNumber(epoch).value);
@@ -132,22 +136,24 @@ class Group {
   void settle(ChunkVersion first, uint64_t count);
   // Each mutation up to this number is settled: it is durable on all in-sync members, or on none.
   [[nodiscard]] ChunkVersion committed() const;
-  // The committed number to send to members. Changes up to that number are never rechecked. So the
-  // result is 0 unless `alone` is set. Without `alone`, an absent OSD with extra or missing changes
-  // could return as an in-sync member.
+  // The committed number to send to members: committed() if `alone` is set, otherwise 0. Changes up
+  // to the number sent are never compared between members again. That is unsafe while `alone` is
+  // false: an absent OSD with extra or missing changes could return as an in-sync member.
   [[nodiscard]] ChunkVersion told() const { return alone ? committed() : ChunkVersion{}; }
 
-  // True if `member` may lack committed changes, as a joiner may. If false, each mutation sent to
-  // `member` must carry the committed number. The reason: the mutation may overwrite or remove the
-  // slot of a change that was just committed, and a member that gives up a slot must record the
-  // slot's change as committed (erasure/staged_slots.h).
+  // True if `member` may lack committed changes, as a joiner may. Mutations for such a member must
+  // carry 0 as the committed number.
+  // Mutations for all other members must carry told(). A mutation may overwrite or remove the slot
+  // of a committed change, and the member must then record that change as committed
+  // (erasure/staged_slots.h).
   [[nodiscard]] bool lacksCommitted(OsdId member) const;
   // Call before relying on `member`'s copy of a chunk, while that chunk is locked. kUnavailable if
   // `member` is not in sync: its copy may then lack acknowledged writes, whatever its version.
   [[nodiscard]] Result<void> counts(OsdId member) const;
   // Starts sending mutations to `joiner`: every mutation that begins after this call.
   void follow(Joiner& joiner) const;
-  // True if the backlog is empty and all mutations that began before follow() have ended.
+  // True if the joiner is `following`, its `behind` and `working` are empty, and all mutations that
+  // began before follow() are settled.
   [[nodiscard]] bool lacksNothing(const Joiner& joiner) const;
 
  private:
@@ -159,8 +165,8 @@ using GroupRef = std::shared_ptr<Group>;
 
 class GroupTable {
  public:
-  // `map` must outlive this object. `onNew` is called when a primaryship begins, and activates the
-  // group.
+  // `map` must outlive this object. `onNew` is called when a primaryship begins. It must start the
+  // work that leads to activate().
   GroupTable(Reactor& reactor, const MapState& map, std::function<void(GroupRef)> onNew)
       : reactor_(reactor), map_(map), onNew_(std::move(onNew)) {}
 
@@ -187,11 +193,12 @@ class GroupTable {
   // The group's entry in the current map, or null.
   [[nodiscard]] const PlacementGroup* lists(GroupId id) const;
   [[nodiscard]] const Pool* pool(GroupId id) const;
-  // If the pool is not in the map, returns the replicated kind. Its checks then refuse the group.
+  // If the pool is not in the map, returns the replicated kind. The checks of that PoolKind then
+  // refuse the group.
   [[nodiscard]] PoolKind& kind(GroupId id) const;
-  // True if enough members are in sync to read all of the group's data. When an active group
-  // becomes unreadable, follow() restarts its primaryship, because the MDS may then return former
-  // members to the in-sync list.
+  // True if enough members are in sync to read all of the group's data. If an active group becomes
+  // unreadable, follow() ends the primaryship and begins a new one, because the MDS may then put
+  // former members back on the in-sync list.
   [[nodiscard]] bool readable(GroupId id) const;
   [[nodiscard]] bool readableWithout(GroupId id, OsdId member) const;
 

@@ -14,7 +14,7 @@ namespace cairn::osd {
 class Healer {
  public:
   // The references must outlive the Healer. `onStoreError` is called when the store stops accepting
-  // mutations, `onLost` for each block without a valid copy on any member.
+  // mutations. `onLost` is called for each block of which no member has a valid copy.
   using OnLost = std::function<void(GroupId, ChunkId, BlockRange)>;
   Healer(Env& env, Store& store, const GroupTable& groups, MemberCalls& members, Probe& probe,
          std::function<void(const Error&)> onStoreError, OnLost onLost)
@@ -32,8 +32,8 @@ class Healer {
   //  - kBusyTryLater: a member did not reply. It will eventually reply or leave the group.
   //  - kUnavailable: the store has failed, and another OSD must take over.
   Task<Result<uint64_t>> heal(GroupRef group, ChunkId chunk, BlockRange range);
-  // Replaces our block, damaged or not, with the copy of `member`. Locking and durability as for
-  // heal(). kCorrupt, kIo: the member cannot read it.
+  // Replaces this OSD's copy of the block, damaged or not, with the copy on `member`. Locking and
+  // durability as for heal(). Errors: kCorrupt or kIo if `member` cannot read its copy.
   Task<Result<void>> take(GroupRef group, ChunkId chunk, uint32_t block, OsdId member);
 
  private:

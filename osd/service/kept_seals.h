@@ -1,5 +1,6 @@
-// Keeps seals of the audit trail (mds/audit/README.md) in the store. The seals reveal whether the
-// trail was later cut or rewritten. One reactor thread.
+// Keeps seals of the audit trail (mds/audit/README.md) in the store. A seal is a signature over the
+// trail up to some record. The seals reveal whether the trail was later cut or rewritten. One
+// reactor thread.
 #pragma once
 
 #include "common/reactor/sync.h"
@@ -7,11 +8,13 @@
 
 namespace cairn::osd {
 
-// The name of the note (Store::keepNote) that holds the seals, concatenated, the oldest first.
+// The name of the note (Store::keepNote) that holds the seals. They are concatenated there, the
+// oldest first.
 inline constexpr const char* kSealsNote = "seals";
 
-// Returns `kept` with `seal` appended. If the newest kept seal is the predecessor of `seal`, that
-// predecessor is dropped.
+// Returns `kept` (the text of that note) with `seal` appended. Each seal contains the hash of its
+// predecessor. If `kept` ends with the predecessor of `seal`, `seal` replaces it. So the list grows
+// only where the chain of seals has a gap. Beyond 256 seals, the oldest is dropped.
 std::string withSeal(std::string kept, std::string_view seal);
 
 class KeptSeals {
@@ -19,7 +22,8 @@ class KeptSeals {
   // `store` must outlive this object.
   KeptSeals(Reactor& reactor, Store& store) : store_(store), scope_(reactor) {}
 
-  // Stores a new seal in the background: the next heartbeat must not wait for the disk.
+  // Stores a new seal in the background, so that the OSD's heartbeats do not wait for the disk.
+  // Does nothing while another seal is being stored; the next heartbeat brings the seal again.
   void offer(std::string seal);
   // Call after the last offer().
   Task<void> close() { return scope_.join(); }

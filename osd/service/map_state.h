@@ -25,7 +25,7 @@ namespace cairn::osd {
 struct Target {
   PoolId pool;
   PgIndex pg;
-  MapEpoch epoch;  // the group's epoch, not the whole map's
+  MapEpoch epoch;  // the group's epoch: the map epoch in which its members last changed
 };
 
 enum class Need : uint8_t {
@@ -44,8 +44,9 @@ class MapState {
 
   // Switches to `map` if it is newer than the current map.
   void adopt(ClusterMap map);
-  // Call when the MDS has confirmed `epoch` in its reply to a request sent at `sentAt`. Does
-  // nothing unless our map has that epoch. `adopted`: see MapReply.adopted.
+  // Extends the lease. Call when the MDS has confirmed `epoch` in its reply to a request sent at
+  // `sentAt`. Does nothing unless our map has that epoch. `adopted` comes from the same reply
+  // (MapReply.adopted); see adopted().
   void renew(MapEpoch epoch, TimePoint sentAt, Duration lease, MapEpoch adopted);
   // Gives the lease up.
   void surrender() { leaseUntil_ = std::min(leaseUntil_, clock_.now()); }
@@ -59,10 +60,11 @@ class MapState {
   [[nodiscard]] const std::shared_ptr<const ClusterMap>& map() const { return map_; }
   [[nodiscard]] bool leased() const { return map_ && clock_.now() < leaseUntil_; }
   [[nodiscard]] Duration leaseLeft() const;
-  // The number of gaps in our lease so far. While this number stays the same, another OSD can take
-  // over one of our groups only through a map that we have seen.
+  // How often this OSD has gone from having no lease to having one; the first lease counts too.
+  // While we have no lease, another OSD may be primary of one of our groups without our knowledge.
+  // As long as the count stays the same, we cannot miss a change of primary.
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
-  // Every OSD that may serve has this epoch or a newer one.
+  // According to the MDS, every OSD that may serve requests has a map of this epoch or a newer one.
   [[nodiscard]] MapEpoch adopted() const { return adopted_; }
 
   // spare() returns how many more in-sync members may fail without data loss, or kWhole if the
@@ -70,9 +72,11 @@ class MapState {
   static constexpr size_t kWhole = SIZE_MAX;
   [[nodiscard]] size_t spare(PoolId pool, PgIndex pg) const;
 
-  // Checks that we may serve the request. kUnavailable without a lease. kStaleEpoch, with our epoch
-  // in the text, if the sender's map is old or we lack the role `need`. If `target.epoch` is newer
-  // than epoch(), the caller must refresh the map first.
+  // Checks that we may serve the request. If `target.epoch` is newer than epoch(), the caller must
+  // refresh the map first.
+  // Errors: kUnavailable without a lease. kStaleEpoch if our map lacks the group, has another epoch
+  // for it than `target.epoch`, or does not give us the role `need`. The message of kStaleEpoch
+  // names our map's epoch.
   [[nodiscard]] Result<Placement> check(const Target& target, Need need) const;
   // kInvalid unless `chunk` lives in the target's group.
   static Result<void> checkChunk(const Placement& at, const Target& target, ChunkId chunk);

@@ -36,7 +36,7 @@ struct GroupReport {
   bool synced = false;  // true: the member is now in sync; false: it failed
 };
 
-// Remaining work for the joiners of the groups that we lead.
+// The work that is left to bring joining members up to date, in the groups that this OSD leads.
 struct RecoveryProgress {
   uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0;
 };
@@ -46,19 +46,23 @@ struct ScrubProgress {
   uint64_t groupsLeft = 0;
   uint64_t errorsFound = 0, errorsRepaired = 0;  // since this OSD started
   uint64_t unrepairable = 0;                     // number of chunks with lost blocks
-  WallNs oldestNs = 0;        // last scrub of the least recently scrubbed group; 0: no groups
-  std::set<GroupId> damaged;  // groups with unrepairable chunks or unchecked suspects
+  WallNs oldestNs = 0;  // last scrub of the least recently scrubbed group; 0: no groups
+  // Groups with unrepairable chunks, or with chunks that gave a read error and are not checked yet.
+  std::set<GroupId> damaged;
   static constexpr size_t kMaxDamaged = 4096;
 };
 
-// The service's interface to the MDS.
+// The calls that the rest of the OSD makes to the MDS.
 class MapSource {
  public:
   virtual ~MapSource() = default;
-  // Returns once our map has at least epoch `atLeast`, or once an attempt to fetch the map has
-  // ended. Only an attempt that began after this call counts.
+  // Fetches the map, unless ours has at least epoch `atLeast`. Only one fetch runs at a time. If
+  // another fetch begins while this call waits for its turn, the call succeeds without a fetch of
+  // its own, even if the other one fails. So after success the map may still be older than
+  // `atLeast`.
   virtual Task<Result<void>> refresh(MapEpoch atLeast) = 0;
-  // Sends a heartbeat at once, to learn which epoch the other OSDs have adopted.
+  // Sends a heartbeat at once. Its reply updates MapState::adopted(), the epoch that all serving
+  // OSDs have reached.
   virtual void poke() = 0;
   // On success the reports are durable at the MDS, and our map shows their effect. On failure the
   // outcome is unknown.
@@ -74,8 +78,9 @@ struct MdsLinkOptions {
   Duration callTimeout = 1s;
   Duration retryEvery = 200ms;     // while no MDS replies
   Duration refusalPatience = 15s;  // how long to retry while the MDS refuses the registration
-  // Called once, after registration: when the first lease is held, or when an MDS with restored
-  // metadata is waiting for other OSDs.
+  // Called once, when this OSD is registered and ready: normally when it gets its first lease.
+  // After a metadata restore the call comes without a lease. The reason: the MDS then grants no
+  // lease until other OSDs have started, and their start may wait for this call.
   std::function<void()> onJoined;
   // Called before each heartbeat; returns an error if the disk is unfit. That error is reported to
   // the MDS, which may then tell this OSD to give up its lease, so that other OSDs take over.
@@ -108,11 +113,11 @@ class MdsLink final : public MapSource {
     recovery_ = std::move(recovery);
     scrub_ = std::move(scrub);
   }
-  // Ends run() and every refresh. When close() completes, no refresh is running. The owner must
-  // wait for run() itself.
+  // Ends run() and every refresh(). Waits for the refresh() calls, but not for run(): the owner
+  // must await run() separately.
   Task<void> close();
 
-  // The result of the latest attempt to register or to send a heartbeat.
+  // The result of run()'s latest attempt to register or to send a heartbeat.
   [[nodiscard]] const Result<void>& lastOutcome() const { return outcome_; }
 
  private:
@@ -135,7 +140,7 @@ class MdsLink final : public MapSource {
   size_t current_ = 0;                               // index of the MDS to call next
   HeldMap held_;
   KeptSeals seals_;
-  bool tellHeld_ = false;  // true if the MDS has asked for the newest map that we have acted on
+  bool tellHeld_ = false;  // true if the MDS has asked for the map in `held_`
   bool enrolled_ = false, joined_ = false, closed_ = false;
   Duration interval_;
   uint64_t steps_ = 0;  // calls of step() begun so far

@@ -20,11 +20,14 @@
 
 namespace cairn::osd {
 
-// One page of a member's history, and the group's state on that member.
+// One page of a member's list of chunks, with the last change of each chunk. `state` is the group's
+// state on that member.
 struct MemberChanges {
   GroupState state;
   std::vector<Changed> changes;
-  std::vector<uint32_t> blocks;  // if requested: each chunk's count of written or reserved blocks
+  // For each entry of `changes`: the number of written or reserved blocks in the chunk. Empty
+  // unless MemberCalls::changes() was called with `sizes`.
+  std::vector<uint32_t> blocks;
   bool more = false;
 };
 
@@ -58,9 +61,9 @@ class MemberCalls {
   MemberCalls(Env& env, Duration timeout, const GroupTable& groups, Peers& peers, Probe& probe)
       : env_(env), timeout_(timeout), groups_(groups), peers_(peers), probe_(probe) {}
 
-  // Durable at the member when it completes. `mutation` outlives the call. Also returns kStaleEpoch
-  // if the map has given the member another shard, because the member would store these rows under
-  // the wrong shard.
+  // Sends `mutation`, which must outlive the call. On success it is durable at the member. Also
+  // fails with kStaleEpoch if the current map gives the member a shard other than `to.shard`,
+  // because the member would store the data in the wrong shard.
   Task<Result<void>> replicate(Holder to, GroupId group, const Mutation* mutation,
                                ChunkVersion number, ChunkVersion committed);
   Task<Result<MemberChanges>> changes(OsdId to, GroupId group, Changed after, bool sizes = false);
@@ -72,16 +75,18 @@ class MemberCalls {
   // read the blocks.
   Task<Result<ReadData>> fetch(OsdId to, GroupId group, ChunkId chunk, uint32_t offset,
                                uint32_t length);
-  // For erasure-coded pools: the written ranges of the member's shard, as merged (offset, length).
+  // For erasure-coded pools: the written ranges of the member's shard from `offset` on, as pairs of
+  // offset and length. Adjacent ranges are merged.
   Task<Result<std::vector<std::pair<uint32_t, uint32_t>>>> extents(OsdId to, GroupId group,
                                                                    ChunkId chunk, uint32_t offset);
-  // The result of placesHere() on the member, without PlacedRun::shared. kStaleEpoch as with
-  // replicate(); kNotSupported: the member runs an older release.
+  // Where these blocks lie on the member's disk, as placesHere() reports on that member.
+  // PlacedRun::shared is always false. Errors: kStaleEpoch as with replicate(); kNotSupported if
+  // the member runs an older release.
   Task<Result<ChunkPlaces>> places(Holder to, GroupId group, ChunkId chunk, BlockRange blocks);
-  // The chunks of the group that share blocks on the member. Chunks that change meanwhile may be
-  // missing.
+  // The group's chunks that have a shared block on the member (see ChunkPlaces::shares). A chunk
+  // that changes during the call may be missing from the result.
   Task<Result<std::set<ChunkId>>> sharing(OsdId to, GroupId group);
-  // The result of stagedIn() on the member.
+  // The chunk's slots and fills on the member: the result of stagedIn() there.
   Task<Result<std::vector<StagedOp>>> staged(OsdId to, GroupId group, ChunkId chunk);
   // The group's chunks in which the member found unreadable blocks.
   Task<Result<std::vector<ChunkId>>> suspects(OsdId to, GroupId group);
@@ -93,7 +98,8 @@ class MemberCalls {
  private:
   Result<void> checkShard(Holder member, GroupId group) const;
   Task<Result<InMessage>> call(OsdId to, GroupId group, OutMessage message);
-  // Like call(), but reports a member with a damaged store as kUnavailable.
+  // Like call(), but turns the member's kCorrupt and kIo into kUnavailable, so that callers do not
+  // mistake its damage for ours.
   Task<Result<InMessage>> demand(OsdId to, GroupId group, OutMessage message);
 
   Env& env_;

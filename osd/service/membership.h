@@ -20,11 +20,14 @@ class Membership {
   Membership(const Membership&) = delete;
   Membership& operator=(const Membership&) = delete;
 
-  // Waits until the MDS no longer counts `member` as in sync, and no earlier announce() of it can
-  // still take effect. kStaleEpoch: this OSD is no longer the primary. kUnavailable: the lease has
-  // expired, or the group would be unreadable without the member.
+  // Asks the MDS to exclude `member`. On success, the MDS does not count `member` as in sync, and a
+  // late report from an earlier announce() cannot change that. Errors:
+  //  - kStaleEpoch: this OSD has ceased to be the primary.
+  //  - kUnavailable: this OSD's map lease has expired, or the group would be unreadable without the
+  //    member.
   Task<Result<void>> exclude(GroupRef group, OsdId member);
-  // Excludes all OSDs that could return without recovery (PlacementGroup::complete).
+  // Calls exclude() for each OSD in PlacementGroup::complete. These OSDs have left the group but
+  // missed no write, so the MDS could otherwise count them as in sync again without recovery.
   Task<Result<void>> excludeComplete(GroupRef group);
   // Reports `joiner` as in sync and sets `joiner.announced`. Requires: the joiner lacks no data.
   void announce(const GroupRef& group, Joiner& joiner);
@@ -34,11 +37,15 @@ class Membership {
   void stop();
 
  private:
+  // A pending request to the MDS about one member.
   struct Wish {
-    bool synced = false;
-    // For an exclusion: an announcement from this epoch or earlier may still take effect.
+    bool synced = false;  // true: count the member as in sync; false: exclude it
+    // Used when excluding a joiner that announce() has reported as in sync; otherwise 0. It is the
+    // group's epoch at the call of exclude(), not of announce(). The MDS may still accept the
+    // report until the group has a newer epoch, so exclude() waits for that epoch.
     MapEpoch announcedAt;
-    // The requesting primaryship. Requests of earlier primaryships are dropped.
+    // Identifies the primaryship (this OSD's term as primary of the group) that made the wish. The
+    // wish is dropped when that primaryship ends.
     std::weak_ptr<Group> group;
   };
   using Key = std::pair<GroupId, OsdId>;

@@ -14,10 +14,12 @@
 namespace cairn::osd {
 
 // A change of whole blocks of one chunk, or the removal of chunks.
-//  - kLose: no member has a valid copy. A member that lacks the blocks stores unreadable blocks in
-//    their place. So all members are equal, and reads fail instead of returning zeros.
+//  - kLose: no member has a valid copy of the blocks. A member that has holes there stores
+//    unreadable blocks instead. So all members are equal, and reads fail instead of returning
+//    zeros.
 //  - kFill: a write into holes, which kUnfill can roll back.
-//  - kNone: carries only the committed number.
+//  - kNone: changes no chunk. It only tells the member the group's committed number
+//    (Group::committed).
 struct Mutation {
   enum class Kind : uint8_t {
     kWrite,
@@ -41,7 +43,7 @@ struct Mutation {
   // kFill: the data, in slices of whole blocks that may point into the client's message.
   std::vector<Buffer> parts = {};
 
-  // How many of the group's mutation numbers this mutation uses.
+  // A group numbers its mutations consecutively. Returns how many numbers this mutation takes.
   [[nodiscard]] uint64_t numbers() const { return kind == Kind::kRemove ? removed.size() : 1; }
   // True if the mutation may assign disk space to blocks that were holes. For kClone, that space is
   // shared with the source. kAllocate counts, although it changes no readable byte. kZero and

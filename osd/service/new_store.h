@@ -12,10 +12,10 @@
 
 namespace cairn::osd {
 
-// Whether a new store may be created if an OSD in the map had the same address.
+// Whether a new OSD may take over the address of an old OSD that is down but still in the map.
 enum class Replace : uint8_t {
-  kNever,   // no; an administrator must remove that OSD first
-  kSpared,  // if other OSDs have all the data of that OSD
+  kNever,   // no; an administrator must remove the old OSD first
+  kSpared,  // yes, if all data can still be read without the old OSD
   kAlways,
 };
 

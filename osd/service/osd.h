@@ -1,7 +1,7 @@
 // A complete OSD: its store, its link to the MDS and its service. cairn-osd runs one per process;
 // the simulator runs many in one thread.
 //
-//   auto osd = co_await Osd::start(env, options, stopping);   // the store is open and served
+//   auto osd = co_await Osd::start(env, options, stopping);   // store open, port listening
 //   co_await osd->settled().wait();                           // joined, or failed
 //   ...
 //   co_await osd->stop();
@@ -33,18 +33,21 @@ struct OsdOptions {
   ServiceOptions service;
   RpcLimits limits;
   DiskHealthOptions disk;
-  // Before creating a store: how long to wait for an MDS to identify the cluster, and for another
-  // OSD to release the address.
+  // Before it creates a store, the OSD waits for an MDS to tell the cluster's id. If the map has
+  // another OSD at the same address, it also waits until that OSD is marked down. This is the time
+  // limit for each wait.
   Duration joinPatience = 15s;
   Replace replace = Replace::kNever;
 };
 
 class Osd {
  public:
-  // Opens the store, or creates one for the MDS's cluster; then listens, and joins in the
-  // background. `stopping` cancels the wait for an MDS (kCanceled). A store is created only after
-  // the port was found free, and a failure leaves no partial store. `addresses` returns our
-  // candidate addresses for a port, the likeliest first. If `addresses` is not set, the host of
+  // Opens the store. If there is none, asks the MDS for the cluster's id and creates one. Then
+  // starts listening. The OSD joins the cluster in the background. Setting `stopping` cancels the
+  // wait for an MDS (kCanceled). A store is created only if the port is free, and a failure leaves
+  // no partial store.
+  // `addresses` is called with the listening port. It returns the addresses at which others may be
+  // able to reach this OSD, the likeliest first. If `addresses` is not set, the host of
   // options.listen is used. `env` outlives the Osd.
   using Addresses = std::function<Result<std::vector<Endpoint>>(uint16_t port)>;
   static Task<Result<std::unique_ptr<Osd>>> start(Env& env, OsdOptions options, Event& stopping,
@@ -61,7 +64,8 @@ class Osd {
   // Set on a fatal error: the store failed, or the cluster rejects this OSD.
   [[nodiscard]] Event& failed() { return failed_; }
   [[nodiscard]] const Error& failure() const { return failure_; }
-  // For /healthz: succeeds if the OSD has not failed, its disk is fit, and it holds a lease.
+  // For /healthz: succeeds if the OSD has not failed, its disk is not stalling (disk_health.h), and
+  // it holds a lease on the cluster map.
   [[nodiscard]] Result<void> health() const;
 
   [[nodiscard]] OsdId id() const { return map_.self(); }

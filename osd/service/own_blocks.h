@@ -1,4 +1,5 @@
-// Reads chunks of the local store that may have damaged blocks. One reactor thread.
+// Reads chunks from the local store, and reports their damaged blocks instead of failing. One
+// reactor thread.
 #pragma once
 
 #include "osd/service/block_range.h"
@@ -9,10 +10,12 @@
 
 namespace cairn::osd {
 
-// One hash per block, as in MemberDigest::hashes. Requires: the range is locked.
+// One hash per block, as in MemberDigest::hashes; a damaged block gets kDamagedHash. `stored` is
+// the chunk's id in the store (inStore() in erasure/shard_ids.h). Requires: the range is locked.
 Task<Result<std::vector<BlockHash>>> ownHashes(Store& store, ChunkId stored, BlockRange range);
-// The blocks of the chunk's shard that fail their checksums or cannot be read. Locks each stretch
-// (throttle.h) shared while reading it. Reference arguments must outlive the call.
+// The blocks of the chunk's shard that fail their checksums or cannot be read. Reads 1 MiB at a
+// time (kStretch in throttle.h), under a shared lock on that range. Reference arguments must
+// outlive the call.
 Task<Result<std::vector<BlockRange>>> unreadable(Store& store, ChunkTable& chunks, ChunkId chunk,
                                                  uint8_t shard, Throttle& throttle);
 

@@ -2,15 +2,17 @@
 // makes all in-sync members equal, because a failed primary's last mutations may have reached only
 // some of them.
 //
-// All members already have every acknowledged mutation. For other mutations this OSD's state wins;
-// either outcome is correct if all members agree.
+// All members already have every acknowledged mutation. An unacknowledged mutation may be kept or
+// undone, provided that all members do the same. In a replicated pool, the new primary's copy
+// decides the outcome. For an erasure-coded pool, see erasure/stripe_resolver.h.
 //
-// Each member, including this one, finishes its mutations in flight before it lists its changes.
-//
-// Little data is compared. Let C be the greatest committed number of any member. Two members can
-// differ in a chunk only if its version on one of them is above C. For recent changes even the
-// blocks are known (recent_changes.h). PacificA (Lin, Yang, Zhang, Zhou, Microsoft Research 2008)
-// calls this reconciliation.
+// To find the differences, each member, including the primary, finishes its mutations in flight and
+// then lists its changes. Each member also stores a *committed number*: each mutation up to that
+// number is durable on all in-sync members, or on none. Let C be the greatest of these numbers. Two
+// members can differ in a chunk only if the chunk's version on one of them is above C, so only
+// those chunks are compared. If a chunk's changes are recent, only the blocks that they touched are
+// compared (recent_changes.h). PacificA (Lin, Yang, Zhang, Zhou, Microsoft Research 2008) calls
+// this procedure *reconciliation*.
 //
 // One reactor thread.
 #pragma once
@@ -31,7 +33,8 @@ class Peering {
   Peering(const Peering&) = delete;
   Peering& operator=(const Peering&) = delete;
 
-  // Runs until the group is active or the primaryship ends. Excludes members that do not reply.
+  // Runs until Group::active is set, or this OSD stops being the group's primary. Asks the MDS to
+  // exclude the members that do not reply.
   Task<void> activate(GroupRef group);
 
  private:
@@ -50,8 +53,8 @@ class Peering {
   Semaphore groupsAtOnce_;
 };
 
-// The local store's changes after `after`. `group` is the id in the store. The returned chunk ids
-// are those used on the wire (erasure/shard_ids.h).
+// The local store's changes with a version above `after`. `group` must include the shard number;
+// the returned chunk ids do not include it (inStore() and onWire() in erasure/shard_ids.h).
 Result<std::vector<Changed>> changesHere(Store& store, GroupId group, ChunkVersion after);
 
 }  // namespace cairn::osd

@@ -34,7 +34,8 @@ struct PoolParts {
   Probe& probe;
 };
 
-// The histories that the in-sync members report to a new primary.
+// The histories of a group's in-sync members, as a new primary has collected them. `here` is the
+// primary's own, and `others` has the rest. For committed numbers, see Group::committed().
 struct Histories {
   ChunkVersion committed;  // the greatest committed number of any member
   ChunkVersion from;       // `here` and `others` hold the changes after this number
@@ -51,7 +52,7 @@ struct ChunkCopy {
 };
 using ChunkCopies = std::map<OsdId, ChunkCopy>;
 
-// The verdict of a light scrub on one chunk.
+// The verdict of a light scrub on one chunk. A light scrub compares versions and sizes, not data.
 struct Agreement {
   bool exists = false;
   bool versions = false, sizes = false;  // true if consistent across the members
@@ -66,7 +67,7 @@ class PoolKind {
  public:
   virtual ~PoolKind() = default;
 
-  // ---- Requests of clients, at the primary. Requires: ranges and checksums are checked ----
+  // ---- Requests of clients, at the primary. The caller has checked ranges and checksums ----
   virtual Task<Result<OutMessage>> read(Context ctx, ChunkId chunk, uint32_t offset,
                                         uint32_t length) = 0;
   virtual Task<Result<OutMessage>> extents(Context ctx, ChunkId chunk, uint32_t offset) = 0;
@@ -77,33 +78,35 @@ class PoolKind {
   virtual Task<Result<OutMessage>> allocate(Context ctx, ChunkId chunk, uint32_t offset,
                                             uint32_t length) = 0;
   virtual Task<Result<OutMessage>> clone(Context ctx, Mutation what, bool sourceWritten) = 0;
-  // Returns `chunks` plus the staged chunks that must be removed with them. The result is ascending
-  // if `chunks` is ascending.
+  // Returns `chunks` plus the staged chunks that must be removed with them. In an erasure-coded
+  // pool, a chunk's *staged chunk* holds its slots. The result is ascending if `chunks` is.
   [[nodiscard]] virtual std::vector<ChunkId> removedWith(std::vector<ChunkId> chunks) const = 0;
 
   // ---- Members ----
   // True if every change goes to every member. One member's history then covers the whole group.
   [[nodiscard]] virtual bool changesReachAll() const = 0;
-  // True if `lists` has enough in-sync members for the data of an active group to count as
-  // committed.
+  // True if the group has enough in-sync members to commit changes. `lists` is the group's entry in
+  // the cluster map, also in the functions below. Requires: the group is active.
   [[nodiscard]] virtual bool commits(const Pool& pool, const PlacementGroup& lists) const = 0;
-  // Absent members that the MDS may mark as in sync without recovering them (mds/ops/groups.h).
+  // The OSDs that have left the group, but that the MDS may add to its in-sync members again
+  // without recovery (mds/ops/groups.h). Always empty in a replicated pool.
   [[nodiscard]] virtual std::span<const OsdId> mayReturn(const PlacementGroup& lists) const = 0;
 
   // ---- Peering and recovery ----
-  // Gives each uncommitted change the same outcome on all in-sync members. Excludes a member that
-  // fails.
+  // Gives each uncommitted change the same outcome on all in-sync members. If another member is
+  // unavailable or full, asks the MDS to remove it from the group.
   virtual Task<Result<void>> reconcile(GroupRef group, Histories histories) = 0;
   virtual Task<Result<bool>> exists(GroupRef group, ChunkId chunk) = 0;
-  // Recovers these blocks of a joiner's chunk, under the throttle. Returns the bytes sent.
+  // Brings `blocks` of the chunk up to date on the joining `member`, at the pace that the Throttle
+  // allows. Returns the bytes sent.
   virtual Task<Result<uint64_t>> bringUp(GroupRef group, ChunkId chunk, Holder member,
                                          BlockSet blocks) = 0;
 
   // ---- Scrub ----
   [[nodiscard]] virtual Agreement agreement(const Pool& pool, const PlacementGroup& lists,
                                             const ChunkCopies& copies) const = 0;
-  // Reads the whole chunk on all in-sync members, and repairs it. Damage is not returned as an
-  // error. Requires: no other call of mend() is running.
+  // Reads the whole chunk on all in-sync members, and repairs it. Blocks that cannot be repaired
+  // are listed in Mended::lost, not returned as an error. Requires: no other mend() is running.
   virtual Task<Result<Mended>> mend(GroupRef group, ChunkId chunk) = 0;
 };
 

@@ -1,26 +1,27 @@
 // A bounded in-memory log of each group's latest mutations: their numbers, and the blocks that they
 // changed. After a member's short absence, only these blocks are compared. (The store's history is
-// permanent, but records only chunks.) In an erasure-coded group, the log holds rows, not blocks.
+// permanent, but records only chunks.) In an erasure-coded group, the log holds rows, not blocks. A
+// *row* is a block position within a shard, the same on all shards.
 //
-// Each group's log starts after a mutation number, `since`. Recovery and peering rely on this
-// invariant: each mutation above `since` that affected our store is listed, with all blocks that it
-// may have changed. To keep this true, `since` advances in these cases:
+// Below, "we" means this OSD. Recovery and peering rely on this invariant: a group's log lists
+// every mutation that affected our store and has a number above Log::since, with all blocks that
+// the mutation may have changed. To keep this true, `since` advances in these cases:
 //  - The process starts, or the group is new. `since` becomes the greatest number in the store.
 //  - Old entries are evicted.
-//  - We are joining the group. Recovery's writes stand in for mutations that we never received, and
-//    omit blocks that are already equal. Such a write does not show which blocks those mutations
-//    changed, so it is not listed, and `since` advances to the write's number. That number is at
-//    least the chunk's version on the primary.
+//  - We are joining the group and receive a recovery write, which replaces mutations that we
+//    missed. It omits blocks that are already equal, so it does not show all blocks that those
+//    mutations changed. So the log is emptied, and `since` advances at least to the write's number.
+//    That number is at least the chunk's version on the primary.
 //  - We become the primary of an erasure-coded group. A change reaches only some shards, so our log
 //    may lack changes that an earlier primary made.
 //
 // A member that was in sync up to number K (GroupState::committed) can differ from us only in:
-//  1. blocks listed after K;
+//  1. blocks that this log lists for mutations after K;
 //  2. blocks of mutations after K that reached the member but not us;
-//  3. blocks that it changed while joining; 1 and 2 already include these.
-// If a mutation reached the member but not us, its number is not in this log. So if a chunk has
-// version N on the member and every number from K+1 to N is listed, only its listed blocks can
-// differ. Otherwise the whole chunk is compared.
+//  3. blocks that the member changed while it was joining. Cases 1 and 2 already include these.
+// A mutation of case 2 is missing from this log. So if a chunk has version N on the member, and the
+// log has every number from K+1 to N, only the chunk's listed blocks can differ. Otherwise the
+// whole chunk is compared.
 //
 // One reactor thread.
 #pragma once
@@ -43,13 +44,14 @@ class RecentChanges {
 
   // Treats all mutations up to `upTo` as unknown.
   void forget(GroupId group, ChunkVersion upTo);
-  // Call before the mutation takes effect. `last` returns the group's greatest number in the store;
-  // it is called only for a new group.
+  // Call before the mutation takes effect. The callback `last` must return the group's greatest
+  // mutation number in the store. It is called only if the group has no log yet.
   void note(const Mutation& mutation, const Stamp& stamp,
             const std::function<Result<ChunkVersion>()>& last);
 
   // The blocks in which a member may differ from us, given that it was in sync up to `known`.
-  // `here` is our history after `known`; `there` is the member's history after `known`.
+  // `here` lists the chunks that changed after `known` according to our store's history; `there` is
+  // the same list from the member.
   [[nodiscard]] Backlog differences(GroupId group, ChunkVersion known,
                                     const std::vector<Changed>& here,
                                     const std::vector<Changed>& there) const;
@@ -63,7 +65,7 @@ class RecentChanges {
       BlockSet blocks;
     };
     std::map<ChunkId, Chunk> chunks;
-    ChunkVersion unbroken;  // every number after `known`, up to this one, is listed
+    ChunkVersion unbroken;  // all numbers in (`known`, `unbroken`] are listed; see behind()
   };
   // All changes after `known`; nullopt if the log does not reach back that far.
   [[nodiscard]] std::optional<Listed> behind(GroupId group, ChunkVersion known) const;

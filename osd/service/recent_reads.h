@@ -17,7 +17,7 @@ class RecentReads {
   static constexpr size_t kMaxChunks = 32768;
 
   void note(ChunkId chunk, InodeId file, TimePoint now);
-  // The chunks that were read in the last `withinMs`, the newest first.
+  // Fills `reply` with the chunks that were read in the last `withinMs`, the most recent first.
   void write(TimePoint now, uint64_t withinMs, schema::OsdReply::Builder reply) const;
 
  private:

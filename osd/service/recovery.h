@@ -1,15 +1,21 @@
-// Brings the joiners of our groups up to date: members that were away, are new, or failed a
-// mutation. Also frees the local data of groups that have moved away.
+// Brings joiners up to date in the groups of which this OSD is the primary. A joiner is a member
+// that was away, is new, or failed a mutation. Also frees the local data of groups that this OSD
+// has left.
 //
-// From the start of its recovery, a joiner receives every new mutation. Its backlog is then built
-// once. The backlog holds all chunks that changed, here or on the joiner, after the joiner's
-// committed number. For recent changes it holds only the changed blocks (recent_changes.h). Only
-// removals are ever trimmed from the history. If the joiner may have missed trimmed removals, all
-// its chunks are listed, and those that exist nowhere else are removed. When the whole backlog has
-// been made equal, the MDS is told to count the joiner as in sync.
+// A group's changes are numbered. Each member stores a *committed number*: the in-sync members
+// agreed on all changes up to it. The primary recovers a joiner in four steps:
+//  1. It starts to send the joiner every new mutation.
+//  2. It builds the joiner's *backlog*: the chunks that changed, on either OSD, after the joiner's
+//     committed number. For recent changes, it lists only the changed blocks (recent_changes.h).
+//  3. It brings the listed data up to date in the joiner's copy or shard.
+//  4. It tells the MDS that the joiner is in sync.
 //
-// The groups closest to losing data always come first. A small share of the recovery work goes to
-// groups that are only being moved, and to joiners that keep failing. One reactor thread.
+// Step 2 reads the stores' histories, which forget (trim) old removals of chunks but nothing else.
+// If the joiner may have missed a trimmed removal, the primary checks all the joiner's chunks, and
+// removes those that the group does not have.
+//
+// The groups closest to losing data have priority. A small share of the work still goes to moves of
+// groups with full redundancy, and to joiners that keep failing. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -41,7 +47,8 @@ class Recovery {
   void wake() { work_.set(); }
 
   [[nodiscard]] RecoveryProgress progress();
-  // True while the local data of the group (by its store id) is being removed and must not be used.
+  // True while the local data of the group is being removed and must not be used. `stored` is a
+  // *store id*: the id of a group or chunk, combined with the shard number (erasure/shard_ids.h).
   [[nodiscard]] bool dropping(GroupId stored) const { return dropping_.contains(stored); }
 
  private:
@@ -49,7 +56,7 @@ class Recovery {
   struct Case {
     GroupRef group;
     JoinerRef joiner;
-    size_t spare;  // MapState::spare
+    size_t spare;  // how many more members may fail without data loss; see MapState::spare()
   };
   std::vector<Case> waiting();
   void begin();
@@ -84,11 +91,12 @@ class Recovery {
   const std::function<void(const Error&)> onStoreError_;
   std::map<JoinerRef, GroupId> running_;
   std::set<GroupId> dropping_;
-  // For each staged chunk, by store id: its version, and when that version was first seen.
+  // The staged chunks, which hold the slots of stripe changes. Maps the store id of each to its
+  // version, and to the time when that version was first seen.
   std::map<ChunkId, std::pair<ChunkVersion, TimePoint>> staged_;
   std::map<GroupId, TimePoint> left_;  // by store id: when we saw that we had left the group
-  // For each group, by store id: a committed number that we saw while the group had full
-  // redundancy, and the time when we saw it.
+  // By store id: the committed number of a group with full redundancy, and when we read it. After a
+  // delay, the removals up to that number are trimmed.
   std::map<GroupId, std::pair<ChunkVersion, TimePoint>> settled_;
   uint64_t bytesDone_ = 0;
   bool stopped_ = false, tidying_ = false;

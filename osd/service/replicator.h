@@ -6,10 +6,10 @@
 //  - A mutation's blocks are locked exclusively before it is sent. They stay locked until it has
 //    the same outcome on all in-sync members. So members see the mutations of a block in the
 //    primary's order, and a read returns only data that all of them hold.
-//  - No in-sync member keeps a failed mutation. If only some members had space for it, they roll it
-//    back.
-//  - If the primaryship or the lease ends during a mutation, the outcome is unknown. The group is
-//    then not served until a primary has made its members equal (Peering).
+//  - If a mutation is known to have failed, no in-sync member keeps it. If it failed because a
+//    member is full, the members that applied it roll it back.
+//  - If this OSD ceases to be the primary during a mutation, or its lease ends, the outcome is
+//    unknown. The group is then not served until a primary has made its members equal (Peering).
 #pragma once
 
 #include <functional>
@@ -37,25 +37,28 @@ class Replicator {
   Replicator(const Replicator&) = delete;
   Replicator& operator=(const Replicator&) = delete;
 
-  // Requires: we are the primary of an active group, the blocks are locked exclusively, and `at`
-  // was checked under that lock. Errors:
+  // Requires: this OSD is the primary of an active group; the mutation's blocks are locked
+  // exclusively; and `at` comes from a MapState::check() made under that lock. Errors:
   //  - kNoSpace: a member is full; nothing changed.
   //  - kStale: a chunk was removed.
-  //  - kUnavailable: fewer members are in sync than the pool requires.
-  //  - kUnavailable, kStaleEpoch: the outcome is unknown; the mutation may be retried.
+  //  - kUnavailable or kStaleEpoch: the outcome is unknown; the mutation may be retried. Having
+  //    fewer members in sync than the pool requires also gives kUnavailable.
   Task<Result<ChunkVersion>> mutate(Placement at, GroupRef group, Mutation mutation);
-  // Applies the mutation only to the local store, which holds `shard`. Requires: the lock is held.
+  // Applies the mutation only to the local store, which holds `shard`. Requires: the mutation's
+  // blocks are locked.
   Task<Result<void>> apply(Mutation mutation, Stamp stamp, uint8_t shard);
-  // Applies the mutation on `member`, which holds `shard` and may be this OSD. The caller handles
-  // the outcome. `mutation` outlives the call. If the member has a newer map, fetches that map and
-  // retries, provided that the member still holds `shard`.
+  // Applies the mutation on `member`, which holds `shard` and may be this OSD. Unlike mutate(),
+  // does not exclude a member that fails; that is left to the caller. `mutation` must outlive the
+  // call. If the member has a newer map, fetches that map and retries, provided that the member
+  // still holds `shard`.
   Task<Result<void>> send(GroupRef group, OsdId member, uint8_t shard, const Mutation& mutation,
                           ChunkVersion number, ChunkVersion committed);
   // Waits for all earlier apply() calls of the group, so that the store's history includes them.
   Task<void> applied(GroupId group);
   [[nodiscard]] const RecentChanges& recent() const { return recent_; }
-  // Call when the group becomes active. For an erasure-coded group, recent() then forgets the
-  // changes of earlier primaryships, because its list of them may be incomplete.
+  // Call when the group becomes active. In an erasure-coded group a change reaches only some
+  // shards, so this OSD may have missed changes from before it became the primary. recent()
+  // therefore treats all of those as unknown.
   void activated(const Group& group);
 
  private:

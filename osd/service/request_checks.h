@@ -25,7 +25,7 @@ Result<void> checkPayload(uint32_t offset, uint32_t length, const Buffer& payloa
 // returns kInvalid.
 Result<void> checkClone(schema::Clone::Reader clone);
 
-// Requires: checkPayload() has checked `wire`.
+// Decodes the block checksums of a request. Requires: checkPayload() has accepted them.
 std::vector<uint32_t> toCrcs(Bytes wire);
 
 inline Bytes asBytes(capnp::Data::Reader data) {

@@ -22,7 +22,8 @@ struct Context {
   bool written;        // true if the sender knows that data was stored in the chunk
 };
 
-// Where a request is served: the group in the map, and, for the primary, its primaryship.
+// The group in which a request is served. `at` is the group's entry in the cluster map. `group` is
+// this OSD's state as the group's primary; it is null unless the request needs the primary.
 struct Served {
   Placement at;
   GroupRef group;
@@ -36,9 +37,9 @@ struct Locked {
 
 class RequestGate {
  public:
-  // The references must outlive this object. `dropping` returns true if a group's local data is
-  // being removed. Its argument is the id under which the store keeps the group: see inStore() in
-  // erasure/shard_ids.h.
+  // The references must outlive this object. `dropping` must return true while this OSD is removing
+  // its data of the given group. The group's id includes the shard number (inStore() in
+  // erasure/shard_ids.h).
   RequestGate(Env& env, Store& store, ChunkTable& chunks, MapState& map, MapSource& source,
               GroupTable& groups, Peers& peers, Probe& probe, std::function<bool(GroupId)> dropping)
       : env_(env),
@@ -51,17 +52,19 @@ class RequestGate {
         probe_(probe),
         dropping_(std::move(dropping)) {}
 
-  // Checks map, lease and fence. If the sender's map is newer, first refreshes ours, with at most
-  // one MDS call. The primary also waits until the group can serve (Group::committable). This wait
-  // ends at the sender's deadline or after one second, whichever is earlier. Without `chunk`, only
-  // the group is checked.
+  // Checks map, lease and fence and, if `chunk` is given, that the chunk belongs to the group. May
+  // wait before the checks:
+  //   - If the sender's map is newer, refreshes ours, with at most one MDS call.
+  //   - With Need::kPrimary, waits until the group can serve (Group::committable), for at most one
+  //     second and not past the sender's deadline.
   Task<Result<Served>> admit(const Context& ctx, Need need, std::optional<ChunkId> chunk);
-  // Makes the checks of admit() without waiting. Call once the lock is held.
+  // Makes the checks of admit() without waiting. Call it after taking the request's locks, because
+  // the map, lease or fence may have changed meanwhile.
   Result<Served> recheck(const Context& ctx, Need need, std::optional<ChunkId> chunk);
   // True if we hold a lease and the sender's map is newer than ours.
   [[nodiscard]] bool isBehind(const Context& ctx) const;
-  // Fetches the newer map; kUnavailable if our map is still too old afterwards. Call it only if
-  // isBehind() is true. admit() begins with that test and this call.
+  // Fetches the newer map; kUnavailable if our map is still too old afterwards. Requires:
+  // isBehind(). admit() includes this step.
   Task<Result<void>> catchUp(const Context& ctx);
   Task<Locked> lock(const Mutation& m);
   [[nodiscard]] OutMessage reply(const Target& target) const;

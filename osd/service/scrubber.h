@@ -1,5 +1,5 @@
-// Finds and repairs damage before clients need the data. Scrubs the groups that this OSD leads, one
-// chunk at a time.
+// Finds and repairs damage before clients need the data. Scrubs the groups that this OSD leads (is
+// the primary of), one chunk at a time.
 //
 //  - Light: checks that all members have the same chunks, versions and block counts. Chunks that
 //    differ get a deep scrub.
@@ -7,12 +7,14 @@
 //    are fetched from a member, and members are made equal to the primary. If intact copies differ,
 //    a vote decides (copy_vote.h).
 //
-// Equal copies may have different block counts: one member stores zeros or reserves space where
-// another has a hole. Such a chunk is compared once, and again after it changes.
+// Equal copies may have different block counts, if one member stores zeros or reserves space where
+// another has a hole. Light scrubs give such a chunk one deep scrub, and another only after the
+// chunk has changed.
 //
 // A group is due when the interval since its last scrub has passed, or on request. The times of
-// requests and scrubs are kept in the store, so scrubbing resumes after a restart. A new primary
-// knows only its own scrubs. Runs under the throttle. One reactor thread.
+// requests and scrubs are kept in the store, so scrubbing resumes after a restart. Each OSD keeps
+// its own times, so a new primary does not know when its predecessor scrubbed. The throttle for
+// background work limits the speed of scrubbing. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -41,7 +43,7 @@ class Scrubber {
   Scrubber(const Scrubber&) = delete;
   Scrubber& operator=(const Scrubber&) = delete;
 
-  // Makes a scrub due for all groups that this OSD leads or will lead.
+  // Requests a scrub of every group that this OSD leads, including groups that it takes over later.
   Result<void> request(bool deep);
 
   // Runs until stop().

@@ -1,14 +1,15 @@
 // The OSD's request handler: serves osd.capnp to clients, other OSDs, the MDS and tools.
 //
 // A data request is served only if this OSD holds a map lease, has the required role in the group,
-// and agrees with the sender's map on that group. These checks (map_state.h) are repeated once the
-// blocks are locked, because the map or the lease may have changed while the request waited.
+// and has the same epoch for that group as the sender. These checks (map_state.h) are repeated once
+// the blocks are locked, because the map or the lease may have changed while the request waited.
 //
-// All requests of a fenced session are refused. A client that takes over a fenced session's data
-// sends the fence's epoch (OsdRequest.mapEpoch). Its request waits until our map has that epoch.
-// Invariant: once such a request is admitted, no further mutation of the fenced session gets a
-// number. A mutation that was numbered earlier holds its block locks until it ends, so a request
-// for these blocks waits for it.
+// All requests of a fenced session are refused, so that another client can take over the data that
+// the session was writing. That client's requests carry the epoch of the map that fenced the
+// session (OsdRequest.mapEpoch), and are admitted only when our map has at least that epoch. From
+// then on, no mutation of the fenced session *starts* (gets its sequence number from the primary).
+// A mutation that started earlier holds its block locks until it ends, so a request for these
+// blocks waits for it.
 //
 // A read locks its blocks shared. A mutation locks them exclusively until every replica has it
 // (replicator.h). So a read returns only data that is durable on every in-sync replica. A clone is
@@ -47,8 +48,9 @@ struct ServiceOptions {
   Duration memberTimeout = 5s;
   ScrubOptions scrub;
   uint64_t incarnation = 0;  // identifies this run of the daemon
-  // Limits for all clients together. Replication between OSDs is limited per connection instead, so
-  // that the clients of one OSD cannot starve the writes of another OSD.
+  // Limits on the requests in flight, and on their bytes, for all clients together. Replication
+  // requests from other OSDs are limited per connection instead, so that clients cannot starve
+  // them.
   size_t maxOps = 4096;
   size_t maxBytes = 256 * kMiB;
 };
@@ -120,7 +122,7 @@ class Service final : public RpcHandler {
     RangeLock::Guard guard;
     ChunkId stored;  // the chunk's id in the store
   };
-  // The sender must be the group's primary or, with `admins`, an administrator.
+  // The sender must be the group's primary or, if `admins` is true, an administrator.
   Task<Result<MemberRange>> lockForRead(const Context& ctx, ChunkId chunk, uint32_t offset,
                                         uint32_t length, Identity sender, bool admins);
   // kStaleEpoch if the sender is not the group's primary, or if the sender is this OSD.
@@ -130,7 +132,8 @@ class Service final : public RpcHandler {
   Task<Result<OutMessage>> stat(Context ctx, schema::Stat::Reader of);
   Result<OutMessage> list(schema::Inventory::Reader what);
   Result<OutMessage> damaged(schema::Inventory::Reader what);
-  // Lists this OSD's chunks with unreadable blocks, for the group's primary.
+  // Lists the group's chunks that have unreadable blocks on this OSD. The group's primary asks for
+  // this list.
   Result<OutMessage> suspects(const Context& ctx, schema::Inventory::Reader what);
   Result<OutMessage> ping();
   Result<OutMessage> awaited(const Context& ctx);

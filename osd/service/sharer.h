@@ -1,10 +1,12 @@
-// Preserves block sharing on a joining member. If the joiner already has a block in another chunk,
-// it is told to clone the block, and no data is read or sent. osd/README.md has the method.
+// Preserves the sharing of blocks between chunks when the chunks are recovered onto a joining
+// member (the *joiner*). If the joiner already has a needed block in another chunk, it is told to
+// clone that block, and no data is read or sent. osd/README.md describes the method.
 //
 // Invariants
-//   - A clone is sent only while source and target are locked. Under these locks, the joiner's
-//     source must be proven to hold the bytes that the target needs. The index of places
-//     (PlaceIndex) only proposes sources.
+//   - A clone is sent only while its source and target ranges are locked. While they are locked,
+//     the Sharer proves that the joiner's copy of the source holds the bytes that the target needs.
+//     PlaceIndex (disk position -> block) suggests sources, but each suggestion still needs that
+//     proof.
 //   - A clone goes only into holes of the joiner, so it overwrites none of the joiner's data.
 //
 // One reactor thread. Errors: those of MemberCalls and of `copy`.
@@ -36,8 +38,8 @@ class Sharer {
   // Brings `blocks` of the joiner's chunk up to date by sending data. Returns the bytes sent.
   using Copy = std::function<Task<Result<uint64_t>>(BlockSet blocks)>;
   // Brings `blocks` of the joiner's chunk up to date. Uses clones where possible, and `copy` for
-  // the other blocks. Requires: the chunk is in `joiner.working`; `joiner` outlives the call.
-  // Returns the bytes sent.
+  // the other blocks. Requires: the caller has added `chunk` to `joiner.working`; `joiner` outlives
+  // the call. Returns the bytes sent.
   Task<Result<uint64_t>> bring(GroupRef group, Joiner& joiner, ChunkId chunk, BlockSet blocks,
                                Copy copy);
 

@@ -1,12 +1,12 @@
 // Throttles background work (recovery, scrub). The work is done in *turns* of about 1 MiB
 // (kStretch) each. Without client load, many turns run at once. While clients are served, one turn
-// runs at a time. A pause follows each turn, and lasts a multiple of the turn's duration. Clients
-// then keep more than three fifths of their throughput, even with few CPUs
-// (test/bench/failures.py). A turn that covers only a few blocks (Turn::covers) mostly waits for
-// disks and hardly disturbs clients, so its pause is only about as long as the turn.
+// runs at a time, and a pause follows it. Clients then keep more than three fifths of their
+// throughput, even with few CPUs (test/bench/failures.py). A turn that covers only a few blocks
+// (Turn::covers) mostly waits for disks and hardly disturbs clients, so its pause is only about as
+// long as the turn.
 //
-// Work for the most endangered data goes first. One turn in eight goes to the oldest waiter, to
-// prevent starvation. One reactor thread.
+// Work for the most endangered data goes first. To prevent starvation, one turn in eight goes to
+// the work that has waited longest. One reactor thread.
 #pragma once
 
 #include <algorithm>
@@ -31,7 +31,8 @@ class Throttle {
   // Call when a primary replicates a client's mutation to this OSD.
   void noteMember() { lastClient_ = reactor_.now(); }
   [[nodiscard]] bool clientsServed() const;
-  // The pause after a turn, as a multiple of the turn's duration.
+  // The pause after a turn, as a multiple of the turn's duration: from 1 under light client load to
+  // 5 under heavy load.
   [[nodiscard]] int rests() const;
 
   // Permission to work on about one stretch. The turn ends when the object is destroyed.
@@ -54,9 +55,10 @@ class Throttle {
     uint64_t blocks_ = kStretch;
     TimePoint began_;
   };
-  // `weight` multiplies the pause after this turn. Use more than 1 if the turn keeps several other
-  // OSDs busy, because they take no pause of their own. `spare`: how many more members the group
-  // can lose without data loss (MapState::spare); work with a lower value goes first.
+  // `weight` multiplies the pause after this turn. Use a weight above 1 if the turn keeps several
+  // other OSDs busy, because those OSDs do not throttle this work themselves.
+  // `spare`: how many more members the placement group can lose without data loss
+  // (MapState::spare). Work with a lower value goes first.
   Task<Turn> turn(int weight = 1, size_t spare = MapState::kWhole);
 
  private:

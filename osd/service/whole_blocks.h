@@ -28,8 +28,9 @@ using BlockReader = std::function<Task<Result<ReadData>>(uint32_t offset)>;
 Task<Result<WholeBlocks>> completeBlocks(Env& env, const BlockReader& read, uint32_t offset,
                                          Buffer payload, Bytes wireCrcs);
 
-// The writes that zero the partially covered blocks of [offset, offset + length): up to two pieces
-// of one block each. A block that is already a hole needs none.
+// Prepares the zeroing of [offset, offset + length). If the range covers just a part of its first
+// or last block, returns a write of that whole block, with zeros in the covered part. A block that
+// is already a hole needs no write.
 Task<Result<std::vector<WholeBlocks>>> zeroEdges(Env& env, const BlockReader& read, uint32_t offset,
                                                  uint32_t length);
 

@@ -1,5 +1,6 @@
 // Tracks the free data blocks. Kept in memory only: Store::open() rebuilds the free list from the
-// chunk maps, so the list cannot leak blocks or disagree with the maps. One reactor thread.
+// extents of all chunks, so the list cannot leak blocks or disagree with the extents. One reactor
+// thread.
 #pragma once
 
 #include <map>
@@ -19,8 +20,9 @@ class Allocator {
   // Frees the run. Requires: it is not free already.
   void add(PhysRun run);
   // Allocates exactly `count` blocks and appends them to `out`. Requires: that many are free.
-  // Prefers `hint` (so a growing file stays contiguous), then one run near the last allocation,
-  // then the fewest pieces.
+  // If block `hint` is free, the allocation starts there, so that a growing file stays contiguous.
+  // The rest comes from one free run, preferably near the last allocation. If no run is large
+  // enough, the rest comes from as few runs as possible.
   void take(uint64_t count, PhysBlock hint, std::vector<PhysRun>& out);
   [[nodiscard]] uint64_t freeBlocks() const { return freeBlocks_; }
   [[nodiscard]] size_t fragments() const { return byStart_.size(); }

@@ -13,13 +13,14 @@ namespace cairn::osd {
 
 class BadBlocks {
  public:
-  // The output of text() is kept in the store as a note with this name.
+  // The name under which the store keeps the output of text(); see Store::putNote().
   static constexpr std::string_view kNote = "bad-blocks";
   // Parses the output of text(); ignores anything else.
   void load(std::string_view text);
   [[nodiscard]] std::string text() const;
 
-  // Counts the place. It is not counted again until good() is called for it.
+  // Counts a bad place. The same place is counted again only after good() has reported a successful
+  // read of it.
   void found(PhysBlock at, WallNs now);
   void good(PhysBlock at) {
     if (!known_.empty()) known_.erase(at);

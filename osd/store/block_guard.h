@@ -1,6 +1,7 @@
 // Delays the reuse of freed blocks. Operations may be in flight when a block is freed; the block is
 // reused only after they have all ended. Otherwise a read could return the data of the block's new
-// owner, or a deferred write could overwrite that data. One reactor thread.
+// owner, or a deferred write (logged earlier, written to its block later) could overwrite that
+// data. One reactor thread.
 #pragma once
 
 #include <deque>

@@ -1,5 +1,7 @@
-// An LRU cache of the chunk maps. It loads them from the metadata, one extent group (64 blocks) at
-// a time, and writes changes back later. Each change also updates the placement group's history.
+// An LRU cache of chunk maps. In the store, a chunk's *map* says where on the disk each of the
+// chunk's blocks lies; it is not the chunk map of a file. The cache loads maps from the store's
+// metadata, one extent group (64 blocks) at a time, and writes changes back later. Each change is
+// also recorded in the History of the chunk's placement group.
 // One reactor thread; nothing here suspends.
 //
 // Errors: kIo from the database; kCorrupt, naming the chunk, when an entry does not match its
@@ -26,8 +28,8 @@ class ChunkMap {
   explicit ChunkMap(ChunkId id) : id_(id) {}
   [[nodiscard]] ChunkId id() const { return id_; }
   [[nodiscard]] bool exists() const { return state_ == State::kExists; }
-  // All zero if the chunk does not exist. Exception: while the chunk's removal is remembered, the
-  // header keeps its placement group and version.
+  // All zero if the chunk does not exist. Exception: the header of a removed chunk keeps its
+  // placement group and version, until the store forgets the removal (ChunkMaps::trimRemovals()).
   [[nodiscard]] const ChunkHeader& header() const { return header_; }
   [[nodiscard]] std::optional<Changed> lastChange() const {
     if (state_ == State::kUnknown) return std::nullopt;
@@ -37,7 +39,7 @@ class ChunkMap {
   [[nodiscard]] bool mayBeOf(GroupId group) const {
     return state_ == State::kUnknown || header_.group == group;
   }
-  // Returns the extent group, or null if all its blocks are holes. Requires: the group is loaded.
+  // Returns the extent group, or null if all its blocks are holes. Requires: loaded(index).
   [[nodiscard]] const ExtentGroup* group(uint32_t index) const;
   [[nodiscard]] bool loaded(uint32_t index) const { return loaded_[index]; }
 
@@ -49,7 +51,8 @@ class ChunkMap {
     bool written = false;  // true if the block has a place and data
   };
   // Calls visit(run, block, extentGroup) for each run in [first, first+count), clipped to that
-  // range. `block` is the index in the chunk of the run's first block.
+  // range. A *run* is a series of blocks that are contiguous on disk. `block` is the run's first
+  // block, counted from the start of the chunk.
   template <class F>
   void forRuns(uint32_t first, uint32_t count, F&& visit) const {
     const uint32_t end = first + count;
@@ -96,24 +99,27 @@ class ChunkMaps {
       : metadata_(metadata), history_(history), dataBlocks_(dataBlocks), cacheBytes_(cacheBytes) {}
 
   // Returns the chunk's map, with the extent groups of blocks [first, first+count) loaded. The
-  // chunk need not exist. The map stays cached while the reference is held, so that apply() cannot
-  // fail to load it.
+  // chunk need not exist. The map stays cached while the caller holds the ChunkRef, so a later
+  // apply() does not risk an error from loading it again.
   Result<ChunkRef> open(ChunkId chunk, uint32_t first, uint32_t count);
   Result<ChunkRef> openHeader(ChunkId chunk) { return open(chunk, 0, 0); }
   Result<ChunkRef> openAll(ChunkId chunk) { return open(chunk, 0, kChunkBlocks); }
 
-  // The places that lost or gained a reference in a change; see Store::clone().
+  // The physical blocks that lost or gained a reference in a change. A physical block has several
+  // references if clones share it; see Store::clone().
   struct Renamed {
     std::vector<PhysRun> lost;    // lost one reference
     std::vector<PhysRun> gained;  // gained one reference
   };
-  // Applies `record` to the cache and the metadata's buffer, and appends to `renamed`. Idempotent.
-  // Also returns kCorrupt if a clone's source does not match the record.
+  // Applies `record` to the cache and to the write buffer of Metadata. Appends the physical blocks
+  // that lost or gained a reference to `renamed`. Idempotent.
+  // Errors: those at the top of this file, and kCorrupt if the source chunk of a clone does not
+  // match the record.
   Result<void> apply(const Record& record, Renamed& renamed);
-  // Forgets the placement group's removals up to `upTo`, oldest first. The work per call is
-  // bounded; GroupState::trimmed shows the progress.
+  // Forgets the placement group's removed chunks whose version is at most `upTo`, oldest first. A
+  // call may stop early; GroupState::trimmed is the version that it reached.
   Result<void> trimRemovals(GroupId group, ChunkVersion upTo);
-  // Hands the metadata's buffer, with all changes so far, to the database: see Metadata::flush.
+  // Writes all buffered changes to the database; see Metadata::flush.
   Result<void> flush(Lsn applied);
 
   [[nodiscard]] uint64_t chunks() const { return chunks_; }

@@ -1,14 +1,17 @@
 // Implements osd/store.h on a File and a LevelDB. Its parts:
-//  - ChunkMaps: the place and checksum of each block. History: the last change of each chunk, by
-//    placement group. Metadata stores both in LevelDB.
-//  - Allocator: the free blocks. BlockGuard: when a freed block may be reused. SharedPlaces: the
-//    reference counts of shared blocks.
-//  - RingLog: makes changes durable. DeferredWrites: data that is so far durable only in the log.
+//  - ChunkMaps: the place and checksum of each block. A *place* is a physical block of the store.
+//  - History: the last change of each chunk, by placement group.
+//  - Metadata: stores ChunkMaps and History in LevelDB.
+//  - Allocator: the free blocks.
+//  - BlockGuard: decides when a freed block may be reused.
+//  - SharedPlaces: the reference counts of shared blocks.
+//  - RingLog: makes changes durable.
+//  - DeferredWrites: data that is so far durable only in the log.
 //
-// A mutation allocates places and appends one record to the log. Large data is first made durable
-// in fresh places. Once the record is durable, it is applied to the maps in one step, in log order.
-// Only then is the mutation visible. A checkpoint runs in the background: it writes deferred data
-// to its places, updates LevelDB, and trims the log.
+// A mutation allocates places and appends one record to the log. Small data goes into that record;
+// large data is made durable in fresh places before the append. Once the record is durable, it is
+// applied to the maps in one step, in log order. Only then is the mutation visible. In the
+// background, a checkpoint writes deferred data to its places, updates LevelDB, and trims the log.
 #pragma once
 
 #include <functional>
@@ -35,10 +38,10 @@ namespace cairn::osd {
 
 // The opened files of a store; see store_files.cc.
 struct StoreFiles {
-  // If the data is on a raw device: the file `block`, which names the device. It stays open to hold
-  // its lock.
+  // If the data is on a raw device: the file `block` in the store's directory, which names that
+  // device. It is kept open to hold its lock. Otherwise null.
   std::unique_ptr<File> record;
-  std::unique_ptr<File> file;  // superblocks and data; on a device the log too
+  std::unique_ptr<File> file;  // superblocks and data; on a raw device, also the log
   std::unique_ptr<File> log;   // the log, when it is a file of its own
   std::string path;            // the path of `file`
   Superblock superblock;
@@ -121,8 +124,9 @@ class ChunkStore final : public Store {
     uint64_t written = 0;
   };
   static Occupancy occupancy(const ChunkMap& chunk, uint32_t first, uint32_t count);
-  // Returns for each block whether its place is shared. The result is empty if no place is shared.
-  // While the caller holds the range lock, no further block can become shared.
+  // Returns one flag for each block of the range: true if its place is shared. Returns an empty
+  // vector if none is shared. While the caller holds the range lock, no further block of the range
+  // can become shared.
   [[nodiscard]] std::vector<bool> sharedBlocks(const ChunkMap& chunk, uint32_t first,
                                                uint32_t count) const;
 
@@ -134,9 +138,9 @@ class ChunkStore final : public Store {
   std::unexpected<Error> stop(const Error& error, const std::string& what);
   Task<Result<void>> writeDirect(Record record, Buffer data, std::vector<PhysRun> fresh);
   Task<Result<void>> writeInline(Record record, Buffer data);
-  // Allocates `blocks` places, preferably right after the place of block `first` - 1. `overwriting`
-  // says how many of the new places replace written blocks; that many may come from the reserve.
-  // Errors: kNoSpace.
+  // Allocates `blocks` places, preferably right after the place of block `first - 1`. `overwriting`
+  // says how many of the new places replace written blocks. Only that many may come from the space
+  // kept for overwrites (StoreOptions::reserveBytes). Errors: kNoSpace.
   Task<Result<std::vector<PhysRun>>> takeBlocks(const ChunkMap& chunk, uint32_t first,
                                                 uint64_t blocks, uint64_t overwriting);
   Task<Result<void>> writeData(const std::vector<Piece>& pieces, Buffer data);
@@ -193,8 +197,8 @@ class ChunkStore final : public Store {
 
 // ---- Shared with the offline checker ----
 
-// Replays log records into maps, history and deferred data. The metadata already has the changes of
-// the records up to `applied`, so these records only restore the deferred data.
+// Replays log records into maps, history and deferred data. For the records up to `applied`, it
+// restores only the deferred data, because the maps and history in LevelDB already include them.
 class Replayer {
  public:
   Replayer(Env& env, const Superblock& superblock, ChunkMaps& maps, DeferredWrites::Map& deferred,
@@ -213,8 +217,9 @@ class Replayer {
   Lsn applied_;
 };
 
-// Scans all chunk entries. Checks that each header agrees with its map. If a place has several
-// references, checks that all of them are flagged as shared.
+// Scans the LevelDB entries of all chunks. Checks that the block count in each chunk's header
+// agrees with the chunk's map. If a place has several references, checks that all of them are
+// flagged as shared.
 class MapScanner {
  public:
   // Called for each problem. If it returns false, the scan ends with kCorrupt.
@@ -224,8 +229,9 @@ class MapScanner {
   MapScanner(Metadata& metadata, const Superblock& superblock, Problem problem,
              VisitHeader visitHeader = {});
 
-  // Scans about `groups` more extent groups. Returns false when the scan is complete. `visit` may
-  // be empty.
+  // Scans about `groups` more extent groups. An extent group is the part of a chunk's map that one
+  // LevelDB entry holds; it is unrelated to placement groups. Returns false when the scan is
+  // complete. `visit` may be empty.
   Result<bool> next(size_t groups, const Visit& visit);
   [[nodiscard]] uint64_t chunks() const { return chunks_; }
   [[nodiscard]] uint64_t usedBlocks() const { return usedBlocks_; }

@@ -1,6 +1,6 @@
-// The places and checksums of 64 consecutive blocks of a chunk (256 KiB, aligned): the unit in
-// which the chunk map is stored in LevelDB and cached. A block is a hole, reserved (it has a place
-// and reads as zeros) or written.
+// An *extent group* holds the places (physical blocks) and checksums of 64 consecutive blocks of a
+// chunk (256 KiB, aligned). It is the unit in which a chunk's map is stored in LevelDB and cached.
+// A block is a hole, reserved (it has a place and reads as zeros) or written.
 #pragma once
 
 #include <array>
@@ -31,17 +31,18 @@ class ExtentGroup {
   [[nodiscard]] bool empty() const { return runs_.empty(); }
   [[nodiscard]] uint32_t blocks() const;  // the number of written or reserved blocks
 
-  // Maps [first, first+count) to `phys`: written with `crcs`, or reserved if `crcs` is null.
-  // Appends the replaced places to `freed`.
+  // Maps the blocks [first, first+count) to consecutive places from `phys` on. The blocks become
+  // written, with the checksums `crcs`, or reserved if `crcs` is null. If a block had another place
+  // before, that place is appended to `freed`.
   void assign(uint32_t first, uint32_t count, PhysBlock phys, const uint32_t* crcs,
               std::vector<PhysRun>& freed);
   void clear(uint32_t first, uint32_t count, std::vector<PhysRun>& freed);
-  // Like assign(), for places that other blocks already reference. Appends the places that gain a
-  // reference to `named`.
+  // Like assign(), for places that other blocks already reference. Each place that gains a
+  // reference is appended to `named`.
   void share(uint32_t first, uint32_t count, PhysBlock phys, const uint32_t* crcs,
              std::vector<PhysRun>& freed, std::vector<PhysRun>& named);
-  // Flags [first, first+count) as shared. Returns false and changes nothing unless the range is
-  // written and mapped to `phys`.
+  // Flags [first, first+count) as shared. Returns false and changes nothing unless these blocks are
+  // written and have consecutive places from `phys` on.
   bool markShared(uint32_t first, uint32_t count, PhysBlock phys);
 
   // Approximate memory use.

@@ -1,14 +1,15 @@
 // The history of each placement group. A history has two parts: the group's state, and an index of
-// the last change of each chunk. The state is cached in memory; the index is only in the metadata.
-// ChunkMaps tells this class about every change. One reactor thread; nothing here suspends.
+// the last change of each chunk. Both are stored in LevelDB (metadata.h); only the state is also
+// cached in memory. ChunkMaps tells this class about every change. One reactor thread; nothing here
+// suspends.
 //
 // Invariants
-//   - Each existing chunk and each remembered removal has exactly one entry. The entry is in the
-//     index of the chunk's group, under the chunk's version.
-//   - A group that has an entry also has a state. The state's `last` is at least the version of
-//     every entry.
-//   - A removal is remembered only if its version is above the state's `trimmed`. A fill is
-//     remembered only if its version is above the state's `committed`.
+//   - Each existing chunk has exactly one entry, in its group's index, under the chunk's version.
+//     The same holds for a removed chunk for a while: its removal is *remembered*.
+//   - A group that has an entry also has a state. No entry has a version above the state's `last`.
+//   - A removal is remembered only if its version is above the state's `trimmed`.
+//   - A fill is remembered only if its version is above the state's `committed`. A fill is a write
+//     into holes; it can be rolled back while it is remembered.
 //
 // Errors: kIo from the database; kCorrupt, naming the group, when an entry does not match its
 // checksum.
@@ -30,15 +31,15 @@ class History {
  public:
   explicit History(Metadata& metadata) : metadata_(metadata) {}
 
-  // Loads the states of all groups; call it first. Skips damaged states, and returns the error of
-  // the first damaged one.
+  // Loads the states of all groups; call it first. If some states are damaged, still loads the
+  // others, and returns the error for the first damaged one.
   Result<void> load();
 
   // All zero for an unknown group.
   [[nodiscard]] GroupState state(GroupId group) const;
   [[nodiscard]] std::vector<GroupId> groups() const;
-  // Visits the entries after `after` in order, until `visit` returns false. `visit` must not modify
-  // the history.
+  // Visits the entries that follow `after`, in order of version, until `visit` returns false.
+  // `visit` must not modify the history.
   using Visit = std::function<bool(const Changed&)>;
   Result<void> scan(GroupId group, const Changed& after, const Visit& visit);
 
@@ -53,7 +54,8 @@ class History {
   void trimmed(GroupId group, ChunkVersion upTo);
   // Resets the state's `committed` and forgets the fills. Call it before the group's chunks are
   // dropped, so that a partly dropped group does not count as up to date after a crash. Nothing
-  // else would show that chunks are missing, because dropping leaves no tombstones.
+  // else would show that chunks are missing, because a dropped chunk is not remembered as a
+  // removal.
   void dropping(GroupId group);
   // The next three functions maintain the index entry of a chunk.
   void add(GroupId group, const Changed& change);

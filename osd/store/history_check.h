@@ -1,6 +1,8 @@
-// The part of the offline checker that compares the history with the chunks. Each chunk and each
-// remembered removal must have one entry in its group's index. Each entry must refer to a chunk or
-// a removal, and its version must not exceed its group's GroupState::last.
+// The part of the offline checker that compares the history (history.h) with the chunks. The
+// history has an index for each placement group, in which an entry records a chunk's last change.
+// The index must have one entry for each existing chunk, one for each removed chunk whose removal
+// is still on record, and no others. No entry's version may exceed the version of the group's last
+// change (GroupState::last).
 #pragma once
 
 #include <functional>
@@ -20,8 +22,8 @@ class HistoryCheck {
 
   // Call for each existing chunk.
   void header(ChunkId chunk, const ChunkHeader& header) { lookUp(chunk, header, false); }
-  // Checks the metadata other than headers and maps. If the database returns kIo or kCorrupt, the
-  // remaining keys are not checked.
+  // Checks the rest of the metadata: everything except the chunks' headers and maps. Stops at the
+  // first kIo or kCorrupt from the database.
   Result<void> rest();
 
  private:

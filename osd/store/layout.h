@@ -17,16 +17,16 @@ namespace cairn::osd {
 static_assert(std::endian::native == std::endian::little, "the format is little-endian");
 
 inline constexpr uint64_t kSuperblockCopies = 2;  // at 0 and at 4 KiB
-// The start of a store: superblocks, then unused zeros.
+// The size of the store's first area, which holds the superblocks and then unused zeros.
 inline constexpr uint64_t kHeadBytes = kMiB;
-// The largest record must fit in a quarter of the log.
+// The minimum size of the log. The largest record must fit in a quarter of this size.
 inline constexpr uint64_t kMinWalBytes = 4 * kMiB;
 inline constexpr uint64_t kMinDataBlocks = 256;
 inline constexpr uint32_t kGroupBlocks = 64;  // blocks of a chunk described by one LevelDB entry
 inline constexpr uint32_t kChunkBlocks = kBlocksPerChunk;
 inline constexpr uint32_t kChunkGroups = kChunkBlocks / kGroupBlocks;
 
-// A data block of the store, counted from the first one after the log.
+// The number of a block in the store's data area, counted from the start of that area.
 using PhysBlock = uint64_t;
 inline constexpr PhysBlock kMaxPhysBlocks = uint64_t{1} << 48;
 

@@ -1,7 +1,8 @@
-// The store's LevelDB: keys, values, and a write-behind buffer. Changes may wait in the buffer
-// because the write-ahead log makes them durable. A key that changes often is then written once.
-// Reads include the buffer. One reactor thread. Errors: kIo and kCorrupt from the database. After a
-// failed write every later call fails, because the database lacks those changes.
+// The store's LevelDB: keys, values, and a write-behind buffer. A key that changes often is written
+// only once per flush. Changes can safely wait in the buffer, because the write-ahead log makes
+// them durable. Reads see the buffered changes. One reactor thread. Errors: kIo and kCorrupt from
+// the database. Once a write to the database has failed, the database is incomplete, so every later
+// call that needs the database fails.
 #pragma once
 
 #include <functional>
@@ -19,7 +20,7 @@
 
 namespace cairn::osd {
 
-// The header of a chunk or, with no blocks, the tombstone of a removed one.
+// The header of a chunk. Also used as the tombstone of a removed chunk; `blocks` is then 0.
 struct ChunkHeader {
   GroupId group;
   ChunkVersion version;
@@ -30,7 +31,8 @@ struct ChunkHeader {
   static std::optional<ChunkHeader> decode(std::string_view key, std::string_view value);
 };
 
-// The value of a history index entry. All other fields are in the key.
+// The value of an entry in the history index (history.h). The entry's group, version and chunk are
+// in its key (keys::ChangeKey).
 struct ChangeFlags {
   bool removed = false;
 
@@ -62,8 +64,9 @@ inline constexpr char kGroupPrefix = 'g';
 inline constexpr char kChangePrefix = 'i';
 inline constexpr char kRemovedPrefix = 'r';
 
-// An extent group is the entry that describes kGroupBlocks blocks of a chunk. A chunk's header
-// sorts directly before its extent groups, because they are read together.
+// In group() and ChunkKey::group, "group" means an *extent group*, not a placement group. An extent
+// group is a database entry that describes kGroupBlocks blocks of a chunk. A chunk's header sorts
+// directly before its extent groups, because they are read together.
 std::string header(ChunkId chunk);
 std::string group(ChunkId chunk, uint32_t group);
 struct ChunkKey {
@@ -79,8 +82,8 @@ std::optional<ChunkId> parseRemoved(std::string_view key);
 // The state of a placement group.
 std::string groupState(GroupId group);
 std::optional<GroupId> parseGroupState(std::string_view key);
-// History index entries sort by version. The keys of a placement group share a prefix of this
-// length.
+// In the history index, the keys of one placement group share a prefix of kChangeGroupBytes bytes.
+// Within the group they sort by version.
 inline constexpr size_t kChangeGroupBytes = 9;
 std::string change(GroupId group, ChunkVersion version, ChunkId chunk);
 struct ChangeKey {
@@ -120,7 +123,7 @@ class Metadata {
   };
   using Buffer = std::map<std::string, Buffered, std::less<>>;
   Result<void> alive() const;
-  // The bool is true if the key is new to the buffer.
+  // The returned bool is true if the key was not in the buffer before.
   std::pair<Buffer::iterator, bool> change(std::string key, std::optional<std::string> value);
 
   std::unique_ptr<Kv> kv_;

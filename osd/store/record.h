@@ -24,12 +24,12 @@ enum class RecordKind : uint8_t {
   kReserve = 3,  // the pieces are reserved, without data
   kZero = 4,     // the record has one piece, whose blocks become holes (`phys` is zero)
   kRemove = 5,
-  kClone = 6,    // the pieces share their disk blocks with another range
-  kDrop = 7,     // removes the chunks together with their history entries
+  kClone = 6,    // the pieces share their disk blocks with the source in Record::clone
+  kDrop = 7,     // removes the chunks, and their entries in the placement group's history
   kForget = 8,   // deletes the state of a placement group that has no chunks
-  kFill = 9,     // like kDirect, but into holes; the store remembers the fill until the placement
-                 // group's `committed` number reaches the fill's number
-  kUnfill = 10,  // rolls back the fill that the stamp names: its one piece becomes a hole
+  kFill = 9,     // like kDirect, but into holes. kUnfill can undo it while its number
+                 // (stamp.version) is above the placement group's `committed` number
+  kUnfill = 10,  // undoes the fill numbered stamp.version; the record's only piece becomes a hole
   kNote = 11,    // carries only the stamp
 };
 
@@ -52,18 +52,18 @@ struct Record {
   std::vector<Piece> pieces;    // ascending
   std::vector<uint32_t> crcs;   // kDirect, kInline, kClone, kFill: one per block, in piece order
   std::vector<ChunkId> chunks;  // kRemove, kDrop
-  CloneRange clone = {};        // kClone: blocks of the range outside the pieces become holes
+  CloneRange clone = {};        // kClone: target blocks that no piece covers become holes
 
   [[nodiscard]] uint32_t blocks() const;
   // True if the record turns its blocks into holes.
   [[nodiscard]] bool clears() const {
     return kind == RecordKind::kZero || kind == RecordKind::kUnfill;
   }
-  // Everything but the data of kInline, which the caller appends.
+  // Encodes the record. For kInline, the result lacks the data; the caller must append it.
   [[nodiscard]] std::string encode() const;
-  // nullopt if the record is malformed, or is impossible in a store with `dataBlocks` blocks. For a
-  // kInline record, checks the size of the payload and sets `data` to it. For other records `data`
-  // becomes empty.
+  // Returns nullopt if the record is malformed, or is impossible in a store with `dataBlocks`
+  // blocks. `data` is an output: the payload of a kInline record, whose size is checked too. For
+  // other kinds, `data` is set to empty.
   static std::optional<Record> decode(Bytes bytes, uint64_t dataBlocks, Bytes& data);
 };
 

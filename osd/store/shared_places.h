@@ -1,8 +1,10 @@
 // Reference counts of shared places. A place is a data block on disk; after clone(), several chunk
-// blocks can share one place. The first reference to a place is not counted. Kept in memory only:
-// Store::open() rebuilds the counts from the chunk maps, so the counts cannot leak places or
-// disagree with the maps. Costs about 100 bytes per contiguous run with equal counts. One reactor
-// thread.
+// blocks can share one place. Only the extra references are counted: a place that three chunk
+// blocks share has the count 2, and an unshared place has no entry.
+//
+// Kept in memory only. Store::open() rebuilds the counts from the chunks' maps, which give the
+// place of each block (chunk_maps.h). So the counts cannot leak places or disagree with the maps.
+// Adjacent places with the same count form one entry of about 100 bytes. One reactor thread.
 #pragma once
 
 #include <map>
@@ -21,8 +23,8 @@ class SharedPlaces {
   void release(PhysRun run, std::vector<PhysRun>& unnamed);
   [[nodiscard]] bool contains(PhysBlock block) const;
   [[nodiscard]] bool empty() const { return runs_.empty(); }
-  // Subtracts one from every count. Call it once if add() was called for every reference, including
-  // the first of each place, as in a scan of the chunk maps.
+  // Subtracts one from every count. Call it once after rebuilding the counts, because the rebuild
+  // calls add() even for the first reference to a place.
   void discountFirst();
 
  private:

@@ -1,5 +1,5 @@
-// The first blocks of a store: its format, identity and layout. create() writes two copies. Their
-// contents change only when the store is upgraded to the current version.
+// The first blocks of a store: its format, identity and layout. Store::create() writes two copies.
+// Their contents change only when the store is upgraded to a newer format version.
 #pragma once
 
 #include <string>
@@ -20,7 +20,8 @@ struct Superblock {
   uint64_t walBytes = 0;
   uint64_t dataOffset = 0;
   uint64_t dataBlocks = 0;
-  // True if a copy on disk has format version 2. Writes always use the current version.
+  // True if at least one of the two copies on disk has the older format version 2. This field only
+  // reports what was read: a superblock is always written in the current version.
   bool old = false;
 
   [[nodiscard]] bool ownLogFile() const { return walOffset == 0; }
@@ -53,8 +54,8 @@ struct DamagedSuperblock {
 Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string& path,
                                         std::optional<DamagedSuperblock>* damage);
 
-// If the data is on a raw device, the store's file named "block" holds only a device record. That
-// record is one block long and names the device.
+// A store normally keeps its data in a file named "block". If the data is on a raw device, that
+// file holds only a *device record*: a 4 KiB block with the device's path.
 void encodeDeviceRecord(const std::string& device, MutBytes block);
 // nullopt if `block` is not a device record.
 std::optional<std::string> decodeDeviceRecord(Bytes block);

@@ -1,4 +1,5 @@
-// Pools in which every member of a group holds one shard of each chunk: pool_kind.h.
+// The PoolKind (pool_kind.h) of erasure-coded pools, in which every member of a group holds one
+// shard of each chunk. A *row* is a block position within a shard: row r is block r of each shard.
 #pragma once
 
 #include "osd/service/damage_list.h"
@@ -43,7 +44,7 @@ class ErasurePool final : public PoolKind {
   Task<Result<Mended>> mend(GroupRef group, ChunkId chunk) override;
 
  private:
-  // Returns kCorrupt on damage. Requires: the rows are locked.
+  // Returns kCorrupt if it meets a damaged shard. Requires: the rows that hold `blocks` are locked.
   Task<Result<ReadData>> readBlocks(GroupRef group, ChunkId chunk, BlockRange blocks);
   // Like readBlocks(), but repairs the damage. Requires: the rows are locked exclusively.
   Task<Result<ReadData>> readHealed(GroupRef group, ChunkId chunk, BlockRange blocks);

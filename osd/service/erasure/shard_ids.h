@@ -1,12 +1,13 @@
 // The ids of chunks and groups in erasure-coded pools.
 //
-// On the wire a shard has the id of its chunk; the map says which shard the receiver holds. In the
-// store the shard number is part of both chunk and group ids. So if an OSD once held another shard
-// of the same group, that data forms a separate group and is never mistaken for the new shard.
+// On the wire a shard has the id of its chunk; the cluster map says which shard the receiver holds.
+// In the store, the shard number is part of both the chunk id and the group id. Example: an OSD
+// held shard 1 of a group and is later given shard 3. The store keeps the old data as a separate
+// group, so it is never mistaken for shard 3.
 //
-// Each chunk may have a staged chunk (staged_op.h) in the same group. Its id is the chunk's id with
-// the top bit set. Replicated pools have only shard 0 and no staged chunks, so their ids are the
-// same on the wire and in the store.
+// Each chunk may have a staged chunk (staged_op.h) in the same group. The staged chunk holds the
+// slots of the chunk's changes, and has the chunk's id with the top bit set. Replicated pools have
+// only shard 0 and no staged chunks, so their ids are the same on the wire and in the store.
 #pragma once
 
 #include "common/base/ids.h"

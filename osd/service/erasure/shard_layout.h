@@ -1,9 +1,10 @@
 // How a chunk of an erasure-coded pool lies on its shards.
 //
-// A stripe has `data` units of consecutive blocks, one for each data shard. It also has `parity`
-// units that are computed from them. Stripe s of a chunk takes the rows [s * unit, (s + 1) * unit)
-// of every shard. Row r of the parity shards is computed only from row r of the data shards. All
-// sizes are in blocks of 4 KiB.
+// A *unit* is a run of `unit` consecutive blocks. A stripe has one unit on each of the `data` data
+// shards, and one computed unit on each of the `parity` parity shards. *Row* r of a shard is the
+// shard's r-th block. Stripe s of a chunk takes the rows [s * unit, (s + 1) * unit) of every shard.
+// Row r of the parity shards is computed only from row r of the data shards. All sizes are in
+// blocks of 4 KiB.
 //
 // For example, with data = 2 and unit = 16:
 //
@@ -57,8 +58,8 @@ struct ShardLayout {
   // The data shards that hold blocks of the range.
   [[nodiscard]] ShardSet shardsOf(BlockRange blocks) const;
 
-  // Cuts the range into pieces. A partially covered stripe is a piece of its own. The other pieces
-  // are whole stripes: as many as fit into `most` blocks, but at least one.
+  // Cuts the range into pieces. A partially covered stripe is a piece of its own. Each other piece
+  // consists of whole stripes: as many as fit into `most` blocks, but at least one stripe.
   [[nodiscard]] std::vector<BlockRange> pieces(BlockRange blocks, uint32_t most) const;
   [[nodiscard]] bool wholeStripes(BlockRange blocks) const;
 };

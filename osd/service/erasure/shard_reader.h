@@ -1,8 +1,9 @@
-// Reads rows of a chunk's shards from their holders. If no in-sync member can supply a shard,
-// decodes it from the others.
+// Reads rows of a chunk's shards. Row r is block r of each shard (shard_layout.h). Each shard is
+// read from its *holder*: the in-sync member that stores it. If the holder is missing or cannot
+// supply the rows, they are decoded from other shards. All reads verify checksums.
 //
-// Runs on the primary. Requires: the rows are locked, shared or exclusively. One call may read no
-// more than 4 MiB of each shard. Everything returned is verified. One reactor thread.
+// Runs on the primary. One reactor thread. Requires: the rows are locked, shared or exclusively,
+// and one call asks for at most 4 MiB of each shard.
 #pragma once
 
 #include <map>
@@ -26,7 +27,7 @@ class ShardReader {
       : env_(env), store_(store), map_(map), groups_(groups), members_(members) {}
 
   // Reads rows of one shard from its holder. kUnavailable: there is no holder, or it does not
-  // reply. kCorrupt, kIo: the rows are damaged there.
+  // reply. kCorrupt, kIo: the rows are damaged on the holder.
   Task<Result<ReadData>> direct(GroupRef group, ChunkId chunk, uint8_t shard, BlockRange rows);
 
   struct Decoded {

@@ -1,9 +1,9 @@
-// Rebuilds one member's shard of a chunk from the other shards (compare Equalizer). Used to bring a
-// member up to date, to replace a lost shard, and to move a shard. Also repairs damage on in-sync
-// members.
+// Rebuilds one member's shard of a chunk from the other shards, as Equalizer does for copies. Used
+// to bring a member up to date, to replace a lost shard, and to move a shard. Also repairs damage
+// on in-sync members. A *row* is a block position within a shard: row r is block r of each shard.
 //
-// One reactor thread. Errors: those of MemberCalls; kCorrupt: too much of a stripe is damaged;
-// kUnavailable: too few shards can be read; kStaleEpoch: the primaryship has ended.
+// One reactor thread. Errors: kCorrupt if too much of a stripe is damaged; kUnavailable if too few
+// shards can be read; kStaleEpoch if this OSD has ceased to be the primary; any of MemberCalls.
 #pragma once
 
 #include "osd/service/chunk_table.h"
@@ -32,9 +32,9 @@ class ShardRebuilder {
         reader_(reader),
         probe_(probe) {}
 
-  // Brings another member's shard up to date. Requires: the shard is already correct, except for
-  // `rows` and its version. If no in-sync member has the chunk, removes it on `member`. Waits for a
-  // Throttle::Turn before each batch of rows. Returns the bytes sent.
+  // Brings the shard on `member`, another OSD, up to date. Requires: only the shard's version and
+  // the blocks in `rows` may be out of date. If no in-sync member has the chunk, removes the chunk
+  // on `member`. Waits for `throttle` before each batch of rows. Returns the bytes sent.
   Task<Result<uint64_t>> rows(GroupRef group, ChunkId chunk, Holder member, BlockSet rows,
                               Throttle& throttle);
   // True if any in-sync member has the chunk.
@@ -42,11 +42,11 @@ class ShardRebuilder {
   // Rewrites the blocks that in-sync members cannot read, and returns their count. Requires: the
   // rows are locked exclusively. kCorrupt if some cannot be rebuilt; the rest are still repaired.
   Task<Result<uint64_t>> heal(GroupRef group, ChunkId chunk, BlockRange rows);
-  // Reads all shards of the chunk, repairs damage, and checks parity against data. A wrong shard
-  // with valid checksums is rebuilt if it can be identified with certainty. Returns the number of
-  // blocks written. Errors: as heal().
+  // Reads all shards of the chunk, repairs damage, and checks parity against data. The two may
+  // disagree although all checksums are valid. scrub() then rebuilds the wrong shard, but only if
+  // it is certain which one that is. Returns the number of blocks written. Errors: as heal().
   Task<Result<uint64_t>> scrub(GroupRef group, ChunkId chunk, Throttle& throttle);
-  // The chunk's blocks (not rows) that can be neither read nor decoded.
+  // The blocks that can be neither read nor decoded. These are the chunk's block numbers, not rows.
   Task<Result<std::vector<BlockRange>>> lost(GroupRef group, ChunkId chunk, Throttle& throttle);
 
  private:

@@ -1,6 +1,6 @@
-// A chunk's slots are kept in a separate chunk, its staged chunk (staged_slots.h). After a second
-// without changes, the sweeper removes the staged chunk from every member, which frees the slots.
-// Runs on the primary.
+// Frees the slots of idle chunks. Runs on the primary. The slots of a data chunk are kept in a
+// second chunk, its *staged chunk* (staged_slots.h). When the data chunk has not changed for one
+// second, the sweeper removes the staged chunk from every member.
 //
 // One reactor thread.
 #pragma once
@@ -24,8 +24,8 @@ class SlotSweeper {
         stop_(env.reactor),
         scope_(env.reactor) {}
 
-  // Call when a change has finished with its slot (StagedSlots::leave). Sweeps every second until
-  // no slots remain.
+  // Call when a change has finished with its slot (StagedSlots::leave). Starts the periodic sweeps,
+  // unless they are running. They run once a second until no slots remain.
   void begin();
   // Waits for these chunks' changes in flight, then removes their slots. After an error a member
   // may still have the slots, and the sweep is retried later.

@@ -1,12 +1,16 @@
-// Allocates the slots of staged chunks (staged_op.h), on the group's primary.
+// Allocates slots, on the group's primary. A change of a chunk is first stored in a *slot* of the
+// chunk's companion, the *staged chunk* (staged_op.h). A slot is a head block that describes the
+// change, followed by the new data (its rows). A *primaryship* is one term of this OSD as a group's
+// primary.
 //
 // Slots have fixed sizes and positions, so a block that held rows never becomes a slot's head
 // block. Rows left over from an older, longer change are therefore harmless.
 //
 // A slot stays on disk after its change is applied everywhere. Usually a later change overwrites
-// it, at no extra cost. The mutation that overwrites or removes a slot also tells the member that
-// the slot's change is committed. So if a member lacks a change's slot, and no member has recorded
-// the change as committed, the change was never decided.
+// the slot, which saves a separate removal. A member that overwrites or removes a slot also records
+// that the slot's change is committed. So suppose a member lacks a change's slot, and no member has
+// recorded the change as committed. Then that member never had the slot, and the change was never
+// acknowledged.
 //
 // One reactor thread; nothing here suspends.
 #pragma once
@@ -28,14 +32,15 @@ std::optional<SlotPlace> slotPlaceAt(uint32_t block);
 
 class StagedSlots {
  public:
-  // Allocates a slot for `blocks` blocks. nullopt while all suitable slots are taken or the staged
-  // chunk is being removed. Forgets the slots of earlier primaryships, although members may still
-  // have them.
+  // Allocates a slot for `blocks` blocks and returns its first block. Returns nullopt while all
+  // suitable slots are taken or the staged chunk is being removed. A slot that an earlier
+  // primaryship used counts as free, even if members still store it.
   std::optional<uint32_t> take(const GroupRef& group, ChunkId chunk, uint32_t blocks,
                                TimePoint now);
-  // Call when the change failed or its slot is gone.
+  // Frees the slot for reuse at once. Call if the slot's change has failed.
   void free(ChunkId chunk, uint32_t slot);
-  // Call when the change has been applied everywhere.
+  // Call when the slot's change, numbered `number`, has been applied everywhere. The slot stays on
+  // disk, and take() can reuse it once that number is committed.
   void leave(ChunkId chunk, uint32_t slot, ChunkVersion number);
 
   struct Idle {
@@ -44,7 +49,8 @@ class StagedSlots {
   };
   // The chunks with no slot in use and no call of take() since `before`.
   [[nodiscard]] std::vector<Idle> idleSince(TimePoint before) const;
-  // Forgets the slots of ended primaryships. The next primaryship removes them from the members.
+  // Forgets the slots of ended primaryships. The next primaryship removes those slots from the
+  // members.
   void forgetOthers();
   // True if this primaryship has a change staged for the chunk, or had one recently.
   [[nodiscard]] bool knows(const GroupRef& group, ChunkId chunk) const {

@@ -30,17 +30,20 @@ class StripeResolver {
 
   // The combined replies of all in-sync members.
   struct Known {
-    // The greatest committed number of any member. All members have applied the changes up to it.
+    // The greatest committed number of any member. All members have applied the changes up to it,
+    // except perhaps removals of chunks.
     ChunkVersion committed;
     ChunkVersion least;  // the smallest committed number of any member
     ChunkVersion last;   // the greatest mutation number that any member has seen
-    // The changes after `least`, not only those after `committed`: a returning member may have
-    // missed removals, because these are allowed even while too few members are in sync.
+    // The changes numbered above `least`. Starting at `committed` could miss a removal that a
+    // member lacks: chunks are removed even while too few members are in sync, and the member may
+    // have been absent then.
     std::vector<Changed> changed;
   };
-  // Before it resolves any change, resolve() runs the callback `alone`. The callback must ensure
-  // that absent OSDs can return only through recovery, because they may lack the change. If a
-  // member causes an error, `failed` names that member. It is safe to retry resolve().
+  // resolve() applies or rolls back unfinished changes only on the in-sync members. So if it finds
+  // any, it first calls `alone`, which must ensure that absent OSDs can return to the group only
+  // through recovery. If a member causes an error, resolve() sets `failed` to that member. It is
+  // safe to retry resolve().
   using Alone = std::function<Task<Result<void>>()>;
   Task<Result<void>> resolve(GroupRef group, Known known, const Alone& alone,
                              std::optional<OsdId>& failed);
@@ -60,7 +63,7 @@ class StripeResolver {
 
   Task<Result<void>> look(GroupRef group, const Members& members, ChunkId chunk,
                           ChunkVersion committed, AllFound& found, std::optional<OsdId>& failed);
-  // A slot whose head a member cannot read.
+  // A slot (staged_op.h) with a head block that `member` cannot read.
   struct Unread {
     Member member;
     uint32_t slot;

@@ -1,19 +1,21 @@
-// Changes stripes, on the primary of an erasure-coded group. staged_op.h describes the method.
+// Changes stripes, on the primary of an erasure-coded group. staged_op.h describes the method. A
+// row is one block of a shard (shard_layout.h).
 //
 // Invariants
-//  - A staged change takes two rounds: every affected member stores its slot, then each applies the
-//    change. A round ends only when it is durable on these members. The change is acknowledged
-//    after the first round, because it is then certain to complete.
+//  - A staged change takes two rounds. In the first, every affected member stores the new rows in a
+//    slot. In the second, these members apply the change. A round ends only when its writes are
+//    durable on all of them. The change is acknowledged after the first round, because it is then
+//    certain to complete.
 //  - The common case is a fill, a write of whole stripes into holes. It takes one round, in which
 //    each member stores its rows directly in the chunk.
 //  - The rows stay locked exclusively until the last round ends. So a read returns only data that
 //    every in-sync member holds, and a change builds only on applied changes.
-//  - The slots stay (staged_slots.h) until the chunk has not changed for a second.
-//  - A member that does not confirm a round is excluded before the next begins (Membership). If
-//    that fails, the outcome is unknown, and the group is not served until a primary has resolved
-//    the staged changes (StripeResolver).
-//  - A joiner takes part in all rounds if its `following` flag is set (group_table.h). Otherwise
-//    the chunk is added to its backlog.
+//  - A chunk's slots are freed once the chunk has not changed for a second (slot_sweeper.h).
+//  - A member that does not confirm a round is excluded before the next begins (Membership). If the
+//    exclusion fails, the change's outcome is unknown, and the group is not served until a primary
+//    has resolved the staged changes (StripeResolver).
+//  - A joining member takes part in all rounds if its `following` flag is set (group_table.h).
+//    Otherwise the chunk is added to that member's backlog, to be recovered later.
 //
 // One reactor thread.
 #pragma once
@@ -51,30 +53,35 @@ class StripeWriter {
         sweeper_(sweeper),
         scope_(env.reactor) {}
 
-  // A change of whole blocks. If `source` is set, the blocks become a clone of the same blocks of
-  // that chunk. If neither `data` nor `source` is set, they become zeros. A clone covers whole
-  // stripes, and its source must be locked shared.
+  // A change of whole blocks. Their new content is one of:
+  //   - the bytes in `data`;
+  //   - a clone of the blocks with the same numbers in chunk `source`. The range must cover whole
+  //     stripes, and the caller must hold a shared lock on the source's blocks;
+  //   - zeros, if neither `data` nor `source` is set.
   struct Change {
     BlockRange blocks;
     Buffer data;
     std::vector<uint32_t> crcs;  // one per block, if there is data
     ChunkId source = {};
   };
-  // Changes one piece (ShardLayout::pieces). `held` locks the rows exclusively. `allowed` is called
-  // just before the change is numbered. Errors: those of `allowed`; kNoSpace: a member is full, and
-  // nothing changed; kCorrupt: required rows are unreadable; kUnavailable, kStaleEpoch: the outcome
-  // is unknown.
+  // Requires: `change` covers either a part of one stripe, or whole stripes (see
+  // ShardLayout::pieces); `held` holds an exclusive lock on the rows. `allowed` is called just
+  // before the change gets its number, and can refuse the change by returning an error.
+  // Errors: those of `allowed`; kNoSpace: a member is full, and nothing changed; kCorrupt: required
+  // rows are unreadable; kUnavailable, kStaleEpoch: the outcome is unknown.
   Task<Result<ChunkVersion>> change(GroupRef group, ChunkId chunk, Change change,
                                     std::function<Result<void>()> allowed, Held held);
   // Reserves space for the blocks on every affected shard. Errors: as change(), but kNoSpace may
   // leave a partial reservation.
   Task<Result<void>> allocate(GroupRef group, ChunkId chunk, BlockRange blocks);
 
-  // Waits for the rounds that are still running. They end soon after the primaryships end.
+  // Waits for the rounds that are still running. A round ends soon after this OSD stops being the
+  // primary of the round's group.
   Task<void> close() { return scope_.join(); }
 
  private:
-  // A shard's new rows, laid out as a slot with room for its head block.
+  // A shard's new rows, laid out as a slot: room for the head block that describes the change
+  // (staged_op.h), then the rows.
   struct NewRows {
     Buffer slot;                 // the slot's bytes; released once the change is staged
     std::vector<uint32_t> crcs;  // one per row

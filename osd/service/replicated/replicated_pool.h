@@ -1,4 +1,5 @@
-// Pools in which every member of a group holds a whole copy of each chunk: pool_kind.h.
+// Implements pool_kind.h for pools in which every member of a group holds a whole copy of each
+// chunk.
 #pragma once
 
 #include "osd/service/copy_vote.h"
@@ -41,11 +42,12 @@ class ReplicatedPool final : public PoolKind {
 
  private:
   // ---- requests.cc ----
-  // For a chunk that was written but is missing here: restores it from another member. kStale if no
-  // member has it.
+  // Restores from another member a chunk that is known to hold data but is missing on this OSD.
+  // Errors: kStale if no member has the chunk.
   Task<Result<void>> recall(GroupRef group, ChunkId chunk);
-  // Admits a client's mutation and locks its blocks, after restoring missing chunks. kStale: a
-  // chunk was removed or is lost.
+  // Admits a client's mutation and locks its blocks. If necessary, first calls recall() for the
+  // mutation's chunk and for the source of a clone. `sourceWritten`: that source is known to hold
+  // data. Errors: kStale if one of the two chunks was removed or is lost.
   Task<Result<Locked>> lockToChange(const Context& ctx, const Mutation& m, Served& served,
                                     bool sourceWritten = false);
   // `locked` covers the blocks of all pieces, and outlives the call.
