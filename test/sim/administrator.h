@@ -1,5 +1,5 @@
 // Simulates an administrator of a cluster under load. Marks OSDs out and in, reweights, adds and
-// removes them; changes the class, sizes and copy count of pools; pauses rebalancing.
+// removes them; changes a pool's device class, min-size and copy count; pauses rebalancing.
 #pragma once
 
 #include <set>

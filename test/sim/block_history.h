@@ -1,11 +1,15 @@
-// Records the operations on one shared 4 KiB block and checks that they are linearizable. Some
-// order of the operations must explain every read. If A ended before B began, A must precede B in
-// that order. An operation without a reply may have taken effect at any time since it began, or
-// never.
+// Records the operations on one shared 4 KiB block and checks that they are linearizable. That is,
+// some sequential order of the operations must explain the result of every read. If A ended before
+// B began, A must precede B in that order. An operation without a reply may have taken effect at
+// any time since it began, or never.
 //
-// A history covers the same block of two files, because the first file is also copied to the
-// second. The check runs afterwards and follows all orders at once. An operation takes effect just
-// in time, when another one depends on it (G. Lowe, "Testing for linearizability", 2017). No I/O.
+// Kind::kCopy copies the block from one file to a second file, so a history covers the block in
+// both files.
+//
+// The check runs after the recording. It goes through the events, and keeps the set of all states
+// that some valid order can reach. To keep that set small, it delays the effect of a change until
+// the change ends or another operation depends on it (G. Lowe, "Testing for linearizability",
+// 2017). No I/O.
 #pragma once
 
 #include <array>
@@ -41,17 +45,18 @@ class BlockHistory {
   // ---- Recording ----
   Id begin(Op op, std::string who);
   void end(Id id);  // the operation succeeded
-  // `seen`: bit mask of the cells that lie within the file.
+  // Ends a read. `seen`: bit mask of the cells that lay within the file; only these are checked.
   void endRead(Id id, const Content& found, uint8_t seen = 0xff);
-  void refuse(Id id);   // it failed: it has already taken effect, or never will
-  void durable(Id id);  // it succeeded and survives any crash
+  // The operation failed. It may have taken effect before this call, but cannot do so later.
+  void refuse(Id id);
+  void durable(Id id);  // the operation succeeded and survives any crash
 
   // ---- Checks: return the violation, or an empty string ----
   [[nodiscard]] std::string check();
   // Checks the content `found` after a crash of the whole cluster or of all mounts, and starts a
   // new history. If all completed changes were durable, the check is as strict as without a crash.
-  // Otherwise a cell may hold any of its values, except those that a durable change has definitely
-  // overwritten.
+  // Otherwise a cell may hold its initial value or any value written to it, unless a durable change
+  // has definitely overwritten that value.
   [[nodiscard]] std::string crashed(const Content& found);
 
  private:
@@ -66,7 +71,7 @@ class BlockHistory {
   // One possible outcome of the events so far.
   struct State {
     Content now{};
-    uint64_t done = 0;  // pending operations that took effect; one bit per index of open_
+    uint64_t done = 0;  // bit i is set if the pending operation open_[i] has taken effect
     // Values that pending copies have read and not yet written.
     std::vector<std::pair<size_t, std::array<uint64_t, kCells>>> copied = {};
     auto operator<=>(const State&) const = default;
@@ -84,7 +89,7 @@ class BlockHistory {
 
   Content initial_{};
   std::vector<Done> ops_;
-  std::vector<Id> events_;  // an operation begins, or ends
+  std::vector<Id> events_;  // in time order; one entry for an operation's begin, one for its end
   std::vector<Id> open_;    // pending operations during the check; kNever: a free entry
   States states_;
 };

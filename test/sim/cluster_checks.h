@@ -1,5 +1,5 @@
-// Checks of a whole cluster at rest. Requires: no mount is left and all daemons are up. Call them
-// from the test's main flow; a violation fails the test.
+// Checks of a whole cluster at rest. Requires: all mounts have ended, and all daemons are up. Call
+// them from the test's main flow; a violation fails the test.
 #pragma once
 
 #include "test/sim/sim_cluster.h"
@@ -7,8 +7,8 @@
 namespace cairn::sim::test {
 
 enum class Equality : uint8_t {
-  kExact,      // compare every block and version: no operation was interrupted
-  kBelowSize,  // compare up to end of file: a killed mount's writes past it may differ
+  kExact,      // compare every block and version; use it if no operation was interrupted
+  kBelowSize,  // compare up to end of file; a killed mount may leave unequal copies past it
 };
 
 // Waits until deleted chunks and orphans are gone, every group has all its copies or shards, OSDs
@@ -16,8 +16,8 @@ enum class Equality : uint8_t {
 void checkDrained(SimCluster& cluster);
 // The MDS's invariants hold.
 void checkState(SimCluster& cluster);
-// OSDs store exactly the chunks that the MDS knows. The members of a group hold identical copies,
-// or each its own shard of the same data.
+// OSDs store exactly the chunks that the MDS knows. The members of a group hold identical copies
+// or, in an erasure-coded pool, matching shards.
 void checkReplicas(SimCluster& cluster, Equality equality);
 // Stops the daemons and runs the offline checker, which must find nothing.
 void checkStores(SimCluster& cluster);

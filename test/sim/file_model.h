@@ -20,19 +20,22 @@ class FileModel {
   // The expected result of a read, cut at the end of the file.
   [[nodiscard]] std::string read(uint64_t offset, uint64_t length) const;
 
-  // ---- Changes. Record a change before it begins. Mark it as durable after it has ended. ----
+  // ---- Changes ----
+  // Call write(), truncate(), zero() or extend() before the real operation begins. Call written(),
+  // truncated() or synced() after an operation has made changes durable.
   void write(uint64_t offset, const std::string& data);
-  void written(uint64_t offset, const std::string& data);  // durable: O_DIRECT
+  void written(uint64_t offset, const std::string& data);  // after a write with O_DIRECT
   void truncate(uint64_t size);
   void truncated(uint64_t size);  // durable
   void zero(uint64_t offset, uint64_t length);
   void extend(uint64_t size);  // no effect if `size` is below the current size
-  void synced();               // all of it is durable
+  void synced();               // all changes so far are durable
 
   // Whether the file could differ from the model after a crash.
   [[nodiscard]] bool uncertain() const { return !layers_.empty() || sizeLow_ != sizeHigh_; }
-  // Checks the contents `found` after a crash, from base() on, and adopts them as durable. Returns
-  // the violation, or an empty string.
+  // Checks the file's `size` and contents after a crash; `found` holds the bytes from base() on. If
+  // they are allowed, makes them the model's durable state and returns an empty string. Otherwise
+  // returns a description of what is wrong.
   [[nodiscard]] std::string adopt(uint64_t size, std::string found);
 
  private:
@@ -40,7 +43,7 @@ class FileModel {
   struct Layer {
     uint64_t from, to;
     std::string data;  // empty: zeros
-    bool certain;      // no older data can appear in this range
+    bool certain;      // durable: a crash cannot bring back older data in this range
     [[nodiscard]] char at(uint64_t i) const { return data.empty() ? '\0' : data[i - from]; }
   };
   void resize(uint64_t size);
@@ -48,7 +51,7 @@ class FileModel {
   const uint64_t base_;
   uint64_t size_ = 0;
   std::string bytes_;   // from base_ on
-  std::string stable_;  // the same, as of the last sync; zeros past its end
+  std::string stable_;  // bytes_ as of the last sync; bytes past its end count as zeros
   std::vector<Layer> layers_;
   uint64_t sizeLow_ = 0, sizeHigh_ = 0;  // range of possible sizes after a crash
 };

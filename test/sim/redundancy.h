@@ -8,12 +8,14 @@ namespace cairn::sim::test {
 
 // Two copies or three, on three OSDs.
 ClusterOptions fewOsds(uint64_t seed);
-// Odd seeds get three copies. Even seeds get 4+2, 2+1 or 3+2; with 3+2 a chunk's last stripe is
-// incomplete. For half of the even seeds min-size is the number of data shards. The number of OSDs
-// is the size of a group plus `more`.
+// Odd seeds get three copies. Even seeds get the erasure code 4+2, 2+1 or 3+2. For half of the even
+// seeds, min-size is the number of data shards; for the other half it is one higher. With 3+2 a
+// chunk's last stripe is partial, because the chunk size is not a multiple of the stripe size.
+// `more` is the number of extra OSDs, beyond those that one group needs.
 ClusterOptions copiesOrShards(uint64_t seed, size_t more, Duration outAfter = 10min);
 
-// How many OSDs the scenarios take away at once. All data stays readable.
+// How many OSDs a scenario may kill or pause at once. With that many missing, all data stays
+// readable.
 size_t mayBeAway(const ClusterOptions& options);
 
 }  // namespace cairn::sim::test

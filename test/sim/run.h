@@ -1,5 +1,5 @@
 // Random workloads on a whole cluster, and the checks common to all scenarios: the workload makes
-// progress, and the cluster is consistent at rest.
+// progress, and the cluster is consistent once all work has ended.
 #pragma once
 
 #include <memory>
@@ -23,11 +23,11 @@ class Load {
 
   SimCluster& cluster;
 
-  // Runs the world for `duration`. Returns false once the workload has finished or failed.
+  // Runs the simulation for `duration`. Returns false once the workload has finished or failed.
   bool go(Duration duration);
   // True if the workload has finished or failed.
   [[nodiscard]] bool over() const { return done() || !failure().empty(); }
-  // Runs the world until the workload has finished.
+  // Runs the simulation until the workload has finished.
   void finish();
   // Fails the test if the workload has recorded a failure.
   void judge() const;
@@ -36,7 +36,8 @@ class Load {
   explicit Load(SimCluster& c) : cluster(c) {}
   void mountAll();
   void unmountAll();
-  // Checks that the cluster at rest is consistent with its files. Requires: no mount is left.
+  // Waits until the cluster's background work has ended. Then checks the MDS's state, the copies on
+  // the OSDs, and the stores. Stops the daemons. Requires: no mount is left.
   void checkAtRest(Equality equality);
 
  private:
@@ -49,11 +50,12 @@ class Run : public Load {
  public:
   Run(uint64_t seed, ClusterOptions options);
 
-  // Starts `steps` operations of every worker.
+  // Starts all workers. Each runs `steps` operations.
   void begin(uint64_t steps);
   // Compares each worker's directory with its model.
   void verify();
-  // Remounts after the mounts were killed, and releases the workers' lock.
+  // Remounts after the mounts were killed. Also removes the directory that the workers use as a
+  // lock, in case a killed worker held it.
   void mountAgain();
   void check(Equality equality);
 
@@ -69,7 +71,7 @@ class Run : public Load {
 
   SeededRandom random_;
   Shared shared_;
-  std::vector<std::unique_ptr<Worker>> workers_;  // outlive the cluster: they run on it
+  std::vector<std::unique_ptr<Worker>> workers_;  // must outlive cluster_, which runs their tasks
   SimCluster cluster_;
 };
 

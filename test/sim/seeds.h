@@ -7,11 +7,11 @@
 
 namespace cairn::sim::test {
 
-// The number in an environment variable.
+// The number in an environment variable; nullopt if the variable is not set.
 std::optional<uint64_t> numberOf(const char* variable);
 
 // Runs `scenario` once per seed. CAIRN_SEED selects a single seed. Otherwise CAIRN_SEEDS sets the
-// number of seeds (default: `usual`). A failure prints the line that replays it.
+// number of seeds (default: `usual`). A failure prints the command that repeats the failed run.
 void forSeeds(uint64_t usual, const std::function<void(uint64_t)>& scenario);
 
 }  // namespace cairn::sim::test

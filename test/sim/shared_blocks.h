@@ -2,8 +2,8 @@
 // operation covers one block, part of a block, or several blocks. Each block's history
 // (block_history.h) must be linearizable, and writes acknowledged as durable must survive a crash.
 //
-// There are two files, and both are written. The first is also copied to the second. Only the
-// second is truncated.
+// Applications write to two files. They also copy ranges from the first file to the second, and
+// truncate the second.
 #pragma once
 
 #include <array>
@@ -25,18 +25,18 @@ class SharedBlocks {
     // All writes use O_DIRECT, so each is durable when it returns. Contents after a crash are then
     // checked as strictly as ordinary reads.
     bool direct = false;
-    // Writes may fail with kNoSpace. Requires `direct`. The second file is not truncated, because
-    // it could not be extended again.
+    // The pool may fill up, so writes may fail with kNoSpace. Requires `direct`. The second file is
+    // then never truncated, because extending it again could fail.
     bool full = false;
   };
   SharedBlocks(uint64_t seed, Options options) : random_(seed), options_(options) {}
 
   // Creates the files. Call once.
   Task<void> prepare(Env& env, client::Filesystem& fs);
-  // `steps` operations of one agent. It ends early when its mount is killed.
+  // Runs `steps` operations of one simulated application (agent). Ends early if its mount dies.
   Task<void> run(size_t agent, size_t mount, Env& env, client::Filesystem& fs, uint64_t steps);
-  // Reads all blocks at rest, including those past the end of the second file. `crashed`: all
-  // mounts have died since the last operation.
+  // Call while no agent runs. Extends the second file to its full length, and then reads all blocks
+  // of both files. `crashed`: all mounts have died since the last operation.
   Task<void> verify(Env& env, client::Filesystem& fs, bool crashed);
   // Checks all histories recorded so far.
   void judge();
@@ -50,7 +50,7 @@ class SharedBlocks {
   static constexpr size_t kBlocks = 48;
   static constexpr size_t kCells = kBlocks * BlockHistory::kCells;
   enum File : uint8_t { kFrom, kTo };
-  struct Cells {  // of a file
+  struct Cells {  // a range of a file, in cells; a cell is a quarter of a block
     size_t from = 0, to = 0;
   };
   struct Agent {
@@ -61,7 +61,8 @@ class SharedBlocks {
     bool direct = false;
     bool refused = false;  // its last operation failed with kNoSpace
   };
-  // One operation, in the histories of all blocks that it touches.
+  // The entries of one operation: for each block that it touches, the index into `histories_` and
+  // the operation's id in that history.
   using Noted = std::vector<std::pair<size_t, BlockHistory::Id>>;
 
   Task<bool> open(Agent& a);

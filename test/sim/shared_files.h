@@ -1,9 +1,9 @@
 // Applications on all mounts that work on the same two files at once, without closing them.
 //
-// In one file all agents overwrite *slots*. A slot holds one number, repeated; every write raises
-// it. Reads and writes of a slot must be linearizable: a read is never torn, and returns a number
-// that the slot held during the read. That number is never older than the result of an earlier
-// read.
+// Each application is an *agent*. In one file all agents overwrite *slots*: fixed byte ranges, each
+// filled with copies of one number. Every write of a slot stores a higher number. Reads and writes
+// of a slot must be linearizable: a read is never torn, and returns a number that the slot held
+// during the read. That number is never lower than the result of an earlier read.
 // To the other file all agents append records. Each record must appear once, whole, and in its
 // author's order, and a reader must see all records appended before the read.
 #pragma once
@@ -28,7 +28,7 @@ class SharedFiles {
   Task<void> prepare(Env& env, client::Filesystem& fs);
   // `steps` operations of one agent.
   Task<void> run(size_t agent, Env& env, client::Filesystem& fs, uint64_t steps);
-  // Checks all slots and records, at rest.
+  // Checks all slots and records. Call it while no agent is running.
   Task<void> verify(Env& env, client::Filesystem& fs);
 
   [[nodiscard]] const std::string& failure() const { return failure_; }
@@ -39,7 +39,7 @@ class SharedFiles {
     uint64_t offset = 0;
     uint32_t length = 0;
     uint64_t begun = 0;  // the largest number whose write has begun
-    uint64_t seen = 0;   // the largest whose write has ended, or that a read has returned
+    uint64_t seen = 0;   // the largest number that a finished write stored or a read returned
     bool writing = false;
   };
   struct Agent {

@@ -1,8 +1,9 @@
 // Applications (agents) on all mounts lock the same file, with range locks and flock. Some requests
 // wait, and some are interrupted. A global table records each agent's locks. A lock counts as held
-// from the reply that grants it until the request that releases it. No two agents may hold
-// conflicting locks, a failed request must keep the locks that it does not touch, and every wait
-// must end.
+// from the reply that grants it until the request that releases it. Three rules are checked:
+//   - No two agents hold conflicting locks.
+//   - After a failed request, the agent still holds the locks that the request does not touch.
+//   - Every wait ends.
 #pragma once
 
 #include <array>
@@ -48,7 +49,8 @@ class SharedLocks {
     std::shared_ptr<client::Handle> handle;
     uint64_t life;  // differs from lives_[number] once the agent is killed
   };
-  using Bytes = std::array<LockType, kBytes + 1>;  // the last one is the flock
+  // An agent's locks: one element for each lockable byte of the file, then one for its flock.
+  using Bytes = std::array<LockType, kBytes + 1>;
   Task<bool> step(Agent& a);
   Task<void> interruptLater(Env& env, std::shared_ptr<client::LockWait> wait, Duration after);
   // Records the locks that the agent holds from this point on.

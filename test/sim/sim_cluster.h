@@ -1,8 +1,8 @@
 // A whole Cairn cluster in one simulated world: one MDS, some OSDs with small stores and some
 // mounts, each on its own host. They run the production code; only their environment is simulated.
 //
-// Call from the test's main flow, never from a coroutine: every function runs the world until its
-// work is done. A daemon that does not start or stop properly fails the test.
+// Call from the test's main flow, never from a coroutine, because the functions run the simulation
+// until their work is done. A daemon that does not start or stop properly fails the test.
 #pragma once
 
 #include <deque>
@@ -30,15 +30,17 @@ struct ClusterOptions {
   size_t osds = 3;
   uint16_t replicas = 3;
   size_t clients = 2;
-  Duration outAfter = 10min;                // of OSDs that are down
+  Duration outAfter = 10min;                // an OSD that is down this long is marked out
   std::optional<StripedPool> striped = {};  // if set, all files are in this pool
   uint32_t stripedGroups = 16;              // few, so that files share them
-  uint64_t storeBytes = 128 * kMiB;         // of an OSD
-  // The failure domains that OSDs report: OSD i is on host i / osdsPerHost, and so on.
+  uint64_t storeBytes = 128 * kMiB;         // the size of each OSD's store
+  // The failure domains that OSDs report to the MDS. OSD i reports the host `i / osdsPerHost`; host
+  // h is in rack `h / hostsPerRack`. Each OSD still runs on its own simulated machine, osdHost(i).
   size_t osdsPerHost = 1, hostsPerRack = 1;
-  size_t ssds = SIZE_MAX;  // OSDs with a lower index are SSDs, the others HDDs
-  // The monotonic clocks of the MDS and of odd-numbered OSDs and mounts run this much faster than
-  // the world's. The others run this much slower.
+  size_t ssds = SIZE_MAX;  // the first `ssds` OSDs are SSDs, the others HDDs
+  // Clock drift, in parts per million. The monotonic clocks of the MDS and of odd-numbered OSDs and
+  // mounts run this much faster than the world's clock. Those of even-numbered OSDs and mounts run
+  // this much slower.
   int64_t driftPpm = 0;
 
   // The number of members in a group.
@@ -72,7 +74,7 @@ class SimCluster {
   [[nodiscard]] mds::Mds& mds() { return *mds_.daemon; }
   [[nodiscard]] SimNode& mdsNode() { return *mds_.node; }
 
-  // ---- OSDs, from 0 ----
+  // ---- OSDs, indexed from 0 ----
   void startOsd(size_t i);
   void endOsd(size_t i);
   [[nodiscard]] bool running(size_t i) const { return osds_[i].daemon != nullptr; }
@@ -90,7 +92,8 @@ class SimCluster {
   Result<void> tryToAdminister(const std::function<void(schema::Mutation::Builder)>& fill);
   void putIn(OsdId osd, bool in);
   void removeOsd(OsdId osd, bool force = false);
-  // Runs a full deep scrub and returns the number of errors found. All must have been repaired.
+  // Runs a full deep scrub and returns the number of errors found. The test fails if any of them
+  // was not repaired.
   uint64_t scrub();
   // Stops the OSD, flips a bit in each of its data blocks, and restarts it.
   void rot(size_t i);
@@ -102,7 +105,7 @@ class SimCluster {
   // Runs the offline checker on a stopped OSD and returns its findings.
   [[nodiscard]] std::vector<std::string> checkStoreOf(size_t i);
 
-  // ---- Mounts, from 0 ----
+  // ---- Mounts, indexed from 0 ----
   void mount(size_t i);
   void unmount(size_t i);    // everything is flushed
   void killMount(size_t i);  // SIGKILL, then cleanup
@@ -126,7 +129,7 @@ class SimCluster {
   [[nodiscard]] std::optional<size_t> takingOver() const;
   // The first running OSD that has a stripe change staged.
   [[nodiscard]] std::optional<size_t> withStaged() const;
-  // The number of non-empty staged chunks on all OSDs.
+  // The number of non-empty *staged chunks* (the chunks that hold slots) on all OSDs.
   [[nodiscard]] size_t staged() const;
   // Runs until every OSD has joined and whole() is true.
   void waitForService();

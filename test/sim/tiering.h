@@ -1,5 +1,6 @@
-// Tiering in a simulated cluster: an administrator, and cairn-tierd. Call from the test's main
-// flow, like SimCluster. Destroy objects of both classes before the cluster.
+// Tiering in a simulated cluster: an administrator, and cairn-tierd. As with SimCluster, call these
+// classes from the test's body, not from a coroutine. Destroy each TierAdmin and SimTierd before
+// the cluster.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -23,12 +24,15 @@ class TierAdmin {
   explicit TierAdmin(SimCluster& cluster);
   ~TierAdmin();
 
-  // Creates a pool with two copies or a 2+1 code. Without a class it uses all OSDs.
+  // Creates a pool with two copies or, if `striped`, with a 2+1 erasure code. The pool uses the
+  // OSDs of the device class `on`, or all OSDs if `on` is empty.
   PoolId makePool(const char* name, bool striped, std::optional<schema::DeviceClass> on = {});
   void setRule(InodeId dir, const tiering::Rule& rule);
-  // Pins for an hour: a permanent pin would also change the layout. May fail while the MDS is down.
+  // Pins the inode to `pool` for an hour. (A permanent pin would also set the inode's layout, so
+  // that new data goes to that pool.) May fail while the MDS is down.
   Result<void> pin(InodeId ino, PoolId pool);
-  // Move the file's first chunk in two steps: copy() begins the move and copies, finish() ends it.
+  // copy() begins a move of the file's first chunk, copies the data, and returns the move's id.
+  // finish() completes that move.
   uint64_t copy(InodeId ino, PoolId pool);
   Errc finish(uint64_t move);
   // How full the pool is.

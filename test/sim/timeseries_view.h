@@ -1,5 +1,5 @@
-// One time series view in a simulated cluster, opened by every mount. Called from the test's main
-// flow.
+// One time series view in a simulated cluster, opened by every mount. Call its functions from the
+// body of the test, not from a simulated task.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -38,7 +38,7 @@ class SeriesView {
   static Content contentOf(const std::vector<timeseries::Selected>& selected);
   Content content(size_t mount);
   void setSettings(std::string json);
-  // After either of these, the cluster is running and the view is open again.
+  // When killMount() or losePower() returns, the cluster is running and the view is open again.
   void killMount(size_t mount);
   void losePower();
 

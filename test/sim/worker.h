@@ -23,7 +23,7 @@ namespace cairn::sim::test {
 // State shared by all workers of a cluster.
 struct Shared {
   std::string failure;  // the first failure; it stops all workers
-  int lockHolders = 0;  // of the directory that serves as a lock
+  int lockHolders = 0;  // workers that hold the test's lock: mkdir takes it, rmdir releases it
   uint64_t operations = 0;
 
   void fail(std::string what) {
@@ -40,8 +40,9 @@ class Worker {
   // Runs `steps` operations on `fs`, and checks files through `other`: another mount of the same
   // cluster, or `fs` itself. Leaves no file open.
   Task<void> run(Env& env, client::Filesystem& fs, client::Filesystem& other, uint64_t steps);
-  // Compares everything with the model. Contents left uncertain by a crash are adopted as found,
-  // and rewritten to make them certain.
+  // Compares the directory and its files with the model. If a crash has left several contents
+  // possible for a file, the model adopts the content that is found. The worker then writes and
+  // syncs that content again, so that no other is possible afterwards.
   Task<void> verify(Env& env, client::Filesystem& fs);
 
   [[nodiscard]] InodeId directory() const { return directory_; }
@@ -58,14 +59,14 @@ class Worker {
     FileModel content;
     std::string target;
     Xattrs xattrs;
-    std::optional<Xattrs> xattrsOr;  // the alternative after an interrupted change
+    std::optional<Xattrs> xattrsOr;  // after an interrupted change: the other possible `xattrs`
     std::shared_ptr<client::Handle> handle;
     bool direct = false;
   };
   using ObjectPtr = std::shared_ptr<Object>;
   using Names = std::map<std::string, ObjectPtr>;
 
-  // ---- Operations: false when the run is over ----
+  // ---- Operations: each returns false if the run must end ----
   Task<bool> step();
   Task<bool> ensureOpen(ObjectPtr o);
   Task<bool> close(ObjectPtr o);

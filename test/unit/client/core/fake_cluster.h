@@ -38,11 +38,12 @@ class FakeCluster {
   // OSDs receive writes, but neither apply nor acknowledge them until letWrites().
   void holdWrites();
   void letWrites();
-  // A new epoch, in which another OSD is primary of every group.
+  // Starts a new epoch, in which each group's next member becomes its primary.
   void movePrimaries();
   [[nodiscard]] size_t indexOf(const std::string& event, size_t from = 0) const;
   [[nodiscard]] size_t count(const std::string& prefix) const;
-  std::string stored(const std::string& name);  // the OSDs' data, cut at the MDS's size
+  // The file's contents as the OSDs hold them, up to the size that the MDS has recorded.
+  std::string stored(const std::string& name);
 
   sim::SimWorld world;
   Events events;
@@ -73,7 +74,7 @@ class FakeCluster {
   KernelFiles& kernelFiles() { return fs->kernelCache().files(); }
   FakeOsd& osd(size_t i);
   static constexpr size_t kOsds = 3;
-  // For all OSDs.
+  // Calls `f` for each OSD.
   void eachOsd(const std::function<void(FakeOsd&)>& f);
   sim::SimNode& clientNode() { return *clientNode_; }
   RpcServer& mdsServer() { return mdsServer_; }
@@ -87,12 +88,13 @@ inline InodeId inoOf(FakeCluster& c, const std::string& name) {
   return InodeId{c.mds.names.at(name)};
 }
 
-// Whether the lease on the inode is given back within seconds.
+// Whether the lease on the inode is given back within 5 s of simulated time.
 inline bool returned(FakeCluster& c, InodeId ino) {
   return c.world.runUntil([&] { return !c.mds.leases.contains(ino.value); }, 5s);
 }
 
-// Starts an operation that may block, and runs for 100 ms. The result is set when it completes.
+// Starts an operation that may block, then runs the simulation for 100 ms. The returned optional
+// stays empty until the operation completes.
 template <class T>
 std::shared_ptr<std::optional<T>> started(FakeCluster& c, Task<T> task) {
   auto out = std::make_shared<std::optional<T>>();

@@ -56,13 +56,13 @@ class FakeMds final : public RpcHandler {
     leases.clear();
   }
   FakeFile& file(const std::string& name) { return files[names.at(name)]; }
-  // Pushes a recall of the lease on the file; `leases` shows when it was given back.
+  // Pushes a recall of the lease on the file. Check `leases` to see if the client has returned it.
   void recall(const std::string& name, bool toRead = false);
 
   // Simulates a read by another client, and notifies the lease holder.
   void readByOther(const std::string& name, int64_t atNs);
 
-  // A requested or reclaimed lock. `id` is 0 if the request does not wait.
+  // A requested or reclaimed lock. `id` is 0 if the request is non-blocking.
   struct AskedLock {
     uint64_t ino = 0, owner = 0;
     schema::LockSpace space{};
@@ -70,13 +70,14 @@ class FakeMds final : public RpcHandler {
     uint64_t start = 0, end = 0, id = 0;
     bool gone = false;
   };
-  std::vector<AskedLock> asked, reclaimedLocks;  // reclaimedLocks: of the latest reclaim
+  // `asked`: all lock requests. `reclaimedLocks`: the locks that the latest reclaim listed.
+  std::vector<AskedLock> asked, reclaimedLocks;
   std::vector<uint64_t> canceled;
   // Decides lock requests. If empty, all are granted.
   std::function<schema::LockReply::Outcome(const AskedLock&)> onLock;
   std::function<void(uint64_t id)> onCancel;  // called before the reply
   void grantLock(uint64_t id);
-  // Pushes a probe of the locks on the file.
+  // Pushes a lockProbe for the file (common/schema/LOCKS.md).
   void probeLocks(const std::string& name, uint64_t serial);
   std::vector<uint64_t> probed;  // serials of answered probes, in order
   size_t askedWhenProbed = 0;    // size of `asked` when the last probe was answered
@@ -86,22 +87,24 @@ class FakeMds final : public RpcHandler {
   std::map<std::string, uint64_t> names;
   std::map<uint64_t, FakeFile> files;
   std::function<void(uint64_t chunk)> onChunkGone;
-  // Injected conditions. `fault` is called for every request; if empty, there are no faults.
+  // Injected conditions.
   std::optional<PoolId> nearlyFull;  // the pool reported as nearly full
   bool freeing = false;              // reported as MapReply.freeing
+  // If set, called for every request.
   std::function<Fault(schema::MdsRequest::Reader)> fault;
-  std::function<Errc(schema::Mutation::Reader)> refuse;  // a mutation's final result
+  // If set, called before a mutation is executed. Any code but kOk becomes the mutation's reply.
+  std::function<Errc(schema::Mutation::Reader)> refuse;
   Duration delay{};
   uint64_t barrier = 0;     // in every reply, see MdsReply.barrier
-  std::set<uint64_t> open;  // inodes, of any session
+  std::set<uint64_t> open;  // the inodes that any session has open
   // There is only one client, so every lease request is granted.
   std::map<uint64_t, schema::Lease> leases;  // by inode
   bool openBringsWrite = true;               // an open for writing grants the write lease
   size_t leaseRequests = 0, leaseReturns = 0;
   std::set<uint64_t> reclaimedRead, reclaimedWrite;  // inodes in the latest reclaim
   std::vector<std::set<uint64_t>> reclaims;
-  std::map<std::string, uint64_t> executed;  // mutations by kind, without retries
-  std::map<std::string, uint64_t> received;  // including retries
+  std::map<std::string, uint64_t> executed;  // counts mutations by kind, without retries
+  std::map<std::string, uint64_t> received;  // "repeated": retries that got a stored reply
   uint64_t lastSession = 0, ackedBelow = 0;
 
  private:

@@ -41,7 +41,7 @@ class FakeOsd final : public RpcHandler {
   Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) override;
 
   std::function<Fault(schema::OsdRequest::Reader)> fault;
-  std::function<Errc(schema::OsdRequest::Reader)> refuse;  // a final result
+  std::function<Errc(schema::OsdRequest::Reader)> refuse;  // the error to reply with; kOk: none
   std::function<Duration()> delay;
   bool nearlyFull = false;     // reported in replies
   int damageReads = 0;         // number of read replies to corrupt in transit

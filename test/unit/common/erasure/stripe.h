@@ -34,7 +34,7 @@ class Sequence {
 
 class Stripe {
  public:
-  // Shard i begins `skew` x i bytes after a 64-byte boundary.
+  // Shard i begins (skew * i) % 64 bytes after a 64-byte boundary.
   Stripe(const ErasureCode& code, size_t length, size_t skew, uint64_t seed = 1) : length_(length) {
     const size_t stride = (length + 63) / 64 * 64 + 64;
     memory_.resize(stride * code.shards() + 64);

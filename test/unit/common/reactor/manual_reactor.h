@@ -1,5 +1,5 @@
 // A reactor whose clock only the test advances, for tests that depend on the order of events. It
-// has no descriptors; offloaded work runs at once.
+// handles no file descriptors; offloaded work runs at once.
 #pragma once
 
 #include <functional>
@@ -31,7 +31,8 @@ class ManualReactor final : public Reactor, private Clock {
       for (auto* c : std::exchange(ended_, {})) c->complete(0);
     }
   }
-  // Fires due timers without running the tasks that they wake.
+  // Advances the clock by `d` and fires the timers that are due. The tasks that they wake do not
+  // run until settle().
   size_t passWithoutRunning(Duration d) {
     time_ += d;
     return fireTimers(time_);

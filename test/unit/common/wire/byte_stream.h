@@ -39,7 +39,7 @@ class ByteStream final : public Stream {
   size_t piece_, at_ = 0;
 };
 
-// Runs a task that never really waits.
+// Runs a task to its end without a reactor. Requires (asserted): the task never has to wait.
 template <class T>
 T runNow(Task<T> task) {
   struct Driver {

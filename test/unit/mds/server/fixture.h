@@ -69,7 +69,7 @@ class Peer {
 // Fills in a mutation.
 using Change = std::function<void(schema::Mutation::Builder)>;
 namespace changes {
-Change create(InodeId parent, std::string name);  // and open
+Change create(InodeId parent, std::string name);  // also opens the file
 Change makeDirectory(InodeId parent, std::string name);
 Change unlink(InodeId parent, std::string name);
 Change rename(InodeId parent, std::string name, InodeId newParent, std::string newName,
@@ -84,7 +84,7 @@ Change allocate(InodeId ino, uint32_t count, uint32_t first = 0);
 Change accessed(std::vector<InodeId> inodes, int64_t atNs);
 }  // namespace changes
 
-// A mount: a session, and numbered changes.
+// Acts as a mount: it has a session, and gives each mutation a sequence number.
 class Client : public Peer {
  public:
   explicit Client(sim::SimWorld& world, const std::string& host = "client");
@@ -98,7 +98,7 @@ class Client : public Peer {
   Slot startMutate(const Change& fill);
   Slot startAsk(const Fill& fill);
 
-  Got create(InodeId parent, std::string name);  // and open
+  Got create(InodeId parent, std::string name);  // also opens the file
   Got makeDirectory(InodeId parent, std::string name);
   Got unlink(InodeId parent, std::string name);
   Got rename(InodeId parent, std::string name, std::string newName);
@@ -113,7 +113,8 @@ class Client : public Peer {
   uint64_t nextSeq = 1;
 };
 
-// Registers, sends heartbeats, adopts the maps in their replies, and removes chunks.
+// Acts as an OSD: it registers, sends heartbeats, adopts the maps in the MDS's replies, and removes
+// chunks.
 class FakeOsd : public Peer, public RpcHandler {
  public:
   FakeOsd(sim::SimWorld& world, uint32_t number, std::string host);
@@ -140,13 +141,13 @@ class FakeOsd : public Peer, public RpcHandler {
   uint32_t number;
   OsdId id;
   uint64_t incarnation = 1;
-  MapEpoch mapEpoch;  // of the map that it holds
-  MapEpoch adopted;   // from the latest reply
+  MapEpoch mapEpoch;  // the epoch of the map that this OSD holds
+  MapEpoch adopted;   // MapReply.adopted of the MDS's latest reply
   bool takesMaps = true;
   uint64_t bytesUsed = 1 * kGiB, bytesTotal = 100 * kGiB;
   bool nearlyFull = false;
   std::string unfit;      // the reason why its disk is unfit
-  bool unleased = false;  // the MDS withheld the lease, to let this OSD rest (osd/README.md)
+  bool unleased = false;  // true if the MDS's last reply granted no lease, as for an unfit disk
   uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0;
   std::multiset<uint64_t> removed;
   size_t requests = 0;
@@ -164,15 +165,15 @@ class Rig {
   explicit Rig(uint64_t seed = 1);
   ~Rig();
 
-  // The MDS's process.
+  // Starts the MDS's process.
   void startMds();
   void stopMds();                 // clean shutdown
-  void crashMds(sim::Crash how);  // and clean up
+  void crashMds(sim::Crash how);  // crashes the node, then calls stopMds()
   void restartMds(sim::Crash how) {
     crashMds(how);
     startMds();
   }
-  // `count` OSDs that register and send heartbeats.
+  // Starts `count` OSDs, which register and send heartbeats.
   void startOsds(size_t count);
 
   bool until(const std::function<bool()>& predicate, Duration limit = 30s) {

@@ -38,7 +38,7 @@ class LeaseClient : public Client {
     uint64_t serial = 0;
     // Attr.changeVersion, once received under this lease.
     std::optional<uint64_t> version;
-    // Directories: names that were looked up; zero: not there.
+    // For a directory: the inode of each name that was looked up; 0 if the name is absent.
     std::map<std::string, InodeId> names;
   };
   std::map<InodeId, Held> held;
@@ -46,15 +46,15 @@ class LeaseClient : public Client {
     auto it = held.find(ino);
     return it == held.end() ? LeaseMode::kNone : it->second.mode;
   }
-  std::set<InodeId> opens;  // for the reclaim
-  uint64_t barrier = 0;     // the largest seen
+  std::set<InodeId> opens;  // the inodes that a reclaim lists as open
+  uint64_t barrier = 0;     // the largest MdsReply.barrier received
   TimePoint renewedAt;      // send time of the last acknowledged keepalive
   size_t reclaims = 0;
-  uint64_t lastSerial = 0;            // the greatest that was seen
-  std::vector<InodeId> readByOthers;  // as pushed by the MDS
+  uint64_t lastSerial = 0;            // the largest MdsReply.leaseSerial received
+  std::vector<InodeId> readByOthers;  // inodes that the MDS reported as read by other sessions
 
  protected:
-  // Adjusts the use count. A lease in use is not returned.
+  // Adds `more` to the use count of the lease on `ino`. A lease in use is not given back.
   void uses(InodeId ino, int more) { uses_[ino] += more; }
   void onRecall(schema::Recall::Reader recall) override;
   void onAccessed(capnp::List<uint64_t>::Reader inodes) override {

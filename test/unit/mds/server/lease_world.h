@@ -5,7 +5,7 @@
 
 namespace cairn::mds::test {
 
-// A file in a directory of its own, and clients that hold nothing.
+// A file in a directory of its own, and clients that hold no leases at the start.
 struct LeaseWorld {
   explicit LeaseWorld(uint64_t seed = 1)
       : rig(seed), a(rig.world, "a"), b(rig.world, "b"), c(rig.world, "c") {

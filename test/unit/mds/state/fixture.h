@@ -22,7 +22,7 @@ namespace cairn::mds::statetest {
 // The fields of a command other than its mutation.
 struct By {
   uint64_t session = 0, seq = 0, acked = 0;
-  std::vector<std::pair<uint64_t, uint64_t>> answered = {};  // [from, to)
+  std::vector<std::pair<uint64_t, uint64_t>> answered = {};  // ranges [from, to) of `seq`
   std::vector<uint64_t> openBy = {};
   int64_t timeNs = 0;  // 0: advance Mds::now by one second and use that
 };
@@ -82,7 +82,8 @@ class Mds {
   // As after a restart of the process.
   void reopen();
 
-  // Reopens and returns the error. After a failure there is no state machine.
+  // Tries to open the state machine again, and returns the error or kOk. Call reopen() before using
+  // the state machine again.
   Error tryReopen();
 
   Answer run(const Build& build, By by = {});
@@ -123,7 +124,7 @@ class Mds {
     bool synced = false;
     uint32_t pg = 0;
     PoolId pool{1};
-    uint64_t epoch = 0;  // 0: the group's
+    uint64_t epoch = 0;  // 0: use the group's current epoch
   };
   Answer report(const std::vector<Report>& changes);
 
@@ -139,7 +140,7 @@ class Mds {
   std::vector<Chunk> chunks(InodeId ino);
   std::vector<Garbage> garbage();
   std::vector<Orphan> orphans();
-  // All stored records except the counters, because even a failed command changes those.
+  // All stored records except the counters, which even a failed command changes.
   std::string records();
 
   int64_t now = 1'700'000'000'000'000'000;

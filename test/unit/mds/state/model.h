@@ -1,5 +1,6 @@
 // The reference model for the state machine: a POSIX namespace as plain maps, with random
-// operations. Written from POSIX and from the messages' comments, not from the implementation.
+// operations. It follows POSIX and the comments in the message schema, and is independent of the
+// implementation.
 #pragma once
 
 #include <map>
@@ -53,11 +54,13 @@ struct Node {
   std::map<std::string, std::string> xattrs;
   std::set<uint32_t> chunks;
   bool tailUnclean = false;
-  // The trusted session. Once the file has a chunk, every other session must assume that unreported
-  // data lies past the end of the file. 0: a session unknown to the state machine.
+  // Models Inode::writer: the only session that may have uncommitted data past the end of the file.
+  // If the file has a chunk, every other session treats the tail as unclean. 0: no writer is
+  // recorded.
   uint64_t trusted = 0;
   int64_t mtimeNs = 0, ctimeNs = 0;
-  std::optional<std::set<uint64_t>> holders;  // set: unlinked
+  // Has a value once the node is unlinked: the sessions that still hold it open.
+  std::optional<std::set<uint64_t>> holders;
 
   [[nodiscard]] bool isDir() const { return S_ISDIR(mode); }
   [[nodiscard]] bool isFile() const { return S_ISREG(mode); }

@@ -35,15 +35,17 @@ class FakeMds final : public RpcHandler {
   bool mute = false;                // refuses everything with kUnavailable
   std::map<OsdId, bool> mutedOsds;  // refuses only these OSDs' heartbeats
   bool ignoreReports = false;
-  bool letsRest = true;  // lets OSDs with unfit disks rest
+  // If true, an OSD that reports its disk as unfit gets no lease, and is added to `resting`.
+  bool letsRest = true;
   std::set<OsdId> resting;
   uint64_t heartbeats = 0, registrations = 0, reports = 0;
 
-  // As when the OSD's lease expires: it leaves its group, unless it is the last in-sync member.
+  // Marks the OSD down, as when its lease expires. The OSD leaves its group, unless it is the last
+  // in-sync member.
   void markDown(OsdId id);
-  // newEpoch() updates the group as the real MDS does on every map change (mds/ops/groups.h).
-  // `target` lists the OSDs that should be in the group.
+  // The OSDs that should be in the group.
   std::vector<OsdId> target;
+  // Updates the group as the real MDS does on every map change (mds/ops/groups.h).
   void newEpoch();
 
  private:
@@ -75,12 +77,12 @@ class TestCluster {
  public:
   // `count` OSDs, one pool with one group of all of them, osd.1 its primary.
   explicit TestCluster(size_t count, uint64_t seed = 1);
-  // `data` + `parity` OSDs, one erasure-coded pool with one group: osd.i holds shard i - 1.
-  // `unit` is the stripe unit, in blocks.
+  // Describes a cluster of `data` + `parity` OSDs, and one erasure-coded pool with one group. osd.1
+  // holds shard 0, osd.2 shard 1, and so on. `unit` is the stripe unit, in blocks.
   struct Stripes {
     uint16_t data, parity;
     uint32_t unit;
-    uint16_t minSize = 0;  // 0: accepts writes as long as the data is readable
+    uint16_t minSize = 0;  // in-sync members needed for writes; 0: as many as `data`
   };
   explicit TestCluster(Stripes stripes, uint64_t seed = 1);
   ~TestCluster();
@@ -96,14 +98,14 @@ class TestCluster {
   void kill(size_t i);
   [[nodiscard]] bool alive(size_t i) const { return osds_[i - 1] != nullptr; }
   void restart(size_t i);  // after kill
-  // A new epoch with this order of OSDs in the group.
+  // Starts a new epoch in which the group consists of `osds`, in this order.
   void setGroup(std::vector<uint32_t> osds);
   // Runs until every live OSD holds the MDS's map and a lease.
   void waitForMap();
   void run(Duration d) { world.run(d); }
 
   // ---- The client ----
-  MapEpoch epoch;  // of the group, as the client believes
+  MapEpoch epoch;  // the group's epoch that the client puts into its requests
   struct Got {
     bool hole = false;
     std::vector<uint8_t> data;
@@ -115,7 +117,8 @@ class TestCluster {
   Result<uint64_t> clone(size_t to, uint64_t source, uint32_t from, uint64_t target, uint32_t at,
                          uint32_t length);
   Result<uint64_t> allocate(size_t to, uint64_t chunk, uint32_t offset, uint32_t length);
-  // Sends any request. A client identifies itself as session 77, an OSD or MDS as `peer`.
+  // Sends any request, in the role `as`. `peer` is the sender's id in that role. For a client,
+  // `peer` 0 stands for session 77.
   Result<InMessage> ask(size_t to, OutMessage message,
                         schema::Hello::Role as = schema::Hello::Role::CLIENT,
                         Duration timeout = 10s, uint64_t peer = 0);
@@ -126,7 +129,7 @@ class TestCluster {
   // Returns false if a reply is still missing after `limit`.
   bool waitFor(const std::vector<Answer>& answers, Duration limit = 60s);
 
-  OutMessage request();  // with the group's target filled in
+  OutMessage request();  // a request with only the pool, the group and `epoch` filled in
   OutMessage writeRequest(uint64_t chunk, uint32_t offset, const std::vector<uint8_t>& data);
   OutMessage readRequest(uint64_t chunk, uint32_t offset, uint32_t length);
   OutMessage cloneRequest(uint64_t source, uint32_t from, uint64_t target, uint32_t at,

@@ -1,5 +1,5 @@
 // A chunk store in memory that keeps the contract of osd/store.h and can be told to misbehave. Its
-// contents are kept in a FakeDisk, which outlives the process.
+// contents are kept in a FakeDisk, which survives a simulated restart of the OSD.
 #pragma once
 
 #include <array>
@@ -38,12 +38,12 @@ struct FakeDisk {
   uint64_t capacityBlocks = UINT64_MAX;
   bool nearlyFull = false;
   // Faults
-  std::optional<Error> failMutations;  // before anything is changed
+  std::optional<Error> failMutations;  // mutations return this error and change nothing
   std::optional<Error> failReads;
   Duration delay = 50us;  // of each operation
   // Counters
   uint64_t mutations = 0, reads = 0, blocksRead = 0, clones = 0, notesKept = 0;
-  // Overlapping operations that the contract forbids.
+  // How often operations on overlapping ranges ran concurrently in a way that osd/store.h forbids.
   uint64_t violations = 0;
 
   [[nodiscard]] uint64_t blocks() const;
@@ -113,7 +113,7 @@ class FakeStore final : public Store {
   // kInvalid: the chunk is, or was, of another group.
   Result<void> checkGroup(ChunkId chunk, GroupId group) const;
   void note(GroupId group, const Stamp& stamp);
-  // The chunk that a mutation makes or changes.
+  // Returns the chunk for a mutation: creates it if it is missing, and updates its version.
   FakeDisk::Chunk& change(ChunkId chunk, const Stamp& stamp);
 
   Env& env_;

@@ -1,5 +1,5 @@
-// Helpers for tests of erasure-coded groups: the cluster's code, a client with a model of the data,
-// and a check that the shards are consistent.
+// Helpers for tests of erasure-coded groups: the test cluster's erasure code, a client with a model
+// of the data, and a check that the shards are consistent.
 #pragma once
 
 #include <algorithm>
@@ -38,7 +38,7 @@ inline void rest(TestCluster& c) {
       },
       20s);
   CHECK(resting);
-  c.run(100ms);  // let the primary learn of it
+  c.run(100ms);  // let the primary learn that nothing is staged
 }
 
 // Checks that the parity shards match the data shards, and that nothing is staged.
@@ -100,20 +100,20 @@ struct Draws {
   uint64_t state;
 };
 
-// The number of seeds for a randomized test.
+// The number of seeds for a randomized test: $CAIRN_SEEDS if it is set, otherwise `unlessAsked`.
 inline uint64_t seeds(uint64_t unlessAsked) {
   const char* asked = std::getenv("CAIRN_SEEDS");
   return asked == nullptr ? unlessAsked : std::strtoull(asked, nullptr, 10);
 }
 
-// OSDs die and return at any moment, disks are slow now and then, connections are cut for a while.
+// Injects random faults: kills and restarts OSDs, slows disks, and cuts connections for a while.
 struct Chaos {
   TestCluster& c;
   Draws& random;
-  bool bold;                    // more OSDs may be dead than the group tolerates
+  bool bold;                        // if true, may kill more OSDs than the group tolerates
   std::map<size_t, int> dead = {};  // OSD -> steps until its restart
 
-  // `ending`: restarts all dead OSDs and heals the network.
+  // Takes one random step. If `ending` is true, restarts all dead OSDs and heals the network.
   void step(bool ending) {
     const ShardLayout l = layoutOf(c);
     for (auto at = dead.begin(); at != dead.end();) {

@@ -112,7 +112,7 @@ class StoreHost {
     REQUIRE(create() == Errc::kOk);
     mustOpen();
   }
-  // Ends the store's tasks, cleanly if the process is alive, and frees it.
+  // Ends the store's tasks and frees the store. If the process is alive, this is a clean shutdown.
   void stop() {
     if (store) CHECK(world.await(*node, store->close()));
     CHECK(world.drain(*node));
@@ -199,7 +199,7 @@ class StoreHost {
   StoreOptions options;
   sim::SimNode* node = nullptr;
   std::unique_ptr<Store> store;
-  Error error;  // of the last create() or open() that failed
+  Error error;  // of the last create(), open() or mutation method that failed
 
  private:
   std::unique_ptr<Env> env_;  // outlives the objects opened with it
