@@ -6,7 +6,8 @@
 
 namespace cairn::tools {
 
-// If `arguments.target` names no cluster and the path is on a mount, selects that mount's cluster.
+// If `arguments.target` names no cluster and `arguments.path` lies in a Cairn mount, sets the
+// target to that mount's cluster.
 // Errors: kInvalid.
 Result<audit::Query> auditQueryOf(AuditArguments& arguments);
 

@@ -21,8 +21,8 @@ struct KnownChunk {
   uint32_t index = 0;
   PoolId pool;
   bool written = false;  // true if data was stored in the chunk; some OSD must then have it
-  // How many of the chunk's blocks belong to the file. No data may lie past them. kOpen: the number
-  // is currently unknown.
+  // How many of the chunk's blocks belong to the file. No data may lie past them. kOpen: no such
+  // limit is known at present, for example because the file has a writer.
   static constexpr uint32_t kOpen = UINT32_MAX;
   uint32_t blocks = kOpen;
 };
@@ -44,14 +44,16 @@ enum class Trouble : uint8_t {
   kLength,  // data lies past the end of the file, and extending the file would expose it;
             // reserved space does not count
   kLeaked,  // in-sync members hold it, but neither a file nor the garbage queue refers to it
-  // Some in-sync members hold it and others do not. In an erasure-coded pool, this is reported only
-  // if all members were asked and at most `ecParity` hold it. A chunk of only zeros is not reported
-  // (findAgain() in stored_chunks.h).
+  // Some in-sync members hold it and others do not. Zeros need not be stored, so this is not
+  // reported if the missing parts may be all zeros:
+  //  - In an erasure-coded pool, a chunk with nonzero data has more than `ecParity` nonzero shards.
+  //    The finding requires that all shards were checked, and that at most `ecParity` were found.
+  //  - In any pool, findAgain() (stored_chunks.h) drops the finding if the chunk holds only zeros.
   kDiffers,
   kStray,       // stored by an OSD outside its group, although the group is clean
   kWrongGroup,  // stored under a placement group that does not match its id and pool
   kDamaged,     // the last scrub found unrepairable bytes; reading them fails with EIO
-  kUnclear,     // it was suspect, but could not be rechecked (second_look.h)
+  kUnclear,     // a finding that rechecks could neither confirm nor dismiss (second_look.h)
 };
 const char* troubleName(Trouble trouble);  // "leaked", ...
 
@@ -65,8 +67,8 @@ struct Finding {
   std::string text;
   std::vector<std::pair<uint64_t, uint64_t>> ranges = {};  // kDamaged: (offset, length) in the file
 
-  // True if the chunk has not changed between two checks. Ignores staged changes, which the OSDs
-  // remove on their own.
+  // True if `other`, the finding of another check, has the same trouble and the same stored copies.
+  // Ignores staged changes, which the OSDs remove on their own.
   [[nodiscard]] bool same(const Finding& other) const {
     auto chunks = [](std::vector<StoredChunk> all) {
       std::erase_if(all, [](const StoredChunk& s) { return s.staged; });
@@ -76,9 +78,11 @@ struct Finding {
   }
 };
 
-// `asked`: the OSDs whose chunks were listed; other OSDs are not checked. `known` is null if the
-// chunk is missing from the list of the MDS, although its id was allocated before that list was
-// made. In that case `stored` must not be empty. Versions are not compared.
+// Returns what is wrong with one chunk. Does not compare the versions of the stored copies.
+// `asked`: the OSDs whose chunks were listed; other OSDs are not checked.
+// `known`: the chunk's entry in the list from the MDS, or null if the list lacks the chunk.
+// Requires, if `known` is null: `stored` is not empty, and the chunk's id was allocated before the
+// MDS made its list.
 std::vector<Finding> judgeChunk(const ClusterMap& map, const std::set<OsdId>& asked, ChunkId chunk,
                                 const KnownChunk* known, const std::vector<StoredChunk>& stored);
 

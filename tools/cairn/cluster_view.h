@@ -54,14 +54,16 @@ struct ClusterView {
   Recovery recovery;
   struct Scrub {
     uint64_t groupsLeft = 0, errorsFound = 0, errorsRepaired = 0, unrepairable = 0;
-    // The oldest of the groups' last scrub times; Unix time; 0: never.
+    // When the least recently scrubbed group was scrubbed. Unix time; 0: never.
     int64_t oldestNs = 0;
   };
   Scrub scrub;
   // Connections to the MDS. Older releases do not report them.
   struct Connections {
-    // Numbers of connections. `open`: without the key. `proven`: with the key, but not encrypted.
-    // `encrypted`: with the key and TLS.
+    // Each connection counts in one of these:
+    //   - `open`: the peer has not proved that it has the cluster's key.
+    //   - `proven`: the key is proved, but the connection is not encrypted.
+    //   - `encrypted`: the key is proved, and the connection uses TLS.
     uint32_t open = 0, proven = 0, encrypted = 0;
     std::string keyFile;  // "" = the cluster has no key
     bool keyRequired = false;

@@ -22,17 +22,19 @@ namespace cairn::tools {
 
 // The options that every command takes.
 struct Target {
-  std::string data;     // --data DIR: an embedded cluster
+  std::string data;     // --data DIR: an embedded cluster (one started by `cairn up`)
   std::string cluster;  // --cluster ADDR[,ADDR...]: any other cluster
-  // The directory of the selected embedded cluster. This is --data if given. If neither --data,
-  // --cluster nor CAIRN_CLUSTER is set, it is the default data directory, provided that a cluster
-  // exists there. Empty if the target is not an embedded cluster.
+  // The directory of the selected embedded cluster. The first case that applies decides:
+  //   - --data is given: that directory;
+  //   - --cluster or CAIRN_CLUSTER is set: empty;
+  //   - otherwise: the default data directory if it holds a cluster, or else empty.
   [[nodiscard]] std::string embedded() const;
   // The MDS addresses, from --cluster, embedded() or findCluster().
   [[nodiscard]] Result<std::vector<Endpoint>> endpoints() const;
   std::string key;  // --key FILE: a copy of the cluster's key
-  // The file from --key, or else the key of the embedded cluster in --data. If the result is empty,
-  // the command uses the key file whose path the servers announce.
+  // The file from --key, or else the key of the embedded cluster in --data. Empty if there is
+  // neither. In that case the server names a key file in the handshake, and the command reads that
+  // path on the local machine.
   [[nodiscard]] std::string keyFile() const;
 };
 std::string defaultDataDirectory();  // ~/.local/share/cairn

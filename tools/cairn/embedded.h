@@ -1,7 +1,7 @@
 // An embedded cluster: all daemons of a small cluster as processes of this machine, kept in one
 // directory.
 //
-//   DIR/embedded.json   the plan made by `up`: ports, number of OSDs, copies, mount point
+//   DIR/embedded.json   the *plan*, made by `cairn up`: ports, number of OSDs, copies, mount point
 //   DIR/key             the cluster's secret key; clusters of older releases have none
 //   DIR/mds/ osd1/ ...  the daemons' data
 //   DIR/backup/         dumps of the metadata
@@ -43,10 +43,10 @@ class Embedded {
   std::string cluster;    // the cluster's UUID; "" until the MDS has started once
   uint64_t osdBytes = 0;  // size of each OSD's store
 
-  // The cluster UUID that is stored in the directory's metadata; "" if there is none.
+  // The cluster UUID that is stored in the MDS's data; "" if there is none.
   [[nodiscard]] std::string storedCluster() const;
-  // Checks that this cluster's metadata exists. A new cluster needs none yet.
-  // Errors: kNotFound if it is missing, kWrongCluster if it belongs to another cluster.
+  // Checks that the MDS's data exists and is this cluster's. A cluster that has never run needs
+  // none. Errors: kNotFound if the data is missing, kWrongCluster if it is another cluster's.
   [[nodiscard]] Result<void> checkMetadata() const;
 
   [[nodiscard]] Endpoint mdsEndpoint() const { return {"127.0.0.1", mdsPort}; }

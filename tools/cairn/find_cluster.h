@@ -10,7 +10,7 @@
 
 namespace cairn::tools {
 
-// CAIRN_CLUSTER; empty if it is not set.
+// The value of the environment variable CAIRN_CLUSTER; empty if it is not set.
 std::string clusterOfEnvironment();
 
 // Returns the metadata servers from the first source that has any: (1) CAIRN_CLUSTER; (2) the mount

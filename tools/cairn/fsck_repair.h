@@ -2,15 +2,16 @@
 // the responsible daemons. This program never decides to remove data: the MDS verifies that a chunk
 // is leaked, and the primary's scrub makes the members equal.
 //
-//   leaked       goes to the garbage queue of the metadata server, which removes it from the OSDs
-//   wrong length the MDS marks the tail unclean, so that it is zeroed before it becomes visible
-//   differs      the primary scrubs all its groups and makes the other members equal; skipped if
-//                the primary lacks a chunk that other members hold, because the scrub would remove
-//                their copies
-//   stray        its OSD removes it; the repair waits for that
-//   wrong group  stays: reads never find it there, and its origin is unknown
-//   damaged      stays: no valid copy exists
-//   lost         stays: no copy exists
+// The repair for each kind of finding:
+//   leaked        the chunk goes to the garbage queue of the MDS, which removes it from the OSDs
+//   wrong length  the MDS marks the tail unclean, so that it is zeroed before it becomes visible
+//   differs       the primary scrubs all its groups and makes the other members equal. No scrub is
+//                 started on a primary that lacks a replicated chunk which other members hold,
+//                 because the scrub would remove their copies
+//   stray         the OSD removes the stray copy by itself; the repair only waits for that
+//   wrong group   not repaired: reads never find the copy in that group, and its origin is unknown
+//   damaged       not repaired: no valid copy exists
+//   lost          not repaired: no copy exists
 #pragma once
 
 #include <string>
@@ -29,8 +30,8 @@ struct Repair {
 // Waits for the repairs and returns one outcome per finding. If an OSD cannot be asked to scrub,
 // the repairs that need this scrub are not `done`. Fails if an MDS request or a query of the
 // current state fails.
-// `all`: true if `findings` is complete. Otherwise no scrub starts: a primary may lack a chunk that
-// is not in `findings`, and its scrub would remove the other members' copies.
+// `all`: true if `findings` is complete. Otherwise no scrub starts, because an omitted finding may
+// be a chunk that the primary lacks (see "differs" above).
 Task<Result<std::vector<Repair>>> repairAll(Env& env, MdsConnection& connection, OsdCalls& calls,
                                             const std::vector<Finding>& findings, bool all);
 

@@ -14,8 +14,8 @@ class OsdCalls {
  public:
   explicit OsdCalls(Env& env) : env_(env) {}
 
-  // Returns a reply or an error within `timeout`. The argument `to` need not stay valid after the
-  // call first suspends.
+  // Returns a reply or an error within `timeout`. The reference `to` is not used after the task
+  // first suspends.
   Task<Result<InMessage>> ask(const OsdEntry& to, OutMessage request, Duration timeout);
   Task<void> close();
 

@@ -6,15 +6,15 @@
 
 namespace cairn::tools {
 
-// Where a path enters a mount.
+// A path, split at the Cairn mount point that it reaches.
 struct MountEntry {
   std::string point;  // the mount point
   std::vector<Endpoint> servers;
   std::vector<std::string> rest;  // the unresolved path components below the mount point
 };
 
-// Follows symbolic links up to the mount point. kInvalid if the path leads to no mounted Cairn
-// filesystem.
+// Resolves `path`, following symbolic links, until it reaches a Cairn mount point. kInvalid if the
+// path leads to no mounted Cairn filesystem.
 Result<MountEntry> enterMount(const std::string& path);
 
 // An inode as the MDS knows it. Size and times may be stale while a client writes the file.

@@ -1,7 +1,7 @@
 // Rechecks suspect chunks. The daemons are queried at different times, so on a busy cluster many
-// chunks look wrong only because they are being deleted or moved. A finding is confirmed if two
-// conditions hold: it lasts longer than a mutation or a removal may take, and its group did not
-// change during the recheck.
+// chunks look wrong only because they are being deleted or moved. The recheck first waits until the
+// mutations and removals in flight must have ended. It confirms a finding if the problem is still
+// there, and the chunk's placement group did not change during the recheck.
 #pragma once
 
 #include <vector>
@@ -19,7 +19,7 @@ class SecondLook {
    public:
     virtual ~Witnesses() = default;
     virtual Task<Result<ClusterMap>> map() = 0;
-    // True if the finding is unchanged.
+    // Queries the daemons again. True if they still show the problem that `finding` describes.
     virtual Task<Result<bool>> stands(const ClusterMap& map, const Finding& finding) = 0;
   };
   // `env` and `witnesses` must outlive this object.
@@ -31,12 +31,14 @@ class SecondLook {
     if (!more_) suspects_.push_back(std::move(finding));
   }
   [[nodiscard]] bool many() const { return suspects_.size() >= kMost; }
-  // Rechecks the queued findings. Takes seconds, or half a minute if placement groups change. A
-  // finding that is still undecided after that time becomes kUnclear.
+  // Rechecks the queued findings. Takes about 6 s, or about half a minute if placement groups keep
+  // changing or daemons do not answer. A finding that is still undecided after that time becomes
+  // kUnclear.
   Task<Result<void>> look();
 
+  // The confirmed findings, and those that became kUnclear.
   [[nodiscard]] std::vector<Finding>& standing() { return standing_; }
-  // True if more than kMost findings were confirmed. standing() then holds only the first kMost.
+  // True if standing() was cut off after its first kMost findings.
   [[nodiscard]] bool more() const { return more_; }
 
   static constexpr size_t kMost = 10'000;

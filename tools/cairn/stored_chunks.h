@@ -58,17 +58,17 @@ std::pair<ChunkId, std::vector<StoredChunk>> takeNext(std::vector<StoredWalk>& w
 Task<Result<std::vector<StoredChunk>>> storedOf(Env& env, OsdCalls& calls, const ClusterMap& map,
                                                 ChunkId chunk);
 
-// Rechecks `earlier.chunk`, and returns the findings whose trouble is `earlier.trouble`. A chunk
-// that some members lack (kDiffers) is reported only if another member holds nonzero data in it.
-// This is because a rebuild copies neither zeros nor reserved space.
+// Checks the chunk of `earlier` again, and returns only the findings with the same Trouble. Drops a
+// kDiffers finding (some members lack the chunk) if the chunk holds only zeros or reserved space: a
+// rebuild does not copy such a chunk, so a rebuilt member may lack it.
 Task<Result<std::vector<Finding>>> findAgain(Env& env, OsdCalls& calls, const ClusterMap& map,
                                              const Finding& earlier);
 
 // True if the chunk still belongs to its file.
 Task<Result<bool>> hasChunk(MdsConnection& connection, const KnownChunk& chunk);
 
-// True if all of this holds: the chunk has data past the end of its file, the chunk is unchanged
-// since the finding, and the file has no writer. Such data is not part of a write in progress.
+// True if the chunk has data past the end of its file, and no write in progress explains that data:
+// the file has no writer, and the chunk is unchanged since the finding.
 Task<Result<bool>> isBehindEnd(Env& env, MdsConnection& connection, OsdCalls& calls,
                                const ClusterMap& map, const Finding& finding);
 

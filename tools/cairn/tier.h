@@ -27,11 +27,12 @@ Task<Result<void>> run(tiering::Link& link, const Request& request);
 
 // The rule that --stage and the other options describe. kNotFound: no such pool.
 Result<tiering::Rule> ruleOf(const ClusterMap& map, const Request& request);
-// The parent directory of `path`. It cannot be derived from the file's inode, because a file may
-// have several names.
+// The inode of the directory that contains `path`. The file's inode alone does not determine that
+// directory, because a file may have several names.
 InodeId directoryOf(const std::string& path);
 
-// For `cairn layout get`: adds the rule and the pin that apply to `path`, as JSON and as lines.
+// For `cairn layout get`: describes the rule and the pin that apply to `path`. Adds the description
+// to `json`, and as lines to `text`.
 Task<Result<void>> describe(Env& env, MountedPath at, std::string path, nlohmann::json& json,
                             std::string& text);
 

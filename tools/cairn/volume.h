@@ -12,13 +12,15 @@ namespace cairn::tools::volume {
 
 inline constexpr std::string_view kDirectory = ".volumes";
 
-// kInvalid unless `name` is valid as the name of a file, of an NBD export and of a service.
+// kInvalid unless `name` can serve as all three: a file name, an NBD export name and a service
+// name.
 Result<void> checkName(const std::string& name);
 
 void addExportCommands(CLI::App& volume, int& exitCode);
 
-// Each export of an embedded cluster has a file DIR/nbd/NAME.conf. `up` starts the exports and
-// `down` stops them. startExports() returns one message for each export that failed to start.
+// Each export of an embedded cluster has a file DIR/nbd/NAME.conf. `cairn up` starts the exports
+// and `cairn down` stops them. startExports() returns one message for each export that failed to
+// start.
 std::vector<std::string> startExports(const Embedded& cluster);
 Result<void> stopExports(const Embedded& cluster);
 

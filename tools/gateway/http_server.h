@@ -43,8 +43,8 @@ struct HttpAnswer {
 class HttpServer {
  public:
   struct Hooks {
-    // Called before the body is read. Status 0 admits the request; any other answer is sent as the
-    // refusal.
+    // Called before the body is read. Return an answer with `status` 0 to admit the request. Any
+    // other answer refuses the request, and is sent to the client.
     std::function<HttpAnswer(const HttpHead&)> admit;
     std::function<Task<HttpAnswer>(HttpHead, std::string body)> answer;
   };

@@ -2,9 +2,9 @@
 // need not wait for the old session to expire. A gateway locks the file for as long as it lives. So
 // a new gateway that gets the lock knows that the process named in the file is dead.
 //
-// A copy of the file could name a live process. So the content is valid only in the original file,
-// identified by its inode. The content also becomes invalid when the machine reboots, so the file
-// needs no fsync.
+// The lock does not cover a copy of the file, so a copy could name a process that is still alive.
+// The file therefore records its own inode number, and is ignored if that does not match. It is
+// also ignored after a reboot, so it needs no fsync.
 #pragma once
 
 #include <memory>

@@ -10,8 +10,8 @@ struct RedisCommand {
   std::string_view name;
   size_t minWords, maxWords;
   bool writes;
-  // kInvalid and kTooBig mean that the command was refused and has changed nothing. Any other error
-  // aborts the transaction.
+  // Errors: kInvalid and kTooBig mean that this command was refused and has changed nothing; the
+  // other commands of its transaction still run. Any other error aborts the whole transaction.
   Task<Result<void>> (*run)(client::views::kv::Keys&, const RedisWords&, RedisReplies&);
 };
 

@@ -14,7 +14,9 @@ class RedisServer {
   // `token`: the password of AUTH. `env` and `fs` outlive the server.
   RedisServer(Env& env, client::Filesystem& fs, std::string token);
 
-  // `paths`: see RedisViews. Returns `at` with the bound port. kBusy if the port is in use.
+  // Starts to listen at `at`. `paths` names the views to serve, separated by commas (see
+  // RedisViews::open). Returns `at` with the port that was actually bound. Errors: kBusy if the
+  // port is in use.
   Task<Result<Endpoint>> start(Endpoint at, std::string paths);
   // Replies to the running requests, then closes the connections.
   Task<void> close();

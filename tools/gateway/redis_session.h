@@ -11,9 +11,10 @@ class RedisSession {
   // `views` and `token` must outlive the session.
   RedisSession(RedisViews& views, std::string_view token) : views_(views), token_(token) {}
 
-  // Removes complete requests from the front of `in`, up to a limit, and returns their replies. The
-  // requests' changes are durable when the call completes. Requests that arrive together share one
-  // transaction.
+  // Removes complete requests from the front of `in`, executes them, and returns their replies. One
+  // call takes a limited number of requests, so some may remain in `in`. The requests' changes are
+  // durable when the call completes. Consecutive data commands in one call (such as GET and SET)
+  // share one transaction.
   Task<std::string> answer(std::string_view& in);
 
   [[nodiscard]] bool authenticated() const { return authenticated_; }
@@ -35,7 +36,8 @@ class RedisSession {
   Task<void> runPending();
   Task<Result<void>> runCalls(std::span<const Call> calls, bool exec);
   Task<Result<void>> step(Keys& keys, std::span<const Call> calls, bool exec, RedisReplies& out);
-  // The next five functions return the text of an error reply, or "" if they have already replied.
+  // The next five functions return the text of an error for the caller to send, or "" if there is
+  // none. Without an error, all but authenticate() have added their reply to `out_`.
   Task<std::string> control(RedisWords words);
   Task<std::string> inMulti(RedisWords words);
   std::string authenticate(std::string_view user, const std::string& password);

@@ -1,4 +1,4 @@
-// The key-value views that the gateway serves, by the number of a Redis database. One reactor
+// The key-value views that the gateway serves. Each view appears as one Redis database. One reactor
 // thread. Call close() before the object is destroyed.
 #pragma once
 
@@ -11,18 +11,20 @@ class RedisViews {
   // `env` and `fs` must outlive this object.
   RedisViews(Env& env, client::Filesystem& fs) : env_(env), fs_(fs) {}
 
-  // `paths`: "PATH[,PATH...]", from the root of the filesystem.
+  // `paths`: "PATH[,PATH...]". The first view becomes database 0, the second database 1, and so on.
+  // Each path starts at the root of the Cairn filesystem.
   Task<Result<void>> open(std::string paths);
   [[nodiscard]] size_t size() const { return views_.size(); }
-  // Runs `step` on the view of database `number`. After kStale, the next call opens the view again.
-  // So if a view was removed and recreated, that call uses the new one.
+  // Runs `step` on the view of database `number`. Set `writes` if `step` may change keys. After a
+  // failure with kStale, the next call opens the view's path again, so that it finds a view that
+  // was removed and recreated.
   Task<Result<void>> run(size_t number, bool writes, client::views::kv::Database::Step step);
   Task<void> close();
 
  private:
   struct View {
     std::string path;
-    std::shared_ptr<client::views::kv::Database> database;  // null: to be opened
+    std::shared_ptr<client::views::kv::Database> database;  // null: run() must open it again
   };
   Env& env_;
   client::Filesystem& fs_;

@@ -12,7 +12,7 @@ namespace cairn::gateway {
 
 namespace timeseries = client::views::timeseries;
 
-// Selects the requested samples.
+// One query of a ReadRequest: the series and the time range to read.
 struct ReadQuery {
   timeseries::Selector selector;
   timeseries::TimeRange range{0, 0};

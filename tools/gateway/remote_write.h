@@ -1,4 +1,5 @@
-// Prometheus remote write 1.0: a Snappy block with a protobuf message WriteRequest.
+// Decodes requests of Prometheus remote write 1.0. The body of a request is the protobuf message
+// WriteRequest, compressed in Snappy's block format.
 // https://prometheus.io/docs/specs/remote_write_spec/
 #pragma once
 

@@ -16,8 +16,8 @@ using RedisWords = std::vector<std::string>;
 inline constexpr size_t kMaxRedisWords = 10'001;
 
 // Removes one request from the front of `in`: an array of bulk strings, or a line of words. nullopt
-// if the request is not complete. A blank request has no words. After kInvalid the connection must
-// end.
+// if the request is not complete. An empty line or array gives an empty RedisWords. Errors:
+// kInvalid if the request is malformed or too large; the caller must then close the connection.
 Result<std::optional<RedisWords>> takeRedisRequest(std::string_view& in, size_t maxBytes);
 
 // Accepts only the form that Redis prints: no plus sign, no leading zeros.
@@ -29,7 +29,7 @@ struct RedisReplies {
   std::string bytes = {};
 
   void status(std::string_view text) { line('+', text); }
-  // `text` begins with the kind, such as "ERR".
+  // `text` begins with the Redis error code, such as "ERR".
   void error(std::string_view text);
   void integer(int64_t number) { line(':', std::to_string(number)); }
   void bulk(std::optional<std::string_view> value);

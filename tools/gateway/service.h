@@ -1,5 +1,5 @@
-// Handles HTTP requests to the views in the gateway's configuration. One reactor thread. Call
-// close() before the object is destroyed.
+// Answers HTTP requests for the views that the gateway's configuration names. One reactor thread.
+// Call close() before the object is destroyed.
 #pragma once
 
 #include <map>
@@ -27,7 +27,8 @@ class Service {
 
   // Opens the views, so that a wrong path is reported at startup.
   Task<Result<void>> open();
-  // Status 0 admits the request; any other answer is sent as the refusal.
+  // Checks the request's token. Returns an answer with status 0 if the request may proceed;
+  // otherwise returns the refusal to send.
   [[nodiscard]] HttpAnswer admit(const HttpHead& head) const;
   Task<HttpAnswer> answer(HttpHead head, std::string body);
   Task<void> close();
@@ -44,7 +45,7 @@ class Service {
   client::Filesystem& fs_;
   const std::string token_;
   std::map<std::string, View, std::less<>> views_;
-  // Includes the databases of removed views, which requests may still use.
+  // Every database that was opened. It stays after its view is removed: a request may still use it.
   std::vector<std::unique_ptr<timeseries::Database>> databases_;
   AsyncMutex opening_;
   Semaphore readers_;

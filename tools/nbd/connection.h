@@ -14,8 +14,8 @@ namespace cairn::nbd {
 
 class Connection {
  public:
-  // The size in `what` is ignored; run() gets it from the volume. The connection awaits
-  // `beforeServing` before it tells the client that it may send requests.
+  // The size in `what` is ignored; run() gets the size from the volume. `beforeServing` is awaited
+  // just before the last reply of the negotiation. The client may send requests after that reply.
   Connection(Env& env, Volume& volume, Stream& stream, Export what,
              std::function<Task<void>(const Connection&)> beforeServing);
   ~Connection();

@@ -1,5 +1,5 @@
 // The server's half of the NBD negotiation, without the socket: bytes in, bytes out. The server
-// offers one export, both under its name and as the default export.
+// offers one export. A client selects it by its name, or by the empty (default) name.
 //
 //   Handshake h(export);  send(h.greeting());
 //   while (h.state() == kNegotiating) { read h.wants() bytes; send(h.take(bytes)); }

@@ -12,7 +12,7 @@ namespace cairn::nbd {
 
 class Door {
  public:
-  // kInvalid if no address is configured, or if other machines could reach it.
+  // Errors: kInvalid if no address is configured, or if the TCP address is not a loopback address.
   static Result<std::unique_ptr<Door>> open(UringNetwork& network, const Config& config);
   ~Door();  // removes the Unix socket if show() was not called
   Door(const Door&) = delete;
@@ -20,8 +20,9 @@ class Door {
 
   [[nodiscard]] Listener& listener() { return *listener_; }
   [[nodiscard]] const std::string& name() const { return name_; }
-  // Gives a Unix socket its final name, replacing any older socket. This is a separate step so that
-  // clients connect only to a daemon that is ready.
+  // open() creates a Unix socket under a temporary name. show() renames it to its final name,
+  // replacing any older socket. This is a separate step so that clients connect only to a daemon
+  // that is ready.
   Result<void> show();
 
  private:

@@ -7,10 +7,11 @@
 
 namespace cairn::nbd {
 
-// Locks the whole file for this session. With `shared`, takes a read lock on its first byte
-// instead. If the previous owner died, its lock lasts until its session expires, which takes a few
+// Locks the volume's file for this session. Without `shared`, takes a write lock on the whole file.
+// With `shared`, takes a read lock on the first byte, which other `shared` callers can hold too. If
+// the previous owner has died, its lock remains until its session expires, which takes a few
 // seconds.
-// Errors: kBusy if another session holds the lock; the message names its host and process.
+// Errors: kBusy if another session holds the lock; the message names the holder's host and process.
 Task<Result<void>> own(Env& env, client::Filesystem& fs, const std::vector<Endpoint>& mds,
                        InodeId ino, std::shared_ptr<client::Handle> handle, bool shared);
 

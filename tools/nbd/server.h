@@ -1,6 +1,7 @@
-// Serves one volume to NBD clients from a listening socket. If the session is lost, the server
-// attaches the volume again; clients that wait or connect meanwhile see a stall. One reactor
-// thread. All references passed to the server must outlive it.
+// Serves one volume to NBD clients from a listening socket. If the volume's session with the MDS is
+// lost, the server closes the clients' connections, and attaches the volume again (opens and locks
+// its file) in a new session. A client that connects meanwhile has to wait.
+// One reactor thread. All references passed to the server must outlive it.
 #pragma once
 
 #include <functional>
@@ -20,7 +21,8 @@ class Server {
   Server& operator=(const Server&) = delete;
 
   // Serves until `stopping` is set, then answers the requests in progress. Calls `onReady` when the
-  // volume is first attached. Fails if the volume cannot be attached. `stopping` is set on return.
+  // volume is first attached. Fails if the volume cannot be attached. Always sets `stopping` before
+  // it returns.
   Task<Result<void>> run(std::function<void()> onReady);
 
  private:

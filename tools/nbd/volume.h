@@ -6,7 +6,8 @@
 //
 // Order: while a request changes data, the caller must hold a lock on its range, taken from the
 // RangeLock that order() returns. The caller must take these locks in the order in which it read
-// the requests. A request that a client resends then waits for the original.
+// the requests. So if an NBD client resends a request that is still running, the resent request
+// waits until the original has ended.
 #pragma once
 
 #include <functional>
@@ -46,8 +47,8 @@ class Volume {
   // Fails every running operation, leaving its outcome unknown. Afterwards lost() is true.
   Task<void> abandon();
 
-  // True once the session and its lock have ended; another host may have attached the volume. The
-  // caller must not reply to requests that complete after that.
+  // True once the session has ended and the file lock is lost, so that another host may have
+  // attached the volume. From then on, the caller must not reply to any request.
   [[nodiscard]] bool lost() const { return lost_; }
   // Called when lost() becomes true; must not wait. May be empty.
   std::function<void()> onLost;
@@ -66,8 +67,8 @@ class Volume {
   Task<Result<void>> trim(uint64_t offset, uint32_t length);
   // `keepSpace`: reserve the space for later writes to the range.
   Task<Result<void>> zero(uint64_t offset, uint32_t length, bool keepSpace);
-  // Returns at least one extent, starting at `offset`; with `one`, exactly one. The extents may
-  // cover only the start of the range.
+  // Returns at least one extent, starting at `offset`; exactly one if `one` is true. The extents
+  // may cover only the start of the range.
   Task<Result<std::vector<Extent>>> extents(std::shared_ptr<client::Handle> reader, uint64_t offset,
                                             uint32_t length, bool one);
 

@@ -1,5 +1,6 @@
-// Copies one chunk into an empty one, and reads the copy back. The source's stored checksums are
-// sent with the data, so the target also detects an error in the mover's memory.
+// Copies one chunk into an empty one, and reads the copy back to verify it. The source's stored
+// checksums are sent with the data, so the target OSD also detects data that was corrupted in the
+// memory of cairn-tierd.
 //
 // The whole chunk is copied, even data past the end of its file, because the file may be longer in
 // a snapshot.
@@ -17,8 +18,8 @@ class ChunkCopy {
   struct Place {
     PoolId pool;
     ChunkId id;
-    // True if data was stored in the chunk. An OSD that lacks the chunk then reports an error
-    // instead of returning zeros.
+    // True if data was stored in the chunk. If this is set and the OSD does not have the chunk, a
+    // read fails instead of returning zeros.
     bool written = false;
   };
 

@@ -30,16 +30,18 @@ struct FileInfo {
 
   // Does not set `path` and `chunks`.
   static FileInfo read(schema::TierEntry::Reader entry);
-  // The time from which the file's age counts.
+  // The time from which the file's age counts: its mtime if `byMtime`, otherwise the later of its
+  // atime and mtime.
   [[nodiscard]] WallNs usedNs(bool byMtime) const;
   [[nodiscard]] uint64_t bytes() const;
 };
 
-// Why a file moves. Moves are made in the order of these values.
+// Why a file moves. Moves with an earlier reason in this list are made first. A move with
+// Move::urgent has the priority of kRoom.
 enum class Reason : uint8_t {
   kPin,
   kRoom,  // the file's pool is above the high mark (Rule::highPercent)
-  kHeat,
+  kHeat,  // cairn-tierd has pinned the file because it is hot
   kAge,
   kStray,  // the file belongs in the first stage, but is in a pool that the rule does not name
 };
@@ -55,9 +57,10 @@ struct Move {
 // The index of the last stage for which the file is old enough and large enough at `now`.
 size_t stageByAge(const Rule& rule, const FileInfo& file, WallNs now);
 // Returns the move that `policy` calls for. If the file stays where it is, the move has no chunks.
-// Age never moves a chunk to an earlier stage.
+// A chunk that is already in a later stage than stageByAge() stays there, unless the file is
+// pinned.
 Move decide(const Policy& policy, const FileInfo& file, WallNs now);
-// The first time after `now` at which decide() may change its answer for the unchanged file.
+// The first time after `now` at which decide() may give another answer, if the file stays the same.
 WallNs nextChange(const Policy& policy, const FileInfo& file, WallNs now);
 
 }  // namespace cairn::tiering

@@ -1,6 +1,6 @@
-// Finds hot files and pins each for a while to the first stage of its rule; the next pass moves the
-// file there. A read counts only if it reaches an OSD: reads from a cache do not load the slow
-// disks. In memory only; one thread.
+// Finds hot (often read) files, and pins each one for a while to the first stage of its rule. The
+// daemon's next pass over the files moves it to that stage. A read counts only if it reaches an
+// OSD, because reads from a cache put no load on the slow disks. In memory only; one thread.
 #pragma once
 
 #include <unordered_map>
@@ -9,11 +9,12 @@
 
 namespace cairn::tiering {
 
-// For each chunk, records which of the last kHeatPeriods periods had a read. Pure.
+// For each chunk, records which of the last kHeatPeriods periods had a read. Time is divided into
+// numbered *periods* of the length Rule::heatPeriod. A `period` argument is such a number. No I/O.
 class ReadHistory {
  public:
   // Records a read. Returns how many of the last kHeatPeriods periods had a read of the chunk.
-  // Returns 0 instead if a read in `period` or later was already recorded.
+  // Does nothing and returns 0 if the chunk already has a read in `period` or in a later one.
   unsigned note(ChunkId chunk, int64_t period);
   // Forgets the chunks that were not read in the last kHeatPeriods periods. If more than `limit`
   // chunks remain, also forgets those whose last read is oldest.
@@ -34,7 +35,7 @@ class Heat {
   Heat(Link& link, Event& stop, std::function<bool(InodeId)> mine)
       : link_(link), stop_(stop), mine_(std::move(mine)) {}
 
-  // Takes the periods and thresholds from the rules.
+  // Takes the period lengths (Rule::heatPeriod) and thresholds (Rule::heatReads) from the rules.
   void follow(const std::vector<PlacedPolicy>& policies);
   // Runs until `stop` is set.
   Task<void> run();

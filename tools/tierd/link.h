@@ -1,6 +1,7 @@
-// The connections of a mover to the MDS and the OSDs, and the cluster as the MDS last described it.
-// A mover has no session, so clients never wait for it to return a lease. One reactor thread. Call
-// close() before the object is destroyed.
+// A mover's connections to the MDS and the OSDs, and its copy of the cluster's state. A *mover* is
+// a process that moves chunks between pools: cairn-tierd or `cairn tier run`. It has no session, so
+// clients never wait for it to return a lease. One reactor thread. Call close() before the object
+// is destroyed.
 #pragma once
 
 #include <functional>
@@ -36,7 +37,7 @@ class Link {
     bool paused = false;
     uint64_t version = 0;           // the version of the rules and pins
     std::vector<uint64_t> daemons;  // ids of the cairn-tierd daemons, ascending
-    double load = 0;                // average number of client requests being served
+    double load = 0;                // average number of client requests in progress at a time
   };
   using Fill = std::function<void(schema::TierRequest::Builder)>;
   using FillOsd = std::function<void(schema::OsdRequest::Builder)>;
@@ -50,25 +51,26 @@ class Link {
   [[nodiscard]] const ClusterMap& map() const { return *cluster_.map; }  // valid until a co_await
   // The current time by the clock of the MDS.
   [[nodiscard]] WallNs now() const { return clockNs_ + (env_.reactor.now() - heard_).count(); }
-  // Asks for the cluster's state, unless the last answer is younger than `fresh`.
+  // Fetches the cluster's state and map, unless the last map was received less than `fresh` ago.
   Task<Result<void>> refresh(Duration fresh = 500ms);
-  // Like refresh(), but always asks the MDS. `fill` can add a tiering report to the request, or ask
-  // for the cluster map.
+  // Always fetches the cluster's state. The map is included only if `fill` asks for it. `fill` can
+  // also add a tiering report to the request.
   Task<Result<InMessage>> state(std::function<void(schema::TierRequest::State::Builder)> fill);
 
   Task<Result<InMessage>> askMds(std::function<void(schema::MdsRequest::Builder)> fill);
   Task<Result<InMessage>> ask(Fill fill);
   Task<Result<std::vector<PlacedPolicy>>> policies(bool filePaths);
-  // See TierRequest.inherited.
+  // The policies of the inode and of the directories above it, the outermost first. For the
+  // arguments, see TierRequest.inherited.
   Task<Result<std::vector<PlacedPolicy>>> inherited(InodeId ino, InodeId directory = {},
                                                     bool paths = false);
   Task<Result<void>> set(InodeId ino, std::function<void(schema::TierSet::Builder)> fill);
 
   Task<Result<InMessage>> askOsd(std::string address, OutMessage request);
-  // Asks the primary of the chunk's group. A request is sent again only after the OSD has refused
-  // it. If this call returns any error, the caller must drop the target chunk of its move.
-  // The reason: a write with an unknown outcome may still arrive. If the file had switched to that
-  // chunk by then, the late write could undo a client's write.
+  // Sends a request to the primary of the chunk's group. The request is repeated only if the OSD
+  // has refused it, never if its outcome is unknown. After any error, the caller must abandon the
+  // target chunk of its move, because a failed write may still reach the OSD later. If the target
+  // were part of the file by then, that write could overwrite a client's newer data.
   Task<Result<InMessage>> askPrimary(PoolId pool, ChunkId chunk, FillOsd fill, Buffer payload = {});
 
  private:

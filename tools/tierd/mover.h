@@ -61,8 +61,8 @@ class Mover {
   // For each OSD, the bytes reserved for this mover's copies. The cluster map may not show these
   // bytes as used yet.
   std::map<OsdId, uint64_t> reserved_;
-  // For each finished batch: the time by which the cluster map will show the batch's bytes as used,
-  // and the batch's part of `reserved_`.
+  // The reservations of finished batches, each with the time by which the cluster map will show its
+  // bytes as used. After that time, the bytes are subtracted from `reserved_`.
   std::deque<std::pair<TimePoint, std::map<OsdId, uint64_t>>> showing_;
 };
 

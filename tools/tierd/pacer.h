@@ -1,6 +1,8 @@
 // Slows moves down so that they do not disturb clients. If the cluster is idle, moves run at full
-// speed. While clients are active, moves run only for a share of the time. All movers together then
-// move at most as many files at once as there are OSD hosts, but each mover may move at least one.
+// speed. While clients are active, moves run only for a share of the time, and few files move at
+// once: one for each OSD host, divided among the cairn-tierd daemons. With 6 hosts and 2 daemons,
+// each daemon moves 3 files at once. A daemon's limit is at least 1 and at most kMaxFiles. For an
+// urgent move (Move::urgent) it is always kMaxFiles.
 #pragma once
 
 #include "tools/tierd/link.h"
@@ -19,9 +21,9 @@ class Pacer {
   [[nodiscard]] bool clientsBusy() const;
   // How many files may be moved at once now.
   [[nodiscard]] size_t files() const;
-  // Rests after a step that took `worked`, while `moving` files are being moved. An `urgent` move
-  // frees space for the clients, so its share of the time is at least half. Errors: kCanceled if
-  // `stop` is set.
+  // Sleeps after a step of a move. `worked` is the time that the step took, and `moving` is the
+  // number of files being moved. An `urgent` move frees space for the clients, so its share of the
+  // time is at least half. Errors: kCanceled if `stop` is set.
   Task<Result<void>> rest(Duration worked, size_t moving, bool urgent);
 
  private:

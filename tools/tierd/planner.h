@@ -1,6 +1,8 @@
-// Plans the moves of one pass from the files that a walk finds. Decides what to do if the names of
-// a hard-linked file call for different pools, or if there is too little free space to follow the
-// rules (README.md). A dry run and a real run use the same plan. Pure.
+// Plans the moves of one pass of cairn-tierd, given the files that the pass finds while it walks
+// the directories. Also decides what to do in two cases (README.md):
+//   - The names of a hard-linked file fall under rules that choose different pools.
+//   - There is too little free space to follow the rules.
+// A dry run and a real run use the same plan. Pure.
 #pragma once
 
 #include <map>
@@ -29,14 +31,15 @@ struct Plan {
 
 class Planner {
  public:
-  // The plan keeps at most `limit` moves for each pair of reason and target pool; the others are
-  // left to a later pass.
+  // `limit` bounds the plan; further moves are left to a later pass. It applies separately to each
+  // combination of Move::reason and target pool. Exception: all moves with Reason::kRoom count
+  // together, whatever their target.
   Planner(ClusterMap map, WallNs now, size_t limit = SIZE_MAX)
       : room_(std::move(map)), now_(now), limit_(limit) {}
 
-  // Call for each name of a file. `pinnedItself`: true if the pin is set on the file itself, and so
-  // applies to all names. Returns the earliest time at which the file may have to move, assuming
-  // that the file is not changed.
+  // Call for each name of a file. `pinnedItself`: true if the pin is set on the file, not on a
+  // directory above it; such a pin applies to all names. Returns the earliest time at which the
+  // file may have to move, assuming that the file is not changed.
   WallNs consider(const Policy& policy, const FileInfo& file, bool pinnedItself = false);
   Plan finish() &&;
 
@@ -56,10 +59,11 @@ class Planner {
   const size_t limit_;
   Plan plan_;
   std::map<std::pair<Reason, PoolId>, std::vector<Move>> wanted_;
-  // Moves that could relieve a pool, by the file's last use.
+  // Moves that could free space in a pool that is too full, ordered by the file's last use.
   std::multimap<WallNs, Move> evictable_;
   std::map<InodeId, Linked> linked_;
-  std::map<PoolId, uint8_t> crowded_;  // pools above their high mark, and that mark
+  // The pools that are fuller than a rule's highPercent. The value is that highPercent.
+  std::map<PoolId, uint8_t> crowded_;
   std::map<std::pair<PoolId, bool>, std::string> obstacles_;
 };
 

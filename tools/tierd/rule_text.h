@@ -1,4 +1,4 @@
-// Parses and prints rules, ages and reasons. Pure.
+// Parses and formats the parts of a tiering rule, and formats the reason for a move. Pure.
 #pragma once
 
 #include "common/cluster/cluster_map.h"
@@ -26,9 +26,9 @@ std::string ageText(Duration age);
 // Returns the form that parseStage() accepts, without rounding.
 std::string stageText(const ClusterMap& map, const Stage& stage);
 
-// Returns one word, for programs.
+// Returns the reason as one word, for output that programs read.
 const char* reasonName(Reason reason);
-// Returns a phrase, for people.
+// Returns the move's reason as a phrase, for output that people read.
 std::string reasonText(const Move& move, WallNs now);
 
 }  // namespace cairn::tiering

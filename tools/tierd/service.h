@@ -1,5 +1,5 @@
 // The work of cairn-tierd: it makes passes over all files that a rule covers, and reports to the
-// MDS each second. Without rules only the report is sent. One reactor thread.
+// MDS each second. If no rule exists, it only sends these reports. One reactor thread.
 #pragma once
 
 #include "tools/tierd/heat.h"
@@ -54,7 +54,7 @@ class Service {
   Mover mover_;
   Result<void> health_ = fail(Errc::kUnavailable, "starting");
   Event reported_;
-  bool crowded_ = false;  // true while a pool is above its high mark
+  bool crowded_ = false;  // true while a pool is fuller than a rule allows (Rule::highPercent)
 
   // The last plan, and the policies and cluster state on which it was based.
   Plan plan_;

@@ -1,8 +1,8 @@
 // Walks the directory trees that have a rule or a pin, and passes each file and its effective
-// policy to a callback.
-// The walker remembers directories. A later walk lists a directory only if it has changed, or if
-// one of its files is due to move.
-// One reactor thread; one walk at a time.
+// policy to a callback. One reactor thread; one walk at a time.
+//
+// A later walk skips the files of a directory, unless the directory has changed, it has come under
+// another rule or pin, or one of its files is due to move.
 #pragma once
 
 #include <unordered_map>
@@ -26,8 +26,8 @@ class Walker {
   // `link` and `stop` must outlive this object.
   Walker(Link& link, Event& stop) : link_(link), stop_(stop) {}
 
-  // Makes the next walk list every directory. Only such a walk is sure to notice that a file's
-  // times or size have changed.
+  // Makes the next walk list every directory. Call it after a rule was edited, and from time to
+  // time: a change of a file's times or size does not count as a change of its directory.
   void forget() { known_.clear(); }
   // Walks the tree at `root`. Returns the minimum of the results of `visit`: the earliest time at
   // which a file may have to move. For a skipped directory, uses the results from the walk that
