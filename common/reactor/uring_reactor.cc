@@ -15,6 +15,7 @@
 #include <cstdio>
 #include <cstring>
 #include <optional>
+#include <utility>
 
 #include "common/base/assert.h"
 #include "common/reactor/offload_pool.h"
@@ -28,6 +29,9 @@ namespace {
 constexpr int kMaxRounds = 64;
 
 constexpr unsigned kFewestEntries = 32;
+
+// sched_yield(2) returns sooner than this unless it has run another thread.
+constexpr Duration kLongYield = 4us;
 
 int readDisabledSysctl() {
   int value = -1;
@@ -233,7 +237,8 @@ bool UringReactor::kernelHasCompletions() const {
   return (flags & (IORING_SQ_TASKRUN | IORING_SQ_CQ_OVERFLOW)) != 0;
 }
 
-// The poll yields, because the thread that it waits for may be queued on this CPU.
+// The poll yields, because the thread that it waits for may be queued on this CPU. It ends once a
+// yield has run another thread: pollers that share a CPU only delay each other.
 void UringReactor::pollThenWait() {
   auto arrived = [this] { return io_uring_cq_ready(&ring_) != 0 || kernelHasCompletions(); };
   const TimePoint start = clock_.now(), until = polling_.until(start);
@@ -241,7 +246,12 @@ void UringReactor::pollThenWait() {
   if (until > start) {
     submitAndWait(false, now);
     if (arrived()) return submitAndWait(false, now);  // this was not a wait
-    for (; !arrived() && now < until; now = clock_.now()) ::sched_yield();
+    now = clock_.now();
+    for (bool alone = true; alone && !arrived() && now < until;) {
+      ::sched_yield();
+      const TimePoint before = std::exchange(now, clock_.now());
+      alone = now - before < kLongYield;
+    }
     polling_.polled(until, now);
   }
   submitAndWait(!arrived(), now);
