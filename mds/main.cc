@@ -9,7 +9,6 @@
 #include "mds/server/inspect.h"
 #include "mds/server/mds.h"
 #include "mds/server/restore.h"
-#include "mds/tiering/journal.h"
 
 namespace cairn::mds {
 namespace {
@@ -86,11 +85,10 @@ Task<Result<int>> serve(Daemon& daemon, Mds& mds) {
 Task<Result<int>> restore(Daemon& daemon, std::string dump) {
   const Config& config = daemon.config();
   CO_TRY(config.require("mds.data"));
-  RestoreOptions o{config.text("mds.data"), dump,
-                   roundDown(config.bytes("mds.log_bytes"), kBlockSize)};
+  RestoreOptions o{config.text("mds.data"), std::move(dump),
+                   roundDown(config.bytes("mds.log_bytes"), kBlockSize), backupDirectory(config)};
   auto done = co_await restoreMetadata(daemon.env(), std::move(o));
   CO_TRY(done);
-  CO_TRY(adoptJournal(daemon.env(), dump, backupDirectory(config)));
   std::printf("The metadata in %s was restored from the dump.\n", config.text("mds.data").c_str());
   if (!done->replaced.empty())
     std::printf("The previous metadata is now in %s and can be deleted.\n", done->replaced.c_str());

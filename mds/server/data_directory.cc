@@ -47,6 +47,15 @@ Result<void> syncPath(const std::string& path, int flags) {
   return {};
 }
 
+// Durably moves `path` into `directory`, under the same name.
+Result<void> moveInto(const std::string& directory, const fs::path& path) {
+  std::error_code ec;
+  fs::rename(path, directory / path.filename(), ec);
+  if (ec) return fail(whatFailed(ec.value(), path));
+  TRY(syncPath(directory, O_RDONLY | O_DIRECTORY));
+  return syncPath(path.parent_path(), O_RDONLY | O_DIRECTORY);
+}
+
 Result<void> writeText(const std::string& path, const std::string& text) {
   {
     std::ofstream out(path, std::ios::trunc);
@@ -95,6 +104,10 @@ Result<DataDirectory> DataDirectory::open(const std::string& path) {
   if (ec) return fail(whatFailed(ec.value(), path));
   if (status.type() != fs::file_type::directory)
     return fail(Errc::kInvalid, path + ": is not a directory; set mds.data to one");
+  if (fs::exists(d.at("restoring"), ec) && !fs::exists(d.at("log"), ec))
+    return fail(Errc::kNotFound, path +
+                                     ": a restore has not finished; if it was interrupted, run it "
+                                     "again: cairn mds restore FILE");
   const bool ours = fs::exists(d.at("version"), ec) || fs::exists(d.at("making"), ec);
   if (!ours && fs::exists(d.at("cluster"), ec) && fs::exists(d.at("meta"), ec))
     return fail(Errc::kCorrupt, d.at("version") +
@@ -245,23 +258,21 @@ Result<std::string> DataDirectory::prepareRestore() {
   return at("restoring");
 }
 
+// The old log leaves first and the new log arrives last. Wherever a crash interrupts this, the
+// daemon finds no log and refuses to start, rather than replay one log on the other database.
 Result<std::string> DataDirectory::replaceMetadata(WallNs now) {
   std::string old;
   std::error_code ec;
-  for (const char* name : {"meta", "log"}) {
-    if (fs::exists(at(name), ec)) {
-      if (old.empty()) {
-        old = at("replaced-") + std::to_string(now / 1'000'000'000);
-        fs::create_directories(old, ec);
-      }
-      fs::rename(at(name), old + "/" + name, ec);
-      if (ec) return fail(whatFailed(ec.value(), at(name)));
-    }
-    fs::rename(at("restoring") + "/" + name, at(name), ec);
-    if (ec) return fail(whatFailed(ec.value(), at(name)));
+  for (const char* name : {"log", "meta"}) {
+    if (!fs::exists(at(name), ec)) continue;
+    old = at("replaced-") + std::to_string(now / 1'000'000'000);
+    fs::create_directories(old, ec);
+    if (ec) return fail(whatFailed(ec.value(), old));
+    TRY(moveInto(old, at(name)));
   }
-  fs::remove(at("restoring"), ec);
   TRY(commit());
+  for (const char* name : {"meta", "log"}) TRY(moveInto(path_, at("restoring") + "/" + name));
+  fs::remove(at("restoring"), ec);
   return old;
 }
 

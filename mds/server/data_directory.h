@@ -29,7 +29,8 @@ class DataDirectory {
  public:
   // Inspects `path`, and locks it if it is already a data directory. Does not create the directory.
   // Errors: kBusy (the message names the process that uses the directory), kVersion, kCorrupt,
-  // kInvalid (the directory contains unrelated files), kNotFound (only `backup/` is left).
+  // kInvalid (the directory contains unrelated files), kNotFound (only `backup/` is left, or a
+  // restore has not finished).
   static Result<DataDirectory> open(const std::string& path);
   DataDirectory(DataDirectory&& o) noexcept;
   DataDirectory& operator=(DataDirectory&&) = delete;

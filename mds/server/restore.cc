@@ -2,6 +2,7 @@
 
 #include "mds/log/command_log.h"
 #include "mds/server/data_directory.h"
+#include "mds/tiering/journal.h"
 
 namespace cairn::mds {
 
@@ -27,6 +28,8 @@ Task<Result<Restored>> restoreMetadata(Env& env, RestoreOptions options) {
   log.bytes = options.logBytes;
   log.identity = info->cluster;
   CO_TRY(co_await CommandLog::makeSingle(env, std::move(log)));
+  // The restored metadata needs the journal to find chunks that moved after the dump.
+  CO_TRY(adoptJournal(env, options.dump, options.backups));
   auto replaced = directory->replaceMetadata(env.reactor.wallNow());
   CO_TRY(replaced);
   co_return Restored{*info, *replaced};

@@ -13,6 +13,7 @@ struct RestoreOptions {
   std::string directory;  // the metadata directory; created if it is missing
   std::string dump;
   uint64_t logBytes = 0;
+  std::string backups;  // the server's directory of dumps; gets the *.moves files beside `dump`
 };
 
 struct Restored {
@@ -21,7 +22,8 @@ struct Restored {
 };
 
 // Durable when it completes. Builds the new metadata beside the old, and then exchanges the two by
-// several renames. An error or a crash before the renames leaves the old metadata in place.
+// several renames. An error or a crash before the renames leaves the old metadata in place. After
+// one between the renames, the daemon refuses to start until the restore is repeated.
 // Errors: kBusy (a daemon uses the directory), kWrongCluster, kCorrupt (the dump is damaged), any
 // file system error.
 Task<Result<Restored>> restoreMetadata(Env& env, RestoreOptions options);

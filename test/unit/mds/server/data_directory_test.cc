@@ -37,6 +37,11 @@ Uuid make(const std::string& path) {
   return d->cluster();
 }
 
+bool refusedAsUnfinished(const std::string& path) {
+  auto d = DataDirectory::open(path);
+  return !d && d.error().message.contains("a restore has not finished");
+}
+
 }  // namespace
 
 TEST_CASE("a directory is made once and found again with its cluster") {
@@ -146,4 +151,41 @@ TEST_CASE("another format, something else, or no directory at all is refused wit
     write(t.at("file"), "...");
     CHECK(DataDirectory::open(t.at("file")).error().code == Errc::kInvalid);
   }
+}
+
+TEST_CASE("an interrupted restore never leaves a log beside the other database") {
+  TempDirectory t;
+  auto d = DataDirectory::openToRestore(t.path, make(t.path));
+  REQUIRE(d);
+  REQUIRE(d->prepareRestore());
+  for (const char* name : {"meta", "restoring/meta"}) fs::create_directory(t.at(name));
+  for (const char* name : {"meta/old", "log", "restoring/meta/new", "restoring/log"})
+    write(t.at(name), name);
+  constexpr WallNs kNow = 7'000'000'000;
+  SUBCASE("the old log cannot be moved") {
+    fs::create_directories(t.at("replaced-7/log/in-the-way"));
+    REQUIRE_FALSE(d->replaceMetadata(kNow));
+    CHECK(fs::exists(t.at("meta/old")));
+    CHECK(fs::exists(t.at("log")));
+  }
+  SUBCASE("the old database cannot be moved") {
+    fs::create_directories(t.at("replaced-7/meta/in-the-way"));
+    REQUIRE_FALSE(d->replaceMetadata(kNow));
+    CHECK(refusedAsUnfinished(t.path));
+    REQUIRE(d->replaceMetadata(2 * kNow));
+    CHECK(fs::exists(t.at("meta/new")));
+    CHECK(fs::exists(t.at("replaced-7/log")));
+    CHECK(fs::exists(t.at("replaced-14/meta/old")));
+  }
+  SUBCASE("the new database cannot be moved") {
+    fs::remove_all(t.at("restoring/meta"));
+    REQUIRE_FALSE(d->replaceMetadata(kNow));
+    CHECK(refusedAsUnfinished(t.path));
+  }
+}
+
+TEST_CASE("an interrupted restore into an empty directory is reported as such") {
+  TempDirectory t;
+  REQUIRE(DataDirectory::openToRestore(t.path, Uuid{1, 2})->prepareRestore());
+  CHECK(refusedAsUnfinished(t.path));
 }
