@@ -54,10 +54,10 @@ bool LockTable::tooMany(const File& file, const FileLock& lock) const {
     auto own = file.held.find(lock.owner);
     if (own == file.held.end()) return false;
     const LockPiece& p = lock.piece;
-    const bool splits = p.start > 0 && p.end < kLastLockByte &&
-                        !own->second.within(p.start - 1, p.start - 1).empty() &&
-                        !own->second.within(p.end + 1, p.end + 1).empty();
-    if (!splits) return false;
+    if (p.start == 0 || p.end == kLastLockByte) return false;
+    const auto around = own->second.within(p.start - 1, p.end + 1);
+    if (around.empty() || around.front().start >= p.start || around.front().end <= p.end)
+      return false;
   }
   return file.pieces + 2 > kMaxPerFile || heldBy(lock.owner.session) + 2 > kMaxPerSession;
 }

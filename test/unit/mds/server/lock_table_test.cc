@@ -201,6 +201,7 @@ TEST_CASE("locks: there are limits, and what makes less is never refused by them
   while (t.set(range(kA, kWrite, at, at), {}) == kGranted) at += 2;
   CHECK(t.size() + 2 > LockTable::kMaxPerFile);
   CHECK(t.set(range(kA, kRead, 1000, 1000), {}) == LockOutcome::kTooMany);
+  CHECK(t.set(range(kA, kNone, 1, 3), {}) == kGranted);  // between two pieces
   CHECK(t.set(range(kA, kNone, 0, 100), {}) == kGranted);
   CHECK(t.set(range(kA, kWrite, 1'000'000, 1'000'100), {}) == kGranted);
   while (t.set(range(kA, kWrite, at, at), {}) == kGranted) at += 2;
