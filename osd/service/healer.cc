@@ -15,8 +15,8 @@ Task<Result<uint64_t>> Healer::heal(GroupRef group, ChunkId chunk, BlockRange ra
     auto done = co_await healBlock(group, chunk, block);
     if (done)
       ++healed;
-    else
-      outcome = std::move(done);
+    else if (outcome || outcome.error().code == Errc::kCorrupt)
+      outcome = std::move(done);  // kCorrupt must not hide a block that may still be repaired
   }
   CO_TRY(outcome);
   co_return healed;

@@ -395,10 +395,15 @@ TEST_CASE("a store that cannot be read any more is reported, and the client is t
 
 TEST_CASE("a store that fails while a damaged block is written anew is reported as such") {
   TestCluster c(2);
-  REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
-  c.disk(1).chunks[kChunk].blocks[0].bytes[17] ^= 1;
+  REQUIRE(c.write(1, 42, 0, bytesOf(3 * kB, 1)));
+  c.disk(1).chunks[kChunk].blocks[1].bytes[17] ^= 1;
+  SUBCASE("its neighbours are intact") {}
+  SUBCASE("its neighbours are lost on both members") {
+    for (size_t i = 1; i <= 2; ++i)
+      for (uint32_t block : {0u, 2u}) c.disk(i).chunks[kChunk].blocks[block].bytes[17] ^= 1;
+  }
   c.disk(1).failMutations = Error(Errc::kIo, "the disk is gone");
-  CHECK(c.read(1, 42, 0, kB).error().code == Errc::kUnavailable);
+  CHECK(c.read(1, 42, 0, 3 * kB).error().code == Errc::kUnavailable);
   CHECK(c.osd(1).storeErrors.size() == 1);
 }
 
