@@ -9,7 +9,8 @@
 // kSessionExpired, kStale (see below), kLeaseLost (see Recalled), kCanceled (unmounting).
 //
 // Every request carries its session and a map epoch, the *barrier*. An OSD may serve the request
-// only if its own map has at least that epoch (LEASES.md, "Clients that are silent").
+// only if its own map has at least that epoch. The OSD then knows all sessions that had expired by
+// that epoch, and refuses their late writes (LEASES.md, "Clients that are silent").
 //
 // A request is sent only in the session in which its operation began. Once that session has ended,
 // another client may have written the chunk, so the request fails with kSessionExpired. A read must
@@ -44,8 +45,9 @@ struct ChunkAddr {
   bool operator==(const ChunkAddr& o) const { return chunk == o.chunk && pool == o.pool; }
 };
 
-// The ranges of a chunk that hold data, as ascending (offset, length). The list is complete from
-// the requested offset to `end`.
+// The ranges of a chunk that hold data, as ascending (offset, length). The list covers only the
+// part of the chunk from the offset passed to ChunkIo::extents() up to `end`. It has all the ranges
+// of that part.
 struct ChunkExtents {
   std::vector<std::pair<uint32_t, uint32_t>> data;
   uint32_t end = 0;
@@ -133,7 +135,8 @@ class ChunkIo {
   Event& stop_;
   std::optional<SessionId> session_;
   MapEpoch barrier_;
-  // By pool: when an OSD's report of little space (scarceUntil_) or no space (noneUntil_) expires.
+  // An OSD may report that a pool has little space (scarceUntil_) or no space (noneUntil_). These
+  // maps hold the time at which each pool's latest report expires.
   std::map<PoolId, TimePoint> scarceUntil_, noneUntil_;
   Buffer zeros_;
 };

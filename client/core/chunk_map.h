@@ -41,10 +41,11 @@ class ChunkMap {
   // `holder`, here and below, is the session that had the write lease when the operation began. The
   // request to the MDS is sent only in that session (see MdsOps).
   Task<Result<ChunkAddr>> make(uint32_t index, SessionId holder);
-  // Like make(), but chooses the placement groups. If the chunk at `index` is missing or `replace`
-  // is set, asks the MDS for `near.size()` chunks. Chunk `index + i` is allocated in the group of
-  // chunk `near[i]`. Set `replace` if chunk `index` lies wholly past the end of the file. If such a
-  // chunk exists outside the wanted group, the MDS may replace it.
+  // Like make(), but places new chunks so that they can share blocks with the chunks in `near`.
+  // Asks the MDS for `near.size()` chunks, with chunk `index + i` in the placement group of
+  // `near[i]`. If a chunk is cached at `index`, returns it without asking, unless `replace` is set.
+  // Set `replace` if chunk `index` lies wholly past the end of the file. The MDS may then replace
+  // an existing chunk that is in the wrong group.
   Task<Result<ChunkAddr>> makeNear(uint32_t index, std::vector<ChunkId> near, bool replace,
                                    SessionId holder);
   // Allocates the missing chunks of [first, first + count).

@@ -1,8 +1,8 @@
 // Written bytes of one file that are not on the OSDs yet.
 //
 // The file is divided into windows of 1 MiB. Inside a window, adjacent or overlapping bytes form
-// one extent in one buffer, which starts at a 4 KiB boundary of the file. A sequential writer's
-// bytes are thus copied once and sent as whole windows.
+// one *extent*. Each extent has one buffer, and that buffer starts at a 4 KiB boundary of the file.
+// A sequential writer's bytes are thus copied once and sent as whole windows.
 //
 // An extent is first idle, then queued for flushing, then being flushed. While it is being flushed,
 // it is immutable: an overwrite starts a new extent, which is flushed after the old one. An extent
@@ -31,7 +31,9 @@ struct DirtyExtent {
   uint64_t from = 0, to = 0;  // the extent's byte range in the file
   uint64_t base = 0;          // the file offset of `buffer`, a multiple of 4 KiB
   Buffer buffer;              // may be larger than the data; see bytes()
-  uint64_t cut = 0;           // the newest cut (DirtyMap::cut()) at the extent's oldest write
+  // Tells the age of the extent's oldest write. DirtyMap::cut() marks points in time, and numbers
+  // them 1, 2, 3, ... For example, `cut` is 2 if the oldest write came between cuts 2 and 3.
+  uint64_t cut = 0;
   State state = State::kIdle;
   // Queued extents that overlap this one and wait for its flush.
   std::vector<std::shared_ptr<DirtyExtent>> behind;

@@ -10,14 +10,14 @@
 // Order of locks, outermost first:
 //   the lease
 //   appending_  appends, one at a time
-//   gate_       the shape of the file: writes hold it shared; truncate, punch and fallocate hold
-//               it exclusively
+//   gate_       keeps writes apart from truncate, punch and fallocate: writes hold it shared, and
+//               those three hold it exclusively
 //   onDisk_     byte ranges that are being changed on the OSDs: no two overlapping changes are in
 //               flight, so retrying a change is safe (see chunk_io.h)
 //   committing_ commits of size and time, one at a time
-// A flush never takes gate_ and never calls enter(). Either could deadlock, because operations wait
-// for flushes while they hold gate_, and while they use or return the lease. Dirty data stays under
-// the write lease until it is flushed and committed.
+// An operation may wait for a flush while it holds gate_, or while it uses or returns the lease. To
+// avoid a deadlock, a flush therefore never takes gate_ and never calls enter(). Dirty data stays
+// under the write lease until it is flushed and committed.
 //
 // Data first, size after: commit() tells the MDS only of bytes that are durable.
 //
@@ -67,9 +67,9 @@ struct Core {
   std::function<void(File&)> onPending;          // the file has changes to flush or commit
   std::function<void(PoolId)> onScarceRoom;      // flush the data buffered for this pool
   std::function<Task<void>(InodeId)> dropPages;  // drops the file's pages in the kernel
-  // Counts this client's changes of names or attributes whose reply does not list the affected
-  // inodes. It is incremented both before and after each such change. If it has grown since a
-  // file's attributes were requested, they may be stale.
+  // Counts this client's requests that change a file's attributes without returning the new ones,
+  // such as unlink, rename and setxattr. The counter is incremented both before and after each such
+  // request. If it has grown since a file's attributes were requested, they may be stale.
   uint64_t nameChanges = 0;
 };
 
@@ -148,7 +148,8 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<Attr>> setattr(AttrChange change);
   // Applies the change locally. The MDS gets it later, after the buffered data (file_held.cc). Does
   // nothing and returns false if the change cannot be deferred (a new size, for example), or if the
-  // file is not pending(). `nowNs` is MapCache::mdsTimeNs().
+  // file is not pending(). `nowNs` is the estimated time on the MDS's clock
+  // (MapCache::mdsTimeNs()).
   bool hold(const AttrChange& change, int64_t nowNs);
   [[nodiscard]] bool holds() const { return state_.holds(); }
   // Whether close(2) may return before the file is stored.
@@ -253,10 +254,11 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<void>> sendHeld(uint64_t upTo);
   // `session` is the session in which the write was accepted. Stores nothing once it has ended.
   Task<Result<void>> store(uint64_t offset, std::vector<Buffer> parts, SessionId session);
-  // Handles `why`, an OSD's error for the chunk at `index`. Returns true if the caller must look
-  // `index` up again and retry: the error is kStale, so some client may have removed the chunk.
-  // `tries` counts these errors, and the caller starts it at 0. When `tries` reaches kMaxStale, the
-  // chunk is lost: the function sets `why` to kCorrupt and returns false.
+  // Handles `why`, an OSD's error for the chunk at `index`. Returns false unless `why` is kStale,
+  // which means that some client may have removed the chunk. A result of true tells the caller to
+  // look `index` up again and retry. `tries` counts the kStale errors, and the caller starts it
+  // at 0. When `tries` reaches kMaxStale, the chunk is lost: the function sets `why` to kCorrupt
+  // and returns false.
   bool lookAgain(uint32_t index, ChunkAddr chunk, Error& why, int& tries);
 
   // file_write.cc
@@ -325,9 +327,9 @@ class File : public std::enable_shared_from_this<File> {
   KernelState kernel_;
   std::vector<Caller> writers_;  // writers that no commit has reported to the audit trail yet
   RangeLock gate_;
-  // Locks block ranges, so that no read sees part of a write within a block. A write holds it
-  // exclusively. A read holds it shared, but only if its range has dirty bytes: such a read must
-  // combine them with data from the OSDs.
+  // A lock on ranges of blocks. It keeps a read from seeing a block that a write has only partly
+  // changed. A write holds it exclusively. A read holds it shared, but only if its range has dirty
+  // bytes: such a read must combine them with data from the OSDs.
   RangeLock mixing_;
   RangeLock onDisk_;
   AsyncMutex committing_;

@@ -2,6 +2,9 @@
 // the outstanding requests and the granted locks. The first request on each new connection, the
 // *reclaim*, lists the granted locks for the MDS. One reactor thread.
 //
+// Each lock has an *owner*, which the kernel identifies by a number. The owner of a POSIX lock is a
+// process. The owner of an flock or an OFD lock is an open file.
+//
 // Invariant: a reclaim never lists a lock that the MDS may already have released. Two rules ensure
 // this:
 //  - Replies update the table in the order of their serials (sequence numbers given by the MDS).
@@ -47,8 +50,9 @@ class FileLocks {
   // Whether the owner in `what` has taken a lock on this file through a handle other than `h`.
   // There are two possible causes:
   //  - A process has opened the file several times.
-  //  - The kernel has reused the owner id of a closed file, and the release of that file's handle
-  //    has not reached this mount yet. The caller must process that release before `what`.
+  //  - The kernel has reused the owner's number. The number belonged to an open file that has been
+  //    closed, but the release of that file's handle has not reached this mount yet. The caller
+  //    must process that release before `what`.
   [[nodiscard]] bool tookThroughAnother(const Handle& h, const LockRequest& what) const;
 
   // ---- Hooks of the session ----
@@ -79,7 +83,7 @@ class FileLocks {
         : key(k), piece(p), handle(std::move(h)), wait(std::move(w)) {}
     const Key key;
     const LockPiece piece;
-    const std::shared_ptr<Handle> handle;  // null: an unlock on behalf of an owner
+    const std::shared_ptr<Handle> handle;  // null for the unlock that follows a close of the file
     const std::shared_ptr<LockWait> wait;
     uint64_t id = 0;                // identifies the wait at the MDS
     bool waiting = false;           // the MDS has replied "waiting"
@@ -87,7 +91,7 @@ class FileLocks {
     bool taken = false;             // the granted change was applied to held_
     bool over = false;              // answered; only follow-up work remains
     bool ownerGone = false;         // true if this unlock also cancels the owner's earlier requests
-    bool orphaned = false;          // interrupted(), and its owner closed the file: undo any grant
+    bool orphaned = false;          // the owner stopped waiting and closed the file; undo any grant
     std::optional<uint64_t> grant;  // the serial of the grant that the MDS pushed
     // Locks that were removed from held_ because this request may have released them.
     std::vector<LockPiece> weakened;

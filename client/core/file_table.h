@@ -61,8 +61,9 @@ class FileTable {
   // Marks the cached data of all files without a lease as stale. Call when another client's session
   // has expired: that client may have changed data without a commit.
   void doubtData();
-  // Drops the unflushed data of all files. For the files in `written`, on which the lost session
-  // had write leases, also drops the changes made through memory mappings.
+  // Call when this mount's session has ended. Drops the unflushed data of all files. `written`
+  // lists the files on which the session had write leases. For these files, the changes made
+  // through memory mappings are dropped too.
   void sessionLost(const std::vector<InodeId>& written);
   // Flushes and commits everything. Returns the first error not yet reported to an application.
   Task<Result<void>> flushAll();

@@ -174,7 +174,7 @@ struct Reading {
 // The origin and side effects of a write.
 struct Writing {
   bool fromMapping = false;     // write-back of mapped pages: ignores O_APPEND
-  bool intoPages = false;       // the kernel has the bytes in pages that it locks until the reply
+  bool intoPages = false;       // the bytes are also in the page cache, locked until the reply
   bool clearSuid = false;       // clear S_ISUID and S_ISGID if set
   bool dropCapability = false;  // remove security.capability if present
   // The open(2) flags for this write. fcntl(2) may have changed them since the open, and
@@ -199,7 +199,8 @@ class Filesystem {
   virtual Task<Result<Attr>> lookup(InodeId parent, std::string name) = 0;
   // Includes this client's unflushed size and mtime. Set `toRead` if the kernel may next serve a
   // read from its page cache. If the file may have writable mappings, getattr() then acquires the
-  // write lease first, because such a read needs it.
+  // write lease first. A process can change a mapped page at any time, and the mount is not told.
+  // So the pages of such a file need the write lease, even for a read.
   virtual Task<Result<Attr>> getattr(InodeId ino, bool toRead = false) = 0;
   // The size that this open file sees, if that differs from the inode's size. For example, a draft
   // (an unsaved version of a file in client/views) has its own size.
@@ -215,8 +216,9 @@ class Filesystem {
   virtual Task<Result<Attr>> symlink(InodeId parent, std::string name, std::string target,
                                      Maker maker) = 0;
   // `lock` (also in unlink, rename and write) is optional: a handle through which the caller holds
-  // a file lock. The change is made only in the session that has that lock. If the lock is lost,
-  // the call fails with kLeaseLost or kIo. After kIo, the change may or may not have been made.
+  // a file lock. The change is then made only if the session that took the lock has not expired.
+  // If the lock is lost, the call fails with kLeaseLost or kIo. After kIo, the change may or may
+  // not have been made.
   virtual Task<Result<Attr>> link(InodeId ino, InodeId newParent, std::string newName,
                                   Caller caller = {}, std::shared_ptr<Handle> lock = {}) = 0;
   virtual Task<Result<void>> unlink(InodeId parent, std::string name, Caller caller = {},
@@ -303,8 +305,9 @@ class Filesystem {
                                        bool keepSpace) {
     co_return fail(Errc::kNotSupported);
   }
-  // The result of dataRanges(). `data` lists the ranges [from, to) that are not holes, in ascending
-  // order. It covers only [offset, end): `end` is above `offset`, but may be below offset + length.
+  // The result of dataRanges(h, offset, length). `data` lists the ranges [from, to) that are not
+  // holes, in ascending order. The call may stop before offset + length, so the list covers only
+  // [offset, end). `end` is always above `offset`.
   struct DataRanges {
     std::vector<std::pair<uint64_t, uint64_t>> data;
     uint64_t end = 0;

@@ -32,21 +32,23 @@ class KernelFiles {
   // Call when the kernel's size has been raised to at least `doubt.size`.
   virtual void sizeRaised(InodeId ino, SizeDoubt doubt) = 0;
 
-  // A read or write request that waits for a lease, while the kernel keeps the request's pages
-  // locked. Also a request during which the mount has failed to renew its leases in time.
+  // The byte range of a read or write request whose reply may take long. The kernel keeps the pages
+  // of that range locked until the reply. A request counts as a PageWait in two cases:
+  //  - It is waiting for a lease.
+  //  - Since the request began, the mount has failed to renew its leases in time.
   struct PageWait {
     uint64_t from = 0, to = 0;
     bool write = false;
   };
   [[nodiscard]] virtual std::vector<PageWait> pageWaits(InodeId ino) const = 0;
-  // Called for each new PageWait.
+  // Called when such a request begins to wait for a lease.
   std::function<void(InodeId)> onPageWait;
 
   // While a write waits for its lease, its data is already in the page cache, but must stay
   // invisible. The kernel serves cached pages only while it has valid attributes of the file. So:
   //  - onWriteWait must invalidate the cached attributes.
-  //  - Replies with attributes must await writesAdmitted(), which completes when no write of the
-  //    file is waiting for its lease.
+  //  - The edge must await writesAdmitted() before it sends a reply that contains attributes.
+  //    writesAdmitted() completes when no write of the file is waiting for its lease.
   virtual Task<void> writesAdmitted(InodeId ino) = 0;
   [[nodiscard]] virtual bool writeWaits(InodeId ino) const = 0;
   std::function<void(InodeId)> onWriteWait;
@@ -54,8 +56,8 @@ class KernelFiles {
   // no attributes, so the hook must invalidate the cached ones.
   std::function<void(InodeId)> onModeChanged;
   // Called before the reply to a write that had to wait for its lease. The write's pages may have
-  // been dropped meanwhile and refilled with old data. The hook must drop them again. Replies with
-  // attributes wait for that drop.
+  // been dropped meanwhile and refilled with old data. The hook must drop them again. Any reply
+  // that contains the file's attributes waits for that drop.
   std::function<void(InodeId, PageWait)> onLateWrite;
 
   // Called when the file's cached pages have become stale. That happens when the mount finds
@@ -101,9 +103,10 @@ class KernelCache {
   // How long the kernel may cache the attributes just returned, unless onForget() is called first.
   // Zero: not at all. Call it right before replying, with no wait in between.
   virtual Duration mayCache(InodeId ino) = 0;
-  // mayCacheName() returns how long the kernel may cache the entry `name` of `dir`, which refers to
-  // `ino`. With `ino` 0, any inode matches. An onForget() call for `dir` ends that time early: when
-  // the hook completes, the kernel must not have the name cached.
+  // mayCacheName() returns how long the kernel may cache the entry `name` of `dir`. It returns zero
+  // if the entry refers to an inode other than `ino`; pass 0 for `ino` to accept any inode. An
+  // onForget() call for `dir` ends the caching time early: when the hook completes, the kernel must
+  // not have the name cached.
   // The exception is the result kPermanentName, for a name that exists as long as `dir` does.
   // onForget() may leave such a name cached. So after a view is removed, its permanent names can
   // stay visible until they time out in the kernel (0.1 s).
@@ -113,9 +116,9 @@ class KernelCache {
   // What the kernel may have cached of an inode:
   //   - kAttributes: attributes, but no pages that need to be dropped.
   //   - kPages: attributes and pages of an open file.
-  //   - kUntold: nothing new. The file is open, but there was no read, write or cacheable reply
-  //     since the last drop of its pages began. If that drop is still in progress, onForget() acts
-  //     as for kPages. Otherwise it has nothing to do.
+  //   - kUntold: nothing new of an open file. Since the mount last began to drop the file's pages,
+  //     there was no read, write or cacheable reply. If that drop is still in progress, onForget()
+  //     acts as for kPages. Otherwise it has nothing to do.
   enum class Cached : uint8_t { kAttributes, kPages, kUntold };
   // Invalidates the kernel's cached attributes of the inode. With kPages, the inode's pages are
   // also dropped before the task completes; dirty mapped pages are written back first

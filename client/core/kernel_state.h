@@ -28,11 +28,13 @@ class KernelState {
   // Whether the kernel may cache the attributes of this open file.
   //
   // The kernel applies a reply only when the requesting process runs again, some time after the
-  // reply is sent. If an invalidation comes in between, the kernel ignores the reply and keeps its
-  // old file size. To avoid that, keepsAttrs() returns false for 1 s (kTakenUp) after the first
-  // reply with attributes under each new lease. The kernel then caches no attributes, so a recall
-  // during that second needs no invalidation. Each change by another client ends the lease, and so
-  // restarts the delay.
+  // reply is sent. If the mount invalidates the attributes in between, the kernel ignores the reply
+  // and keeps its old file size.
+  //
+  // So under each new lease, keepsAttrs() returns false for 1 s (kTakenUp). That second begins when
+  // the mount first sends attributes to the kernel under the lease. Meanwhile the kernel caches no
+  // attributes, so the mount need not invalidate them if the lease is recalled. Each change by
+  // another client ends the lease, and the next lease has the same delay.
   bool keepsAttrs();
   void attrsKept() { attrsKept_ = true; }
   // Call when the kernel's cached attributes have become stale.
@@ -91,7 +93,7 @@ class KernelState {
   const InodeId ino_;
 
   bool attrsKept_ = true;       // the kernel may have attributes cached
-  uint64_t answeredUnder_ = 0;  // LeaseTable::since() at the latest reply with attributes
+  uint64_t answeredUnder_ = 0;  // the lease (LeaseTable::since) of the latest reply with attributes
   TimePoint answeredAt_{};      // time of the first reply with attributes under that lease
 
   bool writable_ = false;

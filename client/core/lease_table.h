@@ -30,8 +30,8 @@ namespace cairn::client {
 enum class LeaseMode : uint8_t { kNone, kRead, kWrite };  // kWrite includes kRead
 
 // Before a recalled write lease is returned, the kernel must drop the file's mapped pages. That
-// drop waits for some operations, so these may still begin a Use during the drop. Every value
-// except kCanWait names such an operation.
+// drop cannot finish until certain operations have finished. To avoid a deadlock, those operations
+// may still begin a Use during the drop. Every value except kCanWait names such an operation.
 enum class Urgency : uint8_t {
   kCanWait,
   // A write whose pages the kernel keeps locked until the reply. It may add pages to a range that
@@ -66,9 +66,10 @@ class LeaseTable {
     // Whether to keep the lease even if it is unused. True if the inode is open or has buffered
     // changes.
     std::function<bool(InodeId)> keep;
-    // Whether dropping the kernel's pages would take so long that the drop must start before the
-    // leases lapse (see `lapsed`). If so, lapsed() is also called after half a lease period without
-    // a reply from the MDS.
+    // Called when the MDS has not replied for half a lease period. Returns true if the kernel's
+    // pages would take so long to drop that the drop must start at once. The table then calls the
+    // hook `lapsed` (below) right away. If the whole period passes without a reply, the table calls
+    // `lapsed` a second time.
     std::function<bool()> lapsesEarly;
     // Called when the leases lapse: the MDS has not replied for a whole lease period. Nothing
     // cached may be served until the leases are valid again. The MDS's next reply makes them valid,

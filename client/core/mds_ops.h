@@ -88,8 +88,11 @@ class MdsOps {
   // lookup() and getattr() answer from names() if they can.
   Task<Result<ServerAttr>> lookup(InodeId parent, std::string name);
   Task<Result<ServerAttr>> getattr(InodeId ino);
-  // `holder`: as for removeChunks(); required for a change of size and for a deferred change
-  // (held_changes.h). `heldNs`: for a deferred change, the time at which the application made it.
+  // A *deferred* change is a change of mode, owner or times that the mount first kept in memory
+  // under its write lease (held_changes.h).
+  //   - `heldNs`: for a deferred change, the time at which the application made it; otherwise 0.
+  //   - `holder`: the session that had the write lease when the operation began. Required for a
+  //     change of size and for a deferred change; these are sent in no other session.
   Task<Result<ServerAttr>> setattr(InodeId ino, AttrChange change, SessionId holder = {},
                                    int64_t heldNs = 0);
   Task<Result<ServerEntry>> make(MakeRequest what);

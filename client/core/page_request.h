@@ -1,6 +1,6 @@
 // Tracks a read or write for which the kernel keeps pages locked until the reply. A *drop* removes
-// a file's pages from the kernel's cache, and has to wait for locked pages. A drop skips this
-// request's pages instead if the reply may take long:
+// a file's pages from the kernel's cache, and normally waits for locked pages. In two cases the
+// reply may take long, so a drop skips this request's pages and does not wait for them:
 //   - The request is waiting for a lease.
 //   - The mount's leases have *lapsed* since the request began: the MDS has not renewed them in
 //     time (LeaseTable::lapses()).
@@ -14,8 +14,9 @@
 // If a write had to wait for its lease, its pages are dropped when it ends, because they may hold
 // old data by then. This can happen in three steps:
 //   1. The kernel unlocks some of the write's pages before it sends the request.
-//   2. A drop that began before the write started to wait does not skip them, and removes them.
-//   3. A read fills them again, with the data from before the write.
+//   2. A drop begins before the write starts to wait for its lease. So the drop does not skip the
+//      write's pages, and removes the unlocked ones.
+//   3. A read fills the removed pages again, with the data from before the write.
 #pragma once
 
 #include "client/core/file.h"

@@ -13,11 +13,12 @@ namespace cairn::client {
 class Retry {
  public:
   // `what` names the daemon that the operation waits for, in log and error messages. It must be a
-  // string literal. The operation gives up after `patience`; 0 = never. `stop` ends every wait.
+  // string literal. The operation gives up after `patience`; 0 = never. Setting `stop` ends the
+  // wait in pause(), unless pause() was given `early`.
   Retry(Env& env, Event& stop, Duration patience, const char* what);
 
-  // Waits after an attempt failed with `why`. If `early` is given, setting it ends the wait. `stop`
-  // then does not end the wait, so the owner of `early` must also set `early` when stopping.
+  // Waits after an attempt failed with `why`. If `early` is given, the wait ends when `early` is
+  // set, and not when `stop` is set. So the owner of `early` must also set it when stopping.
   // Errors: kCanceled when stopping; kIo, with `why` in its text, once `patience` has run out.
   Task<Result<void>> pause(Error why, Event* early = nullptr);
   // The timeout of the next attempt: `usual`, or the remaining patience if that is shorter.

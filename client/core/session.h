@@ -90,8 +90,8 @@ class Session {
   // Errors:
   //   - kLeaseLost: session `only` has ended. The mutation was not applied, or is safe to repeat.
   //   - kCanceled: the mount is stopping.
-  //   - kCanceled, without `only`: the caller has canceled the task (Task::unless), and the
-  //     mutation was not applied.
+  //   - kCanceled: the caller has canceled the task (Task::unless), and the mutation was not
+  //     applied. If `only` is set, the caller's cancellation is ignored.
   Task<Result<InMessage>> mutate(Fill fill, Repeat repeat,
                                  std::optional<SessionId> only = std::nullopt);
   // Tells the MDS that the session is over, if the MDS can be reached soon. The caller must send no

@@ -18,8 +18,9 @@ class Asker {
       : uid_(fuse_req_ctx(request)->uid),
         gid_(fuse_req_ctx(request)->gid),
         pid_(fuse_req_ctx(request)->pid) {}
-  // A request does not carry capabilities, so root is assumed to have CAP_FSETID.
-  // False if neither the request nor proc(5) gives the uid.
+  // True if the uid is 0. False if neither the request nor proc(5) gives the uid. A request does
+  // not carry capabilities, so callers use this in place of a check for CAP_FSETID (the right to
+  // keep a file's set-id bits when changing the file).
   [[nodiscard]] bool isRoot() const { return is(0); }
   [[nodiscard]] bool is(uint32_t uid) const;
   [[nodiscard]] bool inGroup(uint32_t gid) const;  // always true for root

@@ -10,8 +10,10 @@
 // holds a lease. A recall invalidates the caches through the hooks of client/core/kernel_cache.h:
 //   - Attributes are invalidated without locks. This also prevents stale reads, because the kernel
 //     serves a file's cached pages only while its attributes are valid. New attributes would make
-//     those pages readable again. So a reply with attributes waits (settledAttr) while stale pages
-//     are being dropped, and while the pages hold data of a write that still waits for its lease.
+//     those pages readable again. So a reply with attributes waits (settledAttr) in two cases:
+//       - Stale pages of the file are being dropped.
+//       - A write to the file is waiting for its lease. The kernel has already copied the write's
+//         data into its pages, and readers must not see that data yet.
 //   - Pages are dropped on a pool thread. The drop skips pages that are locked by requests waiting
 //     in this client (page_drops.h).
 //   - Names get a short timeout, and a recall waits for it to expire (kernel_names.h). Names are
@@ -39,8 +41,9 @@
 // is writing could then miss another mount's appends. So if the kernel may have missed a larger
 // size, the edge pushes that size to the kernel before it replies (raiseSize).
 //
-// The kernel may send RELEASE after close(2) has returned. hearCloses() fetches outstanding
-// releases on demand, so that a closed file no longer holds locks.
+// The kernel may send RELEASE after close(2) has returned, so a closed file may seem to still hold
+// its locks. When client/core needs to know which locks are really held, it calls hearCloses()
+// through a hook. That function fetches the outstanding RELEASE requests from the kernel.
 #pragma once
 
 #define FUSE_USE_VERSION 314

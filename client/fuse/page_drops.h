@@ -10,8 +10,8 @@
 // A *walk* is one pass over a list of byte ranges (spans), and occupies a thread of the thread
 // pool. If a request locks a page after the walk began and then waits, the walk may get stuck at
 // that page. A new walk then starts and skips the page. The old walk is *superseded*: it ends after
-// its current span. Each restart needs one more thread, but one restart can skip the pages of many
-// requests.
+// its current span. Each new walk occupies one more thread. But many waiting requests can share one
+// new walk, because it skips the pages of all requests that are waiting when it starts.
 // One reactor thread; join `scope` before destroying this object.
 #pragma once
 

@@ -3,6 +3,9 @@
 // directory ("" is that directory), with names joined by '/'. The layer above (views.h) adds inode
 // numbers, owners and modes, and answers system calls.
 //
+// A path is *managed* if only the engine may create, open, rename and remove the file at that path
+// (Engine::manages()). An example is the path of a key in a key-value view.
+//
 // One reactor thread. An engine lives as long as the mount keeps the engine's view in memory. All
 // changes are durable when they complete.
 #pragma once

@@ -78,8 +78,11 @@ class MountedViews final : public Filesystem, private KernelCache {
  private:
   KernelFiles& files() override { return cacheBelow_.files(); }
   // A *derived* item is a file or directory that a view's Engine computes from the view's data. It
-  // can change without a lease recall, so it gets an empty stamp, for which stillTrue() is false.
-  // As a result, a readdir reply never passes the item's attributes to the kernel.
+  // can change without a lease recall.
+  //
+  // A readdir reply passes an entry's attributes to the kernel only if the entry's *stamp* shows
+  // that they are still valid (KernelCache::stillTrue()). A derived item gets an empty stamp, which
+  // always fails that check.
   Stamp stamp(InodeId ino) const override {
     return isDerived(ino) ? Stamp{} : cacheBelow_.stamp(ino);
   }
@@ -95,7 +98,8 @@ class MountedViews final : public Filesystem, private KernelCache {
     std::unique_ptr<Engine> engine;      // null if the kind or version is unknown to this program
     std::unordered_set<InodeId> cached;  // derived directories whose attributes the kernel may keep
     // release() holds this mutex while it commits a draft: an open file's unsaved writes (draft.h).
-    // close(2) may have returned by then, so lookups and listings wait here for the outcome.
+    // close(2) can return before that commit ends. Lookups and listings therefore wait for the
+    // mutex, so that they see the result of the commit.
     AsyncMutex releasing;
   };
   using ViewPtr = std::shared_ptr<View>;
@@ -155,7 +159,8 @@ class MountedViews final : public Filesystem, private KernelCache {
   // mounted_views.cc
   // Returns the Place of `name` in `parent`, with `item` not filled in. Null outside views.
   [[nodiscard]] std::optional<Place> pathAt(InodeId parent, const std::string& name) const;
-  // Like pathAt(), but also null if the engine does not manage the path (Engine::manages()).
+  // Like pathAt(), but also null if the engine does not manage the path. An engine *manages* a path
+  // if only the engine may create, open, rename and remove the file there (Engine::manages()).
   [[nodiscard]] std::optional<Place> managedAt(InodeId parent, const std::string& name) const;
   [[nodiscard]] bool nests(InodeId parent, const std::string& name) const;
   // Asks the engine for `name`. Null means that the name may belong to an ordinary file: `parent`

@@ -15,8 +15,8 @@ struct Item {
   bool takesInput = false;  // true if the item can be written
   uint64_t size = 0;        // must be exact, because tools ask for the size before they read
   int64_t mtimeNs = 0;
-  // If not 0, identifies one fixed state of the attributes and bytes at this path. After a change,
-  // the engine returns an item with another `version`, which gets another inode number.
+  // If `version` is not 0, this item's attributes and bytes never change. When the data at its path
+  // changes, the engine returns a new item with another `version`, which gets another inode number.
   uint64_t version = 0;
   // Set if the item is a *stored* file: a real inode in the view's directory, such as a document.
   // Such a file is shown under its own name and inode.

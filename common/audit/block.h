@@ -18,8 +18,9 @@ std::string fileName(uint64_t first);
 // The inverse of fileName().
 std::optional<uint64_t> firstInFile(std::string_view name);
 
-// Describes one block. analyze() computes it from the block's records and the preceding head of the
-// hash chain. The *head* is the chain's latest hash (record.h).
+// Describes one block. The trail's records form a hash chain, whose latest hash is called the
+// *head* (record.h). analyze() computes a Summary from the block's records and from the head as it
+// was before the block.
 struct Summary {
   uint64_t first = 0, last = 0;
   int64_t oldestUs = 0, newestUs = 0;

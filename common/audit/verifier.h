@@ -1,6 +1,7 @@
 // Checks the files of an audit trail: the checksums, the hash chain, the search filters and the
-// seals (seal.h). If copies of seals are kept elsewhere, such as at the OSDs, pass them to
-// expect(). The verifier then also checks that the trail contains these seals. One thread.
+// seals. A *seal* is a signature over the hash chain up to one record (seal.h). If copies of seals
+// are kept elsewhere, such as at the OSDs, pass them to expect(). The verifier then also checks
+// that the trail contains these seals. One thread.
 #pragma once
 
 #include <deque>

@@ -15,9 +15,9 @@ struct DirectFile {
   uint64_t sizeBytes = 0;
 };
 
-// As Disk::open. If the call creates the file, the file's name, its size and the zeros of
-// OpenOptions::zeroBytes are durable on return. If the call fails, it removes any file that it
-// created.
+// As Disk::open. If the call creates the file, it writes `options.zeroBytes` zero bytes at the
+// file's start. These zeros, the file's name and its size are durable on return. If the call fails,
+// it removes any file that it created.
 Result<DirectFile> openDirect(const std::string& path, const OpenOptions& options);
 
 // As Disk::makeDirectory and Disk::remove; durable when they return.

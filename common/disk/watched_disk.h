@@ -2,10 +2,10 @@
 //
 // Latency alone is a poor measure: even on a good disk, the last of many operations waits for all
 // the others. Instead, this class measures *lost time*:
-//   - It grows with the clock while the oldest operation in flight is older than kSlow. Otherwise
-//     it shrinks by 0.2 s per second.
-//   - When an operation completes, it shrinks by the time that a slow hard disk would need for that
-//     operation.
+//   - While the oldest operation in flight is older than kSlow, lost time grows by 1 s per second.
+//     Otherwise it shrinks by 0.2 s per second.
+//   - Each completed operation reduces lost time by the time that a slow hard disk would need for
+//     that operation: about 15 ms for a small read.
 // So a burst of large writes leaves no lost time. But if a disk takes a second per operation, much
 // of the elapsed time counts as lost.
 //

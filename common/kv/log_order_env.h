@@ -8,11 +8,11 @@
 //   1. A log is fully durable before the next one accepts its first record. So a power loss always
 //      leaves a prefix of the writes, synced or not. If a batch with an "applied up to here" mark
 //      survives, all earlier batches survive too.
-//   2. Logs from before the latest open are never replayed once the new log has been written to.
-//      At open, LevelDB starts a new log and retires the old ones: it replaces the file CURRENT by
-//      a rename, so that CURRENT names a new MANIFEST. LevelDB does not sync that rename; this
-//      wrapper does. Otherwise a power loss could undo it, and LevelDB would replay the old logs
-//      and then the new one. That is unsafe, because an earlier crash may have torn the old logs.
+//   2. Each open of the database starts a new log. After the first write to that log, the older
+//      logs are never replayed again. LevelDB retires them during the open: it replaces the file
+//      CURRENT by a rename, so that CURRENT names a new MANIFEST. LevelDB does not sync the rename;
+//      this wrapper does. Otherwise a power loss could undo it, and LevelDB would replay the old
+//      logs and then the new one. That is unsafe: an earlier crash may have torn the old logs.
 //   3. After a log fails once (append, flush or sync), neither it nor a later log accepts writes
 //      until the database is reopened. After a failed append the log may end in half a record, and
 //      after a failed fsync the kernel may have dropped the pages.

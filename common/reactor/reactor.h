@@ -45,9 +45,9 @@ class Timer {
   bool armed_ = false;
 };
 
-// What offloaded work waits for: local disks and processors (kHere), or other machines
-// (kElsewhere). kElsewhere work, such as a name lookup, may take arbitrarily long. It never delays
-// kHere work.
+// The two kinds of blocking work for Reactor::offload(). kHere work waits for local disks and
+// processors; kElsewhere work waits for other machines. kElsewhere work, such as a name lookup, may
+// take arbitrarily long. It never delays kHere work.
 enum class Blocks : uint8_t { kHere, kElsewhere };
 
 class Reactor {

@@ -3,9 +3,10 @@
 // have to unwind. Persistent state belongs to the host (SimMachine).
 //
 // A killed node has no more effect on anything outside it. Its operations end with kCanceled, both
-// those in flight and those started later. Even a later operation suspends first, and gets that
-// error through the reactor. So a killed daemon can unwind through its normal shutdown path: the
-// harness calls the daemon's stop(), and then waits for the node's tasks to end (SimWorld::drain).
+// those in flight and those started later. An operation started after the kill does not return at
+// once: the caller suspends, and the reactor resumes it with kCanceled. So a killed daemon can
+// unwind through its normal shutdown path: the harness calls the daemon's stop(), and then waits
+// for the node's tasks to end (SimWorld::drain).
 #pragma once
 
 #include <functional>

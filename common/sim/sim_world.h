@@ -82,8 +82,8 @@ class SimWorld {
   // network traffic until addNode() powers it on again.
   void powerOff(const std::string& host);
   void crash(SimNode& node, Crash how);
-  // Arranges one crash of the node, just before the n-th change to its database's files takes
-  // effect. n is `mutations`, counted from this call.
+  // Arranges one crash of the node, just before a change to its database's files takes effect.
+  // `mutations` selects that change: 1 is the next change, 2 is the one after it, and so on.
   void crashDuringKv(SimNode& node, uint64_t mutations, Crash how);
   void pause(SimNode& node);  // like SIGSTOP: code stops, but I/O in flight continues
   void resume(SimNode& node);

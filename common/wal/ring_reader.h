@@ -30,8 +30,8 @@ struct RingState {
   Lsn trimmedLsn = 0;
 };
 
-// Calls `replay`, in order, for each record that no durable RingLog::trim() has discarded. An error
-// from `replay` aborts the read.
+// Calls `replay` for each record, in order. Skips the records that RingLog::trim() has discarded,
+// if that trim is durable. An error from `replay` aborts the read.
 // Errors: kCorrupt if there is damage before a valid batch, or if the log lacks records that the
 // checkpoint slot declares durable (Slot::durableLsn); kWrongCluster if the log has another
 // identity; kVersion if its format is newer.

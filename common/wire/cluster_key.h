@@ -37,7 +37,9 @@ struct Handshake {
 class ClusterKeys {
  public:
   struct Options {
-    std::string file;                  // the key file; if empty, a server sends the path (adopt())
+    // The path of the key file. If it is empty, a client reads the local file whose path the server
+    // sends in the handshake (adopt()).
+    std::string file;
     bool required = true;              // if true and `file` is set, refuse peers without a key
     std::string machine;               // identifies this machine and its network namespace
     std::function<uint64_t()> random;  // must be unpredictable, like systemRandom64()

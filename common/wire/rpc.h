@@ -95,10 +95,11 @@ class RpcClient {
   // reach() again.
   Task<Result<InMessage>> reach(std::optional<TlsSecret>& secret);
   Task<Result<InMessage>> greet(std::shared_ptr<Connection> conn, std::optional<TlsSecret>& secret);
-  // The error for a server that does not prove that it has the cluster's key. Normally kPermission.
-  // It is the retryable kUnavailable if this end is a session or daemon (Identity::peer is not 0),
-  // and some server has proved the key to this process before. A retry can help, because the real
-  // server may come back at that address.
+  // Returns the error to report when the server fails to prove that it has the cluster's key.
+  // Normally that is kPermission. It is the retryable kUnavailable if both of these are true:
+  //  - This RpcClient belongs to a session or a daemon (options_.self.peer is not 0).
+  //  - Some server has proved the key to this process before.
+  // A retry can help, because the real server may come back at that address.
   [[nodiscard]] std::unexpected<Error> distrust(std::string why) const;
   Task<Result<InMessage>> exchange(std::shared_ptr<Connection> conn, OutMessage message,
                                    Duration timeout);
@@ -139,8 +140,9 @@ class RpcHandler {
   virtual ~RpcHandler() = default;
   // This daemon's identity; called for every hello.
   virtual Identity identity() = 0;
-  // Called after the peer's cluster and protocol have been checked. May refuse the peer, or make it
-  // wait until identity() is known.
+  // Called after the peer's cluster and protocol have been checked. An error refuses the peer. The
+  // task may also wait, which delays the handshake. For example, a new OSD waits here until the MDS
+  // has assigned the id that identity() must return.
   virtual Task<Result<void>> onHello(const Identity& peer) {
     (void)peer;
     co_return Result<void>{};
@@ -150,8 +152,8 @@ class RpcHandler {
   virtual Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) = 0;
   virtual void onConnected(RpcPeer& peer) { (void)peer; }
   // Called when the connection is gone. Some of its requests may still be running; their replies
-  // will be dropped. The peer cannot complete a new handshake until they have ended. So the handler
-  // should at once end any of them that is waiting for another peer.
+  // will be dropped. The peer cannot complete a new handshake until they have ended. So if such a
+  // request is waiting for another peer, the handler should end the request at once.
   virtual void onClosing(RpcPeer& peer) { (void)peer; }
   virtual void onDisconnected(RpcPeer& peer) { (void)peer; }  // last call for this peer
 };

@@ -16,7 +16,9 @@ struct AuditOptions {
   uint64_t reserveBytes = 0;  // mds.reserve; the trail leaves twice this amount free on its disk
   Duration sealInterval = 1min;
   std::string forward = {};  // where records are forwarded (audit::Destination); empty: nowhere
-  // The random source for the first sealing key. If empty, the predictable Env::random is used.
+  // A *seal* is a signature over the trail's records so far. This function supplies random numbers
+  // for the secret key that signs the first seal. If it is empty, the predictable Env::random is
+  // used.
   std::function<uint64_t()> secretRandom = {};
 };
 

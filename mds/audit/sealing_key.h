@@ -1,4 +1,5 @@
-// Manages the file that holds the secret key for signing the audit trail's next seal. The key is
+// Manages the file that holds the secret key for signing the audit trail's next seal. A *seal* is a
+// signature over the latest hash in the trail's hash chain. Each key signs one seal. The key is
 // never in a log, database or dump. The function below blocks the calling thread.
 #pragma once
 

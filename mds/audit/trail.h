@@ -3,7 +3,8 @@
 //   - the records that are not archived yet;
 //   - the newest *seal*, a signature over the head as it was at some time (common/audit/seal.h);
 //   - the *watched* directories. Below these, the trail records reads as well as changes.
-// This state changes only inside apply(), in the transaction of the commands. One thread.
+// This state changes only while StateMachine::apply() executes commands, and in the same database
+// transaction as those commands. One thread.
 #pragma once
 
 #include <set>

@@ -16,8 +16,9 @@ struct Claim {
 // Divides `total` units among the claims in proportion to their weights, and returns each claim's
 // share. Each share is capped at `most`, and the excess goes to the other claims by weight.
 // Distributes all of `total` unless every share reaches the cap. Requires: all weights are above 0.
-// A fractional share is rounded down, or up while units are left over. Claims that already hold
-// more than their rounded-down share are rounded up first, so that no unit moves needlessly.
+// Fractional shares are first rounded down. The units that are left over then go to claims that had
+// a fraction, at most one to each. Claims that already hold more than their rounded-down share are
+// served first, so that no unit moves needlessly.
 std::vector<uint32_t> divide(uint64_t total, uint32_t most, const std::vector<Claim>& claims);
 
 }  // namespace cairn::mds

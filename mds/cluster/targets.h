@@ -1,11 +1,15 @@
 // Targets: the OSDs that each placement group of a pool should be on. Targets are stored, and
-// corrected as little as possible when OSDs, weights or the pool change. Computing them from the
-// map alone cannot give both exact shares and few moves. A hash misses an OSD's share of groups by
-// a few percent, and evening that out afresh after each change would double the data moved.
+// corrected as little as possible when OSDs, weights or the pool change. The aim is to give each
+// OSD its exact *share* (a number of groups proportional to its weight) and to move little data.
+// Targets computed from the map alone cannot achieve both. With a hash, an OSD gets a few percent
+// more or fewer groups than its share. Balancing the hash's result from scratch after each change
+// would double the data moved.
 //
 // After a correction the following holds, and tests check it:
-//   - All members of a group are usable (placement.h) and in distinct failure domains. A group has
-//     Pool.width() members, or one per domain if there are fewer domains.
+//   - All members of a group are *usable* (placement.h): they are marked `in`, have a weight above
+//     0, and have a device class that the pool accepts.
+//   - The members of a group are in distinct failure domains. A group has Pool.width() members, or
+//     one per domain if there are fewer domains.
 //   - Each failure domain, and each OSD in it, has a number of groups proportional to its weight,
 //     rounded down or up. One exception: a domain holds at most one member of each group. If its
 //     weight calls for more groups than the pool has, the other domains share the excess by weight.

@@ -1,6 +1,7 @@
 // The interface of the command log. A *member* is a metadata server that keeps the log. The
-// interface allows several members that replicate the log (C-Raft). The only implementation has a
-// single member, and stores the log as a ring in one file (mds/log/FORMAT.md). One reactor thread.
+// interface allows several members that replicate the log by Raft consensus (C-Raft). The only
+// implementation has a single member, and stores the log as a ring in one file (mds/log/FORMAT.md).
+// One reactor thread.
 #pragma once
 
 #include <functional>

@@ -16,10 +16,12 @@ inline void clearSuid(Inode& inode) {
   if ((inode.mode & S_IXGRP) != 0) inode.mode &= ~static_cast<uint32_t>(S_ISGID);
 }
 
-// Called when `session` changes a file's data or size. Makes `session` the Inode::writer: the one
-// session that may have left bytes in the tail (past the end of the file). Does nothing if
-// `session` has yet to zero the tail (Inode::tailUncleanFor()), unless `cleaned` is set. Set
-// `cleaned` if the session has zeroed the tail, or if this change leaves no old data there.
+// Called when `session` changes a file's data or size. Inode::writer names the one session that may
+// have left bytes in the tail (past the end of the file). `session` becomes the writer only if one
+// of these conditions holds:
+//   - The tail is already clean for `session`: Inode::tailUncleanFor() is false.
+//   - `cleaned` is set. Set it if the session has zeroed the tail, or if this change leaves no old
+//     data there.
 inline void noteWriter(Inode& file, SessionId session, bool cleaned) {
   if (cleaned || !file.tailUncleanFor(session)) file.writer = session;
 }

@@ -67,15 +67,17 @@ class OpContext {
 
   // ---- snapshots (mds/state/versions.h) ----
   // The number of the newest snapshot that *sees* the inode, or 0 if there is none. A snapshot sees
-  // the inodes that it contains, and their contents. Ignores the changes made by this command.
+  // an inode if the inode is part of the snapshot. The snapshot then sees the inode's contents too.
+  // The result ignores the changes made by this command.
   uint64_t snapshotOf(InodeId ino);
   // Whether a snapshot holds the chunk: then the chunk must not change.
   bool isFrozen(const Inode& file, ChunkId chunk) {
     return chunk.value < state_.snapshots.bound(snapshotOf(file.ino));
   }
   // Keeps old versions of records for snapshots. A record's `since` is the number of the newest
-  // snapshot that existed when the record was written. So a snapshot sees a record of inode `ino`
-  // if snapshotOf(ino) > since. Save such a record here before changing or deleting it.
+  // snapshot that existed when the record was written. Only later snapshots can see the record.
+  // So if snapshotOf(ino) > since, where `ino` is the record's inode, a snapshot sees the record.
+  // In that case, save the record here before changing or deleting it.
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
   void setParentsFilled() { parentsFilled_ = true; }

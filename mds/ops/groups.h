@@ -1,9 +1,9 @@
 // Maintains the membership of placement groups: in-sync members, joining members and their shards.
 //
 // A group's *target* is the list of OSDs that the group should be on (mds/cluster/targets.h). A
-// *full-width* target has Pool::width() OSDs. The group's member list, `osds`, holds the in-sync
-// members; `joining` is a separate list. Below, "the rule" means these three steps, which apply to
-// every group whose `osds` is not empty:
+// *full-width* target has one OSD for each of the pool's copies or shards (Pool::width()). The
+// group's member list, `osds`, holds the in-sync members; `joining` is a separate list. Below, "the
+// rule" means these three steps, which apply to every group whose `osds` is not empty:
 //   1. An OSD that is down leaves `osds`. Exception: if all OSDs in `osds` are down, the list stays
 //      as it is, because other OSDs may lack acknowledged writes. Only an OSD from `complete` (see
 //      below) can then replace them.
@@ -19,9 +19,10 @@
 //   - the in-sync members, so that a group with all its copies or shards in sync does not move;
 //   - the `away` OSDs (see below) that are not marked out, so that a short absence moves no data;
 //   - the OSDs of the usual target whose failure domain the group does not use yet.
-// The pause removes an OSD that was joining only to rebalance. That OSD deletes the data that it
-// received, and starts over after the pause. Keeping it would be costly: the primary would have to
-// send it every write during the pause, or compare all its data afterwards.
+// An OSD that was joining only to rebalance is not in the paused target. So it leaves `joining` as
+// the pause begins. That OSD deletes the data that it received, and starts over after the pause.
+// Keeping it would be costly: the primary would have to send it every write during the pause, or
+// compare all its data afterwards.
 //
 // An OSD enters `osds` when the group gets its first member list, when the primary reports it as
 // synced (group_report.cc), or when it returns from `complete`. So every OSD in `osds` holds every
@@ -35,9 +36,9 @@
 // in `osds`. Without `complete`, the group would have to wait for that OSD, even if another one
 // returned first and lacked nothing.
 // Further rules for `complete`:
-//   - If fewer than Pool::needed() in-sync members are up, the `complete` OSDs return to `osds`
-//     once they are up. Until then the group has no copy, or too few shards, to read from. So it is
-//     not served, and its data cannot change.
+//   - A read needs Pool::needed() members: one copy, or four shards of a 4+2 code. While too few
+//     in-sync members are up for a read, the group is not served, so its data cannot change. In
+//     that state, every `complete` OSD that is up returns to `osds`.
 //   - If the primary reports a member as failed, that member lacks a mutation. So it leaves `osds`
 //     without entering `complete`.
 //   - In a replicated pool, returning `complete` OSDs replace the members that are down. In an

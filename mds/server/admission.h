@@ -26,8 +26,10 @@ inline constexpr uint32_t kMaxGroupChanges = 16384;
 inline constexpr size_t kMaxCommandBytes = 1u << 20;
 inline constexpr size_t kMaxLabelBytes = 1024;  // addresses, host names, mount points
 inline constexpr size_t kMaxPoolNameBytes = 64;
-// A reclaim is refused unless its lease serial (sequence number) is below this bound. The server's
-// own serials stay below it: they count up from the server's start time in nanoseconds since 1970.
+// The MDS numbers its grants of leases with *serials*. After a reconnect, a client sends a
+// *reclaim*, which lists what the client holds and the highest serial that it has seen. The reclaim
+// is refused if that serial is kSerialsEnd or higher. Genuine serials are lower: the MDS counts
+// them up from its start time in nanoseconds since 1970.
 inline constexpr uint64_t kSerialsEnd = uint64_t{1} << 62;
 
 // Errors: kPermission if the command is reserved for the leading MDS, or is not allowed for `role`;

@@ -24,9 +24,9 @@
 // ways:
 //   - One of these OSDs is dead and is marked down. That changes the epoch, and the report is
 //     dropped. So if the reporter has died, the accused members stay.
-//   - All are alive, and the reporter is cut off: it has accused every other member (in sync or
-//     joining) in the last few seconds, and there are at least two of those. The reporter is
-//     removed.
+//   - All are alive, and the reporter is cut off. The reporter is then removed. It counts as cut
+//     off if it has accused every other member (in sync or joining) in the last few seconds. The
+//     group must also have at least two members besides the reporter.
 //   - Otherwise the accused members are removed. This includes a group of two, where either OSD may
 //     be the one that is cut off. Keeping its primary means that reads go on and nothing has to
 //     move.

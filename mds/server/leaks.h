@@ -22,12 +22,18 @@ struct Suspect {
 
 struct Leaked {
   std::vector<Suspect> chunks;  // ascending
-  ChunkId below;                // only lower ids were checked; chosen when the scan starts
+  // The scan checked only ids below this limit. The limit is fixed when the scan starts: it is the
+  // lowest id of a chunk that is lent to a move or, if none is lent, the next id to be allocated.
+  ChunkId below;
 };
 
-// Returns the unreferenced `suspects`. Never returns ids at or above `Leaked::below`, ids that this
-// metadata never allocated (`State::foreignChunks`), or chunks of pools that do not exist. Yields
-// after every `page` records. `state` and `caller` must outlive the task.
+// Returns the unreferenced `suspects`, except for these:
+//   - Ids at or above `Leaked::below`.
+//   - Ids that the MDS skipped when it moved its id counter forward at a start
+//     (`State::foreignChunks`). If the metadata was restored from an old copy, a chunk with such an
+//     id may hold data that was written after the copy was made.
+//   - Chunks of pools that do not exist.
+// Yields after every `page` records. `state` and `caller` must outlive the task.
 // Errors: kUnavailable if the connection of `caller` has closed.
 Task<Result<Leaked>> findLeaked(Reactor& reactor, StateMachine& state,
                                 std::vector<Suspect> suspects, const Caller& caller,

@@ -36,14 +36,17 @@ namespace cairn::mds {
 
 class Leases {
  public:
-  // `push` sends a recall if the session is connected. A recall never overtakes the reply that
-  // granted the lease: ~Claim() only wakes the next claims, and these send their recalls later,
-  // from the event loop. `env` and `sessions` must outlive this object.
+  // `push` sends a recall if the session is connected. `env` and `sessions` must outlive this
+  // object.
+  // A recall never overtakes the reply that granted the lease. Other requests for the inode
+  // wait behind the granting request's Claim (below). Destroying that Claim wakes them, but does
+  // not run them at once. They run later, from the event loop, and send their recalls only then.
   using Push = std::function<void(const Recall&)>;
   Leases(Env& env, const Sessions& sessions, Push push);
 
   // A session from an earlier run of the server might hold any lease until it has *reclaimed*, that
-  // is, listed its leases again. `serial` must exceed all lease serials of earlier runs.
+  // is, listed its leases again. Each grant of a lease has a sequence number, its *serial*. This
+  // run's serials start at `serial`, which must exceed all serials of earlier runs.
   void start(TimePoint now, uint64_t serial);
 
   // ---- claims ----
@@ -153,10 +156,13 @@ class Leases {
   // True if a session other than `session` may be writing the file. The MDS's attributes of the
   // file may then be stale.
   [[nodiscard]] bool behind(SessionId session, const Inode& inode) const;
-  // True if data past the end of the file would be an error; `cairn fsck` looks for such data. The
-  // conditions: no session is writing the file, the tail is not marked unclean, and the last
-  // writer's session is still alive. That session would extend the file without zeroing the tail
-  // first, so the data would become visible.
+  // True if data past the end of the file would be an error, which `cairn fsck` reports if it finds
+  // such data on the OSDs. The result is true when all of these hold:
+  //   - No session is writing the file.
+  //   - The tail is not marked unclean.
+  //   - The last writer's session is still alive.
+  // The last writer may then extend the file without zeroing the tail first. Any data past the end
+  // would become visible.
   [[nodiscard]] bool sealed(const Inode& file) const {
     return !behind({}, file) && !file.tailUnclean && sessions_.alive(file.writer);
   }

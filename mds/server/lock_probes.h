@@ -36,7 +36,8 @@ class LockProbes {
   LockProbes(Reactor& reactor, Push push) : reactor_(reactor), push_(std::move(push)) {}
 
   // Returns the probe to wait for. It is sent at once or, if another probe is in flight, after the
-  // reply to that one. If that other probe has timed out, the result is already settled().
+  // reply to that one. If the probe in flight has timed out, no new probe is sent, and settled() is
+  // true at once for the returned probe.
   LockProbe ask(SessionId session, InodeId ino);
   // True if the probe was answered or timed out, or the session is gone.
   [[nodiscard]] bool settled(const LockProbe& probe) const;

@@ -3,6 +3,7 @@
 // structure whose calls never block; locks.h does the waiting. Kept in memory only: sessions
 // reclaim their locks after a restart of the MDS. One reactor thread.
 //
+// Each inode has two independent LockSpaces: one for flock(2) locks, and one for byte-range locks.
 // Invariant: if an owner has a write lock on a byte, no other owner locks that byte in the same
 // LockSpace.
 //

@@ -37,16 +37,18 @@ class Locks {
         push_(std::move(push)),
         probes_(reactor, std::move(probe)) {}
 
-  // Sessions from before this server started may hold any lock until they reclaim.
+  // Begins the grace period. The server does not know the locks of a session from before the
+  // restart until that session reclaims. So it must assume that the session could hold any lock.
   void start(TimePoint now) { started_ = now; }
 
   struct Done {
     LockOutcome outcome = LockOutcome::kGranted;
     uint64_t serial = 0;
   };
-  // Locks or unlocks. A conflicting request is queued if `wait` is set, and refused otherwise.
-  // `wait` is the id of the queued request. Errors: kUnavailable, kBusyTryLater (see Caller);
-  // kInvalid if the session has not reclaimed, or already has a queued request with that id.
+  // Locks or unlocks. If the request conflicts with a lock and `wait` is set, the request is
+  // queued, with the value of `wait` as its id. Without `wait`, a conflicting request is refused.
+  // Errors: kUnavailable, kBusyTryLater (see Caller); kInvalid if the session has not reclaimed, or
+  // already has a queued request with that id.
   Task<Result<Done>> set(Caller& caller, FileLock lock, std::optional<uint64_t> wait);
   // Refuses all requests of `lock.owner` on `lock.ino` that have no reply yet. Call it when that
   // owner is gone. Otherwise such a request could still be granted, and the ownerless lock would
@@ -54,8 +56,9 @@ class Locks {
   void abandon(const FileLock& lock);
   Task<Result<std::optional<FileLock>>> test(Caller& caller, FileLock lock);
   void cancel(SessionId session, uint64_t wait) { table_.cancel(session, wait); }
-  // Handles the reply to a probe. If a close(2) of the inode finished before the probe was sent,
-  // the session has reported its unlocks by the time of this reply.
+  // Handles the reply to a probe. A close(2) releases locks, but the MDS may learn of that late.
+  // So a session first reports such unlocks, and then replies to the probe. These reports cover
+  // every close(2) of the inode that finished before the probe was sent.
   void probed(const LockProbe& probe) { probes_.answered(probe); }
 
   // Replaces all locks of the session and cancels its waits. False if the session claims a lock
@@ -71,8 +74,9 @@ class Locks {
   // session. Session A blocks session B if:
   //   - B waits for A's lock, reclaim or probe reply, or
   //   - A's lock has just caused a request of B to be refused.
-  // Also stops waiting for probes that have been unanswered for longer than `silence`. Probes to
-  // the returned sessions are the exception: they stay pending until drop().
+  // The call also times out each probe that has been unanswered for longer than `silence`, so that
+  // lock requests stop waiting for it. It does not time out probes to the sessions that it returns:
+  // requests wait for those probes until drop() is called for the session.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence);
   // The server was paused for `gap`; that time does not count towards timeouts.
   void forgive(Duration gap) {

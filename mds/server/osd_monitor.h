@@ -67,8 +67,8 @@ class OsdMonitor {
   // with the map and a lease, without suspending between this call's end and the reply. Errors:
   // kNotFound if the OSD must register (again).
   Task<Result<void>> heartbeat(schema::Heartbeat::Reader beat);
-  // Call when an OSD has given up its lease and stopped serving because its disk is unfit
-  // (unfit_osds.h). The next check() marks it down.
+  // Call when an OSD has given up its lease and stopped serving because its disk stalls (the disk
+  // is *unfit*, see unfit_osds.h). The next check() marks the OSD down.
   void resigned(OsdId id);
   // Marks an OSD down if it has been silent for too long. Marks it lost (puts it out, so that its
   // data is rebuilt on other OSDs) if it has been down for too long.
@@ -77,8 +77,9 @@ class OsdMonitor {
   void forgive(Duration gap, TimePoint now);
 
   [[nodiscard]] Duration lease() const { return options_.lease; }
-  // Every OSD that may serve has a map of this epoch or a newer one. Returns 0 until all those OSDs
-  // have a known epoch (see the top of this file).
+  // Every OSD that may serve has a map of this epoch or a newer one. The result is 0 while the
+  // epoch of such an OSD is unknown: the OSD was up when this server started, and has not reported
+  // an epoch since.
   [[nodiscard]] MapEpoch adopted() const;
   // The number of the OSD's heartbeats since this server started. If the number grows by two after
   // a moment T, the OSD was alive after T. The first of the two heartbeats may have been sent
@@ -89,7 +90,8 @@ class OsdMonitor {
   // The pools that use a nearly full OSD, in ascending order.
   [[nodiscard]] std::vector<PoolId> nearlyFull() const;
   // If too many OSDs are down at once, check() marks none of them lost. Returns a message that
-  // explains this and says what to do. Empty unless an OSD would otherwise be marked lost.
+  // explains this and says what to do. The message is empty if few enough OSDs are down, or if no
+  // OSD is due to be marked lost (Options::outAfter).
   [[nodiscard]] std::string whyNotOut() const;
   // How long the OSD has been down. Time before this server started does not count.
   [[nodiscard]] Duration downFor(OsdId id) const;

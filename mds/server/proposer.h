@@ -3,8 +3,9 @@
 // reactor thread.
 //
 // The random number matches an applied command to the propose() that waits for it. The log index
-// cannot do that, because propose() learns the index only after the command is applied. Also, with
-// a replicated log, a follower applies commands for which none of its own propose() calls waits.
+// cannot do that, because propose() learns the index only after the command is applied. The order
+// of the commands cannot do it either: with a replicated log, a server also applies commands that
+// another server proposed, and no local propose() waits for those.
 #pragma once
 
 #include <functional>

@@ -14,9 +14,9 @@ class Queries {
   Queries(StateMachine& state, const Leases& leases) : state_(state), leases_(leases) {}
 
   using Grants = Leases::Grants;
-  // `found` is the result of state.lookup(). `leases` says whether the session takes leases. If it
-  // does, a missing name gives the reply `none` instead of the error kNotFound. The client can
-  // cache that reply under a lease on the directory.
+  // `found` is the result of state.lookup(). `leases` is true if the session takes leases. For a
+  // missing name, such a session gets the reply `none`, which it can cache under a lease on the
+  // directory. Any other session gets the error kNotFound.
   Result<OutMessage> lookup(InodeId parent, const Result<Inode>& found, bool leases,
                             Grants& grants);
   OutMessage attr(const Inode& inode, Grants& grants);

@@ -13,7 +13,9 @@ struct RestoreOptions {
   std::string directory;  // the metadata directory; created if it is missing
   std::string dump;
   uint64_t logBytes = 0;
-  std::string backups;  // the server's directory of dumps; gets the *.moves files beside `dump`
+  // The server's directory of dumps. The restore copies the *.moves files from the directory of
+  // `dump` to this one. These files record the chunks that were moved between pools.
+  std::string backups;
 };
 
 struct Restored {
@@ -23,7 +25,8 @@ struct Restored {
 
 // Durable when it completes. Builds the new metadata beside the old, and then exchanges the two by
 // several renames. An error or a crash before the renames leaves the old metadata in place. After
-// one between the renames, the daemon refuses to start until the restore is repeated.
+// an error or a crash between the renames, the daemon refuses to start until the restore is
+// repeated.
 // Errors: kBusy (a daemon uses the directory), kWrongCluster, kCorrupt (the dump is damaged), any
 // file system error.
 Task<Result<Restored>> restoreMetadata(Env& env, RestoreOptions options);

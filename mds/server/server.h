@@ -82,8 +82,8 @@ class Server final : public RpcHandler {
   // sessions, and starts the background work. `log` must live until close() completes. Errors:
   // kWrongCluster if the database belongs to another cluster.
   Task<Result<void>> start(CommandLog& log);
-  // Cancels a running dump. Call it before closing the RpcServer: some requests wait for the dump,
-  // which may take minutes.
+  // Cancels a running dump (a backup of the database, backups.h). Call it before closing the
+  // RpcServer: some requests wait for the dump, which may take minutes.
   void endDump() { backups_.stop(); }
   // Call after the RpcServer is closed. Ends the background work and makes a last checkpoint.
   Task<void> close();
@@ -108,7 +108,9 @@ class Server final : public RpcHandler {
     SessionId session;
     OsdId osd;  // set if the peer is an OSD and has been given an id
     Caller caller;
-    uint64_t reclaimSerial = 0;   // from Leases::reclaim(), while a reclaim is in progress
+    // After it reconnects, a client *reclaims*: it lists its open files, leases and locks again,
+    // perhaps in several requests. The next two fields carry state from one request to the next.
+    uint64_t reclaimSerial = 0;   // from Leases::reclaim(); 0 if no reclaim is in progress
     std::vector<FileLock> locks;  // locks that this reclaim has listed so far
   };
   using Answer = Result<OutMessage>;
@@ -135,8 +137,9 @@ class Server final : public RpcHandler {
   void pushAccessed(SessionId session, const std::vector<InodeId>& inodes);
   void addTimes(Answer& answer, InodeId ino);
   // requests.cc: queries. If another session may have pending writes to the inode, a query first
-  // calls settle(), which waits for those writes and sets `claim`. The query must keep the claim
-  // until its reply is built.
+  // calls settle(), which waits for those writes. settle() also sets `claim`, the query's place in
+  // the queue for the inode's leases. While the claim exists, no later request of another session
+  // gets a lease on the inode. The query must keep the claim until its reply is built.
   using MaybeClaim = std::optional<Leases::Claim>;
   Task<Answer> lookup(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> queryInode(schema::MdsRequest::Reader request, InodeId ino, RpcPeer& peer);

@@ -7,10 +7,10 @@
 // session has reclaimed, it counts as a holder of every inode, and requests that could conflict
 // with that session's leases wait (leases.h).
 //
-// A session that has reclaimed holds the inodes that it has open. It may also hold a file that it
-// does not know yet: if the reply to a request that created and opened the file was lost in the
-// restart, the reclaim cannot list the file. The session holds such a file until the client has
-// retried the request and acknowledged the reply.
+// A session that has reclaimed holds the inodes that it has open. It may also hold a file that its
+// reclaim did not list. Suppose that a request created and opened a file, and the reply was lost in
+// the restart. The client does not know that file yet, so it cannot list it. The session holds such
+// a file until the client has retried the request and acknowledged the reply.
 #pragma once
 
 #include <map>

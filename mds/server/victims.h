@@ -1,6 +1,6 @@
-// Keeps the victim of a remove or rename, and the victim's holders, from changing until the command
-// is applied. The *victim* is the inode that loses its name. Its *holders* are the sessions that
-// may have it open. One reactor thread.
+// Locks for remove and rename. The *victim* of such a command is the inode that loses its name. The
+// victim's *holders* are the sessions that may have it open. Until the command is applied, the name
+// must refer to the same victim, and the victim must gain no holder. One reactor thread.
 //
 // A remove or rename command lists the victim's holders when it is proposed, and is applied a
 // little later. In between:

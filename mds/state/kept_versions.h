@@ -13,7 +13,8 @@ class KeptVersions {
   explicit KeptVersions(State& state) : state_(state) {}
 
   // Each of these methods reads the record's current value from the transaction, and saves that
-  // value as a version. `last` is the newest snapshot that sees the record.
+  // value as a version. A snapshot *sees* the records that are part of it. `last` is the number of
+  // the newest snapshot that sees this record; the version is kept for that snapshot.
   void keepInode(InodeId ino, uint64_t last);
   void keepDentry(InodeId dir, std::string_view name, uint64_t last);
   void keepXattr(InodeId ino, std::string_view name, uint64_t last);

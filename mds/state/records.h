@@ -102,8 +102,15 @@ std::string encodeCounters(const Counters& counters);
 std::string encodePoolUse(const PoolUse& use);
 std::string encodeMapHeader(const MapHeader& header);
 std::string encodeFence(const FenceRecord& fence);
-std::string encodePause();  // a marker: rebalancing or tiering is paused, or the map is lost
-std::string encodeForeign(uint64_t end);  // the end of a range in State::foreignChunks()
+// Encodes the value of a record that serves as a flag: the flag is set while the record exists.
+// There are three such flags, each with its own key:
+//   - Rebalancing is paused.
+//   - Tiering is paused.
+//   - The cluster map is older than the maps that the OSDs hold.
+std::string encodePause();
+// Encodes the end of a range of *foreign* chunk ids; the key holds the start. This database skipped
+// those ids, because a newer copy of the metadata may have allocated them (State::foreignChunks).
+std::string encodeForeign(uint64_t end);
 std::string encodeAway(const std::vector<OsdId>& away);
 std::string encodeTargets(const Members& targets);
 std::string encodeOsd(const OsdEntry& osd);

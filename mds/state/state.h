@@ -28,8 +28,10 @@ struct Session {
 
 struct ClusterState {
   ClusterMap map;
-  std::set<PoolId> autoDomain;  // pools whose failure domain is not final yet
-  MapEpoch fenceEpoch;          // the epoch of the last change of map.fence
+  // The pools whose failure domain (host or OSD) the MDS still adapts as OSDs register. The domain
+  // becomes final once the pool's groups may hold data (mds/ops/groups.cc).
+  std::set<PoolId> autoDomain;
+  MapEpoch fenceEpoch;  // the epoch of the last change of map.fence
   // True if the map comes from an old copy of the metadata, and OSDs hold newer maps
   // (mds/server/map_search.h).
   bool mapLost = false;
@@ -80,8 +82,11 @@ struct State {
   std::map<SessionId, Session> sessions;
   ClusterState cluster;
   std::map<PoolId, PoolUse> poolUse;
-  // The inodes with work left for `purge` (see Orphan), each with its holders. This is a copy of
-  // the database's records: the MDS lists them often, and LevelDB scans tombstones slowly.
+  // An *orphan* is an inode that is unlinked but not yet freed, or that has condemned chunks (see
+  // below). The background command `purge` frees such inodes and chunks in steps. This map gives
+  // each orphan's *holders*: the sessions that may still have the unlinked inode open. The inode is
+  // freed only when it has no holders. The map is a copy of the database's records: the MDS lists
+  // the orphans often, and LevelDB scans tombstones slowly.
   std::map<InodeId, std::vector<SessionId>> orphans;
   // The orphans that have *condemned* chunks: chunks that are cut off the file but not yet freed.
   std::set<InodeId> condemned;
@@ -108,8 +113,10 @@ struct State {
                                                                  size_t limit);
   // Chunk records of `ino` with an index in [from, to), at most `limit`, condemned ones included.
   Result<std::vector<Chunk>> chunkRecords(InodeId ino, uint32_t from, uint32_t to, size_t limit);
-  // Chunk ids below Counters::nextChunk that this metadata never allocated. If this metadata is an
-  // old copy, newer metadata may have allocated them (mds/ops/started.cc).
+  // Returns the gaps in the chunk ids. Every start of the MDS, including the one after a restore,
+  // moves Counters::nextChunk forward to a value derived from the clock (mds/ops/started.cc). The
+  // skipped ids form a gap: this database never allocated them. If the database was restored from
+  // an old copy, OSDs may still hold chunks with such ids, written after that copy was made.
   Result<IntervalSet> foreignChunks();
   Result<std::vector<std::string>> xattrNames(InodeId ino, size_t limit);
 
@@ -142,11 +149,13 @@ struct State {
   void setCluster(ClusterState next);
 
   // ---- versions.cc: records as seen by snapshots ----
-  // Returns the record as snapshot `number` sees it (versions.h). Saved versions of a record are
-  // labelled with snapshot numbers; the result is the first version labelled `number` or higher. If
-  // there is none, returns the live record, or nullopt if that is missing too. The caller must
-  // check the record's field `since`: if `since >= number`, the record was written after the
-  // snapshot and does not exist in it.
+  // Returns the record as snapshot `number` sees it (versions.h). Each saved version of a record is
+  // labelled with the number of the newest snapshot that sees it. The result is the first version
+  // labelled `number` or higher. If there is none, returns the live record, or nullopt if that is
+  // missing too.
+  // The caller must check the record's field `since`: the number of the newest snapshot at the time
+  // the record was written. If `since >= number`, snapshot `number` was taken before that write,
+  // and does not contain the record.
   Result<std::optional<std::string>> recordAt(std::string_view key, uint64_t number);
   Result<std::optional<Inode>> inodeAt(InodeId ino, uint64_t number);
   Result<std::optional<DentryRecord>> dentryAt(InodeId dir, std::string_view name, uint64_t number);

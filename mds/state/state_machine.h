@@ -118,7 +118,7 @@ struct SessionInfo {
   uint32_t pid = 0;
 };
 
-// An inode with work left for `purge`. There are two cases:
+// An inode that the `purge` command has yet to free, in whole or in part. There are two cases:
 //   - The inode is unlinked. It is purged once it has no *holders*: sessions that may have it open.
 //   - A truncation removed more chunks than one command frees. The remaining chunks are
 //     *condemned*, and are purged at any time. While such an inode is linked, `holders` is empty.
@@ -165,9 +165,9 @@ class StateMachine {
 
   // Converts format 3 to 4; returns false if no conversion is needed. Durable when it returns;
   // after an interruption, the next call resumes.
-  // Requires: the log was replayed without an error. For that, the older release must have applied
-  // the whole log. apply() refuses to execute commands on a database of format 3, because this
-  // release could give them different results.
+  // Requires: the log was replayed without an error. That replay fails if the older release left
+  // commands in the log that it had not applied. On a database of format 3, apply() refuses every
+  // command (kVersion), because this release could compute a different result than the older one.
   virtual Result<bool> upgrade() = 0;
 
   [[nodiscard]] virtual LogIndex applied() const = 0;

@@ -2,18 +2,23 @@
 // The upper 16 bits of such a number are the *view*, which selects the snapshot (0: the live
 // filesystem). The other bits are the live inode's number. Pure functions.
 //
-// Snapshots are numbered in creation order across the whole filesystem; that number is not the
-// view. Taking a snapshot changes no live record. A snapshot *sees* the records that are part of
-// it. The first change to such a record saves the old contents as a *version*. The version gets the
-// number of the newest snapshot that sees those contents (OpContext::snapshotOf).
+// Besides its view, each snapshot has a *snapshot number*. These numbers count the snapshots of the
+// whole filesystem in creation order. Taking a snapshot changes no live record. A snapshot *sees*
+// the records that are part of it. The first change to such a record saves the old contents as a
+// *version*. The version is stored under the number of the newest snapshot that sees those contents
+// (OpContext::snapshotOf).
 //
-// To read a record in snapshot s:
+// A record's field `since` holds the newest snapshot number at the time the record was written.
+// To read a record in the snapshot with number s:
 //  1. Take the version with the lowest number that is at least s, or else the live record.
-//  2. If its field `since` is at least s, it was written after s was taken: s has no such record.
+//  2. Check the `since` of the result. If `since` >= s, the result was written after the snapshot
+//     was taken, so the record does not exist in the snapshot.
 //
-// An inode is seen by the snapshots taken of it and of the directories above it (State::newestOf).
-// Each write of the inode's record stores the number of the newest such snapshot in the field
-// `seen`. So that snapshot is still found after the inode has moved to another directory.
+// A snapshot sees an inode if it was taken of that inode, or of a directory above the inode.
+// State::newestOf finds the newest such snapshot by walking from the inode up to the root. If the
+// inode has moved from directory A to directory B, that walk does not find the snapshots of A. So
+// the inode's record has a field `seen`, which State::newestOf also reads. Each write of the record
+// sets `seen` to the number of the newest snapshot that sees the inode.
 #pragma once
 
 #include "common/base/ids.h"
@@ -38,7 +43,7 @@ inline InodeId liveOf(InodeId ino) {
 // A snapshot may be of a single file. If the files DIR/a and DIR/b each have such a snapshot called
 // NAME, both appear in the one directory DIR/.snap/NAME. Like `.snap`, that directory changes as
 // snapshots come and go, so it also has the view number kListView. Its inode number combines
-// kFilesBit with the number of the oldest of these snapshots.
+// kFilesBit with the snapshot number of the oldest of these snapshots.
 inline constexpr uint64_t kFilesBit = uint64_t{1} << (kViewShift - 1);
 inline InodeId filesDirectory(uint64_t number) {
   return inView(kListView, InodeId(kFilesBit | number));

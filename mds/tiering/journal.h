@@ -47,8 +47,8 @@ class MoveJournal {
 };
 
 // For a restore: copies the journal that lies beside `dump` into `directory`, where the MDS reads
-// it. If both places have a file for the same day, the longer file is kept. Blocks; durable when it
-// returns.
+// it. A journal has one file for each day. If `directory` already has the file of a day, the longer
+// of the two files is kept. Blocks; durable when it returns.
 Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& directory);
 
 }  // namespace cairn::mds

@@ -5,8 +5,8 @@
 // copies replace their sources in the file's chunk map. A move may have a *hold* on the file. While
 // the hold lasts, no session gets a lease on the file.
 //
-// Invariant: at the switch, no session has a lease on the file, and no session has had its write
-// lease since the move began.
+// Invariant: at the switch, no session has a lease on the file, and no session has held a write
+// lease on the file since the move began.
 #pragma once
 
 #include <map>

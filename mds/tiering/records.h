@@ -48,8 +48,10 @@ class TierRecords {
   Result<bool> paused();
   // The ids of all lent chunks, in ascending order.
   Result<std::vector<ChunkId>> lent();
-  // The Switched records that the journal (journal.h) may still lack, in order of the copies' chunk
-  // ids. The database keeps each record until the journal has it.
+  // Each Switched record is also written to the *journal*, a set of files beside the metadata dumps
+  // (journal.h). When a dump is restored, the journal tells which chunks have moved since the dump
+  // was taken. The database keeps each record until the journal has it. Returns the records that
+  // the journal may still lack, in order of the copies' chunk ids.
   Result<std::vector<Switched>> unjournaled();
   // Returns the limit for a search for leaked chunks: the lowest id of a lent chunk or, if none is
   // lent, the next id to be allocated. Below the limit, a chunk that is in no chunk map will never

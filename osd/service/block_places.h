@@ -17,8 +17,9 @@ inline constexpr uint64_t kNoPlace = UINT64_MAX;  // the place of a hole
 // Where one member stores a range of a chunk.
 struct ChunkPlaces {
   ChunkVersion version;
-  // True if some block of the range is shared. Sharing with this chunk's own slots does not count,
-  // because every change of a stripe causes it for a moment. (Slots: erasure/shard_ids.h.)
+  // True if some block of the range is shared. Blocks shared with this chunk's own *slots* do not
+  // count. A slot is where a change of a stripe is staged (erasure/shard_ids.h). During every such
+  // change, the slot and the chunk share the new blocks for a moment.
   bool shares = false;
   std::vector<PlacedRun> runs;
 
@@ -29,7 +30,8 @@ struct ChunkPlaces {
   }
 };
 
-// `stored` is the chunk's id in the store (erasure/shard_ids.h).
+// `stored` is the chunk's id in the store. In an erasure-coded pool, that id includes the shard
+// number: see inStore() in erasure/shard_ids.h. In a replicated pool it is the plain chunk id.
 Result<ChunkPlaces> placesHere(Store& store, ChunkId stored,
                                BlockRange blocks = {0, kBlocksPerChunk});
 

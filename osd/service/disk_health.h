@@ -12,12 +12,14 @@
 namespace cairn::osd {
 
 struct DiskHealthOptions {
-  // The disk is unfit if the time recently lost to slow operations (WatchedDisk::lost) exceeds
-  // this.
+  // The disk is unfit if its *lost time* (WatchedDisk::lost) exceeds this. Lost time grows with the
+  // clock while an operation has been in flight for more than 0.5 s. It shrinks at other times, and
+  // whenever an operation completes.
   Duration mostLost = 1500ms;
   // An unfit disk becomes fit after a trial period without a slow operation. The period normally
-  // lasts `proof`. It doubles, up to `longestProof`, each time the disk becomes unfit again soon:
-  // within ten times the length of its last trial period.
+  // lasts `proof`. If the disk then stays fit for less than ten times that period, the next period
+  // is twice as long, up to `longestProof`. For example, a disk passes a trial of 10 s and becomes
+  // unfit again within 100 s: its next trial lasts 20 s.
   Duration proof = 10s, longestProof = 10min;
 };
 

@@ -3,8 +3,9 @@
 //
 // Blocks are compared by hash, and those that differ are sent as ordinary mutations. A chunk is
 // compared in stretches of 1 MiB. Each stretch is under a shared lock while it is compared, so
-// reads of it continue and writes to it wait. A write to any other stretch goes ahead, and is
-// either replicated to the member or added to the member's backlog.
+// reads of it continue and writes to it wait. Writes to other stretches do not wait. The primary
+// either replicates such a write to the member, or adds its blocks to the member's *backlog*. The
+// backlog lists the blocks that recovery must still compare (backlog.h).
 //
 // If one of our own blocks is damaged, it is repaired first. If it cannot be repaired, lose()
 // handles the block, and the call may fail with kCorrupt.
@@ -68,12 +69,14 @@ class Equalizer {
   // Makes a locked stretch of the member's chunk equal to `ours`.
   Task<Result<Progress>> level(const GroupRef& group, ChunkId chunk, Holder member,
                                BlockRange range, const ReadData& ours, ChunkVersion version);
-  // Marks a locked block as lost on `member`. Call it if no in-sync member has a valid copy; `why`
-  // is the read error. A readable block is left unchanged in two cases:
-  //   - `member` has every acknowledged write (it is in PlacementGroup::complete). The call
+  // Marks a locked block as lost on `member`: stores an unreadable block there, so that reads fail
+  // instead of returning zeros. Call it if no in-sync member has a valid copy; `why` is the read
+  // error. In three cases, checked in this order, the call leaves the member's block unchanged:
+  //   - The block is already unreadable. The call succeeds.
+  //   - The member has every acknowledged write (it is in PlacementGroup::complete). The call
   //     succeeds.
-  //   - Any other `member` has readable, nonzero data in the block. That data may be stale, but it
-  //     may also be the last valid copy. The call fails with `why`.
+  //   - The block holds nonzero data. That data may be stale, but it may also be the last valid
+  //     copy. The call fails with `why`.
   Task<Result<Progress>> lose(const GroupRef& group, ChunkId chunk, Holder member, uint32_t block,
                               ChunkVersion version, Error why);
   // Sets the version of the member's chunk to `version`, without changing data. `hole`: block 0 of

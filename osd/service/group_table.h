@@ -7,6 +7,10 @@
 // without our knowledge. A task that works for a group holds a GroupRef, and checks Group::over
 // after every wait.
 //
+// The primary numbers the group's mutations. The *committed number* says how far they are settled:
+// each mutation up to that number is durable on all in-sync members, or on none. The primary sends
+// this number to the members with its mutations (Group::told).
+//
 // One reactor thread; nothing here suspends.
 #pragma once
 
@@ -51,8 +55,10 @@ struct Joiner {
   std::multiset<ChunkId> working;  // chunks taken from `behind` and being recovered
   std::set<ChunkId> cloned;        // the source chunk of each clone that the joiner missed
   std::shared_ptr<Sharing> sharing;
-  // The number of fills (Store::fill) sent to the joiner without a committed number (see
-  // Group::lacksCommitted). The joiner's store still lists them as uncommitted.
+  // A *fill* is a write of whole stripes into a hole. A store keeps each fill in a list until it
+  // learns that the fill is committed. A joiner does not learn that while it is sent 0 as the
+  // committed number (Group::lacksCommitted), so its list grows. `fills` counts the fills sent with
+  // 0. When the count reaches a limit, the primary stops using fills, which keeps the list short.
   size_t fills = 0;
   // While `following` is set, mutations from this number on are sent to the joiner. A mutation with
   // a lower number can still be in flight without having been sent to the joiner.
@@ -102,8 +108,8 @@ class Group {
   bool active = false;
   // Set once the active group has enough in-sync members (PoolKind::commits). From then on, the
   // data that all in-sync members held at activation counts as committed. Clients are not served
-  // before that: they could read an unacknowledged change that only this OSD has, and that would be
-  // lost if this OSD failed.
+  // before that, because they could read an unacknowledged change that only this OSD has. If this
+  // OSD then failed, the change would be lost.
   bool committable = false;
   // True if both of these hold: `committable` is set, and no absent OSD can become in sync again
   // without going through recovery (PoolKind::mayReturn is empty).
@@ -113,8 +119,9 @@ class Group {
   std::vector<OsdId> inSync;
   std::map<OsdId, std::shared_ptr<Joiner>> joiners;
   const std::shared_ptr<UnderWay> mutations;
-  // The greatest GroupState::trimmed of the in-sync members. Their histories may have forgotten
-  // chunk removals with numbers up to this one.
+  // A store records each removal of a chunk, and later forgets (trims) that record. An in-sync
+  // member may have forgotten the removals with numbers up to `trimmed`, which is the greatest
+  // GroupState::trimmed of these members.
   ChunkVersion trimmed;
   Pulse changed;  // fires when a field above, the map or the committed number changes
 
@@ -143,9 +150,11 @@ class Group {
 
   // True if `member` may lack committed changes, as a joiner may. Mutations for such a member must
   // carry 0 as the committed number.
-  // Mutations for all other members must carry told(). A mutation may overwrite or remove the slot
-  // of a committed change, and the member must then record that change as committed
-  // (erasure/staged_slots.h).
+  // Mutations for all other members must carry told(), not 0. Erasure-coded pools depend on this.
+  // There, a member first stores each change in a *slot* (erasure/staged_slots.h), which a later
+  // mutation may overwrite or remove. The committed number in that mutation shows that the slot's
+  // change is committed. With neither the slot nor that number, the member would look to a new
+  // primary as if it had never received the change.
   [[nodiscard]] bool lacksCommitted(OsdId member) const;
   // Call before relying on `member`'s copy of a chunk, while that chunk is locked. kUnavailable if
   // `member` is not in sync: its copy may then lack acknowledged writes, whatever its version.

@@ -13,8 +13,9 @@ namespace cairn::osd {
 inline constexpr const char* kSealsNote = "seals";
 
 // Returns `kept` (the text of that note) with `seal` appended. Each seal contains the hash of its
-// predecessor. If `kept` ends with the predecessor of `seal`, `seal` replaces it. So the list grows
-// only where the chain of seals has a gap. Beyond 256 seals, the oldest is dropped.
+// predecessor. If the last seal in `kept` is the predecessor of `seal`, that last seal is removed
+// first. So the list grows only where the chain of seals has a gap. Beyond 256 seals, the oldest is
+// dropped.
 std::string withSeal(std::string kept, std::string_view seal);
 
 class KeptSeals {

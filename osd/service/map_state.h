@@ -61,8 +61,8 @@ class MapState {
   [[nodiscard]] bool leased() const { return map_ && clock_.now() < leaseUntil_; }
   [[nodiscard]] Duration leaseLeft() const;
   // How often this OSD has gone from having no lease to having one; the first lease counts too.
-  // While we have no lease, another OSD may be primary of one of our groups without our knowledge.
-  // As long as the count stays the same, we cannot miss a change of primary.
+  // While this OSD has no lease, another OSD can become primary of one of its groups unnoticed. If
+  // the count is unchanged and this OSD has a lease, it has missed no change of primary.
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
   // According to the MDS, every OSD that may serve requests has a map of this epoch or a newer one.
   [[nodiscard]] MapEpoch adopted() const { return adopted_; }

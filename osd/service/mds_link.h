@@ -56,10 +56,10 @@ struct ScrubProgress {
 class MapSource {
  public:
   virtual ~MapSource() = default;
-  // Fetches the map, unless ours has at least epoch `atLeast`. Only one fetch runs at a time. If
-  // another fetch begins while this call waits for its turn, the call succeeds without a fetch of
-  // its own, even if the other one fails. So after success the map may still be older than
-  // `atLeast`.
+  // Fetches the map, unless ours has at least epoch `atLeast`. Only one fetch runs at a time, so
+  // this call may have to wait. If another caller begins a fetch during that wait, this call does
+  // not fetch. It then returns success even if that other fetch has failed. So after success the
+  // map may still be older than `atLeast`.
   virtual Task<Result<void>> refresh(MapEpoch atLeast) = 0;
   // Sends a heartbeat at once. Its reply updates MapState::adopted(), the epoch that all serving
   // OSDs have reached.
@@ -79,8 +79,9 @@ struct MdsLinkOptions {
   Duration retryEvery = 200ms;     // while no MDS replies
   Duration refusalPatience = 15s;  // how long to retry while the MDS refuses the registration
   // Called once, when this OSD is registered and ready: normally when it gets its first lease.
-  // After a metadata restore the call comes without a lease. The reason: the MDS then grants no
-  // lease until other OSDs have started, and their start may wait for this call.
+  // After a metadata restore, the MDS grants no lease until other OSDs have started too. If the
+  // OSDs are started one by one, the next one waits until this one is ready. To avoid that
+  // deadlock, onJoined is called before the first lease after a restore.
   std::function<void()> onJoined;
   // Called before each heartbeat; returns an error if the disk is unfit. That error is reported to
   // the MDS, which may then tell this OSD to give up its lease, so that other OSDs take over.

@@ -27,7 +27,8 @@ class Membership {
   //    member.
   Task<Result<void>> exclude(GroupRef group, OsdId member);
   // Calls exclude() for each OSD in PlacementGroup::complete. These OSDs have left the group but
-  // missed no write, so the MDS could otherwise count them as in sync again without recovery.
+  // missed no write, so the MDS may count them as in sync again without recovery. After this call
+  // has succeeded, they can return only through recovery.
   Task<Result<void>> excludeComplete(GroupRef group);
   // Reports `joiner` as in sync and sets `joiner.announced`. Requires: the joiner lacks no data.
   void announce(const GroupRef& group, Joiner& joiner);
@@ -40,9 +41,9 @@ class Membership {
   // A pending request to the MDS about one member.
   struct Wish {
     bool synced = false;  // true: count the member as in sync; false: exclude it
-    // Used when excluding a joiner that announce() has reported as in sync; otherwise 0. It is the
-    // group's epoch at the call of exclude(), not of announce(). The MDS may still accept the
-    // report until the group has a newer epoch, so exclude() waits for that epoch.
+    // Set only if exclude() is called for a joiner that announce() has reported as in sync;
+    // otherwise 0. The MDS may still accept that report until the group's epoch grows. So exclude()
+    // stores the group's current epoch here, and waits until the group has a newer one.
     MapEpoch announcedAt;
     // Identifies the primaryship (this OSD's term as primary of the group) that made the wish. The
     // wish is dropped when that primaryship ends.

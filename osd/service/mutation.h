@@ -18,8 +18,8 @@ namespace cairn::osd {
 //    unreadable blocks instead. So all members are equal, and reads fail instead of returning
 //    zeros.
 //  - kFill: a write into holes, which kUnfill can roll back.
-//  - kNone: changes no chunk. It only tells the member the group's committed number
-//    (Group::committed).
+//  - kNone: changes no chunk. It only tells the member the group's *committed number*: each
+//    mutation up to that number is durable on all in-sync members, or on none (Group::committed).
 struct Mutation {
   enum class Kind : uint8_t {
     kWrite,

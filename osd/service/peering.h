@@ -53,8 +53,9 @@ class Peering {
   Semaphore groupsAtOnce_;
 };
 
-// The local store's changes with a version above `after`. `group` must include the shard number;
-// the returned chunk ids do not include it (inStore() and onWire() in erasure/shard_ids.h).
+// The local store's changes with a version above `after`. In an erasure-coded pool, the ids in the
+// store also contain the shard's number (erasure/shard_ids.h). `group` must contain that number;
+// inStore() adds it. The returned chunk ids do not contain it.
 Result<std::vector<Changed>> changesHere(Store& store, GroupId group, ChunkVersion after);
 
 }  // namespace cairn::osd

@@ -3,25 +3,33 @@
 // permanent, but records only chunks.) In an erasure-coded group, the log holds rows, not blocks. A
 // *row* is a block position within a shard, the same on all shards.
 //
-// Below, "we" means this OSD. Recovery and peering rely on this invariant: a group's log lists
-// every mutation that affected our store and has a number above Log::since, with all blocks that
-// the mutation may have changed. To keep this true, `since` advances in these cases:
+// The primary numbers the mutations of its group. A chunk's *version* is the greatest number of any
+// mutation of that chunk. Below, "we" means this OSD.
+//
+// Invariant: a group's log lists every mutation that affected our store and has a number above
+// Log::since, with all blocks that the mutation may have changed. A primary relies on this when it
+// brings a joining member up to date (recovery), and when it compares the in-sync members before it
+// starts to serve (peering). To keep the invariant true, `since` advances in these cases:
 //  - The process starts, or the group is new. `since` becomes the greatest number in the store.
 //  - Old entries are evicted.
-//  - We are joining the group and receive a recovery write, which replaces mutations that we
-//    missed. It omits blocks that are already equal, so it does not show all blocks that those
-//    mutations changed. So the log is emptied, and `since` advances at least to the write's number.
-//    That number is at least the chunk's version on the primary.
+//  - We are joining the group and receive a *recovery write*: the primary sends the blocks in which
+//    our chunk differs from its own. The write stands in for mutations that we missed, but it does
+//    not tell us all the blocks that they changed. So we cannot list those mutations. The log is
+//    emptied, and `since` advances at least to the write's number. This covers the chunk's missed
+//    mutations, because the write's number is at least the chunk's version on the primary.
 //  - We become the primary of an erasure-coded group. A change reaches only some shards, so our log
 //    may lack changes that an earlier primary made.
 //
 // A member that was in sync up to number K (GroupState::committed) can differ from us only in:
 //  1. blocks that this log lists for mutations after K;
-//  2. blocks of mutations after K that reached the member but not us;
-//  3. blocks that the member changed while it was joining. Cases 1 and 2 already include these.
-// A mutation of case 2 is missing from this log. So if a chunk has version N on the member, and the
-// log has every number from K+1 to N, only the chunk's listed blocks can differ. Otherwise the
-// whole chunk is compared.
+//  2. blocks of mutations after K that reached the member but not us.
+// The member may also have changed blocks while it was joining the group. Each such block falls
+// under case 1 or case 2, so there is no third case.
+//
+// A mutation of case 2 shows as a number that is missing from this log. Example: K is 10, and a
+// chunk has version 13 on the member. If the log has 11, 12 and 13, case 2 is ruled out for that
+// chunk, and only its listed blocks can differ. If one of them is missing, the whole chunk is
+// compared.
 //
 // One reactor thread.
 #pragma once

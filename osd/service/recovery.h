@@ -10,12 +10,14 @@
 //  3. It brings the listed data up to date in the joiner's copy or shard.
 //  4. It tells the MDS that the joiner is in sync.
 //
-// Step 2 reads the stores' histories, which forget (trim) old removals of chunks but nothing else.
+// Step 2 reads the group's *history* in both stores. A history lists the last change of each chunk.
+// If that change is an old removal, the store may forget (*trim*) the entry; it keeps all others.
 // If the joiner may have missed a trimmed removal, the primary checks all the joiner's chunks, and
 // removes those that the group does not have.
 //
-// The groups closest to losing data have priority. A small share of the work still goes to moves of
-// groups with full redundancy, and to joiners that keep failing. One reactor thread.
+// The groups closest to losing data have priority. But two other kinds of work still get a small
+// share: moving a group with full redundancy to other OSDs, and retrying a joiner that keeps
+// failing. One reactor thread.
 #pragma once
 
 #include <functional>

@@ -55,10 +55,11 @@ class Replicator {
                           ChunkVersion number, ChunkVersion committed);
   // Waits for all earlier apply() calls of the group, so that the store's history includes them.
   Task<void> applied(GroupId group);
+  // An in-memory log of each group's latest mutations, with the blocks that they changed.
   [[nodiscard]] const RecentChanges& recent() const { return recent_; }
-  // Call when the group becomes active. In an erasure-coded group a change reaches only some
-  // shards, so this OSD may have missed changes from before it became the primary. recent()
-  // therefore treats all of those as unknown.
+  // Call when the group becomes active. In an erasure-coded group, drops from recent() all
+  // mutations from before this OSD became the primary, and marks them as unknown. The reason: a
+  // mutation reaches only some shards, so this OSD may have missed some earlier mutations.
   void activated(const Group& group);
 
  private:

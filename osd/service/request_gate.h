@@ -38,8 +38,9 @@ struct Locked {
 class RequestGate {
  public:
   // The references must outlive this object. `dropping` must return true while this OSD is removing
-  // its data of the given group. The group's id includes the shard number (inStore() in
-  // erasure/shard_ids.h).
+  // its data of the given group. Its argument is the id under which the store keeps the group. In
+  // an erasure-coded pool, that id also encodes the number of the shard that this OSD holds
+  // (inStore() in erasure/shard_ids.h).
   RequestGate(Env& env, Store& store, ChunkTable& chunks, MapState& map, MapSource& source,
               GroupTable& groups, Peers& peers, Probe& probe, std::function<bool(GroupId)> dropping)
       : env_(env),
@@ -52,8 +53,8 @@ class RequestGate {
         probe_(probe),
         dropping_(std::move(dropping)) {}
 
-  // Checks map, lease and fence and, if `chunk` is given, that the chunk belongs to the group. May
-  // wait before the checks:
+  // Checks map, lease and fence. If `chunk` is given, also checks that it belongs to the group. The
+  // call may wait before the checks:
   //   - If the sender's map is newer, refreshes ours, with at most one MDS call.
   //   - With Need::kPrimary, waits until the group can serve (Group::committable), for at most one
   //     second and not past the sender's deadline.

@@ -8,8 +8,8 @@
 //    a vote decides (copy_vote.h).
 //
 // Equal copies may have different block counts, if one member stores zeros or reserves space where
-// another has a hole. Light scrubs give such a chunk one deep scrub, and another only after the
-// chunk has changed.
+// another has a hole. The first light scrub that finds such a chunk gives it a deep scrub. Later
+// light scrubs skip the chunk until it changes.
 //
 // A group is due when the interval since its last scrub has passed, or on request. The times of
 // requests and scrubs are kept in the store, so scrubbing resumes after a restart. Each OSD keeps

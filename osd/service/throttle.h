@@ -17,7 +17,7 @@
 
 namespace cairn::osd {
 
-// A *stretch* is the part of a chunk or shard that is worked on at a time: 1 MiB, in blocks.
+// A *stretch* is the part of a chunk or shard that is worked on at a time: 256 blocks (1 MiB).
 inline constexpr uint32_t kStretch = 256;
 
 class Throttle {

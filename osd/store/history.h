@@ -3,6 +3,12 @@
 // cached in memory. ChunkMaps tells this class about every change. One reactor thread; nothing here
 // suspends.
 //
+// A group's mutations are numbered. These numbers are *versions*, and a chunk has the greatest
+// version of its mutations. The state (GroupState) has three versions:
+//   - `last`: the greatest version of any mutation of the group in this store.
+//   - `committed`: all mutations up to this version are durable on every in-sync OSD.
+//   - `trimmed`: removals of chunks up to this version may have been forgotten.
+//
 // Invariants
 //   - Each existing chunk has exactly one entry, in its group's index, under the chunk's version.
 //     The same holds for a removed chunk for a while: its removal is *remembered*.
@@ -43,7 +49,9 @@ class History {
   using Visit = std::function<bool(const Changed&)>;
   Result<void> scan(GroupId group, const Changed& after, const Visit& visit);
 
-  // Records that the mutation with this stamp has been applied.
+  // Records that a mutation has been applied. `stamp` gives the mutation's group and version, and a
+  // value for `committed`. The state's `last` and `committed` rise to these values if they are
+  // lower.
   void note(const Stamp& stamp);
   // Records a fill; call it after note(). Idempotent.
   void filled(GroupId group, const Fill& fill);
@@ -52,10 +60,10 @@ class History {
   // The fill with this version. Null if the group has no such fill that can still be rolled back.
   [[nodiscard]] const Fill* fillOf(GroupId group, ChunkVersion version) const;
   void trimmed(GroupId group, ChunkVersion upTo);
-  // Resets the state's `committed` and forgets the fills. Call it before the group's chunks are
-  // dropped, so that a partly dropped group does not count as up to date after a crash. Nothing
-  // else would show that chunks are missing, because a dropped chunk is not remembered as a
-  // removal.
+  // Sets the state's `committed` to 0 and forgets the fills. Call it before *dropping* the group:
+  // deleting all its chunks from this store. A dropped chunk leaves no entry in the index, unlike a
+  // removed one. So if a crash interrupts the drop, the index does not show that chunks are
+  // missing. `committed` = 0 is then the only sign that the group is not up to date in this store.
   void dropping(GroupId group);
   // The next three functions maintain the index entry of a chunk.
   void add(GroupId group, const Changed& change);

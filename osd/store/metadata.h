@@ -31,8 +31,8 @@ struct ChunkHeader {
   static std::optional<ChunkHeader> decode(std::string_view key, std::string_view value);
 };
 
-// The value of an entry in the history index (history.h). The entry's group, version and chunk are
-// in its key (keys::ChangeKey).
+// The *history index* lists the last change of each chunk, by placement group (history.h). This is
+// the value of one entry. The entry's group, version and chunk are in its key (keys::ChangeKey).
 struct ChangeFlags {
   bool removed = false;
 

@@ -1,5 +1,9 @@
 // The records of the store's write-ahead log. They describe physical changes, so replaying a record
 // a second time changes nothing. See osd/FORMAT.md.
+//
+// Each record has a *stamp* (Stamp in osd/store.h). The stamp gives the placement group, the number
+// of the mutation in that group (`version`), and the group's `committed` number. All mutations up
+// to the committed number are durable on every in-sync OSD.
 #pragma once
 
 #include <optional>

@@ -52,7 +52,7 @@ class Run : public Load {
 
   // Starts all workers. Each runs `steps` operations.
   void begin(uint64_t steps);
-  // Compares each worker's directory with its model.
+  // Compares each worker's directory with the contents that the worker expects there.
   void verify();
   // Remounts after the mounts were killed. Also removes the directory that the workers use as a
   // lock, in case a killed worker held it.

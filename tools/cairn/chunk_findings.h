@@ -44,10 +44,11 @@ enum class Trouble : uint8_t {
   kLength,  // data lies past the end of the file, and extending the file would expose it;
             // reserved space does not count
   kLeaked,  // in-sync members hold it, but neither a file nor the garbage queue refers to it
-  // Some in-sync members hold it and others do not. Zeros need not be stored, so this is not
-  // reported if the missing parts may be all zeros:
-  //  - In an erasure-coded pool, a chunk with nonzero data has more than `ecParity` nonzero shards.
-  //    The finding requires that all shards were checked, and that at most `ecParity` were found.
+  // Some in-sync members hold it and others do not. A member need not store a copy or shard that is
+  // all zeros, so there are two exceptions:
+  //  - In an erasure-coded pool, nonzero data gives more than `ecParity` nonzero shards: at least 3
+  //    for 4+2. If that many shards are stored, the missing ones may be zeros, and kDiffers is not
+  //    reported. It is also not reported if any shard could not be checked.
   //  - In any pool, findAgain() (stored_chunks.h) drops the finding if the chunk holds only zeros.
   kDiffers,
   kStray,       // stored by an OSD outside its group, although the group is clean

@@ -5,9 +5,9 @@
 // The repair for each kind of finding:
 //   leaked        the chunk goes to the garbage queue of the MDS, which removes it from the OSDs
 //   wrong length  the MDS marks the tail unclean, so that it is zeroed before it becomes visible
-//   differs       the primary scrubs all its groups and makes the other members equal. No scrub is
-//                 started on a primary that lacks a replicated chunk which other members hold,
-//                 because the scrub would remove their copies
+//   differs       the primary scrubs all its groups and makes the other members equal. If the
+//                 primary lacks a replicated chunk that other members hold, a scrub would remove
+//                 their copies. Such a primary is therefore not asked to scrub
 //   stray         the OSD removes the stray copy by itself; the repair only waits for that
 //   wrong group   not repaired: reads never find the copy in that group, and its origin is unknown
 //   damaged       not repaired: no valid copy exists

@@ -7,8 +7,8 @@
 
 namespace cairn::tools {
 
-// Quotes the name as ls(1) does if standard output is a terminal, or if the name has unprintable
-// bytes. Otherwise returns it unchanged.
+// If standard output is a terminal, or if the name has unprintable bytes, returns the name quoted
+// in the style of ls(1). Otherwise returns it unchanged.
 std::string shownName(const std::string& name);
 
 // For a message that may contain names: quotes each word with unprintable bytes as ls(1) would.

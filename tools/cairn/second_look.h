@@ -1,7 +1,7 @@
 // Rechecks suspect chunks. The daemons are queried at different times, so on a busy cluster many
-// chunks look wrong only because they are being deleted or moved. The recheck first waits until the
-// mutations and removals in flight must have ended. It confirms a finding if the problem is still
-// there, and the chunk's placement group did not change during the recheck.
+// chunks look wrong only because they are being deleted or moved. The recheck first sleeps for 6 s,
+// which is long enough for the mutations and removals in flight to end. It confirms a finding if
+// the problem is still there, and the chunk's placement group did not change during the recheck.
 #pragma once
 
 #include <vector>

@@ -58,9 +58,11 @@ std::pair<ChunkId, std::vector<StoredChunk>> takeNext(std::vector<StoredWalk>& w
 Task<Result<std::vector<StoredChunk>>> storedOf(Env& env, OsdCalls& calls, const ClusterMap& map,
                                                 ChunkId chunk);
 
-// Checks the chunk of `earlier` again, and returns only the findings with the same Trouble. Drops a
-// kDiffers finding (some members lack the chunk) if the chunk holds only zeros or reserved space: a
-// rebuild does not copy such a chunk, so a rebuilt member may lack it.
+// A Finding is a problem that `cairn fsck` has found with one chunk. findAgain() checks the chunk
+// of `earlier` again, and returns only the findings of the same kind (Finding::trouble).
+// The kind kDiffers means that some members of the group lack the chunk. That is normal if the
+// chunk holds only zeros or reserved space, because a rebuild does not copy such a chunk. In that
+// case findAgain() returns no finding.
 Task<Result<std::vector<Finding>>> findAgain(Env& env, OsdCalls& calls, const ClusterMap& map,
                                              const Finding& earlier);
 

@@ -18,9 +18,9 @@ Result<void> checkName(const std::string& name);
 
 void addExportCommands(CLI::App& volume, int& exitCode);
 
-// Each export of an embedded cluster has a file DIR/nbd/NAME.conf. `cairn up` starts the exports
-// and `cairn down` stops them. startExports() returns one message for each export that failed to
-// start.
+// An *embedded* cluster runs all its daemons on this machine, and keeps its files in one directory,
+// DIR. Each of its NBD exports has a file DIR/nbd/NAME.conf. `cairn up` starts the exports and
+// `cairn down` stops them. startExports() returns one message for each export that failed to start.
 std::vector<std::string> startExports(const Embedded& cluster);
 Result<void> stopExports(const Embedded& cluster);
 

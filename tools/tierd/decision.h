@@ -38,6 +38,8 @@ struct FileInfo {
 
 // Why a file moves. Moves with an earlier reason in this list are made first. A move with
 // Move::urgent has the priority of kRoom.
+// A rule has two limits for how full a pool is. If a pool is above the *high mark*, files move to a
+// later stage until the pool is down to the *low mark*.
 enum class Reason : uint8_t {
   kPin,
   kRoom,  // the file's pool is above the high mark (Rule::highPercent)

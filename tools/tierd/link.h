@@ -17,7 +17,7 @@
 
 namespace cairn::tiering {
 
-// A policy, and the file or directory on which it is set.
+// A *policy* (a tiering rule and a pin), and the file or directory on which it is set.
 struct PlacedPolicy {
   Policy policy;
   bool directory = false;
@@ -60,8 +60,9 @@ class Link {
   Task<Result<InMessage>> askMds(std::function<void(schema::MdsRequest::Builder)> fill);
   Task<Result<InMessage>> ask(Fill fill);
   Task<Result<std::vector<PlacedPolicy>>> policies(bool filePaths);
-  // The policies of the inode and of the directories above it, the outermost first. For the
-  // arguments, see TierRequest.inherited.
+  // The policies of the inode and of the directories above it, the outermost first. `directory` is
+  // used as the inode's parent if the MDS has no parent recorded for the inode. If `paths` is true,
+  // the MDS also looks up PlacedPolicy::path for the directories.
   Task<Result<std::vector<PlacedPolicy>>> inherited(InodeId ino, InodeId directory = {},
                                                     bool paths = false);
   Task<Result<void>> set(InodeId ino, std::function<void(schema::TierSet::Builder)> fill);

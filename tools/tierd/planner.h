@@ -31,9 +31,9 @@ struct Plan {
 
 class Planner {
  public:
-  // `limit` bounds the plan; further moves are left to a later pass. It applies separately to each
-  // combination of Move::reason and target pool. Exception: all moves with Reason::kRoom count
-  // together, whatever their target.
+  // The plan has at most `limit` moves for each combination of Move::reason and target pool.
+  // Further moves are left to a later pass. Exception: the moves that free space in a pool that is
+  // too full (Reason::kRoom) share one `limit`, whatever their target.
   Planner(ClusterMap map, WallNs now, size_t limit = SIZE_MAX)
       : room_(std::move(map)), now_(now), limit_(limit) {}
 
@@ -62,7 +62,8 @@ class Planner {
   // Moves that could free space in a pool that is too full, ordered by the file's last use.
   std::multimap<WallNs, Move> evictable_;
   std::map<InodeId, Linked> linked_;
-  // The pools that are fuller than a rule's highPercent. The value is that highPercent.
+  // The pools that are fuller than a rule allows. The value is the percentage that the rule allows
+  // (Rule::highPercent).
   std::map<PoolId, uint8_t> crowded_;
   std::map<std::pair<PoolId, bool>, std::string> obstacles_;
 };

@@ -9,8 +9,8 @@
 namespace cairn::client::views::documents {
 
 struct Record {
-  // The sequence number of the document's latest entry in the change feed. 0: the catalog has no
-  // record of the document.
+  // The sequence number of the document's latest line in .changes.jsonl, the collection's feed of
+  // changes. 0: the catalog has no record of the document.
   uint64_t sequence = 0;
   // `lineBytes`: the size of the document as a line of .all.jsonl.
   uint64_t savedMs = 0, fileBytes = 0, lineBytes = 0;
@@ -63,8 +63,9 @@ class Catalog {
   // Record::sequence of the document at such a path, or 0 if the index has no such path.
   Task<Result<uint64_t>> sequenceAt(std::string path);
   // Lists the index directory `path`, starting after the name `after`. Only an empty result means
-  // the end of the directory. A short one does not: `limit` counts index entries, and all entries
-  // below one subdirectory give a single name.
+  // the end of the directory. `limit` counts the index entries read, so the result may have fewer
+  // names even if more follow. For example, in ".by/color" the entries "red/a.json" and
+  // "red/b.json" count as two, but give the single name "red".
   Task<Result<std::vector<std::string>>> children(std::string path, std::string after,
                                                   size_t limit);
 

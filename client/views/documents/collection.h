@@ -23,7 +23,8 @@ struct Change {
   bool renamed = false;
   std::string label = {};  // prefix for error messages, such as "line 3: "
   // An empty unnamed file into which commit() writes `text`. If none is given, commit() makes one.
-  // commit() releases the handle, unless it refuses some change's text before writing any file.
+  // commit() checks the texts of all changes before it writes any file. If that check fails, the
+  // caller keeps the handle. Otherwise commit() releases the handle, even if a later step fails.
   Filesystem::Opened file = {};
 
   // Set by commit().

@@ -48,9 +48,11 @@ inline bool isShared(const Attr& directory) {
 }
 
 // True if `caller` has the permission `right` (R_OK or W_OK) on `file`. The view opens files with
-// the rights of the mount, not those of `caller`. So it must call this whenever the kernel has
-// checked only the directory. Requires: `caller` has `right` on `directory`; the function uses that
-// to infer membership in the directory's group.
+// the rights of the mount, not those of `caller`. So the view must call this function if the kernel
+// has checked the caller's permission only on `directory`, and not on `file`.
+// Requires: `caller` has `right` on `directory`. The reason: FUSE does not pass on supplementary
+// groups, so the function infers one from `directory`. Example: the directory has mode 0770, and
+// the caller is not its owner. The caller has `right` on it, so it is in the directory's group.
 bool mayAccess(const Caller& caller, const Attr& file, const Attr& directory, uint32_t right);
 
 // Runs `job` for 0 to count - 1, several at a time. Stops at the first error, and returns it.

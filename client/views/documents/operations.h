@@ -12,7 +12,8 @@ inline constexpr const char* kBatchName = ".batch";
 
 // Opens a document or a rules file (schema or settings).
 Task<Result<OpenedItem>> openDocument(Collection& collection, OpenRequest request);
-// Opens `.merge/NAME`.
+// Opens `.merge/NAME`. The JSON written to this file is applied to the document NAME as a merge
+// patch (RFC 7396). A missing document is created.
 std::shared_ptr<OpenItem> openMerge(Collection& collection, const OpenRequest& request);
 std::shared_ptr<OpenItem> openAllLines(Collection& collection, const OpenRequest& request);
 

@@ -1,4 +1,5 @@
-// The schema and the settings of a collection, and the check of a document against them. Pure.
+// The schema and the settings of a *collection*, which is a directory of JSON documents. Also
+// checks a document against them. Pure.
 #pragma once
 
 #include <set>

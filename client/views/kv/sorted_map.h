@@ -17,8 +17,9 @@ using Entries = std::map<std::string, std::string, std::less<>>;
 
 inline constexpr size_t kMaxAppendBytes = 15 * kMiB;
 // If a key begins with this byte, its value is a *floor*, which erases many keys at once.
-// Compaction drops every key that has the same first byte as a floor and sorts before it. Example:
-// the entry "!f" -> "f50" drops "f49", but neither "f50" nor "e1".
+// Example: the entry "!f" -> "f50" sets the floor "f50". Compaction then drops every key that
+// begins with the floor's first byte, 'f', and sorts before the floor. So it drops "f49", but
+// neither "f50" nor "e1".
 inline constexpr char kFloorPrefix = '!';
 
 // The default sizes are part of the format (FORMAT.md). Only tests use other, smaller ones.

@@ -17,8 +17,8 @@ namespace cairn::client::views::kv {
 
 // Changes outside the map that must happen if and only if a turn is *stored*, that is, appended to
 // the log. Each function is called with the view's file lock held; `lock` is the handle that holds
-// it. Once a turn is stored, no step of any mount runs until apply() or recover() has made that
-// turn's side effects.
+// it. After a turn is stored, apply() carries out its side effects. If apply() fails or the mount
+// dies, recover() completes them. No step runs on any mount until they are complete.
 class SideEffects {
  public:
   // Called before the append. Records the intended side effects in `turn`.

@@ -4,10 +4,10 @@
 // Invariants:
 //   - A log whose size has reached `logBytes` is sealed, and takes no more appends.
 //   - A log takes appends only after the log before it is sealed.
-//   - A mount uses a log's file only if the manifest (manifest.h) shows the log as not yet
-//     compacted. It must read that manifest after it has looked up the file. The file's existence
-//     proves nothing: a paused mount may create the file again after compaction has removed it, and
-//     records appended to that file would be lost.
+//   - A mount first looks up a log's file, and then reads the manifest (manifest.h). It uses the
+//     file only if that manifest shows the log as not yet compacted. The file can exist although
+//     the log is compacted: a paused mount may create it again after compaction has removed it.
+//     Records appended to such a file would be lost.
 //
 // One reactor thread; one object for each view and Filesystem.
 #pragma once

@@ -1,4 +1,5 @@
-// The compacted part of a view, as its manifest describes it. Plain values.
+// The compacted part of a view, as its manifest describes it. Writers append samples to numbered
+// *logs*, and compaction turns these logs into table files, the oldest log first. Plain values.
 #pragma once
 
 #include "client/views/storage/manifest.h"
@@ -48,11 +49,13 @@ struct Catalog {
   std::vector<uint64_t> indexBytes;
   SeriesId nextSeries = 0;
   SeriesSet live;  // series with samples or roll-ups in `days`
-  // A series is *retired* when it leaves `live`. Once a writer learns of the retirement, it logs
-  // the series' name again before it uses the SeriesId. Until then it may log samples with only the
-  // cached id, so the index must keep the name for a while. retired[N] holds the series whose names
-  // must stay until `firstLog` reaches N. From log N on, every writer knows of the retirement,
-  // because it must read a newer manifest to open that log.
+  // A series is *retired* when it leaves `live`. The index cannot drop the series' name at once: a
+  // writer that has not seen the retirement may still log samples with only its cached SeriesId.
+  // A writer that has seen the retirement logs the name again before it uses the id.
+  // The key of this map is a log number, N. A writer cannot open log N without reading a manifest
+  // that shows the retirement of the series in retired[N]. So only the logs before log N can depend
+  // on the index for the names of these series. The index must keep the names until those logs are
+  // compacted (`firstLog` reaches N).
   std::map<uint64_t, SeriesSet> retired;
   // Grows whenever series are retired. A writer that sees it change drops the cached SeriesIds that
   // are not in `live`.

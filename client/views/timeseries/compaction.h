@@ -1,6 +1,7 @@
-// One change of a view's catalog. flushLog() and run() write new tables; publish() then makes them
-// visible in one step. If run() fails, it has changed nothing. If flushLog() fails, discard this
-// object. One reactor thread.
+// One change of a view's *catalog*, which lists the table files that hold the view's compacted
+// data. flushLog() and run() write new tables; publish() then makes them visible in one step. If
+// run() fails, it has changed nothing. If flushLog() fails, discard this object. One reactor
+// thread.
 // Requires: the compaction lock is held, and Store::refresh() was called after taking it.
 #pragma once
 
@@ -15,7 +16,8 @@ class Compaction {
 
   // The catalog with all changes so far, published or not.
   [[nodiscard]] const Catalog& catalog() const { return catalog_; }
-  // Turns the oldest uncompacted log (Catalog::firstLog) into blocks and an index table.
+  // Turns the oldest uncompacted log (Catalog::firstLog) into tables of samples (Block in
+  // catalog.h) and one table for the index of series.
   // Requires: that log is sealed, that is, closed to further writes.
   Task<Result<void>> flushLog();
   Task<Result<void>> run(Job job);

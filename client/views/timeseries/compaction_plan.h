@@ -1,5 +1,9 @@
-// Decides what a compactor does next with the blocks and the index. catalog.h defines blocks, runs
-// and windows. Pure functions.
+// Decides what a compactor does next with the blocks and the index (catalog.h). Pure functions.
+//   - A *window* is a period of two hours.
+//   - A *roll-up* summarizes the samples of a series by their minimum, maximum, sum and count.
+//   - A *run* holds either the samples that one compaction wrote for one window, or the roll-ups of
+//     one day.
+//   - A *block* is one table file of a run.
 #pragma once
 
 #include <set>

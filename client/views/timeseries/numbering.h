@@ -15,7 +15,9 @@ class Numbering {
 
   // Errors: kInvalid if a limit refuses the series; also the errors of Reader.
   Task<Result<SeriesId>> numberOf(SeriesName name);
-  // The series that the append must define in the log: new ones, and retired ones (catalog.h).
+  // The series whose name and number the append must write to the log: new ones and *retired* ones.
+  // A series is retired when the compacted tables lose its last data (catalog.h). It keeps its
+  // number, but must be written again because the index of series may drop its name at any time.
   [[nodiscard]] const std::map<SeriesName, SeriesId>& definitions() const { return definitions_; }
 
  private:

@@ -10,7 +10,8 @@ namespace cairn::client::views::timeseries {
 std::shared_ptr<OpenItem> openInput(Database& database);
 // Opens .compact. A write to this file compacts the database.
 std::shared_ptr<OpenItem> openCompact(Database& database);
-// Opens a read-only file of a series: `latest`, a day of samples, or a year of roll-ups.
+// Opens a read-only file of a series: `latest`, a day of samples, or a year of roll-ups. A roll-up
+// is the minimum, maximum, sum and count of one hour's samples.
 std::shared_ptr<OpenItem> openLines(Database& database, TreePath path);
 
 }  // namespace cairn::client::views::timeseries

@@ -36,10 +36,11 @@ class Reader {
 
   // ---- Samples (reader_samples.cc) ----
 
-  // The days on which the series has data. From Catalog::firstRawDay on, that means samples.
-  // Earlier days have only roll-ups (hourly summaries) left.
+  // The days on which the series has data. For Catalog::firstRawDay and later days, the data is
+  // samples. Earlier days have only roll-ups (hourly summaries) left.
   Task<Result<std::set<Day>>> days(SeriesId series);
-  // Returns the normalized points (see normalize()) of each series that has points in the range.
+  // Returns the points of each series that has any in the range. The points are *normalized*: they
+  // are sorted by time, and if several have the same time, only the last one is kept.
   // Errors: kTooBig if the result takes more than `mostBytes` of memory.
   Task<Result<std::map<SeriesId, Points>>> samples(SeriesSet series, TimeRange range,
                                                    size_t mostBytes);

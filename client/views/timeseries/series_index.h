@@ -1,5 +1,6 @@
 // The index of a view, in sorted tables. It finds series by path, number and label, and lists the
-// series of each day. It may name series that have no samples any more. One reactor thread.
+// series of each day. A series' *path* is its directory, such as `cpu/host=web1,zone=a`. The index
+// may name series that have no samples any more. One reactor thread.
 #pragma once
 
 #include "client/views/storage/table.h"
@@ -33,9 +34,10 @@ struct SeriesIndex {
                                Pacer& pacer) const;
 };
 
-// Writes an index table with the segment's series definitions and the entries of `days`. `days`
-// maps each day that the segment has changed to all series of that day, not only to those that the
-// segment added.
+// Writes an index table for `segment`, which is the content of one of the view's logs. The table
+// holds the series that the segment defines (their names and numbers), and the entries of `days`.
+// `days` maps each day that the segment has changed to all series of that day, not only to those
+// that the segment added.
 Task<Result<void>> writeIndex(storage::TableBuilder& table, const Segment& segment,
                               const std::map<Day, SeriesSet>& days, Pacer& pacer);
 

@@ -9,7 +9,8 @@
 
 namespace cairn::client::views::timeseries {
 
-// The size limits of logs and blocks. Only tests change the defaults.
+// The size limits of logs and blocks. Here a *block* is one table file of compacted data, not a
+// 4 KiB block of a chunk. Only tests change the defaults.
 struct Geometry {
   storage::LogLimits logs;
   uint64_t blockBytes = 64 * kMiB;

@@ -1,4 +1,6 @@
 // Presents the data of a Reader as a tree: directories of metrics and series, and their files.
+// A *roll-up* is the minimum, maximum, sum and count of one hour's samples. The directory `1h` of a
+// series shows its roll-ups, in one file for each year.
 // Requires: reference arguments stay valid until a call completes.
 // Errors of every call: kNotFound, and those of Reader.
 #pragma once
@@ -51,9 +53,10 @@ struct Deletion {
 // Returns the data to delete for an unlink(2) or rmdir(2) of the path.
 // Errors: kNotEmpty for a directory that still has entries.
 //
-// While a day has samples, its roll-ups can be deleted only together with those samples, and do not
-// count as entries of `1h`. Only the days before Catalog::firstRawDay count there: retention has
-// dropped their samples.
+// Retention has dropped the samples of the days before Catalog::firstRawDay, so these old days have
+// only roll-ups. An unlink of a year's file in `1h` deletes only that year's old days. An rmdir of
+// `1h` fails with kNotEmpty only if the series has an old day. The roll-ups of a later day can be
+// deleted only together with its samples, by an unlink of the day's file.
 Task<Result<Deletion>> deletionOf(Reader& reader, const TreePath& path);
 
 }  // namespace cairn::client::views::timeseries

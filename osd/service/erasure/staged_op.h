@@ -13,9 +13,10 @@
 // can be rolled back (Store::fill). A fill is decided when every member has it, and needs no second
 // step to apply it.
 //
-// Each member stores a *committed number*: the changes numbered up to it are *committed*, that is,
-// applied on all affected in-sync members, or on none. Slots stay until they are overwritten or
-// removed (staged_slots.h). Fills are remembered until they are committed.
+// A change is *committed* when its outcome is final: either all affected in-sync members have
+// applied it, or it has failed and none has. Each member stores a *committed number*; all changes
+// up to that number are committed. Slots stay until they are overwritten or removed
+// (staged_slots.h). Fills are remembered until they are committed.
 //
 // A new primary resolves the slots and fills that it finds by these rules:
 //  1. A change is ignored if the committed number of any in-sync member covers it.
@@ -28,8 +29,8 @@
 // Before the group serves, all members are told that the resolved changes are committed.
 //
 // Invariants for a decided change:
-//  - An in-sync member removes the change's slot and marks the change as committed in one atomic
-//    write to its store.
+//  - An in-sync member keeps the change's slot until it stores a committed number that covers the
+//    change. When the member removes the slot, the same atomic write stores that number.
 //  - Before a joining member becomes in-sync, it gets a committed number that covers all changes
 //    that it missed.
 #pragma once

@@ -3,14 +3,16 @@
 // change, followed by the new data (its rows). A *primaryship* is one term of this OSD as a group's
 // primary.
 //
-// Slots have fixed sizes and positions, so a block that held rows never becomes a slot's head
-// block. Rows left over from an older, longer change are therefore harmless.
+// If a short change reuses the slot of a longer one, some old rows remain in the slot. They cannot
+// be mistaken for a head block: slots have fixed sizes and positions, so a block that held rows
+// never becomes a head block.
 //
 // A slot stays on disk after its change is applied everywhere. Usually a later change overwrites
 // the slot, which saves a separate removal. A member that overwrites or removes a slot also records
-// that the slot's change is committed. So suppose a member lacks a change's slot, and no member has
-// recorded the change as committed. Then that member never had the slot, and the change was never
-// acknowledged.
+// that the slot's change is *committed*: its outcome is final, and no new primary needs to check
+// it. A new primary relies on this when it finds a change that no member has recorded as committed.
+// No member can have overwritten or removed that change's slot. So if a member that the change
+// affects lacks the slot, it never had the slot, and the change was never acknowledged.
 //
 // One reactor thread; nothing here suspends.
 #pragma once

@@ -28,16 +28,18 @@ class StripeResolver {
         replicator_(replicator),
         atOnce_(env.reactor, 16) {}
 
-  // The combined replies of all in-sync members.
+  // The combined replies of all in-sync members. A group numbers its changes. Each member stores a
+  // *committed number*: each change up to it is applied on all affected in-sync members, or on
+  // none.
   struct Known {
-    // The greatest committed number of any member. All members have applied the changes up to it,
-    // except perhaps removals of chunks.
+    // The greatest committed number of any member. No member lacks a successful change up to this
+    // number, except perhaps the removal of a chunk (see `changed`).
     ChunkVersion committed;
     ChunkVersion least;  // the smallest committed number of any member
     ChunkVersion last;   // the greatest mutation number that any member has seen
-    // The changes numbered above `least`. Starting at `committed` could miss a removal that a
-    // member lacks: chunks are removed even while too few members are in sync, and the member may
-    // have been absent then.
+    // The changes numbered above `least`. Those between `least` and `committed` are needed to find
+    // missed removals. The primary removes chunks even while too few members are in sync. So a
+    // member that was absent then may have missed a removal whose number is below `committed`.
     std::vector<Changed> changed;
   };
   // resolve() applies or rolls back unfinished changes only on the in-sync members. So if it finds
@@ -63,7 +65,8 @@ class StripeResolver {
 
   Task<Result<void>> look(GroupRef group, const Members& members, ChunkId chunk,
                           ChunkVersion committed, AllFound& found, std::optional<OsdId>& failed);
-  // A slot (staged_op.h) with a head block that `member` cannot read.
+  // A slot whose first block `member` cannot read. That block describes the change that is staged
+  // in the slot (staged_op.h).
   struct Unread {
     Member member;
     uint32_t slot;

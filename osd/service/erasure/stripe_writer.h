@@ -14,8 +14,9 @@
 //  - A member that does not confirm a round is excluded before the next begins (Membership). If the
 //    exclusion fails, the change's outcome is unknown, and the group is not served until a primary
 //    has resolved the staged changes (StripeResolver).
-//  - A joining member takes part in all rounds if its `following` flag is set (group_table.h).
-//    Otherwise the chunk is added to that member's backlog, to be recovered later.
+//  - A joining member also takes part in the rounds, as long as Joiner::following is set for it
+//    (group_table.h). If that member misses a change, the chunk is added to its *backlog*: the
+//    chunks that recovery has yet to bring up to date on that member.
 //
 // One reactor thread.
 #pragma once
@@ -65,8 +66,9 @@ class StripeWriter {
     ChunkId source = {};
   };
   // Requires: `change` covers either a part of one stripe, or whole stripes (see
-  // ShardLayout::pieces); `held` holds an exclusive lock on the rows. `allowed` is called just
-  // before the change gets its number, and can refuse the change by returning an error.
+  // ShardLayout::pieces); `held` holds an exclusive lock on the rows.
+  // The change takes the group's next mutation number when its first round begins. `allowed` is
+  // called just before that, and can refuse the change by returning an error.
   // Errors: those of `allowed`; kNoSpace: a member is full, and nothing changed; kCorrupt: required
   // rows are unreadable; kUnavailable, kStaleEpoch: the outcome is unknown.
   Task<Result<ChunkVersion>> change(GroupRef group, ChunkId chunk, Change change,

@@ -77,7 +77,8 @@ class FakeMds final : public RpcHandler {
   std::function<schema::LockReply::Outcome(const AskedLock&)> onLock;
   std::function<void(uint64_t id)> onCancel;  // called before the reply
   void grantLock(uint64_t id);
-  // Pushes a lockProbe for the file (common/schema/LOCKS.md).
+  // Pushes a lockProbe for the file. The client must answer once it has sent the unlocks for all
+  // earlier closes of the file (common/schema/LOCKS.md).
   void probeLocks(const std::string& name, uint64_t serial);
   std::vector<uint64_t> probed;  // serials of answered probes, in order
   size_t askedWhenProbed = 0;    // size of `asked` when the last probe was answered
@@ -104,7 +105,8 @@ class FakeMds final : public RpcHandler {
   std::set<uint64_t> reclaimedRead, reclaimedWrite;  // inodes in the latest reclaim
   std::vector<std::set<uint64_t>> reclaims;
   std::map<std::string, uint64_t> executed;  // counts mutations by kind, without retries
-  std::map<std::string, uint64_t> received;  // "repeated": retries that got a stored reply
+  // received["repeated"] counts the retried mutations that were answered with a stored reply.
+  std::map<std::string, uint64_t> received;
   uint64_t lastSession = 0, ackedBelow = 0;
 
  private:

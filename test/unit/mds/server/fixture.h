@@ -142,7 +142,7 @@ class FakeOsd : public Peer, public RpcHandler {
   OsdId id;
   uint64_t incarnation = 1;
   MapEpoch mapEpoch;  // the epoch of the map that this OSD holds
-  MapEpoch adopted;   // MapReply.adopted of the MDS's latest reply
+  MapEpoch adopted;   // from the MDS's latest reply: all serving OSDs have at least this epoch
   bool takesMaps = true;
   uint64_t bytesUsed = 1 * kGiB, bytesTotal = 100 * kGiB;
   bool nearlyFull = false;

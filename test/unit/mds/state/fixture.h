@@ -22,7 +22,8 @@ namespace cairn::mds::statetest {
 // The fields of a command other than its mutation.
 struct By {
   uint64_t session = 0, seq = 0, acked = 0;
-  std::vector<std::pair<uint64_t, uint64_t>> answered = {};  // ranges [from, to) of `seq`
+  // The sequence numbers above `acked` whose replies the session has received: ranges [from, to).
+  std::vector<std::pair<uint64_t, uint64_t>> answered = {};
   std::vector<uint64_t> openBy = {};
   int64_t timeNs = 0;  // 0: advance Mds::now by one second and use that
 };
@@ -41,7 +42,7 @@ class Answer {
   [[nodiscard]] schema::Attr::Reader attr() const;
   [[nodiscard]] InodeId ino() const { return InodeId(attr().getIno()); }
   [[nodiscard]] uint64_t id() const;
-  // The chunks in an entry or chunk list reply.
+  // The chunks that the reply lists. Requires: the reply's kind is `entry` or `chunks`.
   [[nodiscard]] std::vector<Chunk> chunks() const;
 
  private:

@@ -76,7 +76,7 @@ class Model {
  public:
   // `epoch` is the state machine's current map epoch.
   explicit Model(int64_t rootTimeNs, MapEpoch epoch = {});
-  // Applies the operation at its command's time.
+  // Applies the operation, with `op.by.timeNs` as the current time.
   Errc apply(const Op& op);
   // A random operation that is often valid, and often almost valid.
   Op random(Random& random);
