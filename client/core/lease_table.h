@@ -139,7 +139,7 @@ class LeaseTable {
   [[nodiscard]] bool bare(InodeId ino) const;
   // Grows when a session is lost with all its leases.
   [[nodiscard]] uint64_t session() const { return session_; }
-  // Counts the losses of the session and the calls of Hooks::lapsed; incremented before each call.
+  // A counter. It grows when the session is lost, and just before Hooks::lapsed is called.
   // If the count changes while file data is being read, discard the data and read again.
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
   // Whether leases are valid: the session is alive and was renewed in time.

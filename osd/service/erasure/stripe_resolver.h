@@ -65,8 +65,8 @@ class StripeResolver {
 
   Task<Result<void>> look(GroupRef group, const Members& members, ChunkId chunk,
                           ChunkVersion committed, AllFound& found, std::optional<OsdId>& failed);
-  // A slot whose first block `member` cannot read. That block describes the change that is staged
-  // in the slot (staged_op.h).
+  // Records that a member cannot read the first block of one of its slots. That block describes the
+  // change that is staged in the slot (staged_op.h).
   struct Unread {
     Member member;
     uint32_t slot;
