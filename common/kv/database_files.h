@@ -15,8 +15,8 @@ namespace cairn {
 // Checks that these files exist: the MANIFEST named in CURRENT, and the tables and the log listed
 // in that MANIFEST. Requires: no process has the database open. The call blocks.
 //
-// If CURRENT is missing, the call recreates it durably and returns true. For that, the directory must
-// have exactly one MANIFEST. The MANIFEST must be readable, and every file that it lists must
+// If CURRENT is missing, the call recreates it durably and returns true. For that, the directory
+// must have exactly one MANIFEST. The MANIFEST must be readable, and every file that it lists must
 // exist. Nothing else is ever changed.
 //
 // Errors: kNotFound or kCorrupt, with the name of the missing or damaged file and the remedy.
