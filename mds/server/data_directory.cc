@@ -265,9 +265,12 @@ Result<std::string> DataDirectory::replaceMetadata(WallNs now) {
   std::error_code ec;
   for (const char* name : {"log", "meta"}) {
     if (!fs::exists(at(name), ec)) continue;
-    old = at("replaced-") + std::to_string(now / 1'000'000'000);
-    fs::create_directories(old, ec);
-    if (ec) return fail(whatFailed(ec.value(), old));
+    // An earlier restore may have taken this second's name.
+    for (WallNs second = now / 1'000'000'000; old.empty(); ++second) {
+      const std::string unused = at("replaced-") + std::to_string(second);
+      if (fs::create_directory(unused, ec)) old = unused;
+      if (ec) return fail(whatFailed(ec.value(), unused));
+    }
     TRY(moveInto(old, at(name)));
   }
   TRY(commit());

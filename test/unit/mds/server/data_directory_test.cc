@@ -153,35 +153,31 @@ TEST_CASE("another format, something else, or no directory at all is refused wit
   }
 }
 
-TEST_CASE("an interrupted restore never leaves a log beside the other database") {
+TEST_CASE("an interrupted restore keeps the daemon from starting, and can be repeated at once") {
   TempDirectory t;
   auto d = DataDirectory::openToRestore(t.path, make(t.path));
   REQUIRE(d);
-  REQUIRE(d->prepareRestore());
-  for (const char* name : {"meta", "restoring/meta"}) fs::create_directory(t.at(name));
-  for (const char* name : {"meta/old", "log", "restoring/meta/new", "restoring/log"})
-    write(t.at(name), name);
+  auto fill = [&](const std::string& directory, const std::string& mark) {
+    fs::create_directory(directory + "/meta");
+    write(directory + "/meta/" + mark, "");
+    write(directory + "/log", mark);
+  };
   constexpr WallNs kNow = 7'000'000'000;
-  SUBCASE("the old log cannot be moved") {
-    fs::create_directories(t.at("replaced-7/log/in-the-way"));
-    REQUIRE_FALSE(d->replaceMetadata(kNow));
-    CHECK(fs::exists(t.at("meta/old")));
-    CHECK(fs::exists(t.at("log")));
-  }
-  SUBCASE("the old database cannot be moved") {
-    fs::create_directories(t.at("replaced-7/meta/in-the-way"));
-    REQUIRE_FALSE(d->replaceMetadata(kNow));
-    CHECK(refusedAsUnfinished(t.path));
-    REQUIRE(d->replaceMetadata(2 * kNow));
-    CHECK(fs::exists(t.at("meta/new")));
-    CHECK(fs::exists(t.at("replaced-7/log")));
-    CHECK(fs::exists(t.at("replaced-14/meta/old")));
-  }
-  SUBCASE("the new database cannot be moved") {
+  fill(t.path, "old");
+  fill(d->prepareRestore().value(), "first");
+  SUBCASE("before the new database") {
     fs::remove_all(t.at("restoring/meta"));
-    REQUIRE_FALSE(d->replaceMetadata(kNow));
-    CHECK(refusedAsUnfinished(t.path));
   }
+  SUBCASE("before the new log") {
+    fs::remove(t.at("restoring/log"));
+  }
+  REQUIRE_FALSE(d->replaceMetadata(kNow));
+  CHECK(refusedAsUnfinished(t.path));
+
+  fill(d->prepareRestore().value(), "second");
+  REQUIRE(d->replaceMetadata(kNow));
+  for (const char* name : {"meta/second", "log", "replaced-7/meta/old", "replaced-7/log"})
+    CHECK(fs::exists(t.at(name)));
 }
 
 TEST_CASE("an interrupted restore into an empty directory is reported as such") {
