@@ -199,8 +199,8 @@ class Filesystem {
   virtual Task<Result<Attr>> lookup(InodeId parent, std::string name) = 0;
   // Includes this client's unflushed size and mtime. Set `toRead` if the kernel may next serve a
   // read from its page cache. If the file may have writable mappings, getattr() then acquires the
-  // write lease first. A process can change a mapped page at any time, and the mount is not told.
-  // So the pages of such a file need the write lease, even for a read.
+  // write lease first. The reason: a local write(2) may put its bytes into a cached page before
+  // that read reaches the page, and those bytes may be seen only under the write lease.
   virtual Task<Result<Attr>> getattr(InodeId ino, bool toRead = false) = 0;
   // The size that this open file sees, if that differs from the inode's size. For example, a draft
   // (an unsaved version of a file in client/views) has its own size.

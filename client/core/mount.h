@@ -95,9 +95,9 @@ class Mount final : public Filesystem {
   Task<Result<void>> sendHeld(InodeId ino);
   Task<Result<void>> storeReplacement(InodeId parent, std::string name, InodeId newParent,
                                       std::string newName);
-  // Runs `change`, and makes the cached attributes of all files count as stale. It does so by
-  // incrementing Core::nameChanges before and after the change. Use it if the MDS's reply does not
-  // list all inodes that the change affects.
+  // Runs `change`, and makes the attributes in every File object count as stale (File::current()).
+  // It does so by incrementing Core::nameChanges before and after the change. Use it if the MDS's
+  // reply does not list all inodes that the change affects.
   Task<Result<void>> changeNames(Task<Result<void>> change);
   Task<Result<void>> dropName(Task<Result<InodeId>> change);
   Task<void> noteAccesses(std::vector<InodeId> inodes);

@@ -14,11 +14,11 @@
 //  2. Check the `since` of the result. If `since` >= s, the result was written after the snapshot
 //     was taken, so the record does not exist in the snapshot.
 //
-// A snapshot sees an inode if it was taken of that inode, or of a directory above the inode.
-// State::newestOf finds the newest such snapshot by walking from the inode up to the root. If the
-// inode has moved from directory A to directory B, that walk does not find the snapshots of A. So
-// the inode's record has a field `seen`, which State::newestOf also reads. Each write of the record
-// sets `seen` to the number of the newest snapshot that sees the inode.
+// A snapshot sees an inode if it was taken of that inode, or of a directory that was above the
+// inode at that time. State::newestOf finds the newest such snapshot by walking from the inode up
+// to the root. If the inode has moved from directory A to directory B, that walk does not find the
+// snapshots of A. So the inode's record has a field `seen`, which State::newestOf also reads. Each
+// write of the record sets `seen` to the number of the newest snapshot that sees the inode.
 #pragma once
 
 #include "common/base/ids.h"

@@ -150,7 +150,7 @@ class Group {
 
   // True if `member` may lack committed changes, as a joiner may. Mutations for such a member must
   // carry 0 as the committed number.
-  // Mutations for all other members must carry told(), not 0. Erasure-coded pools depend on this.
+  // Mutations for all other members must carry told(). Erasure-coded pools depend on this.
   // There, a member first stores each change in a *slot* (erasure/staged_slots.h), which a later
   // mutation may overwrite or remove. The committed number in that mutation shows that the slot's
   // change is committed. With neither the slot nor that number, the member would look to a new

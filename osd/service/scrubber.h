@@ -9,7 +9,8 @@
 //
 // Equal copies may have different block counts, if one member stores zeros or reserves space where
 // another has a hole. The first light scrub that finds such a chunk gives it a deep scrub. Later
-// light scrubs skip the chunk until it changes.
+// light scrubs skip the chunk until it changes. The list of these chunks is kept in memory only,
+// and its size is limited (ScrubOptions::remembered).
 //
 // A group is due when the interval since its last scrub has passed, or on request. The times of
 // requests and scrubs are kept in the store, so scrubbing resumes after a restart. Each OSD keeps
