@@ -62,8 +62,10 @@ Result<Served> RequestGate::recheck(const Context& ctx, Need need, std::optional
   return served;
 }
 
+// Other OSDs learn of our registration before we have stored our first map. If we refused their
+// requests in that time, each primary would exclude us from its groups.
 bool RequestGate::isBehind(const Context& ctx) const {
-  return map_.leased() && std::max(ctx.target.epoch, ctx.mapEpoch) > map_.epoch();
+  return (map_.leased() || !map_.map()) && std::max(ctx.target.epoch, ctx.mapEpoch) > map_.epoch();
 }
 
 Task<Result<void>> RequestGate::catchUp(const Context& ctx) {

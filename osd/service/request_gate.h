@@ -62,7 +62,7 @@ class RequestGate {
   // Makes the checks of admit() without waiting. Call it after taking the request's locks, because
   // the map, lease or fence may have changed meanwhile.
   Result<Served> recheck(const Context& ctx, Need need, std::optional<ChunkId> chunk);
-  // True if we hold a lease and the sender's map is newer than ours.
+  // True if the sender's map is newer than ours. Always false after our lease has expired.
   [[nodiscard]] bool isBehind(const Context& ctx) const;
   // Fetches the newer map; kUnavailable if our map is still too old afterwards. Requires:
   // isBehind(). admit() includes this step.

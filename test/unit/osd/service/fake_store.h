@@ -40,7 +40,9 @@ struct FakeDisk {
   // Faults
   std::optional<Error> failMutations;  // mutations return this error and change nothing
   std::optional<Error> failReads;
+  std::optional<Error> failNotes;  // the error of keepNote()
   Duration delay = 50us;  // of each operation
+  Duration noteDelay{};   // of keepNote()
   // Counters
   uint64_t mutations = 0, reads = 0, blocksRead = 0, clones = 0, notesKept = 0;
   // How often operations on overlapping ranges ran concurrently in a way that osd/store.h forbids.

@@ -23,3 +23,17 @@ TEST_CASE("the newest map that an OSD has acted on is in its store, also when it
   CHECK(map.cluster == c.mds.map.cluster);
   CHECK(map.pools.begin()->second.pgs == c.mds.map.pools.begin()->second.pgs);
 }
+
+TEST_CASE("a member that is still storing its first map is not excluded from its group") {
+  TestCluster c(2);
+  REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
+  c.kill(2);
+  c.disk(2).noteDelay = 300ms;
+  const uint64_t registrations = c.mds.registrations, reports = c.mds.reports;
+  c.restart(2);
+  REQUIRE(c.world.runUntil([&] { return c.mds.registrations > registrations; }, 1s));
+  REQUIRE(!c.osd(2).map.map());
+  CHECK(c.write(1, 42, 0, bytesOf(kB, 2)));
+  CHECK(c.mds.reports == reports);
+  CHECK(c.everywhere(42, 0, kB) == bytesOf(kB, 2));
+}
