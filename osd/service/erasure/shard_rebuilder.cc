@@ -224,6 +224,8 @@ Task<Result<uint64_t>> ShardRebuilder::heal(GroupRef group, ChunkId chunk, Block
     const uint32_t middle = rows.from + (rows.to - rows.from) / 2;
     auto low = co_await heal(group, chunk, {rows.from, middle});
     auto high = co_await heal(group, chunk, {middle, rows.to});
+    // kCorrupt must not hide a row that may still be repaired.
+    if (!high && high.error().code != Errc::kCorrupt) co_return high;
     CO_TRY(low);
     CO_TRY(high);
     co_return *low + *high;
