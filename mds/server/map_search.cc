@@ -52,9 +52,11 @@ std::string MapSearch::problem() const {
   std::string names;
   for (OsdId id : missing())
     names += (names.empty() ? "osd." : ", osd.") + std::to_string(id.value);
+  const bool several = missing().size() > 1;
   return "the metadata was restored: files cannot be read until " + names +
-         " has reported which copies are the newest. Start it, or, if it is gone for good: cairn "
-         "osd out ID";
+         (several ? " have" : " has") + " reported which copies are the newest. Start " +
+         (several ? "them, or, for each that" : "it, or, if it") +
+         " is gone for good: cairn osd out ID";
 }
 
 Task<Result<void>> MapSearch::finish() {

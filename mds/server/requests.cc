@@ -448,8 +448,8 @@ Result<OutMessage> Server::status() {
   const ScrubProgress scrub = osds_.scrub();
   if (scrub.unrepairable != 0) {
     health.problems.push_back(std::to_string(scrub.unrepairable) +
-                              " chunks have blocks that are damaged in every copy: reading them "
-                              "gives EIO");
+                              (scrub.unrepairable == 1 ? " chunk has" : " chunks have") +
+                              " blocks that are damaged in every copy: reading them gives EIO");
     if (health.text == "ok") health.text = "degraded";
   }
   OutMessage out;
