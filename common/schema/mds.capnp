@@ -465,6 +465,8 @@ struct OsdRegister {
   bytesUsed @6 :UInt64;
   pid @7 :UInt32;
   incarnation @8 :UInt64;
+  runs @9 :List(UInt64);    # every incarnation that may have registered last with this store, including the present
+                            # one; empty: unknown. If the MDS has another one, the store has been set back.
 }
 
 struct OsdState {

@@ -1,6 +1,10 @@
 // Registers an OSD, marks it up and replies with its id. A new store gets a new id; a known store
 // keeps its id. If nothing but bytesUsed changes, the epoch stays.
 //
+// A store that has been set back may lack acknowledged writes. As a primary, its OSD would serve
+// old data and undo the other members' last writes. So the OSD leaves `osds` and `complete`, and
+// has to catch up. It stays only in groups that could not be read without it.
+//
 // Errors: kInvalid (no uuid, no address, texts of unreasonable length, unknown class).
 #include "mds/ops/groups.h"
 #include "mds/ops/limits.h"
@@ -17,7 +21,34 @@ OsdEntry* findStore(ClusterMap& map, const Uuid& uuid) {
   return nullptr;
 }
 
+void leaveGroups(ClusterState& cluster, OsdId id) {
+  ++cluster.map.epoch.value;
+  for (auto& [poolId, pool] : cluster.map.pools)
+    for (uint32_t i = 0; i < pool.pgs.size(); ++i) {
+      PlacementGroup next = pool.pgs[i];
+      if (std::erase(next.osds, id) + std::erase(next.complete, id) == 0) continue;
+      PlacementGroup others = next;
+      others.osds.insert(others.osds.end(), next.complete.begin(), next.complete.end());
+      if (others.inSync() < pool.needed()) continue;
+      if (next.osds.empty()) std::swap(next.osds, next.complete);
+      settle(cluster, pool, PgIndex{i}, next);
+      next.epoch = cluster.map.epoch;
+      pool.pgs[i] = std::move(next);
+    }
+}
+
 }  // namespace
+
+OsdId setBackOsd(const ClusterMap& map, schema::OsdRegister::Reader registration) {
+  const Uuid uuid{registration.getUuid().getHi(), registration.getUuid().getLo()};
+  for (const auto& [id, osd] : map.osds) {
+    if (osd.uuid != uuid) continue;
+    for (uint64_t run : registration.getRuns())
+      if (run == osd.incarnation) return {};
+    if (registration.getRuns().size() != 0) return id;
+  }
+  return {};
+}
 
 Result<void> osdRegister(OpContext& ctx, schema::OsdRegister::Reader args) {
   const Uuid uuid{args.getUuid().getHi(), args.getUuid().getLo()};
@@ -30,6 +61,7 @@ Result<void> osdRegister(OpContext& ctx, schema::OsdRegister::Reader args) {
     return fail(Errc::kInvalid, "unknown device class");
 
   ClusterState& cluster = ctx.changeCluster();
+  if (const OsdId id = setBackOsd(cluster.map, args)) leaveGroups(cluster, id);
   OsdEntry* osd = findStore(cluster.map, uuid);
   if (osd == nullptr) {
     OsdId id(ctx.counters().nextOsd++);

@@ -88,6 +88,8 @@ Result<void> checkMake(schema::Make::Reader m) {
 
 Result<void> checkRegister(schema::OsdRegister::Reader r) {
   (void)r.getUuid().getHi();
+  constexpr size_t kMaxRuns = 1024;
+  if (r.getRuns().size() > kMaxRuns) return fail(Errc::kInvalid, "an OSD lists too many runs");
   TRY(checkLabel("an OSD's address", r.getAddr()));
   TRY(checkLabel("an OSD's host", r.getHost(), 255));
   TRY(checkLabel("an OSD's rack", r.getRack(), 255));

@@ -8,6 +8,7 @@
 #include "mds/audit/auditor.h"
 #include "mds/cluster/placement.h"
 #include "mds/ops/context.h"
+#include "mds/ops/osds.h"
 #include "mds/server/server.h"
 #include "mds/server/status.h"
 #include "mds/state/versions.h"
@@ -301,6 +302,8 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (m.isOsdRegister()) {
     CO_TRY(checkNotRemoved(peerAt_.at(&peer)->osd));
     CO_TRY(checkAddressFree(m.getOsdRegister()));
+    if (const OsdId id = ops::setBackOsd(state_.map(), m.getOsdRegister()))
+      env_.log.warning("osd has a store from before its last run", {{"osd", id.value}});
   }
   CO_TRY(checkPlaced(m));
   CO_TRY(checkMapFits(state_.map(), m));

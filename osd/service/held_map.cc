@@ -1,6 +1,8 @@
 #include "osd/service/held_map.h"
 
+#include <algorithm>
 #include <cstring>
+#include <sstream>
 #include <string>
 
 #include "common/schema/kj_fix.h"
@@ -12,7 +14,8 @@
 namespace cairn::osd {
 namespace {
 
-constexpr std::string_view kHeldMap = "map";
+constexpr std::string_view kHeldMap = "map", kRuns = "runs";
+constexpr size_t kMaxRuns = 256;
 
 std::string encoded(const ClusterMap& map) {
   capnp::MallocMessageBuilder message;
@@ -55,6 +58,26 @@ Task<Result<void>> HeldMap::keep(const ClusterMap& map) {
   CO_TRY(co_await store_.keepNote(std::string(kHeldMap), encoded(map)));
   epoch_ = kept;
   co_return Result<void>{};
+}
+
+// A run may end between its registration and its first map, so the map alone does not tell which
+// incarnation the MDS has.
+Task<Result<std::vector<uint64_t>>> HeldMap::recordRun(uint64_t incarnation) {
+  std::vector<uint64_t> runs;
+  const auto map = read();
+  const OsdEntry* self = map ? map->osd(store_.osdId()) : nullptr;
+  const auto note = store_.note(kRuns);
+  if (self == nullptr || !note) co_return runs;
+  std::istringstream in(*note);
+  for (uint64_t run; in >> run;) runs.push_back(run);
+  if (runs.empty() || runs.front() != self->incarnation) runs.assign(1, self->incarnation);
+  if (std::ranges::count(runs, incarnation) != 0) co_return runs;
+  if (runs.size() >= kMaxRuns) runs.erase(runs.begin() + 1);
+  runs.push_back(incarnation);
+  std::string text;
+  for (uint64_t run : runs) text += std::to_string(run) + "\n";
+  CO_TRY(co_await store_.keepNote(std::string(kRuns), std::move(text)));
+  co_return runs;
 }
 
 Result<void> HeldMap::write(schema::ClusterMap::Builder out) {

@@ -1,6 +1,10 @@
 // The newest cluster map that this OSD has acted on, kept in its store. After a metadata restore,
-// the MDS takes the groups' members from the newest map that any OSD has kept. One reactor thread.
+// the MDS takes the groups' members from the newest map that any OSD has kept. The map also shows
+// which run of the daemon last acted on the store. One reactor thread.
 #pragma once
+
+#include <optional>
+#include <vector>
 
 #include "common/base/result.h"
 #include "common/cluster/cluster_map.h"
@@ -20,6 +24,10 @@ class HeldMap {
   Task<Result<void>> keep(const ClusterMap& map);
   // Copies the kept map into `out`. Does nothing if no map is kept.
   Result<void> write(schema::ClusterMap::Builder out);
+  // Call before registering under `incarnation`. Records it durably, and returns the list for
+  // OsdRegister.runs: our incarnation in the kept map, then all that were recorded since. The list
+  // is empty if no map is kept.
+  Task<Result<std::vector<uint64_t>>> recordRun(uint64_t incarnation);
 
  private:
   Result<ClusterMap> read();

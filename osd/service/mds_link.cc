@@ -100,6 +100,8 @@ Task<Result<void>> MdsLink::chooseAddress() {
 
 Task<Result<void>> MdsLink::enroll() {
   if (addr_.empty()) CO_TRY(co_await chooseAddress());
+  auto runs = co_await held_.recordRun(options_.incarnation);
+  CO_TRY(runs);
   OutMessage m;
   auto r = m.body<schema::MdsRequest>().initMutate().initOsdRegister();
   r.initUuid().setHi(store_.uuid().hi);
@@ -112,6 +114,7 @@ Task<Result<void>> MdsLink::enroll() {
   r.setBytesUsed(store_.space().usedBytes);
   r.setPid(options_.pid);
   r.setIncarnation(options_.incarnation);
+  r.setRuns(kj::ArrayPtr<const uint64_t>(runs->data(), runs->size()));
   auto answer = co_await call(std::move(m), options_.callTimeout);
   CO_TRY(answer);
   auto reply = answer->body<schema::MdsReply>();

@@ -6,9 +6,10 @@ import mmap
 import os
 import random
 import re
+import signal
 import subprocess
 
-from harness import CAIRN, SANITIZED, Cluster, check, eventually, fingerprint, same, say, sh, write
+from harness import CAIRN, Cluster, check, eventually, fingerprint, same, say, sh, write
 from osd_failures import Failures, Load
 
 LOST = 12
@@ -167,38 +168,61 @@ def differing(found):
     return {(f["chunk"], f["pg"]): f["osds"] for f in found["findings"] if f["trouble"] == "differs"}
 
 
-with Cluster("fsck_differs", osds=2, replicas=2, osd_size="512MiB") as c:
-    say("one OSD is set back to what it was: members of a group differ")
-    r = Repair(c, pools=False)
-    c.down()
-    sh(["cp", "-a", "--sparse=always", os.path.join(c.data, "osd2"), os.path.join(c.root, "osd2")])
-    c.up()
-    files = {os.path.join(c.mount, f"new{n}"): choose.randbytes(20_000) for n in range(60 if SANITIZED else 120)}
+def write_files(cluster, prefix, count):
+    files = {os.path.join(cluster.mount, f"{prefix}{n}"): choose.randbytes(20_000) for n in range(count)}
     for path, data in files.items():
-        with open(path, "wb") as f:
-            f.write(data)
-    os.sync()
+        write(path, data)
+    return files
 
+
+def expect_whole(files):
+    for path, data in files.items():
+        with open(path, "rb") as f:
+            check(f.read() == data, f"{path} is whole")
+
+
+def copy_osd2(cluster):
+    sh(["cp", "-a", "--sparse=always", os.path.join(cluster.data, "osd2"), os.path.join(cluster.root, "osd2")])
+
+
+def restart_with_copy(cluster):
     def set_back():
-        sh(["rm", "-rf", os.path.join(c.data, "osd2")])
-        sh(["mv", os.path.join(c.root, "osd2"), os.path.join(c.data, "osd2")])
+        sh(["rm", "-rf", os.path.join(cluster.data, "osd2")])
+        sh(["mv", os.path.join(cluster.root, "osd2"), os.path.join(cluster.data, "osd2")])
 
-    # An OSD that starts after its lease has run out is marked down, catches up, and so does not differ.
-    c.set_mds("mds.osd_lease=10s", meanwhile=set_back)
+    # An OSD whose lease runs out is marked down, and catches up for that reason alone.
+    cluster.set_mds("mds.osd_lease=60s", meanwhile=set_back)
+    cluster.up()
+    eventually(cluster.whole, "everything is whole", 60)
+
+
+with Cluster("fsck_differs", osds=2, replicas=2, osd_size="512MiB") as c:
+    r = Repair(c, pools=False)
+    say("an OSD is set back to an earlier run: it catches up")
+    c.down()
+    copy_osd2(c)
     c.up()
-    eventually(c.whole, "everything is whole", 60)
-    leaders = {chunk["id"]: chunk["osds"][0] for path in files for chunk in json.loads(c.cairn("stat", "--json", path))["chunks"]}
+    early = write_files(c, "early", 30)
+    restart_with_copy(c)
+    r.expect_clean()
+    expect_whole(early)
+
+    say("it is set back within its last run, which is not noticed: members of a group differ")
+    c.kill("osd2", signal.SIGSTOP)
+    copy_osd2(c)
+    c.kill("osd2", signal.SIGCONT)
+    late = write_files(c, "late", 100)  # a chunk differs only if its group has a later change
+    restart_with_copy(c)
     code, found = r.fsck("--repair")
-    first = [f for f in found["findings"] if f["trouble"] == "differs"]
-    mended = {f["chunk"] for f in first if f["repair"]["done"]}
-    check(code == 1 and all(f["osds"] == [1] for f in first), f"what osd.2 lacks is found: {json.dumps(found, indent=1)}")
-    check(mended == {f["chunk"] for f in first if leaders[f["chunk"]] == 1}, f"what osd.1 leads is mended: {first}")
+    first = {c.mount + f["path"]: f for f in found["findings"] if f["trouble"] == "differs"}
+    mended = {path for path, f in first.items() if f["repair"]["done"]}
+    check(code == 1 and all(f["osds"] == [1] for f in first.values()), f"what osd.2 lacks is found: {json.dumps(found, indent=1)}")
+    led = {path for path in first if json.loads(c.cairn("stat", "--json", path))["chunks"][0]["osds"][0] == 1}
+    check(mended == led, f"what osd.1 leads is mended: {first}")
     check(0 < len(mended) < len(first), f"what osd.2 leads is left: {len(mended)} of {len(first)} are mended")
     say(f"  {len(mended)} of {len(first)} are mended: the others osd.2 leads")
     code, again = r.fsck()
-    check(differing(again) == {k: v for k, v in differing(found).items() if k[0] not in mended}, f"the others stay: {again}")
-    for path, data in files.items():
-        if all(leaders[i] == 1 for i in r.chunks(path)):
-            with open(path, "rb") as f:
-                check(f.read() == data, f"{path} is whole")
+    check(differing(again) == {(f["chunk"], f["pg"]): f["osds"] for path, f in first.items() if path not in mended},
+          f"the others stay: {again}")
+    expect_whole(early | {path: late[path] for path in mended})
 say("fsck has removed what was leaked, made equal what can be, and touched nothing else")

@@ -85,6 +85,75 @@ TEST_CASE("osdRegister: groups are placed when there are enough OSDs, and kept w
   CHECK(mds->map().cluster == Mds::kCluster);
 }
 
+TEST_CASE("osdRegister: a store from before the last run is not in sync") {
+  using Ids = std::vector<OsdId>;
+  const OsdId a{1}, b{2};
+  Mds mds(2);
+  mds.alloc(mds.file("f"), 0, 1);
+  // Registers osd.2 under the last of `runs`. Its first run was 1.
+  auto start = [&](std::vector<uint64_t> runs) {
+    REQUIRE(mds.addOsd(2,
+                       [&](auto o) {
+                         o.setIncarnation(runs.back());
+                         o.setRuns(kj::ArrayPtr<const uint64_t>(runs.data(), runs.size()));
+                       })
+                .ok());
+  };
+  const auto placed = groups(mds);
+  start({1, 2});
+  start({1, 2});     // a repeated request
+  start({1, 2, 3});  // run 2 ended before it stored a map
+  REQUIRE(groups(mds) == placed);
+
+  SUBCASE("while the other OSD is up") {}
+  SUBCASE("after both were marked down together") {
+    REQUIRE(mds.run([](auto m) {
+                 auto down = m.initOsdState(2);
+                 for (uint32_t i = 0; i < 2; ++i) down[i].setId(i + 1);
+               })
+                .ok());
+  }
+  SUBCASE("if it is complete, or the last member beside a complete one") {
+    REQUIRE(mds.run([](auto m) {
+                 auto set = m.initPoolSet();
+                 set.setName("default");
+                 set.setSetMinSize(true);
+                 set.setMinSize(2);
+               })
+                .ok());
+    uint32_t first = 1;
+    SUBCASE("complete") {
+      first = 2;
+    }
+    SUBCASE("last") {}
+    mds.osdState(first, false);
+    mds.osdState(3 - first, false);
+    REQUIRE(groups(mds)[0].complete == Ids{OsdId{first}});
+  }
+  const MapEpoch before = mds->map().epoch;
+  start({1, 4});
+  mds.reopen();
+  for (const PlacementGroup& g : groups(mds)) {
+    CHECK(g.osds == Ids{a});
+    CHECK(g.joining == Ids{b});
+    CHECK(g.complete.empty());
+    CHECK(g.epoch > before);
+  }
+}
+
+TEST_CASE("osdRegister: a store from before the last run stays where it is the only copy") {
+  Mds mds(1, {}, 1);
+  mds.alloc(mds.file("f"), 0, 1);
+  const auto placed = groups(mds);
+  REQUIRE(mds.addOsd(1,
+                     [](auto o) {
+                       o.setIncarnation(7);
+                       o.setRuns({6, 7});
+                     })
+              .ok());
+  CHECK(groups(mds) == placed);
+}
+
 TEST_CASE("osdRegister: OSDs of one host fill a pool whose domain is chosen") {
   Mds mds(0, {}, 3);
   for (uint64_t i = 1; i <= 3; ++i) mds.addOsd(i, [](auto o) { o.setHost("one"); });

@@ -158,6 +158,8 @@ Task<Result<OutMessage>> FakeMds::handle(const InMessage& request, RpcPeer&) {
         osd->id = id;
         osd->uuid = uuid;
       }
+      runs.clear();
+      for (uint64_t run : reg.getRuns()) runs.push_back(run);
       osd->addr = reg.getAddr().cStr();
       osd->incarnation = reg.getIncarnation();
       osd->up = true;

@@ -37,3 +37,24 @@ TEST_CASE("a member that is still storing its first map is not excluded from its
   CHECK(c.mds.reports == reports);
   CHECK(c.everywhere(42, 0, kB) == bytesOf(kB, 2));
 }
+
+TEST_CASE("the store lists every run that may have registered last") {
+  TestCluster c(1);
+  c.waitForMap();
+  const auto incarnation = [&] { return c.mds.map.osds.at(OsdId{1}).incarnation; };
+  std::vector<uint64_t> runs{incarnation()};
+  c.mds.mutedOsds[OsdId{1}] = true;  // these runs register, but get no map
+  for (int i = 0; i < 3; ++i) {
+    c.kill(1);
+    c.restart(1);
+    REQUIRE(c.world.runUntil([&] { return incarnation() != runs.back(); }, 1s));
+    runs.push_back(incarnation());
+    CHECK(c.mds.runs == runs);
+  }
+  c.mds.mutedOsds.clear();
+  c.waitForMap();
+  c.kill(1);
+  c.restart(1);
+  c.waitForMap();
+  CHECK(c.mds.runs == std::vector{runs.back(), incarnation()});
+}
