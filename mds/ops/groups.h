@@ -26,8 +26,8 @@
 //
 // An OSD enters `osds` when the group gets its first member list, when the primary reports it as
 // synced (group_report.cc), or when it returns from `complete`. So every OSD in `osds` holds every
-// acknowledged write, or its shard of that write. An OSD whose store was replaced by an older copy
-// leaves `osds` when it registers (osd_register.cc).
+// acknowledged write, or its shard of that write. (For a store that was replaced by an older copy,
+// see osd_register.cc.)
 //
 // `complete` lists OSDs that have left `osds` but still hold all acknowledged mutations. A group
 // with fewer than PoolInfo.minSize members in sync acknowledges no mutation. So if a member goes

@@ -65,8 +65,11 @@ Task<Result<void>> HeldMap::keep(const ClusterMap& map) {
 Task<Result<std::vector<uint64_t>>> HeldMap::recordRun(uint64_t incarnation) {
   std::vector<uint64_t> runs;
   const auto map = read();
-  const OsdEntry* self = map ? map->osd(store_.osdId()) : nullptr;
   const auto note = store_.note(kRuns);
+  // A passing error must not let this run register unrecorded: the next would look set back.
+  if (!map && map.error().code != Errc::kCorrupt) co_return fail(map.error());
+  if (!note && note.error().code != Errc::kCorrupt) co_return fail(note.error());
+  const OsdEntry* self = map ? map->osd(store_.osdId()) : nullptr;
   if (self == nullptr || !note) co_return runs;
   std::istringstream in(*note);
   for (uint64_t run; in >> run;) runs.push_back(run);
