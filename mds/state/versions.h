@@ -5,8 +5,8 @@
 // Besides its view, each snapshot has a *snapshot number*. These numbers count the snapshots of the
 // whole filesystem in creation order. Taking a snapshot changes no live record. A snapshot *sees*
 // the records that are part of it. The first change to such a record saves the old contents as a
-// *version*. The version is stored under the number of the newest snapshot that sees those contents
-// (OpContext::snapshotOf).
+// *version*. Example: if snapshots 3 and 5 both see the old contents, these are saved once, as
+// version 5 (OpContext::snapshotOf).
 //
 // A record's field `since` holds the newest snapshot number at the time the record was written.
 // To read a record in the snapshot with number s:
@@ -17,8 +17,8 @@
 // A snapshot sees an inode if it was taken of that inode, or of a directory that was above the
 // inode at that time. State::newestOf finds the newest such snapshot by walking from the inode up
 // to the root. If the inode has moved from directory A to directory B, that walk does not find the
-// snapshots of A. So the inode's record has a field `seen`, which State::newestOf also reads. Each
-// write of the record sets `seen` to the number of the newest snapshot that sees the inode.
+// snapshots of A. So the move first walks up from A, and stores the result in the inode's field
+// `seen`. State::newestOf reads that field too. Other changes of the inode also update `seen`.
 #pragma once
 
 #include "common/base/ids.h"

@@ -29,8 +29,7 @@ class Membership {
   // Calls exclude() for each OSD in PlacementGroup::complete. These OSDs have left the group but
   // missed no write, so the MDS may count them as in sync again without recovery. After this call
   // has succeeded, they can return only through recovery.
-  // Requires: the pool is erasure-coded. In a replicated pool, exclude() does not wait for an OSD
-  // to leave `complete` (PoolKind::mayReturn).
+  // Requires: the pool is erasure-coded.
   Task<Result<void>> excludeComplete(GroupRef group);
   // Reports `joiner` as in sync and sets `joiner.announced`. Requires: the joiner lacks no data.
   void announce(const GroupRef& group, Joiner& joiner);

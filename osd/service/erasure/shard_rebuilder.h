@@ -32,9 +32,10 @@ class ShardRebuilder {
         reader_(reader),
         probe_(probe) {}
 
-  // Brings the shard on `member`, another OSD, up to date. Requires: only the shard's version and
-  // the blocks in `rows` may be out of date. If no in-sync member has the chunk, removes the chunk
-  // on `member`. Waits for `throttle` before each batch of rows. Returns the bytes sent.
+  // Brings the shard on `member`, another OSD, up to date: its blocks in `rows`, and its chunk
+  // version. If no in-sync member has the chunk, removes the chunk on `member`. Waits for
+  // `throttle` before each batch of rows. Returns the bytes sent.
+  // Requires: the shard's other blocks are already up to date.
   Task<Result<uint64_t>> rows(GroupRef group, ChunkId chunk, Holder member, BlockSet rows,
                               Throttle& throttle);
   // True if any in-sync member has the chunk.
