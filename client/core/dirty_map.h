@@ -2,7 +2,8 @@
 //
 // The file is divided into windows of 1 MiB. Inside a window, adjacent or overlapping bytes form
 // one *extent*. Each extent has one buffer, and that buffer starts at a 4 KiB boundary of the file.
-// A sequential writer's bytes are thus copied once and sent as whole windows.
+// When a sequential writer enters a window, it gets a buffer for the whole window. So its bytes are
+// copied once, and sent as whole windows.
 //
 // An extent is first idle, then queued for flushing, then being flushed. While it is being flushed,
 // it is immutable: an overwrite starts a new extent, which is flushed after the old one. An extent

@@ -116,9 +116,9 @@ class KernelCache {
   // What the kernel may have cached of an inode:
   //   - kAttributes: attributes, but no pages that need to be dropped.
   //   - kPages: attributes and pages of an open file.
-  //   - kUntold: nothing new of an open file. Since the mount last began to drop the file's pages,
-  //     there was no read, write or cacheable reply. If that drop is still in progress, onForget()
-  //     acts as for kPages. Otherwise it has nothing to do.
+  //   - kUntold: the file is open, but the kernel has been told nothing since the mount last began
+  //     to drop the file's pages. That is, there was no read, write or cacheable reply. If that
+  //     drop is still in progress, onForget() acts as for kPages. Otherwise it has nothing to do.
   enum class Cached : uint8_t { kAttributes, kPages, kUntold };
   // Invalidates the kernel's cached attributes of the inode. With kPages, the inode's pages are
   // also dropped before the task completes; dirty mapped pages are written back first

@@ -31,10 +31,11 @@ class KernelState {
   // reply is sent. If the mount invalidates the attributes in between, the kernel ignores the reply
   // and keeps its old file size.
   //
-  // So under each new lease, keepsAttrs() returns false for 1 s (kTakenUp). That second begins when
-  // the mount first sends attributes to the kernel under the lease. Meanwhile the kernel caches no
-  // attributes, so the mount need not invalidate them if the lease is recalled. Each change by
-  // another client ends the lease, and the next lease has the same delay.
+  // The mount avoids such an invalidation by not letting the kernel cache attributes at first: a
+  // recalled lease then leaves nothing to invalidate. So under each new lease, keepsAttrs() returns
+  // false for 1 s (kTakenUp). That second begins when the mount first sends attributes to the
+  // kernel under the lease. Each change by another client ends the lease, and the next lease has
+  // the same delay.
   bool keepsAttrs();
   void attrsKept() { attrsKept_ = true; }
   // Call when the kernel's cached attributes have become stale.
@@ -42,8 +43,8 @@ class KernelState {
 
   // ---- Size: see KernelFiles::SizeDoubt ----
   // Call when the file is opened for writing on this mount. From then on the kernel's size can be
-  // in doubt, because the kernel ignores the size in a reply that overlaps a local write. This
-  // stays so after the file is closed, because such a reply may still be pending.
+  // in doubt, because the kernel ignores the size in a reply if a local write ran at the same time.
+  // This stays so after the file is closed, because such a reply may still be pending.
   void openedToWrite() { writable_ = true; }
   // Call when the file has grown and the kernel may not know the new size. There is no need to call
   // it if the kernel has computed that size from its own write.

@@ -4,9 +4,9 @@
 // answers its request with EINTR. The real reply is discarded ("swallowed").
 //
 // The operation that serves the request is notified (FuseEdge::onGivenUp). It makes no further
-// change, because that could undo what another process has done since. Despite the EINTR, the
-// operation may already have taken effect, as when a machine crashes between request and reply. The
-// caller is dead, so it never sees the false error.
+// change: after the EINTR, another process may change the same file, and a late change could
+// overwrite that work. Despite the EINTR, the operation may already have taken effect, as when a
+// machine crashes between request and reply. The caller is dead, so it never sees the false error.
 //
 // A non-fatal signal causes no EINTR, because programs do not expect one from calls like unlink(2).
 // There is also no EINTR if the request's thread has already exited. Such a request comes from

@@ -5,8 +5,8 @@
 //   - The pages of a waiting read are skipped. They stay empty until the read has its lease.
 //   - The pages of a waiting write are skipped too. But the kernel may also have locked pages
 //     outside the range of the write request, and these cannot be skipped. So if dropping stalls
-//     while writes are waiting, drop() completes although pages remain. A caller that needs all
-//     pages dropped must let the writes proceed (see LeaseTable).
+//     while writes are waiting, drop() completes although pages remain. To drop all pages,
+//     LeaseTable first lets the waiting writes run, and then repeats the drop.
 // A *walk* is one pass over a list of byte ranges (spans), and occupies a thread of the thread
 // pool. If a request locks a page after the walk began and then waits, the walk may get stuck at
 // that page. A new walk then starts and skips the page. The old walk is *superseded*: it ends after

@@ -44,7 +44,8 @@ struct PlacementGroup {
   std::vector<OsdId> osds;     // in sync: each holds every acknowledged write; first = primary
   std::vector<OsdId> joining;  // up, and being brought up to date; disjoint from `osds`
   // OSDs that went down and left `osds`, but have missed no acknowledged write. Ever since they
-  // left, the group has had fewer than Pool::minSize members in sync: too few to acknowledge one.
+  // left, the group has had fewer than Pool::minSize members in sync, and so has acknowledged no
+  // write.
   std::vector<OsdId> complete;
   // Erasure-coded pools: the shard of each member. Also lists the non-members that the MDS knows to
   // hold a shard, so that a returning OSD can reuse its data. Empty in a replicated pool, whose

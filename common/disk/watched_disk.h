@@ -4,8 +4,8 @@
 // the others. Instead, this class measures *lost time*:
 //   - While the oldest operation in flight is older than kSlow, lost time grows by 1 s per second.
 //     Otherwise it shrinks by 0.2 s per second.
-//   - Each completed operation reduces lost time by the time that a slow hard disk would need for
-//     that operation: about 15 ms for a small read.
+//   - Each completed operation reduces lost time. The amount is the operation's duration on a slow
+//     hard disk: about 15 ms for a small read.
 // So a burst of large writes leaves no lost time. But if a disk takes a second per operation, much
 // of the elapsed time counts as lost.
 //

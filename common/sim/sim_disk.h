@@ -4,8 +4,8 @@
 // Every block keeps its durable version and the versions written since. A write completes after the
 // disk's latency, and its data is then readable. Operations in flight complete in any order.
 //   - On power loss, each unsynced block ends up as its durable version, any later version, or a
-//     mix of 512-byte sectors from two versions. A write in flight leaves a random subset of its
-//     blocks written but unsynced.
+//     mix of 512-byte sectors from two versions. Of a write in flight, a random subset of the
+//     blocks counts as unsynced in this sense, and the rest as not written.
 //   - When only the process dies, its writes in flight are stored whole, in part or not at all.
 #pragma once
 

@@ -7,8 +7,8 @@
 //   - After a crash, open() replays exactly the durable records that follow the last durable trim,
 //     in order.
 //   - Records are written in batches. open() drops a damaged batch at the end of the log as an
-//     unfinished write. But if a valid batch follows it, or a checkpoint has recorded it as
-//     durable, open() fails with kCorrupt.
+//     unfinished write. It fails with kCorrupt if a damaged batch comes before a valid one, or if a
+//     checkpoint has recorded the damaged batch as durable.
 //   - A record is overwritten only after a trim() has covered it and that trim is durable.
 //
 // One reactor thread. The Env and the File must outlive the log.

@@ -17,8 +17,9 @@ struct AuditOptions {
   Duration sealInterval = 1min;
   std::string forward = {};  // where records are forwarded (audit::Destination); empty: nowhere
   // A *seal* is a signature over the trail's records so far. This function supplies random numbers
-  // for a new secret key: for the first seal, and if the key file is missing or does not match the
-  // last seal. If the function is empty, the predictable Env::random is used.
+  // for a new secret key. A new key is made before the first seal. One is also made if the key file
+  // is missing or does not match the last seal. If the function is empty, the predictable
+  // Env::random is used.
   std::function<uint64_t()> secretRandom = {};
 };
 

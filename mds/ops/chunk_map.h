@@ -20,7 +20,7 @@ inline constexpr size_t kMaxCondemned = 16;
 inline constexpr uint32_t kMaxNear = 64;
 
 // Allocates a chunk at `index`. Requires: the file has no chunk there.
-//  - Pool: the command's `overflowPool`, which is set if the file's pool is full; else the file's.
+//  - Pool: the file's pool. If that is full, the command names another one (`overflowPool`).
 //  - Group: the one to which the chunk id `near` hashes, so that the two chunks can share blocks.
 //    If `near` is unset or its group accepts no writes: any group, preferably one that does.
 Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near = {});

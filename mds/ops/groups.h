@@ -62,9 +62,9 @@
 //     starts over with a different shard.
 //
 // Away (ClusterState.away): OSDs that left `osds` and have not been in sync since. They keep their
-// data, so they only have to catch up when they return, even if the group has replaced them. An OSD
-// that is up but neither in `osds` nor in `joining` is dropped from `away`, because it will delete
-// its data later (osd/service/recovery.cc).
+// data, so they only have to catch up when they return, even if the group has replaced them. If an
+// away OSD returns and is not in the target, it is dropped from `away`. It then deletes its data of
+// the group (osd/service/recovery.cc).
 #pragma once
 
 #include "mds/cluster/placement.h"

@@ -8,8 +8,8 @@ namespace cairn::mds::ops {
 
 // Maximum nlink. A directory's nlink is the number of its subdirectories + 2.
 inline constexpr uint32_t kMaxLinks = 0xfffffffe;
-// A directory cannot be moved deeper than this below the root. To rule out a loop, such a rename
-// reads every ancestor of the destination; the limit bounds that work.
+// A directory cannot be moved deeper than this below the root. To rule out a loop, every move of a
+// directory reads every ancestor of the destination; the limit bounds that work.
 inline constexpr uint32_t kMaxDepth = 1 << 16;
 inline constexpr size_t kMaxXattrListBytes = 64 * 1024;  // listxattr(2) gives no more
 // Maximum total length of an OSD's address, host and rack. For a session's address, host and mount

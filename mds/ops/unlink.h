@@ -9,9 +9,9 @@ namespace cairn::mds::ops {
 // *holders*, calls release(), so `victim` may be gone afterwards. If it has holders, it stays as an
 // *orphan*: an inode without a name. The holders are:
 //   - the sessions that have the inode open, as listed in the command's openBy;
-//   - the session that sent the command, if `keep` is set. A client sets it because it cannot tell
-//     whether the inode is in use (Remove.keep in mds.capnp). `keep` is ignored for a regular file,
-//     because its opens are known.
+//   - the session that sent the command, if `keep` is set. The MDS knows only the opens of regular
+//     files, and ignores `keep` for these. For any other inode, `keep` means that the client may
+//     still be using it (Remove.keep in mds.capnp).
 Result<void> dropName(OpContext& ctx, Inode& victim, bool keep);
 // Frees an unlinked inode that has no holders. An inode with few chunks and xattrs is freed at
 // once. A larger one becomes an orphan, which later `purge` commands free in steps.

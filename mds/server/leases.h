@@ -156,8 +156,8 @@ class Leases {
   // True if a session other than `session` may be writing the file. The MDS's attributes of the
   // file may then be stale.
   [[nodiscard]] bool behind(SessionId session, const Inode& inode) const;
-  // True if data past the end of the file would be an error, which `cairn fsck` reports if it finds
-  // such data on the OSDs. The result is true when all of these hold:
+  // True if the OSDs must hold no data past the end of the file; `cairn fsck` checks this. The
+  // result is true when all of these hold:
   //   - No session is writing the file.
   //   - The tail is not marked unclean.
   //   - The last writer's session is still alive.

@@ -96,7 +96,7 @@ class OsdMonitor {
   // How long the OSD has been down. Time before this server started does not count.
   [[nodiscard]] Duration downFor(OsdId id) const;
   [[nodiscard]] size_t upCount() const;
-  // When check() last found a group that accepts no writes; the time of start() if it never did.
+  // The time since which every check() has found all groups writable. It is never before start().
   // Groups without any in-sync member are ignored.
   [[nodiscard]] TimePoint writableSince() const { return writableSince_; }
   // The activity reported by the OSDs that are up.

@@ -13,8 +13,8 @@ struct RestoreOptions {
   std::string directory;  // the metadata directory; created if it is missing
   std::string dump;
   uint64_t logBytes = 0;
-  // The server's directory of dumps. The restore copies the *.moves files from the directory of
-  // `dump` to this one. These files record the chunks that were moved between pools.
+  // The directory into which the restored server writes its dumps. Any *.moves files that lie
+  // beside `dump` are copied there. These files record the chunks that were moved between pools.
   std::string backups;
 };
 

@@ -18,7 +18,7 @@
 // inode at that time. State::newestOf finds the newest such snapshot by walking from the inode up
 // to the root. If the inode has moved from directory A to directory B, that walk does not find the
 // snapshots of A. So the move first walks up from A, and stores the result in the inode's field
-// `seen`. State::newestOf reads that field too. Other changes of the inode also update `seen`.
+// `seen`. State::newestOf reads that field too.
 #pragma once
 
 #include "common/base/ids.h"

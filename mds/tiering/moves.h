@@ -86,7 +86,7 @@ class Moves {
   RemovalGate& opens_;
   MoveJournal& journal_;
   const Duration silence_;
-  Caller holder_;  // the Caller of each Move::hold, because a hold outlives its request
+  Caller holder_;  // shared by all holds (Move::hold), which outlive the requests that took them
   std::map<InodeId, Move> moves_;
   std::vector<ChunkId> unjournaled_, toRelease_;
 };

@@ -55,8 +55,8 @@ class TierRecords {
   Result<std::vector<Switched>> unjournaled();
   // Returns the limit for a search for leaked chunks: the lowest id of a lent chunk or, if none is
   // lent, the next id to be allocated. Below the limit, a chunk that is in no chunk map will never
-  // enter one. The search must ignore all other ids, because a lent chunk may enter a chunk map
-  // that the search has already scanned.
+  // enter one. The search must ignore ids at or above the limit, because a lent chunk may enter a
+  // chunk map that the search has already scanned.
   Result<ChunkId> settledBelow();
 
  private:

@@ -13,8 +13,8 @@ namespace cairn::osd {
 
 struct DiskHealthOptions {
   // The disk is unfit if its *lost time* (WatchedDisk::lost) exceeds this. Lost time grows with the
-  // clock while an operation has been in flight for more than 0.5 s. It shrinks at other times, and
-  // whenever an operation completes.
+  // clock while an operation has been in flight for more than 0.5 s. Otherwise it shrinks slowly.
+  // Each completed operation also reduces it a little.
   Duration mostLost = 1500ms;
   // An unfit disk becomes fit after a trial period without a slow operation. The period normally
   // lasts `proof`. If the disk then stays fit for less than ten times that period, the next period

@@ -8,8 +8,8 @@
 // after every wait.
 //
 // The primary numbers the group's mutations. The *committed number* says how far they are settled:
-// each mutation up to that number is durable on all in-sync members, or on none. The primary sends
-// this number to the members with its mutations (Group::told).
+// each mutation up to that number is durable on all in-sync members, or has failed on all of them.
+// The primary sends this number to the members with its mutations (Group::told).
 //
 // One reactor thread; nothing here suspends.
 #pragma once
@@ -56,8 +56,8 @@ struct Joiner {
   std::set<ChunkId> cloned;        // the source chunk of each clone that the joiner missed
   std::shared_ptr<Sharing> sharing;
   // A *fill* is a write of whole stripes into a hole. A store keeps each fill in a list until it
-  // learns that the fill is committed. A joiner does not learn that while it is sent 0 as the
-  // committed number (Group::lacksCommitted), so its list grows. `fills` counts the fills sent with
+  // learns that the fill is committed. As long as a joiner is sent 0 as the committed number
+  // (Group::lacksCommitted), its list only grows. `fills` counts the fills sent with
   // 0. When the count reaches a limit, the primary stops using fills, which keeps the list short.
   size_t fills = 0;
   // While `following` is set, mutations from this number on are sent to the joiner. A mutation with
@@ -108,8 +108,8 @@ class Group {
   bool active = false;
   // Set once the active group has enough in-sync members (PoolKind::commits). From then on, the
   // data that all in-sync members held at activation counts as committed. Clients are not served
-  // before that, because they could read an unacknowledged change that only this OSD has. If this
-  // OSD then failed, the change would be lost.
+  // before that. If this OSD is the only in-sync member, they could read an unacknowledged change
+  // that exists nowhere else. A failure of this OSD would then lose that change.
   bool committable = false;
   // True if both of these hold: `committable` is set, and no absent OSD can become in sync again
   // without going through recovery (PoolKind::mayReturn is empty).

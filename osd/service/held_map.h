@@ -24,9 +24,9 @@ class HeldMap {
   Task<Result<void>> keep(const ClusterMap& map);
   // Copies the kept map into `out`. Does nothing if no map is kept.
   Result<void> write(schema::ClusterMap::Builder out);
-  // Call before registering under `incarnation`. Records it durably, and returns the list for
-  // OsdRegister.runs: our incarnation in the kept map, then all that were recorded since. The list
-  // is empty if no map is kept.
+  // Durably records the present run of the daemon, whose id is `incarnation`. Call before
+  // registering. Returns the ids for OsdRegister.runs: first the run that stored the kept map, then
+  // every later run. The list is empty if no map is kept.
   Task<Result<std::vector<uint64_t>>> recordRun(uint64_t incarnation);
 
  private:

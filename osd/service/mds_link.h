@@ -57,9 +57,9 @@ class MapSource {
  public:
   virtual ~MapSource() = default;
   // Fetches the map, unless ours has at least epoch `atLeast`. Only one fetch runs at a time, so
-  // this call may have to wait. If another caller begins a fetch during that wait, this call does
-  // not fetch. It then returns success even if that other fetch has failed. So after success the
-  // map may still be older than `atLeast`.
+  // this call may have to wait. Of several waiting calls, only the first fetches. The others return
+  // success, even if that fetch has failed. So after success the map may still be older than
+  // `atLeast`.
   virtual Task<Result<void>> refresh(MapEpoch atLeast) = 0;
   // Sends a heartbeat at once. Its reply updates MapState::adopted(), the epoch that all serving
   // OSDs have reached.
@@ -81,7 +81,7 @@ struct MdsLinkOptions {
   // Called once, when this OSD is registered and ready: normally when it gets its first lease.
   // After a metadata restore, the MDS grants no lease until other OSDs have started too. If the
   // OSDs are started one by one, the next one waits until this one is ready. To avoid that
-  // deadlock, onJoined is called before the first lease after a restore.
+  // deadlock, the OSD then counts as ready once it has sent its stored map to the MDS.
   std::function<void()> onJoined;
   // Called before each heartbeat; returns an error if the disk is unfit. That error is reported to
   // the MDS, which may then tell this OSD to give up its lease, so that other OSDs take over.

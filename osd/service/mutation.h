@@ -14,12 +14,11 @@
 namespace cairn::osd {
 
 // A change of whole blocks of one chunk, or the removal of chunks.
-//  - kLose: no member has a valid copy of the blocks. A member that has holes there stores
-//    unreadable blocks instead. So all members are equal, and reads fail instead of returning
-//    zeros.
+//  - kLose: turns holes into unreadable blocks. It is sent for blocks of which no member has a
+//    valid copy. So all members are equal, and reads fail instead of returning zeros.
 //  - kFill: a write into holes, which kUnfill can roll back.
 //  - kNone: changes no chunk. It only tells the member the group's *committed number*: each
-//    mutation up to that number is durable on all in-sync members, or on none (Group::committed).
+//    mutation up to that number is durable on all in-sync members, or has failed on all of them.
 struct Mutation {
   enum class Kind : uint8_t {
     kWrite,

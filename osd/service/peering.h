@@ -8,11 +8,11 @@
 //
 // To find the differences, each member, including the primary, finishes its mutations in flight and
 // then lists its changes. Each member also stores a *committed number*: each mutation up to that
-// number is durable on all in-sync members, or on none. Let C be the greatest of these numbers. Two
-// members can differ in a chunk only if the chunk's version on one of them is above C, so only
-// those chunks are compared. If a chunk's changes are recent, only the blocks that they touched are
-// compared (recent_changes.h). PacificA (Lin, Yang, Zhang, Zhou, Microsoft Research 2008) calls
-// this procedure *reconciliation*.
+// number is durable on all in-sync members, or has failed on all of them. Let C be the greatest of
+// these numbers. Two members can differ in a chunk only if the chunk's version on one of them is
+// above C, so only those chunks are compared. If a chunk's changes are recent, only the blocks that
+// they touched are compared (recent_changes.h). PacificA (Lin, Yang, Zhang, Zhou, Microsoft
+// Research 2008) calls this procedure *reconciliation*.
 //
 // One reactor thread.
 #pragma once
@@ -53,9 +53,9 @@ class Peering {
   Semaphore groupsAtOnce_;
 };
 
-// The local store's changes with a version above `after`. In an erasure-coded pool, the ids in the
-// store also contain the shard's number (erasure/shard_ids.h). `group` must contain that number;
-// inStore() adds it. The returned chunk ids do not contain it.
+// The local store's changes with a version above `after`. In an erasure-coded pool, the store's
+// group ids and chunk ids also contain the shard's number (erasure/shard_ids.h). Pass `group` in
+// that form, using inStore(). The returned chunk ids are without the shard's number.
 Result<std::vector<Changed>> changesHere(Store& store, GroupId group, ChunkVersion after);
 
 }  // namespace cairn::osd

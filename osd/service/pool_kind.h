@@ -36,7 +36,8 @@ struct PoolParts {
 
 // The histories of a group's in-sync members, as a new primary has collected them. `here` is the
 // primary's own, and `others` has the rest. The changes of a group are numbered. Each change up to
-// a *committed number* is durable on all in-sync members, or on none (Group::committed()).
+// a *committed number* is settled: it is durable on all in-sync members, or it has failed on all of
+// them (Group::committed()).
 struct Histories {
   ChunkVersion committed;  // the greatest committed number of any member
   ChunkVersion from;       // `here` and `others` hold the changes after this number

@@ -23,8 +23,8 @@
 // A member that was in sync up to number K (GroupState::committed) can differ from us only in:
 //  1. blocks that this log lists for mutations after K;
 //  2. blocks of mutations after K that reached the member but not us.
-// The member may also have changed blocks while it was joining the group. Each such block falls
-// under case 1 or case 2, so there is no third case.
+// These two cases include all blocks that were written on the member while it was joining the
+// group.
 //
 // A mutation of case 2 shows as a number that is missing from this log. Example: K is 10, and a
 // chunk has version 13 on the member. If the log has 11, 12 and 13, case 2 is ruled out for that

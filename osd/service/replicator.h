@@ -57,9 +57,9 @@ class Replicator {
   Task<void> applied(GroupId group);
   // An in-memory log of each group's latest mutations, with the blocks that they changed.
   [[nodiscard]] const RecentChanges& recent() const { return recent_; }
-  // Call when the group becomes active. In an erasure-coded group, drops from recent() all
-  // mutations from before this OSD became the primary, and marks them as unknown. The reason: a
-  // mutation reaches only some shards, so this OSD may have missed some earlier mutations.
+  // Call when the group becomes active. In an erasure-coded group, makes recent() forget the time
+  // before this OSD became the primary. The reason: a mutation reaches only some shards, so this
+  // OSD may have missed some earlier mutations.
   void activated(const Group& group);
 
  private:

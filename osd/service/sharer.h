@@ -5,8 +5,8 @@
 // Invariants
 //   - A clone is sent only while its source and target ranges are locked. While they are locked,
 //     the Sharer proves that the joiner's copy of the source holds the bytes that the target needs.
-//     The Sharer finds possible sources in a PlaceIndex, which maps each disk position of a member
-//     to a block stored there. A source found in this way still needs that proof.
+//     The Sharer finds possible sources in a PlaceIndex, which maps each position on an in-sync
+//     member's disk to a chunk that uses it. A source found in this way still needs that proof.
 //   - A clone goes only into holes of the joiner, so it overwrites none of the joiner's data.
 //
 // One reactor thread. Errors: those of MemberCalls and of `copy`.

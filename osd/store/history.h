@@ -7,7 +7,7 @@
 // version of its mutations. The state (GroupState) has three versions:
 //   - `last`: the greatest version of any mutation of the group in this store.
 //   - `committed`: all mutations up to this version are durable on every in-sync OSD.
-//   - `trimmed`: removals of chunks up to this version may have been forgotten.
+//   - `trimmed`: the index may lack the entry of a removal whose version is at most this one.
 //
 // Invariants
 //   - Each existing chunk has exactly one entry, in its group's index, under the chunk's version.

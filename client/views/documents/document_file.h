@@ -50,9 +50,10 @@ inline bool isShared(const Attr& directory) {
 // True if `caller` has the permission `right` (R_OK or W_OK) on `file`. The view opens files with
 // the rights of the mount, not those of `caller`. So the view must call this function if the kernel
 // has checked the caller's permission only on `directory`, and not on `file`.
-// Requires: `caller` has `right` on `directory`. The reason: FUSE does not pass on supplementary
-// groups, so the function infers one from `directory`. Example: the directory has mode 0770, and
-// the caller is not its owner. The caller has `right` on it, so it is in the directory's group.
+// Requires: `caller` has `right` on `directory`. FUSE does not pass on the caller's supplementary
+// groups, but this requirement can reveal one. Example: the directory has mode 0770, and the caller
+// is not its owner. Since the caller has `right` on the directory, it must be in the directory's
+// group.
 bool mayAccess(const Caller& caller, const Attr& file, const Attr& directory, uint32_t right);
 
 // Runs `job` for 0 to count - 1, several at a time. Stops at the first error, and returns it.

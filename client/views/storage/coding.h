@@ -17,8 +17,7 @@ inline Bytes bytesOf(std::string_view text) {
   return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
 }
 
-// Maps 0, -1, 1, -2 to 0, 1, 2, 3. Signed values are passed in two's complement, so a difference
-// that has wrapped around is valid input.
+// Maps 0, -1, 1, -2 to 0, 1, 2, 3. `value` is read as a signed number, in two's complement.
 constexpr uint64_t zigzag(uint64_t value) {
   return value << 1 ^ (0 - (value >> 63));
 }

@@ -52,10 +52,10 @@ struct Catalog {
   // A series is *retired* when it leaves `live`. The index cannot drop the series' name at once: a
   // writer that has not seen the retirement may still log samples with only its cached SeriesId.
   // A writer that has seen the retirement logs the name again before it uses the id.
-  // The key of this map is a log number, N. A writer cannot open log N without reading a manifest
-  // that shows the retirement of the series in retired[N]. So only the logs before log N can depend
-  // on the index for the names of these series. The index must keep the names until those logs are
-  // compacted (`firstLog` reaches N).
+  // retired[N] holds series that were retired before log N was opened. Every writer of log N has
+  // seen these retirements in the manifest. So only earlier logs can depend on the index for the
+  // names of these series. The index must keep the names until those logs are compacted (`firstLog`
+  // reaches N).
   std::map<uint64_t, SeriesSet> retired;
   // Grows whenever series are retired. A writer that sees it change drops the cached SeriesIds that
   // are not in `live`.

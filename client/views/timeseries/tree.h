@@ -54,9 +54,10 @@ struct Deletion {
 // Errors: kNotEmpty for a directory that still has entries.
 //
 // Retention has dropped the samples of the days before Catalog::firstRawDay, so these old days have
-// only roll-ups. An unlink of a year's file in `1h` deletes only that year's old days. An rmdir of
-// `1h` fails with kNotEmpty only if the series has an old day. The roll-ups of a later day can be
-// deleted only together with its samples, by an unlink of the day's file.
+// only roll-ups. An unlink of a year's file in `1h` deletes only that year's old days. As an
+// exception, an rmdir of `1h` succeeds although `1h` lists files, unless the series has an old day.
+// The roll-ups of a later day can be deleted only together with its samples, by an unlink of the
+// day's file.
 Task<Result<Deletion>> deletionOf(Reader& reader, const TreePath& path);
 
 }  // namespace cairn::client::views::timeseries

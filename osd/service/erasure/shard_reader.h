@@ -2,8 +2,8 @@
 // read from its *holder*: the in-sync member that stores it. If the holder is missing or cannot
 // supply the rows, they are decoded from other shards. All reads verify checksums.
 //
-// Runs on the primary. One reactor thread. Requires: the rows are locked, shared or exclusively,
-// and one call asks for at most 4 MiB of each shard.
+// Runs on the primary. One reactor thread. Requires: the caller holds a shared or exclusive lock on
+// the rows, and one call asks for at most 4 MiB of each shard.
 #pragma once
 
 #include <map>

@@ -32,10 +32,10 @@ class ShardRebuilder {
         reader_(reader),
         probe_(probe) {}
 
-  // Brings the shard on `member`, another OSD, up to date: its blocks in `rows`, and its chunk
-  // version. If no in-sync member has the chunk, removes the chunk on `member`. Waits for
-  // `throttle` before each batch of rows. Returns the bytes sent.
-  // Requires: the shard's other blocks are already up to date.
+  // Updates the shard on `member`: its blocks in `rows`, and its chunk version. If no in-sync
+  // member has the chunk, removes the chunk on `member`. Waits for `throttle` before each batch of
+  // rows. Returns the bytes sent.
+  // Requires: `member` is another OSD, and the shard's other blocks are already up to date.
   Task<Result<uint64_t>> rows(GroupRef group, ChunkId chunk, Holder member, BlockSet rows,
                               Throttle& throttle);
   // True if any in-sync member has the chunk.

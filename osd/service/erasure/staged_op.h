@@ -68,7 +68,7 @@ void encodeStaged(const StagedOp& op, ChunkId chunk, MutBytes block);
 Result<StagedOp> decodeStaged(Bytes block, ChunkId chunk, uint32_t slot);
 
 // Lists the changes of `chunk` in a store that holds `shard`:
-//   - first the fills, with all bits of `shards` set;
+//   - first the fills, each with all bits of StagedOp::shards set;
 //   - then the slots, in the order of their positions in the staged chunk. A partly stored slot is
 //     left out. A slot whose head is unreadable is listed as `unread`.
 Task<Result<std::vector<StagedOp>>> stagedIn(Store& store, GroupId group, uint8_t shard,

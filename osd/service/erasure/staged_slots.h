@@ -11,8 +11,9 @@
 // the slot, which saves a separate removal. A member that overwrites or removes a slot also records
 // that the slot's change is *committed*: its outcome is final, and no new primary needs to check
 // it. A new primary relies on this when it finds a change that no member has recorded as committed.
-// No member can have overwritten or removed that change's slot. So if a member that the change
-// affects lacks the slot, it never had the slot, and the change was never acknowledged.
+// Since there is no such record, no member has overwritten or removed the slot of this change. So
+// if a member that the change affects lacks the slot, it never had the slot, and the change was
+// never acknowledged.
 //
 // One reactor thread; nothing here suspends.
 #pragma once

@@ -38,8 +38,9 @@ class StripeResolver {
     ChunkVersion least;  // the smallest committed number of any member
     ChunkVersion last;   // the greatest mutation number that any member has seen
     // The changes numbered above `least`. Those between `least` and `committed` are needed to find
-    // missed removals. The primary removes chunks even while too few members are in sync. So a
-    // member that was absent then may have missed a removal whose number is below `committed`.
+    // missed removals. The primary removes chunks even while too few members are in sync. A member
+    // that was absent then can return without recovery (PlacementGroup::complete). So an in-sync
+    // member may lack a removal whose number is below `committed`.
     std::vector<Changed> changed;
   };
   // resolve() applies or rolls back unfinished changes only on the in-sync members. So if it finds

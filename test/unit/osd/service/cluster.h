@@ -39,7 +39,7 @@ class FakeMds final : public RpcHandler {
   bool letsRest = true;
   std::set<OsdId> resting;
   uint64_t heartbeats = 0, registrations = 0, reports = 0;
-  std::vector<uint64_t> runs;  // of the last registration
+  std::vector<uint64_t> runs;  // a copy of OsdRegister.runs from the latest registration
 
   // Marks the OSD down, as when its lease expires. The OSD leaves its group, unless it is the last
   // in-sync member.
