@@ -7,9 +7,9 @@
 //  - Every 4 KiB block has a CRC32C, kept with its extent. read() verifies it and returns kCorrupt
 //    rather than wrong bytes.
 //  - An operation that fails with kNoSpace has changed nothing.
-//  - remove(), zero(), clone() and overwrites work on a full store. But an overwrite needs new
-//    space, and can fail, in two cases: its blocks are shared with a clone, or it exceeds 512 KiB
-//    and uses InParts::kNever.
+//  - remove(), zero(), clone() and overwrites work on a full store. Two kinds of overwrite are
+//    exceptions and need free space: one whose blocks are shared with a clone, and one that exceeds
+//    512 KiB and uses InParts::kNever.
 //  - A mutation must not run concurrently with an overlapping read or mutation of the same chunk:
 //    the caller locks (see osd/service). All other operations may run concurrently.
 //  - kIo or kCorrupt from the store's own metadata or log stops the store: every later mutation

@@ -135,8 +135,8 @@ class MdsOps {
   Task<Result<LockPiece>> testLock(HeldLock what);
   // Retried until the MDS replies, unless `once`.
   Task<Result<void>> cancelLock(uint64_t id, bool once);
-  // Answers a probe (Session::Hooks::onLockProbe). Tells the MDS that this mount still holds its
-  // locks on the inode. The MDS applies this mount's earlier unlocks first.
+  // Answers a probe (Session::Hooks::onLockProbe). The answer tells the MDS that no unlock of the
+  // inode from before the probe is outstanding (common/schema/LOCKS.md).
   Task<Result<void>> lockProbed(InodeId ino, uint64_t serial);
   // Requires: `count` is at most kMaxChunksPerCall.
   Task<Result<ChunkList>> chunks(InodeId ino, uint32_t first, uint32_t count);

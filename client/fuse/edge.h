@@ -228,7 +228,7 @@ class FuseEdge {
   // Waits until no pages of the inode are being dropped.
   Task<void> dropped(InodeId ino) { return drops_.ended(ino); }
   // Waits until a reply with attributes cannot make a stale page readable, and returns the
-  // attributes. Set `toRead` if the kernel may next serve a read from its page cache.
+  // attributes. For `toRead`, see Filesystem::getattr.
   Task<Result<Attr>> settledAttr(InodeId ino, bool toRead);
 
  private:

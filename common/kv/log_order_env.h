@@ -8,8 +8,8 @@
 //   1. A log is fully durable before the next one accepts its first record. So a power loss always
 //      leaves a prefix of the writes, synced or not. If a batch with an "applied up to here" mark
 //      survives, all earlier batches survive too.
-//   2. Each open of the database starts a new log. After the first write to that log, the older
-//      logs are never replayed again. LevelDB retires them during the open: it replaces the file
+//   2. Each open of the database starts a new log. The older logs are durably retired before the
+//      new one takes its first write. LevelDB retires them during the open: it replaces the file
 //      CURRENT by a rename, so that CURRENT names a new MANIFEST. LevelDB does not sync the rename;
 //      this wrapper does. Otherwise a power loss could undo it, and LevelDB would replay the old
 //      logs and then the new one. That is unsafe: an earlier crash may have torn the old logs.

@@ -85,8 +85,8 @@ struct Policy {
   // Call this on a directory's effective policy. Returns the effective policy of an inode in that
   // directory, given the inode's `own` policy. A rule in `own` overrides both the inherited rule
   // and the inherited pin. A pin in `own` overrides only the inherited pin. An expired pin in
-  // `own` is ignored. A heat pin (Pin::byHeat) is also ignored if it would override a pin, or if
-  // its pool is not the first stage of the effective rule.
+  // `own` is ignored. A heat pin (Pin::byHeat) in `own` is also ignored if there is an inherited
+  // pin to override, or if its pool is not the first stage of the effective rule.
   [[nodiscard]] Policy refinedBy(const Policy& own, WallNs now) const;
 
   static Policy read(schema::TierPolicy::Reader in);

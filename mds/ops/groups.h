@@ -44,9 +44,9 @@
 //     without entering `complete`.
 //   - In a replicated pool, returning `complete` OSDs replace the members that are down. In an
 //     erasure-coded pool they are added to the members that are still up.
-//   - In an erasure-coded pool, a `complete` OSD may lack a mutation that was started but not
-//     acknowledged. So before the primary finishes that mutation, it sends a report that removes
-//     the OSD from `complete`.
+//   - In an erasure-coded pool, a `complete` OSD may lack a mutation that an earlier primary staged
+//     but never acknowledged. So before the new primary applies that mutation, it sends a report
+//     that removes the OSD from `complete`.
 //
 // Shards. In an erasure-coded pool members are not interchangeable, and only distinct shards count
 // as in sync (PlacementGroup::inSync).
@@ -62,8 +62,8 @@
 //     starts over with a different shard.
 //
 // Away (ClusterState.away): OSDs that left `osds` and have not been in sync since. They keep their
-// data, so they only have to catch up when they return, even if the group has replaced them. If an
-// away OSD returns and is not in the target, it is dropped from `away`. It then deletes its data of
+// data, even if the group has replaced them. An away OSD that returns and is in the target only has
+// to catch up. If it is not in the target, it is dropped from `away`. It then deletes its data of
 // the group (osd/service/recovery.cc).
 #pragma once
 

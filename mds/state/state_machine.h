@@ -97,8 +97,8 @@ struct Snapshot {
   [[nodiscard]] bool isOfFile() const { return !file.empty(); }
   // The directory in whose `.snap` the snapshot is created and removed.
   [[nodiscard]] InodeId home() const { return isOfFile() ? fileDir : source; }
-  // True if the snapshot has the name `as` in the `.snap` directory of `dir`. For a snapshot of one
-  // file, that name is a directory that contains the file.
+  // True if the snapshot has the name `as` in the `.snap` directory of `dir`. A snapshot of one
+  // file also appears there as a directory, with that file as an entry.
   [[nodiscard]] bool isAt(InodeId dir, std::string_view as) const {
     return !removed && home() == dir && name == as;
   }
@@ -166,8 +166,9 @@ class StateMachine {
   // Converts format 3 to 4; returns false if no conversion is needed. Durable when it returns;
   // after an interruption, the next call resumes.
   // Requires: the log was replayed without an error. Before the conversion, apply() refuses every
-  // command (kVersion), because this release could compute another result than the release that
-  // logged it. So the replay succeeds only if the database already contains all logged commands.
+  // command above applied() with kVersion, because this release could compute another result than
+  // the release that logged it. So the replay succeeds only if the database already contains all
+  // logged commands.
   virtual Result<bool> upgrade() = 0;
 
   [[nodiscard]] virtual LogIndex applied() const = 0;

@@ -5,8 +5,8 @@
 // Besides its view, each snapshot has a *snapshot number*. These numbers count the snapshots of the
 // whole filesystem in creation order. Taking a snapshot changes no live record. A snapshot *sees*
 // the records that are part of it. The first change to such a record saves the old contents as a
-// *version*. Example: if snapshots 3 and 5 both see the old contents, these are saved once, as
-// version 5 (OpContext::snapshotOf).
+// *version*. A version is labelled with one snapshot number. If snapshots 3 and 5 both see the old
+// contents, the label is the higher number, 5 (OpContext::snapshotOf).
 //
 // A record's field `since` holds the newest snapshot number at the time the record was written.
 // To read a record in the snapshot with number s:

@@ -1,8 +1,8 @@
-// Records each *switch*: the step of a move between pools in which a chunk's copy replaces the
-// chunk in its file. The journal files lie beside the metadata dumps (mds/FORMAT.md). A dump may
-// refer to chunks that were moved and deleted after it was taken. Without the journal, a restore
-// would lose every file that was moved since the dump. One reactor thread; the journal files are
-// read and written on worker threads.
+// Records each *switch*. A move between pools copies a chunk to a new chunk in the target pool; the
+// switch then puts the new chunk into the file. The journal files lie beside the metadata dumps
+// (mds/FORMAT.md). A dump may refer to chunks that were moved and deleted after it was taken.
+// Without the journal, a restore would lose every file that was moved since the dump. One reactor
+// thread; the journal files are read and written on worker threads.
 #pragma once
 
 #include <functional>

@@ -1,6 +1,6 @@
 // The newest cluster map that this OSD has acted on, kept in its store. After a metadata restore,
-// the MDS takes the groups' members from the newest map that any OSD has kept. The map also shows
-// which run of the daemon last acted on the store. One reactor thread.
+// the MDS takes the groups' members from the newest map that any OSD has kept. Each run of the
+// daemon has an id, its *incarnation*, which the map lists too. One reactor thread.
 #pragma once
 
 #include <optional>

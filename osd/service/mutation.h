@@ -14,8 +14,9 @@
 namespace cairn::osd {
 
 // A change of whole blocks of one chunk, or the removal of chunks.
-//  - kLose: turns holes into unreadable blocks. It is sent for blocks of which no member has a
-//    valid copy. So all members are equal, and reads fail instead of returning zeros.
+//  - kLose: turns holes into unreadable blocks. The primary sends it to a member that lacks blocks
+//    which are damaged on all other members. So all members are equal, and reads fail instead of
+//    returning zeros.
 //  - kFill: a write into holes, which kUnfill can roll back.
 //  - kNone: changes no chunk. It only tells the member the group's *committed number*: each
 //    mutation up to that number is durable on all in-sync members, or has failed on all of them.

@@ -46,9 +46,9 @@ enum class Trouble : uint8_t {
   kLeaked,  // in-sync members hold it, but neither a file nor the garbage queue refers to it
   // Some in-sync members hold it and others do not. A member need not store a copy or shard that is
   // all zeros, so there are two exceptions:
-  //  - In an erasure-coded pool, a chunk is not reported if more than `ecParity` of its shards are
-  //    stored. For example, a small chunk on 4+2 has only one data shard and two parity shards. A
-  //    chunk is also not reported if any shard could not be checked.
+  //  - In an erasure-coded pool, a small chunk stores only one data shard and the parity shards: 3
+  //    shards for 4+2. So a chunk with at least that many shards is not reported. A chunk is also
+  //    not reported if any shard could not be checked.
   //  - In any pool, findAgain() (stored_chunks.h) drops the finding if the chunk holds only zeros.
   kDiffers,
   kStray,       // stored by an OSD outside its group, although the group is clean

@@ -1,8 +1,8 @@
 // Slows moves down so that they do not disturb clients. If the cluster is idle, moves run at full
 // speed. While clients are active, moves run only for a share of the time, and few files move at
-// once. All cairn-tierd daemons together then move as many files as there are OSD hosts: with 6
-// hosts and 2 daemons, each daemon moves 3. A daemon's limit is at least 1 and at most kMaxFiles.
-// An urgent move (Move::urgent) may start whenever fewer than kMaxFiles files are moving.
+// once. The limit of a cairn-tierd daemon is the number of OSD hosts divided by the number of
+// daemons. It is at least 1 and at most kMaxFiles. An urgent move (Move::urgent) may start whenever
+// fewer than kMaxFiles files are moving.
 #pragma once
 
 #include "tools/tierd/link.h"

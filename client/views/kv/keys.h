@@ -36,7 +36,7 @@ class Keys {
   // Returns about `limit` keys. A key that exists during the whole listing appears on exactly one
   // page. The listing starts at cursor 0.
   // Errors: kTooBig once the transaction has listed 200,000 keys, because a long transaction may
-  // block all writers. Each page counts as at least 1,000 of the 200,000 keys.
+  // block all writers. A small page is charged as if it had 1,000 keys.
   Task<Result<KeyPage>> page(uint64_t cursor, size_t limit);
 
   // Returns the new version. Without `expiresMs`, the key keeps its expiry.

@@ -57,9 +57,9 @@ class Appender {
   AsyncMutex writing_;
   NumberCache numbers_;
   // The log number and the counter Catalog::retirements, as of the last enterLog(). A series is
-  // *retired* when none of its samples or roll-ups remain in the compacted data; the counter then
-  // grows. If enterLog() sees that the counter has grown, it prunes `numbers_`, the cache of
-  // SeriesIds. Only the series that have compacted data stay in the cache.
+  // *retired* when the last of its samples and roll-ups are deleted from the compacted data; the
+  // counter then grows. If enterLog() sees that the counter has grown, it prunes `numbers_`, the
+  // cache of SeriesIds. Only the series that have compacted data stay in the cache.
   uint64_t log_ = 0, retirements_ = 0;
   std::vector<Sample> samples_;
 };

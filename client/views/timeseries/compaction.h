@@ -17,7 +17,7 @@ class Compaction {
   // The catalog with all changes so far, published or not.
   [[nodiscard]] const Catalog& catalog() const { return catalog_; }
   // Turns the oldest uncompacted log (Catalog::firstLog) into tables of samples (Block in
-  // catalog.h) and, if the log changes the index of series, one table for that index.
+  // catalog.h). If the log changes the index of series, also writes one table for that index.
   // Requires: that log is sealed, that is, closed to further writes.
   Task<Result<void>> flushLog();
   Task<Result<void>> run(Job job);

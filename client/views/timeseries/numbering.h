@@ -17,7 +17,8 @@ class Numbering {
   Task<Result<SeriesId>> numberOf(SeriesName name);
   // The series whose name and number the append must write to the log: new ones and *retired* ones.
   // A series is retired when the compacted tables lose its last data (catalog.h). It keeps its
-  // number, but must be written again because the index of series may drop its name at any time.
+  // number, but the index of series may drop its name at any time. So an append with new samples
+  // for it must log the name again.
   [[nodiscard]] const std::map<SeriesName, SeriesId>& definitions() const { return definitions_; }
 
  private:

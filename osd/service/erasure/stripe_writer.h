@@ -15,9 +15,10 @@
 //    exclusion fails, the change's outcome is unknown, and the group is not served until a primary
 //    has resolved the staged changes (StripeResolver).
 //  - A joining member also takes part in the rounds, as long as Joiner::following is set for it
-//    (group_table.h). It takes part in a clone only if Joiner::announced is set. If a joining
-//    member takes no part in a change of its shard, or fails a round, the chunk is added to its
-//    *backlog*: the chunks that recovery has yet to bring up to date on that member.
+//    (group_table.h). For a change that clones from another chunk (Change::source),
+//    Joiner::announced must be set too. If a joining member takes no part in a change of its shard,
+//    or fails a round, the chunk is added to its *backlog*: the chunks that recovery has yet to
+//    bring up to date on that member.
 //
 // One reactor thread.
 #pragma once
