@@ -2,4 +2,4 @@ osd_tests = files('device_signature_test.cc')
 subdir('store')
 subdir('service')
 test('osd', executable('test_osd', osd_tests, dependencies: dep_osd, kwargs: test_program),
-  timeout: 600)
+  timeout: 600, priority: 1)  # long, so it must not be the last to begin
