@@ -14,7 +14,7 @@ namespace {
 constexpr Duration kLookEvery = 1s;
 // Minimum time between two checks of a chunk, which may be rewritten piece by piece.
 constexpr Duration kRest = 5s;
-constexpr Duration kRecordEvery = 1s, kRecordAfterFailure = 30s;
+constexpr Duration kRecordEvery = 1s;
 constexpr std::string_view kNote = "damage";
 // Suspects kept in the store's note. Any others are found again by reads or scrubs.
 constexpr size_t kMaxKept = 4096;
@@ -114,16 +114,14 @@ std::string DamageList::toKeep() const {
   return text;
 }
 
-// Rate-limited: a failing disk may have lost thousands of chunks, and its syncs are slow.
+// Rate-limited: a failing disk may have lost thousands of chunks, and its syncs are slow. A failed
+// save is not retried, because it stops the store.
 Task<void> DamageList::record() {
   if (!unrecorded_ || env_.reactor.now() < recordAt_) co_return;
   recordAt_ = env_.reactor.now() + kRecordEvery;
   unrecorded_ = false;
-  if (auto kept = co_await store_.keepNote(std::string(kNote), toKeep()); !kept) {
+  if (auto kept = co_await store_.keepNote(std::string(kNote), toKeep()); !kept)
     env_.log.warning("damage could not be recorded", {{"reason", kept.error().text()}});
-    unrecorded_ = true;
-    recordAt_ = env_.reactor.now() + kRecordAfterFailure;
-  }
 }
 
 Task<Result<void>> DamageList::askMembers(GroupRef group) {

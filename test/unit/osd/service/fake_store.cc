@@ -85,7 +85,6 @@ FakeDisk::Chunk& FakeStore::change(ChunkId chunk, const Stamp& stamp) {
 // Ignores the disk's delay, which is meant for data and must not hold up maps.
 Task<Result<void>> FakeStore::keepNote(std::string name, std::string value) {
   if (disk_->noteDelay != Duration::zero()) co_await never_.waitFor(disk_->noteDelay);
-  if (disk_->failNotes) co_return fail(*disk_->failNotes);
   ++disk_->notesKept;
   co_return putNote(name, std::move(value));
 }

@@ -40,7 +40,6 @@ struct FakeDisk {
   // Faults
   std::optional<Error> failMutations;  // mutations return this error and change nothing
   std::optional<Error> failReads;
-  std::optional<Error> failNotes;  // the error of keepNote()
   Duration delay = 50us;  // of each operation
   Duration noteDelay{};   // of keepNote()
   // Counters

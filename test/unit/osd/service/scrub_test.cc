@@ -76,19 +76,6 @@ TEST_CASE("what is damaged everywhere is counted until it is written anew or rem
   CHECK(c.osd(1).service.scrub().unrepairable == 0);
 }
 
-TEST_CASE("a list of damage that could not be saved is saved later") {
-  TestCluster c(1);
-  REQUIRE(c.write(1, 42, 0, bytesOf(8 * kB, 1)));
-  flip(c, 1, 42, 3);
-  c.disk(1).failNotes = Error(Errc::kNoSpace, "full");
-  CHECK(c.read(1, 42, 3 * kB, kB).error().code == Errc::kCorrupt);
-  c.run(10s);
-  REQUIRE(c.disk(1).notes["damage"].empty());
-  c.disk(1).failNotes.reset();
-  c.run(60s);
-  CHECK(c.disk(1).notes["damage"] == "1 0 42\n");
-}
-
 TEST_CASE("what is lost is known after a restart, to the next primary, and until it is not lost") {
   TestCluster c(3);
   REQUIRE(c.write(1, 42, 0, bytesOf(8 * kB, 1)));
