@@ -28,6 +28,12 @@ size_t PlacementGroup::inSync() const {
   return different.size();
 }
 
+size_t PlacementGroup::upToDate() const {
+  PlacementGroup all = *this;
+  all.osds.insert(all.osds.end(), complete.begin(), complete.end());
+  return all.inSync();
+}
+
 PgIndex Pool::pgOf(ChunkId chunk) const {
   // A pool without groups is a malformed map: group() then says kNotFound.
   if (pgs.empty()) return PgIndex{0};

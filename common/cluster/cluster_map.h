@@ -58,6 +58,8 @@ struct PlacementGroup {
   [[nodiscard]] uint8_t shardOf(OsdId id) const;
   // How many different shards are in sync; in a replicated pool, how many copies.
   [[nodiscard]] size_t inSync() const;
+  // Like inSync(), but also counts the OSDs in `complete`.
+  [[nodiscard]] size_t upToDate() const;
 
   bool operator==(const PlacementGroup&) const = default;
 };

@@ -1,9 +1,10 @@
 // Registers an OSD, marks it up and replies with its id. A new store gets a new id; a known store
 // keeps its id. If nothing but bytesUsed changes, the epoch stays.
 //
-// A store that has been set back may lack acknowledged writes. As a primary, its OSD would serve
-// old data and undo the other members' last writes. So the OSD leaves `osds` and `complete`, and
-// has to catch up. It stays only in groups that could not be read without it.
+// A store is *set back* if it was replaced by an older copy. It may lack acknowledged writes. As a
+// primary, its OSD would serve old data and undo the other members' last writes. So the OSD leaves
+// `osds` and `complete`, and has to catch up. It stays only in groups that cannot be read without
+// it.
 //
 // Errors: kInvalid (no uuid, no address, texts of unreasonable length, unknown class).
 #include "mds/ops/groups.h"
@@ -27,9 +28,8 @@ void leaveGroups(ClusterState& cluster, OsdId id) {
     for (uint32_t i = 0; i < pool.pgs.size(); ++i) {
       PlacementGroup next = pool.pgs[i];
       if (std::erase(next.osds, id) + std::erase(next.complete, id) == 0) continue;
-      PlacementGroup others = next;
-      others.osds.insert(others.osds.end(), next.complete.begin(), next.complete.end());
-      if (others.inSync() < pool.needed()) continue;
+      if (next.upToDate() < pool.needed()) continue;
+      // If the OSD was the last member, the OSDs in `complete` take over.
       if (next.osds.empty()) std::swap(next.osds, next.complete);
       settle(cluster, pool, PgIndex{i}, next);
       next.epoch = cluster.map.epoch;

@@ -68,9 +68,7 @@ Result<void> osdRemove(OpContext& ctx, schema::OsdRemove::Reader args) {
       const bool member = drop(group.osds, id);
       if (!drop(group.complete, id) && !member) continue;
       ++here;
-      PlacementGroup rest = group;
-      rest.osds.insert(rest.osds.end(), group.complete.begin(), group.complete.end());
-      if (rest.inSync() < pool.needed()) {
+      if (group.upToDate() < pool.needed()) {
         ++lost;
         group = {};
         group.emptied = next;

@@ -10,9 +10,9 @@ size_t groupsLostWith(const ClusterMap& map, OsdId id) {
   size_t lost = 0;
   for (const auto& [poolId, pool] : map.pools)
     for (const PlacementGroup& group : pool.pgs) {
-      PlacementGroup all = group;
-      all.osds.insert(all.osds.end(), group.complete.begin(), group.complete.end());
-      if (std::erase(all.osds, id) != 0 && all.inSync() < pool.needed()) ++lost;
+      PlacementGroup rest = group;
+      if (std::erase(rest.osds, id) + std::erase(rest.complete, id) == 0) continue;
+      if (rest.upToDate() < pool.needed()) ++lost;
     }
   return lost;
 }
