@@ -32,4 +32,4 @@ test('cluster_sim',
     'worker_verify.cc',
     'view_stores_sim_test.cc',
     dependencies: [dep_mds, dep_osd, dep_client, dep_tierd, dep_client_views], kwargs: test_program + {'override_options': []}),
-  timeout: 900, priority: 2)  # the longest of all, so it begins
+  timeout: 900, priority: 2)  # the longest of all, so it begins early
