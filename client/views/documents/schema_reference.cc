@@ -33,24 +33,63 @@ std::optional<Json::Value> childAt(Json::Value parent, const std::string& token)
   return std::nullopt;
 }
 
+// The parts of a URI, each with its delimiters. `rest` is the query and the fragment.
+struct Uri {
+  std::string scheme, authority, path, rest;
+};
+
+Uri split(std::string_view text) {
+  const auto take = [&text](size_t count) {
+    const std::string part(text.substr(0, count));
+    text.remove_prefix(part.size());
+    return part;
+  };
+  Uri uri;
+  if (const size_t colon = text.find(':'); colon < text.find_first_of("/?#"))
+    uri.scheme = take(colon + 1);
+  if (text.starts_with("//")) uri.authority = take(text.find_first_of("/?#", 2));
+  uri.path = take(text.find_first_of("?#"));
+  uri.rest = text;
+  return uri;
+}
+
+// Removes the segments "." and "..", the latter with the segment before it.
+std::string withoutDots(std::string_view path) {
+  const size_t root = path.starts_with('/') ? 1 : 0;
+  std::string out(path.substr(0, root));
+  for (path.remove_prefix(root); !path.empty();) {
+    const std::string_view name = path.substr(0, path.find('/'));
+    const std::string_view segment = path.substr(0, name.size() + 1);
+    path.remove_prefix(segment.size());
+    if (name == ".." && out.size() > root)
+      out.resize(out.rfind('/', out.size() - 2) + 1);
+    else if (name != "." && name != "..")
+      out += segment;
+  }
+  return out;
+}
+
 }  // namespace
 
 std::string resolveUri(std::string_view base, std::string_view reference) {
   if (reference.ends_with('#')) reference.remove_suffix(1);
   base = base.substr(0, base.find('#'));
-  auto directoryOf = [](std::string_view uri) { return uri.substr(0, uri.rfind('/') + 1); };
-  if (reference.find(':') < reference.find_first_of("/#")) {
-    base = {};
-  } else if (reference.starts_with('/')) {
-    const size_t authority = base.find("//");
-    base = base.substr(0, authority == std::string_view::npos ? 0 : base.find('/', authority + 2));
-  } else if (!reference.empty() && !reference.starts_with('#')) {
-    base = directoryOf(base);
-    if (reference.starts_with("./")) reference.remove_prefix(2);
-    for (; reference.starts_with("../") && !base.empty(); reference.remove_prefix(3))
-      base = directoryOf(base.substr(0, base.size() - 1));
+  if (reference.empty() || reference.starts_with('#')) return std::string(base).append(reference);
+  const Uri from = split(base);
+  Uri to = split(reference);
+  if (to.scheme.empty()) {
+    to.scheme = from.scheme;
+    if (to.authority.empty()) {
+      to.authority = from.authority;
+      if (to.path.empty())
+        to.path = from.path;
+      else if (!to.path.starts_with('/') && !from.authority.empty() && from.path.empty())
+        to.path.insert(0, "/");
+      else if (!to.path.starts_with('/'))
+        to.path.insert(0, from.path, 0, from.path.rfind('/') + 1);
+    }
   }
-  return std::string(base) + std::string(reference);
+  return to.scheme + to.authority + withoutDots(to.path) + to.rest;
 }
 
 std::optional<Json::Value> followPointer(Json::Value from, std::string_view fragment) {

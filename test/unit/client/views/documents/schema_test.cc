@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "client/views/documents/json_text.h"
+#include "client/views/documents/schema_reference.h"
 
 namespace cairn::client::views::documents {
 namespace {
@@ -70,6 +71,21 @@ TEST_CASE("schema: loops and exponential schemas end") {
             .contains("too many steps"));
   CHECK(verdict(R"({"pattern": "^(\\u0061+)+$"})", '"' + std::string(50'000, 'a') + "!\"")
             .contains("must match"));
+}
+
+TEST_CASE("schema: a reference is resolved against its base") {
+  const std::string base = "https://example.org/shop/order/v1?draft";
+  CHECK(resolveUri(base, "#/a/../b") == base + "#/a/../b");
+  CHECK(resolveUri(base, "?final") == "https://example.org/shop/order/v1?final");
+  CHECK(resolveUri(base, "./line#") == "https://example.org/shop/order/line");
+  CHECK(resolveUri(base, "old/../../item#/x") == "https://example.org/shop/item#/x");
+  CHECK(resolveUri(base, "../../../../item") == "https://example.org/item");
+  CHECK(resolveUri(base, "..") == "https://example.org/shop/");
+  CHECK(resolveUri(base, "/a/./b") == "https://example.org/a/b");
+  CHECK(resolveUri(base, "//example.net/a") == "https://example.net/a");
+  CHECK(resolveUri(base, "urn:shop:item") == "urn:shop:item");
+  CHECK(resolveUri("https://example.org", "item") == "https://example.org/item");
+  CHECK(resolveUri("", "a/../item") == "item");
 }
 
 }  // namespace
