@@ -62,6 +62,15 @@ TEST_CASE("a new store takes the place of an OSD that the others can spare") {
   CHECK(asked(map, "storage1", Replace::kSpared));
 }
 
+TEST_CASE("each address of the machine is checked for an OSD that cannot be spared") {
+  ClusterMap map = twoOsds();
+  map.osds[OsdId{2}].up = false;
+  map.pools[PoolId{1}].pgs[0].osds = {OsdId{1}};
+  CHECK(asked(map, "storage2", Replace::kSpared));
+  CHECK_FALSE(
+      mayMakeStore(map, {{"storage2", 7800}, {"storage1", 7800}}, Replace::kSpared, "/data"));
+}
+
 TEST_CASE("the address of an OSD that is up is nobody else's") {
   for (Replace replace : {Replace::kNever, Replace::kSpared, Replace::kAlways})
     CHECK(asked(twoOsds(), "storage2", replace).error().code == Errc::kBusy);
