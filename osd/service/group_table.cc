@@ -6,6 +6,14 @@
 #include "osd/service/pool_kind.h"
 
 namespace cairn::osd {
+namespace {
+
+uint64_t incarnationOf(const ClusterMap& map, OsdId id) {
+  const OsdEntry* osd = map.osd(id);
+  return osd == nullptr ? 0 : osd->incarnation;
+}
+
+}  // namespace
 
 Result<bool> isGivenUp(Store& store, const PlacementGroup& group, GroupId stored) {
   if (!group.emptied) return false;
@@ -114,7 +122,7 @@ void GroupTable::begin(GroupId id, const GroupRef& before) {
   onNew_(group);
 }
 
-void GroupTable::followJoiners(Group& group, const PlacementGroup& lists) {
+void GroupTable::followJoiners(Group& group, const PlacementGroup& lists) const {
   std::erase_if(group.joiners, [&](auto& item) {
     if (std::ranges::count(lists.joining, item.first) != 0 &&
         lists.shardOf(item.first) == item.second->shard)
@@ -122,12 +130,13 @@ void GroupTable::followJoiners(Group& group, const PlacementGroup& lists) {
     item.second->over = true;
     return true;
   });
-  for (OsdId id : lists.joining)
-    if (auto& joiner = group.joiners[id]; !joiner) {
-      joiner = std::make_shared<Joiner>();
-      joiner->id = id;
-      joiner->shard = lists.shardOf(id);
-    }
+  for (OsdId id : lists.joining) {
+    auto& joiner = group.joiners[id];
+    if (!joiner) joiner = std::make_shared<Joiner>();
+    joiner->id = id;
+    joiner->shard = lists.shardOf(id);
+    joiner->incarnation = incarnationOf(*map_.map(), id);
+  }
 }
 
 void GroupTable::follow() {
@@ -160,6 +169,12 @@ void GroupTable::follow() {
 // miss the map that had too few, so an unexpected member also ends the primaryship.
 bool GroupTable::goesOn(const Group& group, const PlacementGroup& lists) const {
   if (!group.active) return true;
+  // A joiner that has restarted may run on an older copy of its store, without the data that we
+  // have sent. The next primaryship withdraws its announcement and compares it again.
+  for (const auto& [id, joiner] : group.joiners)
+    if (std::ranges::count(lists.joining, id) != 0 &&
+        joiner->incarnation != incarnationOf(*map_.map(), id))
+      return false;
   return lists.inSync() >= pool(group.id)->needed() &&
          std::ranges::all_of(lists.osds, [&](OsdId id) {
            const auto joiner = group.joiners.find(id);

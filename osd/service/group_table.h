@@ -46,6 +46,7 @@ struct Sharing;  // sharer.cc
 struct Joiner {
   OsdId id;
   uint8_t shard = 0;  // its assigned shard; if that changes, recovery restarts
+  uint64_t incarnation = 0;  // the run of its daemon that the fields below describe
   // Once `tracked` is set, every mutation either reaches the joiner or adds its chunk to `behind`.
   bool tracked = false;
   bool following = false;  // true while new mutations are sent to the joiner
@@ -215,7 +216,7 @@ class GroupTable {
   void end(const GroupRef& group);
   void begin(GroupId id, const GroupRef& before);
   std::shared_ptr<UnderWay> underWay(GroupId id);
-  static void followJoiners(Group& group, const PlacementGroup& lists);
+  void followJoiners(Group& group, const PlacementGroup& lists) const;
   void followMembers(Group& group) const;
   bool goesOn(const Group& group, const PlacementGroup& lists) const;
 

@@ -117,6 +117,29 @@ TEST_CASE("a group whose data was given up has nothing of what others still have
   CHECK(c.everywhere(43, 0, kB) == bytesOf(kB, 3));
 }
 
+TEST_CASE("a joiner that restarts on an old copy of its store gets its data again") {
+  TestCluster copies(3), stripes(TestCluster::Stripes{2, 1, 4});
+  for (TestCluster* c : {&copies, &stripes}) {
+    REQUIRE(c->writeUntilDone(42, 0, bytesOf(8 * kB, 1)));
+    c->lose(3);
+    const FakeDisk old = c->disk(3);
+    REQUIRE(c->writeUntilDone(42, 0, bytesOf(8 * kB, 2)));
+    c->mds.ignoreReports = true;  // the joiner is brought up to date, but stays a joiner
+    const uint64_t reports = c->mds.reports;
+    c->restart(3);
+    REQUIRE(c->world.runUntil([&] { return c->mds.reports > reports; }, 30s));
+    const FakeDisk recovered = c->disk(3);
+    c->kill(3);
+    c->disk(3) = old;
+    c->restart(3);
+    c->run(1s);
+    c->mds.ignoreReports = false;
+    REQUIRE(c->waitForCopies(3));
+    for (const auto& [id, chunk] : recovered.chunks)
+      CHECK(c->disk(3).content(id, 0, 8 * kB) == recovered.content(id, 0, 8 * kB));
+  }
+}
+
 TEST_CASE("after a short absence only the blocks that changed are compared") {
   for (const size_t away : {3, 1}) {  // another member, or the primary
     CAPTURE(away);
