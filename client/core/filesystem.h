@@ -199,9 +199,8 @@ class Filesystem {
   virtual Task<Result<Attr>> lookup(InodeId parent, std::string name) = 0;
   // Includes this client's unflushed size and mtime. Set `toRead` if the kernel may next serve a
   // read from its page cache. If the file may have writable mappings, getattr() then acquires the
-  // write lease first. The reason: for such a file, the kernel's cached page may receive the bytes
-  // of a local write(2) just before that read. A reader must not see those bytes without the write
-  // lease.
+  // write lease first. With such mappings, a local write(2) may put its bytes into the cached page
+  // at any moment. A reader must not see those bytes unless this client holds the write lease.
   virtual Task<Result<Attr>> getattr(InodeId ino, bool toRead = false) = 0;
   // The size that this open file sees, if that differs from the inode's size. For example, a draft
   // (an unsaved version of a file in client/views) has its own size.

@@ -41,7 +41,7 @@ class KernelFiles {
     bool write = false;
   };
   [[nodiscard]] virtual std::vector<PageWait> pageWaits(InodeId ino) const = 0;
-  // Called when such a request begins to wait for a lease.
+  // Called when a read or write request that holds locked pages begins to wait for a lease.
   std::function<void(InodeId)> onPageWait;
 
   // While a write waits for its lease, its data is already in the page cache, but must stay
@@ -116,9 +116,9 @@ class KernelCache {
   // What the kernel may have cached of an inode:
   //   - kAttributes: attributes, but no pages that need to be dropped.
   //   - kPages: attributes and pages of an open file.
-  //   - kUntold: the file is open, but the kernel has been told nothing since the mount last began
-  //     to drop the file's pages. That is, there was no read, write or cacheable reply. If that
-  //     drop is still in progress, onForget() acts as for kPages. Otherwise it has nothing to do.
+  //   - kUntold: nothing new. An earlier call has begun to drop the pages of this open file, and
+  //     there has been no read, write or cacheable reply since. If that drop is still in progress,
+  //     onForget() acts as for kPages. Otherwise it has nothing to do.
   enum class Cached : uint8_t { kAttributes, kPages, kUntold };
   // Invalidates the kernel's cached attributes of the inode. With kPages, the inode's pages are
   // also dropped before the task completes; dirty mapped pages are written back first

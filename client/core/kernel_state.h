@@ -31,11 +31,10 @@ class KernelState {
   // reply is sent. If the mount invalidates the attributes in between, the kernel ignores the reply
   // and keeps its old file size.
   //
-  // The mount avoids such an invalidation by not letting the kernel cache attributes at first: a
-  // recalled lease then leaves nothing to invalidate. So under each new lease, keepsAttrs() returns
-  // false for 1 s (kTakenUp). That second begins when the mount first sends attributes to the
-  // kernel under the lease. Each change by another client ends the lease, and the next lease has
-  // the same delay.
+  // The recall of a lease causes such an invalidation, but only if the kernel has cached the
+  // attributes. So under each new lease, keepsAttrs() returns false for 1 s (kTakenUp). That second
+  // begins when the mount first sends attributes to the kernel under the lease. Each change by
+  // another client ends the lease, and the next lease has the same delay.
   bool keepsAttrs();
   void attrsKept() { attrsKept_ = true; }
   // Call when the kernel's cached attributes have become stale.

@@ -84,9 +84,9 @@ struct Policy {
   explicit operator bool() const { return rule || pin.pool; }
   // Call this on a directory's effective policy. Returns the effective policy of an inode in that
   // directory, given the inode's `own` policy. A rule in `own` overrides both the inherited rule
-  // and the inherited pin. A pin in `own` overrides only the inherited pin. An expired pin in
-  // `own` is ignored. A heat pin (Pin::byHeat) in `own` is also ignored if there is an inherited
-  // pin to override, or if its pool is not the first stage of the effective rule.
+  // and the inherited pin. A pin in `own` overrides only the inherited pin, and only until it
+  // expires. A heat pin (Pin::byHeat) is weaker. It counts only if no inherited pin is in force,
+  // and if it names the pool of the effective rule's first stage.
   [[nodiscard]] Policy refinedBy(const Policy& own, WallNs now) const;
 
   static Policy read(schema::TierPolicy::Reader in);

@@ -14,13 +14,13 @@
 
 namespace cairn::mds::ops {
 
-Result<void> checkNameFree(const Snapshot& there, InodeId dir, std::string_view file,
+Result<void> checkNameFree(const Snapshot& existing, InodeId dir, std::string_view file,
                            std::string_view name) {
-  if (!there.isAt(dir, name) || (there.isOfFile() && !file.empty() && there.file != file))
+  if (!existing.isAt(dir, name) || (existing.isOfFile() && !file.empty() && existing.file != file))
     return {};
-  const std::string of = there.isOfFile() ? "the file '" + there.file + "'" : "the directory";
+  const std::string of = existing.isOfFile() ? "the file '" + existing.file + "'" : "the directory";
   return fail(Errc::kExists,
-              of + " has a snapshot '" + there.name + "' already; choose another name");
+              of + " has a snapshot '" + existing.name + "' already; choose another name");
 }
 
 Result<void> snapshotCreate(OpContext& ctx, schema::SnapshotCreate::Reader args) {

@@ -6,11 +6,11 @@
 
 namespace cairn::mds::ops {
 
-// Checks that a new snapshot called `name` does not clash with `there`, an existing snapshot. The
-// new snapshot is of the directory `dir` or, if `file` is not empty, of that file in `dir`. Errors:
-// kExists if `there` already uses `name` in `dir`/.snap. As an exception, snapshots of two
-// different files may share a name.
-Result<void> checkNameFree(const Snapshot& there, InodeId dir, std::string_view file,
+// Checks that a new snapshot called `name` does not clash with the snapshot `existing`. The new
+// snapshot is of the directory `dir` or, if `file` is not empty, of that file in `dir`. Returns
+// kExists if `existing` has the same name and is listed in the same place (`dir`/.snap). As an
+// exception, snapshots of two different files may share a name.
+Result<void> checkNameFree(const Snapshot& existing, InodeId dir, std::string_view file,
                            std::string_view name);
 
 }  // namespace cairn::mds::ops

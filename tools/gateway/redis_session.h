@@ -37,7 +37,7 @@ class RedisSession {
   Task<Result<void>> runCalls(std::span<const Call> calls, bool exec);
   Task<Result<void>> step(Keys& keys, std::span<const Call> calls, bool exec, RedisReplies& out);
   // The next five functions return the text of an error for the caller to send, or "" if there is
-  // none. Without an error, all but authenticate() have added their reply to `out_`.
+  // none. On success they add their own reply to `out_`; only authenticate() adds none.
   Task<std::string> control(RedisWords words);
   Task<std::string> inMulti(RedisWords words);
   std::string authenticate(std::string_view user, const std::string& password);
