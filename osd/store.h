@@ -253,6 +253,9 @@ class Store {
 
   [[nodiscard]] virtual Space space() const = 0;
   [[nodiscard]] virtual DiskDamage damage() const = 0;
+  // The number of durable log records since the store was created. It grows with each mutation. A
+  // crash does not lower it, and opening the store does not raise it.
+  [[nodiscard]] virtual uint64_t logged() const = 0;
 
   // Notes are short named texts that other components keep in the store. They are written with the
   // next checkpoint, so a crash may lose the latest value. A missing note reads as empty.

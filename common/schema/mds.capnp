@@ -212,6 +212,7 @@ struct Heartbeat {
   held @13 :Types.ClusterMap;  # if the previous reply set wantHeld: the newest map that the OSD has acted on
   heldEpoch @14 :UInt64;    # of that map
   activity @15 :Activity;
+  progress @16 :UInt64;     # as OsdRegister.progress
 }
 
 struct Scrub {
@@ -281,6 +282,7 @@ struct Mutation {
     mapFound @38 :Types.ClusterMap; # from the leader: replaces the restored map with the OSDs' newest one
     audit @39 :AuditChange;
     tier @40 :AnyPointer;           # from the leader: TierCommand (tiering.capnp)
+    osdProgress @41 :List(OsdProgress);  # from the leader: what heartbeats have reported
   }
 }
 
@@ -467,6 +469,14 @@ struct OsdRegister {
   incarnation @8 :UInt64;
   runs @9 :List(UInt64);    # every incarnation that may have registered last with this store, including the present
                             # one; empty: unknown. If the MDS has another one, the store has been set back.
+  progress @10 :UInt64;     # 1 + the number of the store's durable log records; 0: unknown. If the MDS has recorded
+                            # more, the store has been set back too.
+}
+
+struct OsdProgress {
+  id @0 :UInt32;
+  incarnation @1 :UInt64;   # that reported it; the entry is ignored if another one has registered since
+  progress @2 :UInt64;
 }
 
 struct OsdState {

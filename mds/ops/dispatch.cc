@@ -45,6 +45,8 @@ Result<void> dispatch(OpContext& ctx) {
       return garbageDone(ctx, m.getGarbageDone());
     case Kind::OSD_REGISTER:
       return osdRegister(ctx, m.getOsdRegister());
+    case Kind::OSD_PROGRESS:
+      return osdProgress(ctx, m.getOsdProgress());
     case Kind::OSD_STATE:
       return osdState(ctx, m.getOsdState());
     case Kind::POOL_CREATE:

@@ -1,10 +1,14 @@
 // Registers an OSD, marks it up and replies with its id. A new store gets a new id; a known store
 // keeps its id. If nothing but bytesUsed changes, the epoch stays.
 //
-// A store is *set back* if it was replaced by an older copy. It may lack acknowledged writes. As a
-// primary, its OSD would serve old data and undo the other members' last writes. So the OSD leaves
-// `osds` and `complete`, and has to catch up. It stays only in groups that cannot be read without
-// it.
+// A store is *set back* if it was replaced by an older copy, or if its disk has lost synced writes.
+// As a primary, its OSD would serve old data and undo the other members' last writes. So the OSD
+// leaves `osds` and `complete`, and has to catch up. It stays only in groups that cannot be read
+// without it. There are two signs:
+//   - The store does not know the OSD's last run. The cluster map names that run, so this sign also
+//     works after a metadata restore.
+//   - The store has less progress than is recorded for it (osd_progress.cc). This finds a copy that
+//     was taken during the last run.
 //
 // Errors: kInvalid (no uuid, no address, texts of unreasonable length, unknown class).
 #include "mds/ops/groups.h"
@@ -26,6 +30,8 @@ void leaveGroups(ClusterState& cluster, OsdId id) {
   ++cluster.map.epoch.value;
   for (auto& [poolId, pool] : cluster.map.pools)
     for (uint32_t i = 0; i < pool.pgs.size(); ++i) {
+      // The new epoch voids a report in flight that the joiner is in sync.
+      if (std::ranges::count(pool.pgs[i].joining, id) != 0) pool.pgs[i].epoch = cluster.map.epoch;
       PlacementGroup next = pool.pgs[i];
       if (std::erase(next.osds, id) + std::erase(next.complete, id) == 0) continue;
       if (next.upToDate() < pool.needed()) continue;
@@ -39,15 +45,13 @@ void leaveGroups(ClusterState& cluster, OsdId id) {
 
 }  // namespace
 
-OsdId setBackOsd(const ClusterMap& map, schema::OsdRegister::Reader registration) {
-  const Uuid uuid{registration.getUuid().getHi(), registration.getUuid().getLo()};
-  for (const auto& [id, osd] : map.osds) {
-    if (osd.uuid != uuid) continue;
-    for (uint64_t run : registration.getRuns())
-      if (run == osd.incarnation) return {};
-    if (registration.getRuns().size() != 0) return id;
-  }
-  return {};
+bool isSetBack(const OsdEntry& osd, uint64_t recorded, schema::OsdRegister::Reader registration) {
+  // A repeated request may arrive after the run has made further progress.
+  if (osd.incarnation == registration.getIncarnation()) return false;
+  if (registration.getProgress() != 0 && registration.getProgress() < recorded) return true;
+  for (uint64_t run : registration.getRuns())
+    if (run == osd.incarnation) return false;
+  return registration.getRuns().size() != 0;
 }
 
 Result<void> osdRegister(OpContext& ctx, schema::OsdRegister::Reader args) {
@@ -61,7 +65,6 @@ Result<void> osdRegister(OpContext& ctx, schema::OsdRegister::Reader args) {
     return fail(Errc::kInvalid, "unknown device class");
 
   ClusterState& cluster = ctx.changeCluster();
-  if (const OsdId id = setBackOsd(cluster.map, args)) leaveGroups(cluster, id);
   OsdEntry* osd = findStore(cluster.map, uuid);
   if (osd == nullptr) {
     OsdId id(ctx.counters().nextOsd++);
@@ -69,7 +72,13 @@ Result<void> osdRegister(OpContext& ctx, schema::OsdRegister::Reader args) {
     osd->id = id;
     osd->uuid = uuid;
     osd->in = true;
+  } else {
+    auto recorded = ctx.state().progressOf(osd->id);
+    TRY(recorded);
+    if (isSetBack(*osd, *recorded, args)) leaveGroups(cluster, osd->id);
   }
+  if (osd->incarnation != args.getIncarnation() && args.getProgress() != 0)
+    ctx.state().putProgress(osd->id, args.getProgress());
   OsdEntry before = *osd;
   osd->addr = addr;
   osd->host = host;

@@ -16,8 +16,9 @@ inline uint32_t weightOf(uint64_t bytesTotal) {
       std::clamp<uint64_t>(bytesTotal >> 24, 1, std::numeric_limits<uint32_t>::max()));
 }
 
-// Returns the OSD if `registration` shows that its store has been set back: the store is a copy
-// from before the OSD's last run. Otherwise returns no id.
-OsdId setBackOsd(const ClusterMap& map, schema::OsdRegister::Reader registration);
+// True if `registration` shows that the store of `osd` has lost changes, for example because it was
+// restored from a backup. `recorded` is the last OsdRegister.progress (a count of the store's
+// writes) that the MDS has saved for this store.
+bool isSetBack(const OsdEntry& osd, uint64_t recorded, schema::OsdRegister::Reader registration);
 
 }  // namespace cairn::mds::ops

@@ -252,6 +252,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       needsSession = false;
       break;
     case Mutation::OSD_STATE:
+    case Mutation::OSD_PROGRESS:
     case Mutation::OSDS_LOST:
     case Mutation::SESSION_END:
     case Mutation::RELEASE_ORPHAN:

@@ -8,7 +8,6 @@
 #include "mds/audit/auditor.h"
 #include "mds/cluster/placement.h"
 #include "mds/ops/context.h"
-#include "mds/ops/osds.h"
 #include "mds/server/server.h"
 #include "mds/server/status.h"
 #include "mds/state/versions.h"
@@ -295,6 +294,7 @@ Task<Result<OutMessage>> Server::searched(Mutation::Reader m, RpcPeer& peer) {
 Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcPeer& peer) {
   auto m = request.getMutate();
   if (m.isAccessed()) co_return co_await accessed(request);
+  if (m.isOsdRegister()) co_await osds_.recordProgress();  // the store is judged by the record
   if (search_.lasts() && isOfOsds(m)) co_return co_await searched(m, peer);
   if (m.isGroupReport()) co_return co_await groupReport(m, peer);
   if (m.isSnapshotCreate()) co_return co_await snapshotCreate(request, peer);
@@ -302,8 +302,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (m.isOsdRegister()) {
     CO_TRY(checkNotRemoved(peerAt_.at(&peer)->osd));
     CO_TRY(checkAddressFree(m.getOsdRegister()));
-    if (const OsdId id = ops::setBackOsd(state_.map(), m.getOsdRegister()))
-      env_.log.warning("osd has a store from before its last run", {{"osd", id.value}});
+    osds_.warnIfSetBack(m.getOsdRegister());
   }
   CO_TRY(checkPlaced(m));
   CO_TRY(checkMapFits(state_.map(), m));

@@ -4,6 +4,7 @@
 
 #include "common/cluster/health.h"
 #include "common/logging/log.h"
+#include "mds/ops/osds.h"
 
 namespace cairn::mds {
 namespace {
@@ -47,6 +48,7 @@ void OsdMonitor::registered(OsdId id) {
   heard.incarnation = osd.incarnation;
   heard.actsOn.reset();
   heard.told = false;
+  heard.progress = 0;
   heard.chunksLeft = heard.bytesLeft = heard.bytesDone = 0;
 }
 
@@ -69,6 +71,7 @@ Task<Result<void>> OsdMonitor::setState(std::vector<OsdId> ids, bool up) {
 void OsdMonitor::note(Heard& heard, schema::Heartbeat::Reader beat) {
   heard.last = env_.reactor.now();
   ++heard.beats;
+  heard.progress = std::max(heard.progress, beat.getProgress());
   heard.bytesUsed = beat.getBytesUsed();
   heard.bytesTotal = beat.getBytesTotal();
   heard.bytesReserved = beat.getBytesReserved();
@@ -165,6 +168,31 @@ Task<void> OsdMonitor::check() {
     (void)co_await proposer_.propose(std::move(draft));
   }
   if (!writable()) writableSince_ = env_.reactor.now();
+}
+
+Task<void> OsdMonitor::recordProgress() {
+  std::vector<OsdId> changed;
+  for (const auto& [id, heard] : heard_)
+    if (state_.map().osd(id) != nullptr && heard.progress > state_.progressOf(id).value_or(0))
+      changed.push_back(id);
+  if (changed.empty()) co_return;
+  Draft draft(changed.size() * 3 + 16);
+  auto list = draft.mutation().initOsdProgress(static_cast<uint32_t>(changed.size()));
+  for (uint32_t i = 0; i < changed.size(); ++i) {
+    const Heard& heard = heard_.at(changed[i]);
+    list[i].setId(changed[i].value);
+    list[i].setIncarnation(heard.incarnation);
+    list[i].setProgress(heard.progress);
+  }
+  (void)co_await proposer_.propose(std::move(draft));  // after a failure the next call repeats it
+}
+
+void OsdMonitor::warnIfSetBack(schema::OsdRegister::Reader registration) const {
+  const Uuid store{registration.getUuid().getHi(), registration.getUuid().getLo()};
+  for (const auto& [id, osd] : state_.map().osds)
+    if (osd.uuid == store && ops::isSetBack(osd, state_.progressOf(id).value_or(0), registration))
+      env_.log.warning("osd has lost changes: its store is an old copy, or its disk ignores syncs",
+                       {{"osd", id.value}});
 }
 
 // OSDs that have been down for too long. Their data is not given up: an OSD keeps the groups whose

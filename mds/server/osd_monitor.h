@@ -1,5 +1,6 @@
 // Tracks the liveness of OSDs: heartbeats, leases, and the commands that mark an OSD down, up or
-// lost. Heartbeat data is kept in memory only. One reactor thread.
+// lost. Heartbeat data is kept in memory only, except for the progress of stores. One reactor
+// thread.
 //
 // Why marking an OSD down is safe: the OSD's lease starts when it sends a heartbeat. Our timeout
 // starts when that heartbeat arrives, and is longer than the lease. So the lease has ended when we
@@ -73,6 +74,11 @@ class OsdMonitor {
   // Marks an OSD down if it has been silent for too long. Marks it lost (puts it out, so that its
   // data is rebuilt on other OSDs) if it has been down for too long.
   Task<void> check();
+  // Makes the progress that the OSDs have reported durable (mds/ops/osd_progress.cc). Proposes one
+  // command for all OSDs, or none if no store has changed.
+  Task<void> recordProgress();
+  // Logs a warning if the store has lost changes. Call before the registration is proposed.
+  void warnIfSetBack(schema::OsdRegister::Reader registration) const;
   // The server was paused for `gap`, ending at `now`. That time does not count as silence.
   void forgive(Duration gap, TimePoint now);
 
@@ -118,6 +124,7 @@ class OsdMonitor {
     std::optional<MapEpoch> actsOn;
     bool judged = false;  // true while a command that marks the OSD down is in flight
     uint64_t beats = 0;
+    uint64_t progress = 0;  // the greatest that `incarnation` has reported
     uint64_t bytesUsed = 0, bytesTotal = 0, bytesReserved = 0;
     bool nearlyFull = false;
     bool told = false;  // set once the OSD's current process (`incarnation`) has sent a heartbeat

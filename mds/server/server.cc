@@ -115,6 +115,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   orphans_.kick();
   addGauges();
   scope_.spawn(tick());
+  scope_.spawn(keepProgress());
   if (!options_.directory.empty()) scope_.spawn(watchSpace());
   scope_.spawn(garbage_.run());
   scope_.spawn(orphans_.run());
@@ -133,7 +134,9 @@ Task<void> Server::close() {
   snapshotRemoved_.set();
   scheduler_.leave();
   orphans_.stop();
-  co_await auditor_->close();  // its commands may wait for a checkpoint
+  // The commands of these two may wait for a checkpoint.
+  co_await osds_.recordProgress();
+  co_await auditor_->close();
   if (checkpointer_) checkpointer_->stop();
   endDump();
   co_await garbage_.stop();
@@ -357,6 +360,11 @@ Task<void> Server::watchSpace() {
   constexpr Duration kInterval = 1s;
   do co_await space_.look();
   while (!co_await stopped_.waitFor(kInterval));
+}
+
+Task<void> Server::keepProgress() {
+  constexpr Duration kInterval = 1s;
+  while (!co_await stopped_.waitFor(kInterval)) co_await osds_.recordProgress();
 }
 
 Task<void> Server::checkpoints() {

@@ -204,6 +204,7 @@ class Server final : public RpcHandler {
   void afterGroup();
   Task<void> tick();
   Task<void> watchSpace();
+  Task<void> keepProgress();
   Task<void> checkpoints();
   OpMetrics& metricsOf(schema::MdsRequest::Reader request);
   void addGauges();

@@ -42,6 +42,10 @@ void State::putForeignChunks(uint64_t from, uint64_t to) {
   txn.put(keys::foreign(from), encodeForeign(to));
 }
 
+void State::putProgress(OsdId id, uint64_t progress) {
+  txn.put(keys::mapProgress(id), encodeProgress(progress));
+}
+
 // ---- Records that are in memory too ----
 
 void State::setInode(const Inode& record) {
@@ -167,8 +171,11 @@ void State::setCluster(ClusterState next) {
         txn.put(keys::mapGroup(id, PgIndex(pg)), encodeGroup(group));
     }
   }
-  for (const auto& [id, osd] : before.osds)
-    if (after.osd(id) == nullptr) txn.del(keys::mapOsd(id));
+  for (const auto& [id, osd] : before.osds) {
+    if (after.osd(id) != nullptr) continue;
+    txn.del(keys::mapOsd(id));
+    txn.del(keys::mapProgress(id));
+  }
   for (const auto& [id, pool] : before.pools) {
     if (after.pool(id) != nullptr) continue;
     txn.del(keys::mapPool(id));

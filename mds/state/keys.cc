@@ -111,6 +111,9 @@ std::string mapAway(PoolId pool, PgIndex pg) {
 std::string mapOsd(OsdId id) {
   return Key(kMap).sub('o').u32(id.value).take();
 }
+std::string mapProgress(OsdId id) {
+  return Key(kMap).sub('n').u32(id.value).take();
+}
 std::string mapTargets(PoolId pool) {
   return Key(kMap).sub('t').u32(pool.value).take();
 }

@@ -46,6 +46,7 @@ std::string foreigners();  // prefix
 std::string mapLost();
 std::string mapAway(PoolId pool, PgIndex pg);
 std::string mapOsd(OsdId id);
+std::string mapProgress(OsdId id);
 std::string mapTargets(PoolId pool);
 std::string mapPool(PoolId id);
 std::string mapGroup(PoolId pool, PgIndex pg);

@@ -24,6 +24,8 @@ Result<void> checkMap(std::string_view key, std::string_view value) {
       return outcome(decodePause(key, value));
     case 'i':
       return outcome(decodeForeign(key, value));
+    case 'n':
+      return outcome(decodeProgress(key, value));
     case 'a':
       return outcome(decodeAway(key, value));
     case 't':

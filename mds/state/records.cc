@@ -415,6 +415,18 @@ Result<uint64_t> decodeForeign(std::string_view key, std::string_view value) {
   return end;
 }
 
+std::string encodeProgress(uint64_t progress) {
+  return Encoder().u8(kRecordVersion).varint(progress).take();
+}
+
+Result<uint64_t> decodeProgress(std::string_view key, std::string_view value) {
+  uint8_t version;
+  Decoder in = open(value, version);
+  const uint64_t progress = in.varint();
+  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
+  return progress;
+}
+
 std::string encodeAway(const std::vector<OsdId>& away) {
   return encodeIds(away);
 }

@@ -108,6 +108,7 @@ std::string encodeFence(const FenceRecord& fence);
 //   - Tiering is paused.
 //   - The cluster map is older than the maps that the OSDs hold.
 std::string encodePause();
+std::string encodeProgress(uint64_t progress);
 // Encodes the end of a range of *foreign* chunk ids; the key holds the start. This database skipped
 // those ids, because a newer copy of the metadata may have allocated them (State::foreignChunks).
 std::string encodeForeign(uint64_t end);
@@ -134,6 +135,7 @@ Result<PoolUse> decodePoolUse(std::string_view key, std::string_view value);
 Result<MapHeader> decodeMapHeader(std::string_view key, std::string_view value);
 Result<FenceRecord> decodeFence(std::string_view key, std::string_view value);
 Result<void> decodePause(std::string_view key, std::string_view value);
+Result<uint64_t> decodeProgress(std::string_view key, std::string_view value);
 Result<uint64_t> decodeForeign(std::string_view key, std::string_view value);
 Result<std::vector<OsdId>> decodeAway(std::string_view key, std::string_view value);
 Result<Members> decodeTargets(std::string_view key, std::string_view value);

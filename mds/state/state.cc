@@ -312,6 +312,14 @@ Result<IntervalSet> State::foreignChunks() {
   return out;
 }
 
+Result<uint64_t> State::progressOf(OsdId id) {
+  const std::string key = keys::mapProgress(id);
+  auto value = txn.get(key);
+  TRY(value);
+  if (!*value) return 0;
+  return decodeProgress(key, **value);
+}
+
 Result<std::vector<std::string>> State::xattrNames(InodeId ino, size_t limit) {
   std::vector<std::string> out;
   const std::string prefix = keys::xattrs(ino);

@@ -118,6 +118,7 @@ struct State {
   // skipped ids form a gap: this database never allocated them. If the database was restored from
   // an old copy, OSDs may still hold chunks with such ids, written after that copy was made.
   Result<IntervalSet> foreignChunks();
+  Result<uint64_t> progressOf(OsdId id);  // see StateMachine::progressOf()
   Result<std::vector<std::string>> xattrNames(InodeId ino, size_t limit);
 
   // ---- changes.cc ----
@@ -131,6 +132,7 @@ struct State {
   void putGarbage(uint64_t position, ChunkId id, PoolId pool);
   void eraseGarbage(uint64_t position);
   void putForeignChunks(uint64_t from, uint64_t to);
+  void putProgress(OsdId id, uint64_t progress);
   // The following also change the in-memory parts, which cannot be rolled back. Only
   // OpContext::finish() may call them.
   void setInode(const Inode& record);

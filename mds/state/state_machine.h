@@ -262,6 +262,8 @@ class StateMachine {
   // range of ids (mds/ops/started.cc). If an OSD stores a chunk with such an id, this database is
   // an old copy, and the chunk was allocated after that copy was made.
   virtual Result<IntervalSet> foreignChunks() = 0;
+  // The recorded progress of the OSD's store (mds/ops/osd_progress.cc); 0 if there is none.
+  virtual Result<uint64_t> progressOf(OsdId id) = 0;
 };
 
 }  // namespace cairn::mds

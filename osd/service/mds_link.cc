@@ -115,6 +115,7 @@ Task<Result<void>> MdsLink::enroll() {
   r.setPid(options_.pid);
   r.setIncarnation(options_.incarnation);
   r.setRuns(kj::ArrayPtr<const uint64_t>(runs->data(), runs->size()));
+  r.setProgress(1 + store_.logged());
   auto answer = co_await call(std::move(m), options_.callTimeout);
   CO_TRY(answer);
   auto reply = answer->body<schema::MdsReply>();
@@ -173,6 +174,7 @@ Task<Result<void>> MdsLink::beat() {
   if (!fit) h.setUnfit(fit.error().message);
   h.setUnleased(!map_.leased());
   h.setHeldEpoch(held_.epoch().value);
+  h.setProgress(1 + store_.logged());
   const bool tells = std::exchange(tellHeld_, false);
   if (tells) CO_TRY(held_.write(h.initHeld()));
   const TimePoint sentAt = env_.reactor.now();  // the lease counts from here

@@ -112,6 +112,7 @@ class ChunkStore final : public Store {
   Task<Result<void>> dropGroup(GroupId group) override;
   Space space() const override;
   DiskDamage damage() const override { return {bad_.count(), bad_.lastNs()}; }
+  uint64_t logged() const override { return applied_; }
   Result<void> putNote(std::string_view name, std::string value) override;
   Task<Result<void>> keepNote(std::string name, std::string value) override;
   Result<std::string> note(std::string_view name) override;

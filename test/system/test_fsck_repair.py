@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """`cairn fsck --repair` beside a mount that is at work: what is leaked is removed, what is lost is named and stays, and of the
 files nothing is touched. In a pool of copies and in an erasure-coded one."""
+import ctypes
+import ctypes.util
 import json
 import mmap
 import os
@@ -182,13 +184,38 @@ def expect_whole(files):
 
 
 def copy_osd2(cluster):
+    cluster.kill("osd2", signal.SIGSTOP)
     sh(["cp", "-a", "--sparse=always", os.path.join(cluster.data, "osd2"), os.path.join(cluster.root, "osd2")])
+    cluster.kill("osd2", signal.SIGCONT)
 
 
-def restart_with_copy(cluster):
+def heard_of_writes(cluster):
+    """Waits until a heartbeat of osd.2 has reported some data."""
+    eventually(lambda: next(o for o in cluster.status()["osds"] if o["id"] == 2)["bytes_used"] > 0, "osd.2 reports its data")
+
+
+def forget_progress(cluster):
+    """Deletes the progress of osd.2 from the database of the stopped MDS (`Mn` in mds/FORMAT.md)."""
+    leveldb = ctypes.CDLL(ctypes.util.find_library("leveldb"))
+
+    def call(name, *arguments):
+        function = getattr(leveldb, "leveldb_" + name)
+        function.restype = ctypes.c_void_p
+        return ctypes.c_void_p(function(*arguments))
+
+    key, error = b"Mn" + (2).to_bytes(4, "big"), ctypes.c_char_p()
+    db = call("open", call("options_create"), os.path.join(cluster.data, "mds", "meta").encode(), ctypes.byref(error))
+    check(not error.value, f"the database opens: {error.value}")
+    call("delete", db, call("writeoptions_create"), key, ctypes.c_size_t(len(key)), ctypes.byref(error))
+    call("close", db)
+
+
+def restart_with_copy(cluster, unnoticed=False):
     def set_back():
         sh(["rm", "-rf", os.path.join(cluster.data, "osd2")])
         sh(["mv", os.path.join(cluster.root, "osd2"), os.path.join(cluster.data, "osd2")])
+        if unnoticed:
+            forget_progress(cluster)
 
     # An OSD whose lease runs out is marked down, and catches up for that reason alone.
     cluster.set_mds("mds.osd_lease=60s", meanwhile=set_back)
@@ -198,21 +225,19 @@ def restart_with_copy(cluster):
 
 with Cluster("fsck_differs", osds=2, replicas=2, osd_size="512MiB") as c:
     r = Repair(c, pools=False)
-    say("an OSD is set back to an earlier run: it catches up")
-    c.down()
+    say("an OSD is set back to a snapshot of its disk from its last run: it catches up")
     copy_osd2(c)
-    c.up()
+    eventually(c.whole, "everything is whole", 60)
     early = write_files(c, "early", 30)
+    heard_of_writes(c)
     restart_with_copy(c)
     r.expect_clean()
     expect_whole(early)
 
-    say("it is set back within its last run, which is not noticed: members of a group differ")
-    c.kill("osd2", signal.SIGSTOP)
+    say("it is set back without the MDS noticing: members of a group differ")
     copy_osd2(c)
-    c.kill("osd2", signal.SIGCONT)
     late = write_files(c, "late", 100)  # a chunk differs only if its group has a later change
-    restart_with_copy(c)
+    restart_with_copy(c, unnoticed=True)
     code, found = r.fsck("--repair")
     first = {c.mount + f["path"]: f for f in found["findings"] if f["trouble"] == "differs"}
     mended = {path for path, f in first.items() if f["repair"]["done"]}

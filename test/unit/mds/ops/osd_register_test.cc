@@ -85,7 +85,7 @@ TEST_CASE("osdRegister: groups are placed when there are enough OSDs, and kept w
   CHECK(mds->map().cluster == Mds::kCluster);
 }
 
-TEST_CASE("osdRegister: a store from before the last run is not in sync") {
+TEST_CASE("osdRegister: a store that was set back is not in sync") {
   using Ids = std::vector<OsdId>;
   const OsdId a{1}, b{2};
   Mds mds(2);
@@ -106,6 +106,11 @@ TEST_CASE("osdRegister: a store from before the last run is not in sync") {
   REQUIRE(groups(mds) == placed);
 
   SUBCASE("while the other OSD is up") {}
+  SUBCASE("while it is joining") {
+    mds.osdState(2, false);
+    mds.osdState(2, true);
+    REQUIRE(groups(mds)[0].joining == Ids{b});
+  }
   SUBCASE("after both were marked down together") {
     REQUIRE(mds.run([](auto m) {
                  auto down = m.initOsdState(2);
@@ -139,6 +144,42 @@ TEST_CASE("osdRegister: a store from before the last run is not in sync") {
     CHECK(g.complete.empty());
     CHECK(g.epoch > before);
   }
+}
+
+TEST_CASE("osdRegister: a store with less than its recorded progress is not in sync") {
+  Mds mds(2);
+  mds.alloc(mds.file("f"), 0, 1);
+  const auto start = [&](uint64_t incarnation, uint64_t progress) {
+    const auto fill = [&](auto o) {
+      o.setIncarnation(incarnation);
+      o.setProgress(progress);
+    };
+    REQUIRE(mds.addOsd(2, fill).ok());
+  };
+  const auto record = [&](uint64_t incarnation, uint64_t progress) {
+    const auto fill = [&](auto m) {
+      auto entry = m.initOsdProgress(1)[0];
+      entry.setId(2);
+      entry.setIncarnation(incarnation);
+      entry.setProgress(progress);
+    };
+    REQUIRE(mds.run(fill).ok());
+  };
+  const auto placed = groups(mds);
+  start(2, 10);
+  record(2, 20);
+  start(3, 20);
+  record(2, 99);  // of a run that has ended
+  start(4, 20);
+  record(4, 30);
+  start(4, 20);  // a late copy of the request
+  start(5, 0);   // an older program
+  mds.reopen();
+  REQUIRE(groups(mds) == placed);
+
+  start(6, 29);
+  for (const PlacementGroup& g : groups(mds)) CHECK(g.osds == std::vector{OsdId{1}});
+  CHECK(mds->progressOf(OsdId{2}) == 29);
 }
 
 TEST_CASE("osdRegister: a store from before the last run stays where it is the only copy") {

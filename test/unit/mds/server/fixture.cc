@@ -294,6 +294,7 @@ Got FakeOsd::enroll() {
     reg.setBytesUsed(bytesUsed);
     reg.setIncarnation(incarnation);
     reg.setPid(number);
+    reg.setProgress(progress);
   });
   if (got.result) id = OsdId{static_cast<uint32_t>(got.reply().getId())};
   return got;
@@ -314,6 +315,7 @@ void FakeOsd::fill(schema::Heartbeat::Builder h) const {
   h.setNearlyFull(nearlyFull);
   h.setUnfit(unfit);
   h.setUnleased(unleased);
+  h.setProgress(progress);
   auto recovery = h.initRecovery();
   recovery.setChunksLeft(chunksLeft);
   recovery.setBytesLeft(bytesLeft);

@@ -140,7 +140,7 @@ class FakeOsd : public Peer, public RpcHandler {
 
   uint32_t number;
   OsdId id;
-  uint64_t incarnation = 1;
+  uint64_t incarnation = 1, progress = 0;
   MapEpoch mapEpoch;  // the epoch of the map that this OSD holds
   MapEpoch adopted;   // from the MDS's latest reply: all serving OSDs have at least this epoch
   bool takesMaps = true;

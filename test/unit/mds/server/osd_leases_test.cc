@@ -235,3 +235,39 @@ TEST_CASE("status says what recovery has left, and how fast it is") {
   rig.world.run(10s);
   CHECK(recovery() == std::array<uint64_t, 3>{3, 300, 0});
 }
+
+TEST_CASE("the progress of a store outlives the MDS") {
+  Rig rig;
+  rig.startOsds(3);
+  store(rig);
+  FakeOsd& osd = *rig.osds[1];
+  osd.progress = 50;
+  REQUIRE(osd.beat().code() == Errc::kOk);
+  SUBCASE("at once, if it stops cleanly") {
+    rig.stopMds();
+    rig.startMds();
+  }
+  SUBCASE("after a second, if it crashes") {
+    rig.world.run(1100ms);
+    const LogIndex recorded = rig.state().applied();
+    rig.world.run(5s);
+    CHECK(rig.state().applied() == recorded);  // idle stores cost no commands
+    rig.restartMds(Crash::kProcess);
+  }
+  CHECK(rig.state().progressOf(osd.id) == 50);
+}
+
+TEST_CASE("a store is judged by the last heartbeat before its registration") {
+  Rig rig;
+  rig.startOsds(3);
+  store(rig);
+  FakeOsd& osd = *rig.osds[1];
+  osd.stopBeating();
+  osd.progress = 50;
+  REQUIRE(osd.beat().code() == Errc::kOk);
+  REQUIRE(std::ranges::count(rig.group().osds, osd.id) == 1);
+  ++osd.incarnation;
+  osd.progress = 49;
+  REQUIRE(osd.enroll().code() == Errc::kOk);
+  CHECK(std::ranges::count(rig.group().osds, osd.id) == 0);
+}

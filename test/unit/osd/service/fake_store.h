@@ -99,6 +99,7 @@ class FakeStore final : public Store {
   Task<Result<void>> dropGroup(GroupId group) override;
   [[nodiscard]] Space space() const override;
   [[nodiscard]] DiskDamage damage() const override { return {}; }
+  [[nodiscard]] uint64_t logged() const override { return disk_->mutations; }
   Result<void> putNote(std::string_view name, std::string value) override {
     disk_->notes[std::string(name)] = std::move(value);
     return {};
