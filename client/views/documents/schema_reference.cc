@@ -53,18 +53,24 @@ Uri split(std::string_view text) {
   return uri;
 }
 
-// Removes the segments "." and "..", the latter with the segment before it.
+// Removes the segments "." and "..", the latter with the segment before it. A relative path keeps
+// its leading "..": the directory that it is relative to is unknown.
 std::string withoutDots(std::string_view path) {
-  const size_t root = path.starts_with('/') ? 1 : 0;
-  std::string out(path.substr(0, root));
-  for (path.remove_prefix(root); !path.empty();) {
+  const bool absolute = path.starts_with('/');
+  std::string out(absolute ? "/" : "");
+  size_t kept = out.size();  // ".." removes nothing of this prefix
+  for (path.remove_prefix(kept); !path.empty();) {
     const std::string_view name = path.substr(0, path.find('/'));
     const std::string_view segment = path.substr(0, name.size() + 1);
     path.remove_prefix(segment.size());
-    if (name == ".." && out.size() > root)
+    if (name != "..") {
+      if (name != ".") out += segment;
+    } else if (out.size() > kept) {
       out.resize(out.rfind('/', out.size() - 2) + 1);
-    else if (name != "." && name != "..")
+    } else if (!absolute) {
       out += segment;
+      kept = out.size();
+    }
   }
   return out;
 }

@@ -86,6 +86,7 @@ TEST_CASE("schema: a reference is resolved against its base") {
   CHECK(resolveUri(base, "urn:shop:item") == "urn:shop:item");
   CHECK(resolveUri("https://example.org", "item") == "https://example.org/item");
   CHECK(resolveUri("", "a/../item") == "item");
+  CHECK(resolveUri("", "../a/../../item") == "../../item");
 }
 
 }  // namespace
