@@ -6,6 +6,8 @@
 //     the OSDs. A pool removed since stays, because restored files use it; reading them fails.
 //   - Sessions that this metadata does not know are fenced: their mounts may still write.
 //   - Targets and away lists are recomputed.
+//   - The recorded progress of an OSD that has restarted since is forgotten. Its store may have
+//     been set back, and have caught up with fewer log records.
 //
 // mapLost starts the search when an OSD reveals that this metadata is an old copy that was started
 // without a restore.
@@ -53,6 +55,9 @@ Result<void> mapFound(OpContext& ctx, schema::ClusterMap::Reader args) {
   cluster.mapLost = false;
   cluster.away.clear();
   map.epoch = std::max(map.epoch, found.epoch);
+  for (const auto& [id, osd] : found.osds)
+    if (const OsdEntry* old = map.osd(id); old != nullptr && old->incarnation != osd.incarnation)
+      ctx.state().putProgress(id, 0);
   map.osds = std::move(found.osds);
   for (auto& [id, pool] : found.pools) {
     const Pool* before = map.pool(id);

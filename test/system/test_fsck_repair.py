@@ -190,8 +190,8 @@ def copy_osd2(cluster):
 
 
 def heard_of_writes(cluster):
-    """Waits until a heartbeat of osd.2 has reported some data."""
-    eventually(lambda: next(o for o in cluster.status()["osds"] if o["id"] == 2)["bytes_used"] > 0, "osd.2 reports its data")
+    """Waits until a heartbeat of osd.2 has reported the data of several synced files."""
+    eventually(lambda: next(o for o in cluster.status()["osds"] if o["id"] == 2)["bytes_used"] > 400_000, "osd.2 reports")
 
 
 def forget_progress(cluster):
@@ -207,6 +207,7 @@ def forget_progress(cluster):
     db = call("open", call("options_create"), os.path.join(cluster.data, "mds", "meta").encode(), ctypes.byref(error))
     check(not error.value, f"the database opens: {error.value}")
     call("delete", db, call("writeoptions_create"), key, ctypes.c_size_t(len(key)), ctypes.byref(error))
+    check(not error.value, f"the record is deleted: {error.value}")
     call("close", db)
 
 

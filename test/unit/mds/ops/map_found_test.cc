@@ -56,6 +56,21 @@ TEST_CASE("mapFound: groups are as in the newest map, whatever the old copy said
   CHECK(copy.addOsd(78).id() == 5);
 }
 
+TEST_CASE("mapFound: the progress of an earlier run is forgotten") {
+  Mds mds;
+  const auto start = [](auto o) {
+    o.setIncarnation(7);
+    o.setProgress(1000);
+  };
+  for (uint64_t osd : {1, 2}) REQUIRE(mds.addOsd(osd, start).ok());
+  ClusterMap newest = mds->map();
+  newest.osds.at(OsdId{2}).incarnation = 8;
+  REQUIRE(lose(mds).ok());
+  REQUIRE(find(mds, newest).ok());
+  CHECK(mds->progressOf(OsdId{1}) == 1000);
+  CHECK(mds->progressOf(OsdId{2}) == 0);
+}
+
 TEST_CASE("mapFound: only where a map is searched for, and only one of this cluster") {
   Mds mds;
   const ClusterMap map = mds->map();
