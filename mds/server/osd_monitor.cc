@@ -172,6 +172,7 @@ Task<void> OsdMonitor::check() {
 
 Task<void> OsdMonitor::recordProgress() {
   std::vector<OsdId> changed;
+  // An unreadable record counts as 0, so that it is written again.
   for (const auto& [id, heard] : heard_)
     if (state_.map().osd(id) != nullptr && heard.progress > state_.progressOf(id).value_or(0))
       changed.push_back(id);

@@ -39,11 +39,11 @@ void State::eraseGarbage(uint64_t position) {
 }
 
 void State::putForeignChunks(uint64_t from, uint64_t to) {
-  txn.put(keys::foreign(from), encodeForeign(to));
+  txn.put(keys::foreign(from), encodeNumber(to));
 }
 
 void State::putProgress(OsdId id, uint64_t progress) {
-  txn.put(keys::mapProgress(id), encodeProgress(progress));
+  txn.put(keys::mapProgress(id), encodeNumber(progress));
 }
 
 // ---- Records that are in memory too ----
@@ -89,7 +89,7 @@ void State::setSnapshot(Snapshot snapshot) {
   txn.put(keys::snapshot(snapshot.number), encodeSnapshot(snapshot));
   if (snapshot.number > snapshots.last) {
     snapshots.last = snapshot.number;
-    txn.put(keys::snapshotHeader(), encodeSnapshotHeader(snapshots.last));
+    txn.put(keys::snapshotHeader(), encodeNumber(snapshots.last));
   }
   snapshots.put(std::move(snapshot));
 }

@@ -25,7 +25,7 @@ Result<void> checkMap(std::string_view key, std::string_view value) {
     case 'i':
       return outcome(decodeForeign(key, value));
     case 'n':
-      return outcome(decodeProgress(key, value));
+      return outcome(decodeNumber(key, value));
     case 'a':
       return outcome(decodeAway(key, value));
     case 't':

@@ -402,29 +402,22 @@ Result<void> decodePause(std::string_view key, std::string_view value) {
   return {};
 }
 
-std::string encodeForeign(uint64_t end) {
-  return Encoder().u8(kRecordVersion).varint(end).take();
+std::string encodeNumber(uint64_t number) {
+  return Encoder().u8(kRecordVersion).varint(number).take();
+}
+
+Result<uint64_t> decodeNumber(std::string_view key, std::string_view value) {
+  uint8_t version;
+  Decoder in = open(value, version);
+  const uint64_t number = in.varint();
+  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
+  return number;
 }
 
 Result<uint64_t> decodeForeign(std::string_view key, std::string_view value) {
-  uint8_t version;
-  Decoder in = open(value, version);
-  const uint64_t end = in.varint();
-  if (version != kRecordVersion || !in.done() || end <= keys::be64(key, 2))
-    return fail(damaged(key, version));
+  auto end = decodeNumber(key, value);
+  if (end && *end <= keys::be64(key, 2)) return fail(damaged(key, kRecordVersion));
   return end;
-}
-
-std::string encodeProgress(uint64_t progress) {
-  return Encoder().u8(kRecordVersion).varint(progress).take();
-}
-
-Result<uint64_t> decodeProgress(std::string_view key, std::string_view value) {
-  uint8_t version;
-  Decoder in = open(value, version);
-  const uint64_t progress = in.varint();
-  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
-  return progress;
 }
 
 std::string encodeAway(const std::vector<OsdId>& away) {

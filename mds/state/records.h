@@ -91,7 +91,6 @@ std::string encodeChunk(const ChunkRecord& chunk);  // also for entries of the g
 std::string encodeXattr(std::string_view value, uint64_t since);
 std::string encodeSnapshot(const Snapshot& snapshot);
 std::string encodeSchedule(const Schedule& schedule);
-std::string encodeSnapshotHeader(uint64_t last);
 std::string encodeMark();  // a marker without content
 // `versions`: the keys under which one command has saved old versions of records for a snapshot.
 std::string encodeKept(const std::vector<std::string>& versions);
@@ -108,10 +107,8 @@ std::string encodeFence(const FenceRecord& fence);
 //   - Tiering is paused.
 //   - The cluster map is older than the maps that the OSDs hold.
 std::string encodePause();
-std::string encodeProgress(uint64_t progress);
-// Encodes the end of a range of *foreign* chunk ids; the key holds the start. This database skipped
-// those ids, because a newer copy of the metadata may have allocated them (State::foreignChunks).
-std::string encodeForeign(uint64_t end);
+// Encodes a record that holds only one number.
+std::string encodeNumber(uint64_t number);
 std::string encodeAway(const std::vector<OsdId>& away);
 std::string encodeTargets(const Members& targets);
 std::string encodeOsd(const OsdEntry& osd);
@@ -125,7 +122,6 @@ Result<ChunkRecord> decodeChunk(std::string_view key, std::string_view value, bo
 Result<XattrRecord> decodeXattr(std::string_view key, std::string_view value);
 Result<Snapshot> decodeSnapshot(std::string_view key, std::string_view value);
 Result<Schedule> decodeSchedule(std::string_view key, std::string_view value);
-Result<uint64_t> decodeSnapshotHeader(std::string_view key, std::string_view value);
 Result<std::vector<std::string>> decodeKept(std::string_view key, std::string_view value);
 Result<std::vector<SessionId>> decodeOrphan(std::string_view key, std::string_view value);
 Result<SessionInfo> decodeSession(std::string_view key, std::string_view value);
@@ -135,7 +131,8 @@ Result<PoolUse> decodePoolUse(std::string_view key, std::string_view value);
 Result<MapHeader> decodeMapHeader(std::string_view key, std::string_view value);
 Result<FenceRecord> decodeFence(std::string_view key, std::string_view value);
 Result<void> decodePause(std::string_view key, std::string_view value);
-Result<uint64_t> decodeProgress(std::string_view key, std::string_view value);
+Result<uint64_t> decodeNumber(std::string_view key, std::string_view value);
+// Returns the end of a range of skipped chunk ids (State::foreignChunks). The key holds the start.
 Result<uint64_t> decodeForeign(std::string_view key, std::string_view value);
 Result<std::vector<OsdId>> decodeAway(std::string_view key, std::string_view value);
 Result<Members> decodeTargets(std::string_view key, std::string_view value);

@@ -66,18 +66,6 @@ Result<Schedule> decodeSchedule(std::string_view key, std::string_view value) {
   return s;
 }
 
-std::string encodeSnapshotHeader(uint64_t last) {
-  return Encoder().u8(kRecordVersion).varint(last).take();
-}
-
-Result<uint64_t> decodeSnapshotHeader(std::string_view key, std::string_view value) {
-  uint8_t version;
-  Decoder in = open(value, version);
-  const uint64_t last = in.varint();
-  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
-  return last;
-}
-
 std::string encodeKept(const std::vector<std::string>& versions) {
   Encoder out;
   out.u8(kRecordVersion).varint(versions.size());

@@ -74,7 +74,7 @@ Result<void> State::loadSnapshots() {
   auto header = txn.get(keys::snapshotHeader());
   TRY(header);
   if (!*header) return {};
-  auto last = decodeSnapshotHeader(keys::snapshotHeader(), **header);
+  auto last = decodeNumber(keys::snapshotHeader(), **header);
   TRY(last);
   snapshots.last = *last;
   return eachRecord(txn, keys::snapshots(),
@@ -317,7 +317,7 @@ Result<uint64_t> State::progressOf(OsdId id) {
   auto value = txn.get(key);
   TRY(value);
   if (!*value) return 0;
-  return decodeProgress(key, **value);
+  return decodeNumber(key, **value);
 }
 
 Result<std::vector<std::string>> State::xattrNames(InodeId ino, size_t limit) {

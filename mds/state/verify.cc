@@ -162,7 +162,7 @@ class Verifier {
   void version(std::string_view key, std::string_view value) {
     switch (key.size() > 1 ? key[1] : '\0') {
       case 'h':
-        with(decodeSnapshotHeader(key, value), [&](uint64_t last) { lastSnapshot_ = last; });
+        with(decodeNumber(key, value), [&](uint64_t last) { lastSnapshot_ = last; });
         return;
       case 'p':
         return;
