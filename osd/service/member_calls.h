@@ -1,8 +1,11 @@
 // The primary's requests to other members of a group. Each carries the group's epoch from the
 // current map.
 //
-// Errors: kUnavailable: the member is unreachable, timed out (the outcome is then unknown), or its
-// store has failed; kStaleEpoch: its map is newer; kNoSpace; kBusyTryLater.
+// Errors:
+//  - kUnavailable: the member is unreachable, or its store has failed, or the request timed out.
+//    After a timeout, the outcome of the request is unknown.
+//  - kStaleEpoch: the member's map is newer than ours.
+//  - kNoSpace, kBusyTryLater.
 #pragma once
 
 #include <array>
@@ -31,7 +34,7 @@ struct MemberChanges {
   bool more = false;
 };
 
-// Identifies a block's contents: the first half of its SHA-256. All zero: a hole.
+// Identifies a block's contents by the first half of their SHA-256. A hole has the all-zero hash.
 using BlockHash = std::array<uint8_t, 16>;
 BlockHash hashOf(Bytes block);
 inline constexpr BlockHash kHoleHash{};
@@ -61,9 +64,9 @@ class MemberCalls {
   MemberCalls(Env& env, Duration timeout, const GroupTable& groups, Peers& peers, Probe& probe)
       : env_(env), timeout_(timeout), groups_(groups), peers_(peers), probe_(probe) {}
 
-  // Sends `mutation`, which must outlive the call. On success it is durable at the member. Also
-  // fails with kStaleEpoch if the current map gives the member a shard other than `to.shard`,
-  // because the member would store the data in the wrong shard.
+  // Sends `mutation`, which must outlive the call. On success, the mutation is durable at the
+  // member. If the current map gives the member a shard other than `to.shard`, the call fails with
+  // kStaleEpoch, because the member would store the data in the wrong shard.
   Task<Result<void>> replicate(Holder to, GroupId group, const Mutation* mutation,
                                ChunkVersion number, ChunkVersion committed);
   Task<Result<MemberChanges>> changes(OsdId to, GroupId group, Changed after, bool sizes = false);
@@ -79,27 +82,28 @@ class MemberCalls {
   // offset and length. Adjacent ranges are merged.
   Task<Result<std::vector<std::pair<uint32_t, uint32_t>>>> extents(OsdId to, GroupId group,
                                                                    ChunkId chunk, uint32_t offset);
-  // Where these blocks lie on the member's disk, as placesHere() reports on that member.
-  // PlacedRun::shared is always false. Errors: kStaleEpoch as with replicate(); kNotSupported if
-  // the member runs an older release.
+  // Returns the positions of `blocks` on the member's disk: the result of placesHere() on that
+  // member. PlacedRun::shared is always false. Errors: kStaleEpoch as with replicate();
+  // kNotSupported if the member runs an older release.
   Task<Result<ChunkPlaces>> places(Holder to, GroupId group, ChunkId chunk, BlockRange blocks);
   // The group's chunks that have a shared block on the member (see ChunkPlaces::shares). A chunk
   // that changes during the call may be missing from the result.
   Task<Result<std::set<ChunkId>>> sharing(OsdId to, GroupId group);
-  // The chunk's slots and fills on the member: the result of stagedIn() there.
+  // The chunk's slots and fills on the member, as stagedIn() lists them on that member.
   Task<Result<std::vector<StagedOp>>> staged(OsdId to, GroupId group, ChunkId chunk);
   // The group's chunks in which the member found unreadable blocks.
   Task<Result<std::vector<ChunkId>>> suspects(OsdId to, GroupId group);
 
-  // The members whose reply we are waiting for, each with the time when the wait began. A member
-  // that timed out stays listed until it replies to any request.
+  // The in-sync members whose reply we are waiting for, each with the time when the wait began. If
+  // a request ends with kUnavailable, for example by a timeout, the member stays listed until it
+  // answers another request for this group.
   [[nodiscard]] std::map<OsdId, TimePoint> awaited(GroupId group) const;
 
  private:
   Result<void> checkShard(Holder member, GroupId group) const;
   Task<Result<InMessage>> call(OsdId to, GroupId group, OutMessage message);
   // Like call(), but turns the member's kCorrupt and kIo into kUnavailable, so that callers do not
-  // mistake its damage for ours.
+  // mistake damage on the member for damage on this OSD.
   Task<Result<InMessage>> demand(OsdId to, GroupId group, OutMessage message);
 
   Env& env_;

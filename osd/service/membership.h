@@ -1,8 +1,8 @@
 // Only the MDS decides a group's membership. With this class a primary asks the MDS to exclude a
 // member that missed a mutation, or to count a recovered joiner as in sync.
 //
-// One reactor thread. The reports of all groups are batched into one message. Only one message is
-// in flight at a time.
+// Such a request is called a *report*. The reports of all groups are batched into one message. Only
+// one message is in flight at a time. One reactor thread.
 #pragma once
 
 #include <map>
@@ -20,15 +20,15 @@ class Membership {
   Membership(const Membership&) = delete;
   Membership& operator=(const Membership&) = delete;
 
-  // Asks the MDS to exclude `member`. On success, the MDS does not count `member` as in sync, and a
-  // late report from an earlier announce() cannot change that. Errors:
+  // Asks the MDS to exclude `member`. On success, the MDS does not count `member` as in sync, even
+  // if a report from an earlier announce() reaches the MDS afterwards. Errors:
   //  - kStaleEpoch: this OSD has ceased to be the primary.
   //  - kUnavailable: this OSD's map lease has expired, or the group would be unreadable without the
   //    member.
   Task<Result<void>> exclude(GroupRef group, OsdId member);
   // Calls exclude() for each OSD in PlacementGroup::complete. These OSDs have left the group but
-  // missed no write, so the MDS may count them as in sync again without recovery. After this call
-  // has succeeded, they can return only through recovery.
+  // have missed no write, so the MDS may count them as in sync again without recovery. After this
+  // call has succeeded, these OSDs can return only through recovery.
   // Requires: the pool is erasure-coded.
   Task<Result<void>> excludeComplete(GroupRef group);
   // Reports `joiner` as in sync and sets `joiner.announced`. Requires: the joiner lacks no data.
@@ -42,9 +42,10 @@ class Membership {
   // A pending request to the MDS about one member.
   struct Wish {
     bool synced = false;  // true: count the member as in sync; false: exclude it
-    // Set only if exclude() is called for a joiner that announce() has reported as in sync;
-    // otherwise 0. The MDS may still accept that report until the group's epoch grows. So exclude()
-    // stores the group's current epoch here, and waits until the group has a newer one.
+    // Normally 0. Set when exclude() is called for a joiner that announce() has reported as in
+    // sync. The MDS may still accept that earlier report for as long as the group's epoch stays the
+    // same. So exclude() stores the group's current epoch here, and waits until the group has a
+    // newer epoch.
     MapEpoch announcedAt;
     // Identifies the primaryship (this OSD's term as primary of the group) that made the wish. The
     // wish is dropped when that primaryship ends.

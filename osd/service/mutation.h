@@ -13,11 +13,12 @@
 
 namespace cairn::osd {
 
-// A change of whole blocks of one chunk, or the removal of chunks.
-//  - kLose: turns holes into unreadable blocks. The primary sends it to a member that lacks blocks
-//    which are damaged on all other members. So all members are equal, and reads fail instead of
-//    returning zeros.
-//  - kFill: a write into holes, which kUnfill can roll back.
+// A change of whole blocks of one chunk, or the removal of chunks. A group numbers its mutations
+// consecutively. Some kinds need an explanation:
+//  - kLose: turns holes into unreadable blocks. The primary sends kLose when a member lacks a block
+//    and all other members have only damaged copies of that block. Afterwards a read of the block
+//    fails on every member. Without kLose, the member with the hole would return zeros.
+//  - kFill: a write into holes. kUnfill can roll that write back.
 //  - kNone: changes no chunk. It only tells the member the group's *committed number*: each
 //    mutation up to that number is durable on all in-sync members, or has failed on all of them.
 struct Mutation {
@@ -43,11 +44,11 @@ struct Mutation {
   // kFill: the data, in slices of whole blocks that may point into the client's message.
   std::vector<Buffer> parts = {};
 
-  // A group numbers its mutations consecutively. Returns how many numbers this mutation takes.
+  // How many of the group's mutation numbers this mutation takes.
   [[nodiscard]] uint64_t numbers() const { return kind == Kind::kRemove ? removed.size() : 1; }
-  // True if the mutation may assign disk space to blocks that were holes. For kClone, that space is
-  // shared with the source. kAllocate counts, although it changes no readable byte. kZero and
-  // kRemove do not count.
+  // True if the mutation may assign disk space to blocks that were holes. This includes kClone,
+  // although the target shares that space with the source. It also includes kAllocate, although
+  // kAllocate changes no readable byte.
   [[nodiscard]] bool takesRoom() const {
     return kind == Kind::kWrite || kind == Kind::kFill || kind == Kind::kAllocate ||
            kind == Kind::kClone || kind == Kind::kLose;

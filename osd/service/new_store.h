@@ -1,6 +1,6 @@
-// Decides whether an OSD without a store may create one. The check uses the cluster map and runs
-// before anything is written. Creating a store would be wrong if the OSD's disk is just not
-// mounted, or if another OSD has the same address.
+// Decides whether an OSD that finds no store may create one. The check uses the cluster map and
+// runs before anything is written. Creating a store would be wrong in two cases: the OSD has a
+// store, but the disk with that store is not mounted; or another OSD has the same address.
 #pragma once
 
 #include <string>
@@ -19,8 +19,11 @@ enum class Replace : uint8_t {
   kAlways,
 };
 
-// kBusy: an OSD that is up has one of the addresses. kExists: an OSD that is down had one of them,
-// and `replace` forbids replacing that OSD. The message names `directory` and the remedy.
+// `addresses` are those of the new OSD. Errors:
+//  - kBusy: an OSD that is up has one of the addresses.
+//  - kExists: an OSD that is down had one of the addresses, and `replace` forbids replacing that
+//    OSD.
+// The error message names `directory` and the remedy.
 Result<void> mayMakeStore(const ClusterMap& map, const std::vector<Endpoint>& addresses,
                           Replace replace, const std::string& directory);
 

@@ -6,8 +6,8 @@
 //   ...
 //   co_await osd->stop();
 //
-// The OSD serves data only after the MDS has registered it, and only while it holds a map lease.
-// One reactor thread.
+// The OSD serves data only after the MDS has registered it, and only while it holds a lease on the
+// cluster map. One reactor thread.
 #pragma once
 
 #include <memory>
@@ -33,22 +33,23 @@ struct OsdOptions {
   ServiceOptions service;
   RpcLimits limits;
   DiskHealthOptions disk;
-  // Before it creates a store, the OSD waits for an MDS to tell the cluster's id. If the map has
-  // another OSD at the same address, it also waits until that OSD is marked down. This is the time
-  // limit for each wait.
+  // The time limit for each of two waits that precede the creation of a store:
+  //  - The OSD waits for an MDS to tell the cluster's id.
+  //  - If the map has another OSD at the same address, the new OSD waits until the other OSD is
+  //    marked down.
   Duration joinPatience = 15s;
   Replace replace = Replace::kNever;
 };
 
 class Osd {
  public:
-  // Opens the store. If there is none, asks the MDS for the cluster's id and creates one. Then
+  // Opens the store. If there is none, asks the MDS for the cluster's id and creates a store. Then
   // starts listening. The OSD joins the cluster in the background. Setting `stopping` cancels the
-  // wait for an MDS (kCanceled). A store is created only if the port is free, and a failure leaves
-  // no partial store.
-  // `addresses` is called with the listening port. It returns the addresses at which others may be
-  // able to reach this OSD, the likeliest first. If `addresses` is not set, the host of
-  // options.listen is used. `env` outlives the Osd.
+  // wait for an MDS (kCanceled). A store is created only if the port in options.listen is free. A
+  // failure leaves no partial store.
+  // `addresses` is called with the listening port. It returns the addresses at which other hosts
+  // may be able to reach this OSD, with the likeliest address first. If `addresses` is not set, the
+  // host of options.listen is used. `env` must outlive the Osd.
   using Addresses = std::function<Result<std::vector<Endpoint>>(uint16_t port)>;
   static Task<Result<std::unique_ptr<Osd>>> start(Env& env, OsdOptions options, Event& stopping,
                                                   Addresses addresses = {});
@@ -70,7 +71,7 @@ class Osd {
 
   [[nodiscard]] OsdId id() const { return map_.self(); }
   [[nodiscard]] uint16_t port() const { return server_.port(); }
-  // The registered address.
+  // The address that this OSD has registered with the MDS.
   [[nodiscard]] const std::string& address() const { return link_.address(); }
   [[nodiscard]] Store& store() { return *store_; }
   [[nodiscard]] const MapState& map() const { return map_; }

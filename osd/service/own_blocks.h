@@ -10,12 +10,13 @@
 
 namespace cairn::osd {
 
-// One hash per block, as in MemberDigest::hashes; a damaged block gets kDamagedHash. `stored` is
-// the chunk's id in the store (inStore() in erasure/shard_ids.h). Requires: the range is locked.
+// Returns one hash per block, as in MemberDigest::hashes. A damaged block gets kDamagedHash.
+// `stored` is the chunk's id in the store (inStore() in erasure/shard_ids.h).
+// Requires: the range is locked.
 Task<Result<std::vector<BlockHash>>> ownHashes(Store& store, ChunkId stored, BlockRange range);
-// The blocks of the chunk's shard that fail their checksums or cannot be read. Reads 1 MiB at a
-// time (kStretch in throttle.h), under a shared lock on that range. Reference arguments must
-// outlive the call.
+// Reads the given shard of the chunk, and returns the blocks that fail their checksums or cannot be
+// read. Reads 1 MiB at a time (kStretch in throttle.h), and holds a shared lock on each such range
+// while reading it. Reference arguments must outlive the call.
 Task<Result<std::vector<BlockRange>>> unreadable(Store& store, ChunkTable& chunks, ChunkId chunk,
                                                  uint8_t shard, Throttle& throttle);
 

@@ -1,17 +1,20 @@
-// Prepares a group for serving. The primary waits until no other OSD can serve the group. It then
-// makes all in-sync members equal, because a failed primary's last mutations may have reached only
-// some of them.
+// Prepares a group for serving. The primary waits until no other OSD can serve the group. The
+// primary then makes all in-sync members equal. The members can differ if the previous primary
+// failed when its last mutations had reached only some of them.
 //
-// All members already have every acknowledged mutation. An unacknowledged mutation may be kept or
-// undone, provided that all members do the same. In a replicated pool, the new primary's copy
-// decides the outcome. For an erasure-coded pool, see erasure/stripe_resolver.h.
+// All in-sync members already have every acknowledged mutation. An unacknowledged mutation may be
+// kept or undone, provided that it has the same outcome on all members. In a replicated pool, the
+// new primary's copy decides the outcome. For an erasure-coded pool, see erasure/stripe_resolver.h.
+//
+// A group numbers its mutations, and a chunk's *version* is the number of the chunk's last
+// mutation. Each member stores a *committed number*: each mutation up to that number is durable on
+// all in-sync members, or has failed on all of them. Let C be the greatest committed number of any
+// member.
 //
 // To find the differences, each member, including the primary, finishes its mutations in flight and
-// then lists its changes. Each member also stores a *committed number*: each mutation up to that
-// number is durable on all in-sync members, or has failed on all of them. Let C be the greatest of
-// these numbers. Two members can differ in a chunk only if the chunk's version on one of them is
-// above C, so only those chunks are compared. If a chunk's changes are recent, only the blocks that
-// they touched are compared (recent_changes.h). PacificA (Lin, Yang, Zhang, Zhou, Microsoft
+// then lists its changes. Two members can differ in a chunk only if the chunk's version is above C
+// on at least one of them. So only such chunks are compared. If a chunk's changes are recent, only
+// the changed blocks are compared (recent_changes.h). PacificA (Lin, Yang, Zhang, Zhou, Microsoft
 // Research 2008) calls this procedure *reconciliation*.
 //
 // One reactor thread.
@@ -53,9 +56,9 @@ class Peering {
   Semaphore groupsAtOnce_;
 };
 
-// The local store's changes with a version above `after`. In an erasure-coded pool, the store's
-// group ids and chunk ids also contain the shard's number (erasure/shard_ids.h). Pass `group` in
-// that form, using inStore(). The returned chunk ids are without the shard's number.
+// Returns the local store's changes with a version above `after`. In an erasure-coded pool, the
+// store's group ids and chunk ids also contain the shard's number (erasure/shard_ids.h). `group`
+// must contain the shard's number: use inStore(). The returned chunk ids do not contain it.
 Result<std::vector<Changed>> changesHere(Store& store, GroupId group, ChunkVersion after);
 
 }  // namespace cairn::osd

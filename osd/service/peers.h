@@ -1,8 +1,9 @@
 // The connections to the other OSDs: one for each peer, to the peer's address in the cluster map.
 //
-// Replication relies on request order. A request that timed out may still run at the peer. So a
-// timeout drops the connection, and the peer finishes that connection's requests before it serves
-// our next connection (PROTOCOL.md). No later request can overtake the one that timed out.
+// Replication relies on the order of requests, but a request that timed out may still run at the
+// peer. So this OSD drops the connection after a timeout. The peer finishes the requests of the
+// dropped connection before it serves our next connection (common/wire/PROTOCOL.md). Thus no later
+// request can overtake the request that timed out.
 //
 // A peer that could not be reached is called *suspect* until it answers again. One reactor thread.
 // This object owns the RpcClient for each peer.
@@ -33,8 +34,8 @@ class Peers {
 
   [[nodiscard]] bool isSuspect(OsdId peer) const { return suspects_.contains(peer); }
   [[nodiscard]] const std::set<OsdId>& suspects() const { return suspects_; }
-  // Records the nearlyFull flag of the peer's last reply to a mutation. isNearlyFull() reports the
-  // flag only for a few seconds.
+  // Records the nearlyFull flag from the peer's latest reply to a mutation. A recorded flag expires
+  // after a few seconds; isNearlyFull() then returns false.
   void noteSpace(OsdId peer, bool nearlyFull);
   [[nodiscard]] bool isNearlyFull(OsdId peer) const;
   // Call after a map change. Fails the pending calls to OSDs that are down.

@@ -1,5 +1,6 @@
 // Everything that an OSD does differently for replicated pools (replicated/) and for erasure-coded
-// ones (erasure/). One object for each kind serves all its pools; GroupTable::kind() chooses.
+// pools (erasure/). There is one PoolKind object for each kind, and it serves all pools of that
+// kind. GroupTable::kind() returns the object for a given group.
 // One reactor thread. Errors: those of service.h and of MemberCalls.
 #pragma once
 
@@ -34,10 +35,12 @@ struct PoolParts {
   Probe& probe;
 };
 
-// The histories of a group's in-sync members, as a new primary has collected them. `here` is the
-// primary's own, and `others` has the rest. The changes of a group are numbered. Each change up to
-// a *committed number* is settled: it is durable on all in-sync members, or it has failed on all of
-// them (Group::committed()).
+// The histories of a group's in-sync members, as a new primary has collected them. A member's
+// *history* lists the last change of each chunk. `here` is the primary's own history, and `others`
+// has those of the other members.
+// The changes of a group are numbered, and each member stores a *committed number*. Each change up
+// to that number is durable on all in-sync members, or has failed on all of them
+// (Group::committed()).
 struct Histories {
   ChunkVersion committed;  // the greatest committed number of any member
   ChunkVersion from;       // `here` and `others` hold the changes after this number
@@ -80,18 +83,20 @@ class PoolKind {
   virtual Task<Result<OutMessage>> allocate(Context ctx, ChunkId chunk, uint32_t offset,
                                             uint32_t length) = 0;
   virtual Task<Result<OutMessage>> clone(Context ctx, Mutation what, bool sourceWritten) = 0;
-  // Returns `chunks` plus the staged chunks that must be removed with them. In an erasure-coded
-  // pool, a chunk's *staged chunk* holds its slots. The result is ascending if `chunks` is.
+  // Returns `chunks` plus their *staged chunks*, which must be removed with them. In an
+  // erasure-coded pool, a chunk's slots are stored in a companion chunk, called its staged chunk.
+  // If `chunks` is in ascending order, the result is too.
   [[nodiscard]] virtual std::vector<ChunkId> removedWith(std::vector<ChunkId> chunks) const = 0;
 
   // ---- Members ----
   // True if every change goes to every member. One member's history then covers the whole group.
   [[nodiscard]] virtual bool changesReachAll() const = 0;
-  // True if the group has enough in-sync members to commit changes. `lists` is the group's entry in
-  // the cluster map, also in the functions below. Requires: the group is active.
+  // True if the group has enough in-sync members to commit changes. Requires: the group is active
+  // (Group::active). Here and in the functions below, `lists` is the group's entry in the cluster
+  // map.
   [[nodiscard]] virtual bool commits(const Pool& pool, const PlacementGroup& lists) const = 0;
-  // The OSDs that have left the group, but that the MDS may add to its in-sync members again
-  // without recovery (mds/ops/groups.h). Always empty in a replicated pool.
+  // The OSDs that have left the group but can return without recovery: the MDS may simply count
+  // them as in sync again (mds/ops/groups.h). Always empty in a replicated pool.
   [[nodiscard]] virtual std::span<const OsdId> mayReturn(const PlacementGroup& lists) const = 0;
 
   // ---- Peering and recovery ----

@@ -1,30 +1,33 @@
-// A bounded in-memory log of each group's latest mutations: their numbers, and the blocks that they
-// changed. After a member's short absence, only these blocks are compared. (The store's history is
-// permanent, but records only chunks.) In an erasure-coded group, the log holds rows, not blocks. A
-// *row* is a block position within a shard, the same on all shards.
+// A bounded in-memory log of each group's latest mutations. It holds the number of each mutation,
+// and the blocks that the mutation changed. After a member's short absence, only these blocks are
+// compared. (The store keeps a permanent *history* of changes, but the history names only chunks,
+// not blocks.) In an erasure-coded group, the log holds rows, not blocks. A *row* is a block
+// position within a shard: row r is the r-th block of every shard.
 //
 // The primary numbers the mutations of its group. A chunk's *version* is the greatest number of any
 // mutation of that chunk. Below, "we" means this OSD.
 //
 // Invariant: a group's log lists every mutation that affected our store and has a number above
-// Log::since, with all blocks that the mutation may have changed. A primary relies on this when it
-// brings a joining member up to date (recovery), and when it compares the in-sync members before it
-// starts to serve (peering). To keep the invariant true, `since` advances in these cases:
+// Log::since. For each such mutation, it lists all blocks that may have changed. A primary relies
+// on the invariant when it brings a joining member up to date (recovery), and when it compares the
+// in-sync members before it starts to serve (peering). To keep the invariant true, `since` advances
+// in these cases:
 //  - The process starts, or the group is new. `since` becomes the greatest number in the store.
 //  - Old entries are evicted.
 //  - We are joining the group and receive a *recovery write*: the primary sends the blocks in which
-//    our chunk differs from its own. The write stands in for mutations that we missed, but it does
-//    not tell us all the blocks that they changed. So we cannot list those mutations. The log is
-//    emptied, and `since` advances at least to the write's number. This covers the chunk's missed
-//    mutations, because the write's number is at least the chunk's version on the primary.
+//    our copy of a chunk differs from the primary's copy. The write replaces mutations that we
+//    missed, but it does not tell us all the blocks that those mutations changed. So we cannot list
+//    those mutations. The log is emptied, and `since` advances at least to the write's number. That
+//    number is at least the chunk's version on the primary, so none of the chunk's missed mutations
+//    has a number above `since`.
 //  - We become the primary of an erasure-coded group. A change reaches only some shards, so our log
 //    may lack changes that an earlier primary made.
 //
 // A member that was in sync up to number K (GroupState::committed) can differ from us only in:
 //  1. blocks that this log lists for mutations after K;
 //  2. blocks of mutations after K that reached the member but not us.
-// These two cases include all blocks that were written on the member while it was joining the
-// group.
+// The member may also have received blocks while it was joining the group. Each of those blocks
+// falls under case 1 or case 2.
 //
 // A mutation of case 2 shows as a number that is missing from this log. Example: K is 10, and a
 // chunk has version 13 on the member. If the log has 11, 12 and 13, case 2 is ruled out for that
@@ -50,16 +53,17 @@ class RecentChanges {
   // `most`: the limit on entries, over all groups. An entry takes 24 bytes.
   explicit RecentChanges(size_t most = 256 * 1024) : most_(most) {}
 
-  // Treats all mutations up to `upTo` as unknown.
+  // Treats all mutations up to `upTo` as unknown: advances the group's Log::since to at least
+  // `upTo`.
   void forget(GroupId group, ChunkVersion upTo);
   // Call before the mutation takes effect. The callback `last` must return the group's greatest
   // mutation number in the store. It is called only if the group has no log yet.
   void note(const Mutation& mutation, const Stamp& stamp,
             const std::function<Result<ChunkVersion>()>& last);
 
-  // The blocks in which a member may differ from us, given that it was in sync up to `known`.
-  // `here` lists the chunks that changed after `known` according to our store's history; `there` is
-  // the same list from the member.
+  // The blocks in which a member may differ from us, given that the member was in sync up to number
+  // `known`. `here` lists the chunks that changed after `known` according to our store's history.
+  // `there` is the corresponding list from the member's history.
   [[nodiscard]] Backlog differences(GroupId group, ChunkVersion known,
                                     const std::vector<Changed>& here,
                                     const std::vector<Changed>& there) const;

@@ -13,7 +13,8 @@ namespace cairn::osd {
 
 class RecentReads {
  public:
-  // This many chunks fit into one reply. Beyond that, the least recently read chunk is forgotten.
+  // At most this many chunks are remembered, which is as many as fit into one reply. To make room
+  // for another chunk, the least recently read chunk is forgotten.
   static constexpr size_t kMaxChunks = 32768;
 
   void note(ChunkId chunk, InodeId file, TimePoint now);

@@ -1,23 +1,27 @@
 // Brings joiners up to date in the groups of which this OSD is the primary. A joiner is a member
-// that was away, is new, or failed a mutation. Also frees the local data of groups that this OSD
-// has left.
+// that is new, or was away, or failed to apply a mutation. Recovery also frees the local data of
+// groups that this OSD has left.
 //
-// A group's changes are numbered. Each member stores a *committed number*: the in-sync members
-// agreed on all changes up to it. The primary recovers a joiner in four steps:
+// A group's changes are numbered. Each member stores a *committed number*: each change up to that
+// number had the same outcome on all in-sync members. The primary recovers a joiner in four steps:
 //  1. It starts to send the joiner every new mutation.
 //  2. It builds the joiner's *backlog*: the chunks that changed, on either OSD, after the joiner's
 //     committed number. For recent changes, it lists only the changed blocks (recent_changes.h).
 //  3. It brings the listed data up to date in the joiner's copy or shard.
 //  4. It tells the MDS that the joiner is in sync.
 //
-// Step 2 reads the group's *history* in both stores. A history lists the last change of each chunk.
-// If that change is an old removal, the store may forget (*trim*) the entry; it keeps all others.
-// If the joiner may have missed a trimmed removal, the primary checks all the joiner's chunks, and
-// removes those that the group does not have.
+// Step 2 reads the group's *history* in the primary's store and in the joiner's store. A history
+// has one entry for each chunk: the chunk's last change. A store may forget (*trim*) the entry of a
+// chunk that was removed some time ago. It keeps all other entries. If the joiner may have missed a
+// removal whose entry is trimmed, the primary checks all the joiner's chunks, and removes those
+// that do not exist in the group.
 //
 // The groups closest to losing data have priority. But two other kinds of work still get a small
-// share: moving a group with full redundancy to other OSDs, and retrying a joiner that keeps
-// failing. One reactor thread.
+// share of the time:
+//  - moving a group to other OSDs while the group has full redundancy;
+//  - retrying a joiner whose recovery keeps failing.
+//
+// One reactor thread.
 #pragma once
 
 #include <functional>
@@ -93,12 +97,12 @@ class Recovery {
   const std::function<void(const Error&)> onStoreError_;
   std::map<JoinerRef, GroupId> running_;
   std::set<GroupId> dropping_;
-  // The staged chunks, which hold the slots of stripe changes. Maps the store id of each to its
-  // version, and to the time when that version was first seen.
+  // A *staged chunk* holds the slots for changes of stripes. This map has an entry for each staged
+  // chunk, by store id: the chunk's version, and the time when we first saw that version.
   std::map<ChunkId, std::pair<ChunkVersion, TimePoint>> staged_;
   std::map<GroupId, TimePoint> left_;  // by store id: when we saw that we had left the group
-  // By store id: the committed number of a group with full redundancy, and when we read it. After a
-  // delay, the removals up to that number are trimmed.
+  // For each group with full redundancy, by store id: the group's committed number, and the time
+  // when we read that number. After a delay, the removals up to that number are trimmed.
   std::map<GroupId, std::pair<ChunkVersion, TimePoint>> settled_;
   uint64_t bytesDone_ = 0;
   bool stopped_ = false, tidying_ = false;

@@ -2,14 +2,16 @@
 //
 // Invariants
 //  - A mutation succeeds only if it is durable on every member that is in sync at the time of the
-//    reply. A member that did not confirm it is excluded first (Membership).
-//  - A mutation's blocks are locked exclusively before it is sent. They stay locked until it has
-//    the same outcome on all in-sync members. So members see the mutations of a block in the
-//    primary's order, and a read returns only data that all of them hold.
-//  - If a mutation is known to have failed, no in-sync member keeps it. If it failed because a
-//    member is full, the members that applied it roll it back.
-//  - If this OSD ceases to be the primary during a mutation, or its lease ends, the outcome is
-//    unknown. The group is then not served until a primary has made its members equal (Peering).
+//    reply. If a member does not confirm the mutation, the primary has the MDS exclude that member
+//    (Membership) before it replies.
+//  - A mutation's blocks are locked exclusively before the mutation is sent. They stay locked until
+//    the mutation has the same outcome on all in-sync members. So members see the mutations of a
+//    block in the primary's order, and a read returns only data that all in-sync members hold.
+//  - If a mutation is known to have failed, no in-sync member keeps it. If the cause was a full
+//    member, the members that had applied the mutation roll it back.
+//  - The outcome of a mutation is unknown if, while the mutation runs, this OSD ceases to be the
+//    primary or loses its lease. The group is then not served until a primary has made the group's
+//    members equal (Peering).
 #pragma once
 
 #include <functional>
@@ -37,29 +39,33 @@ class Replicator {
   Replicator(const Replicator&) = delete;
   Replicator& operator=(const Replicator&) = delete;
 
-  // Requires: this OSD is the primary of an active group; the mutation's blocks are locked
-  // exclusively; and `at` comes from a MapState::check() made under that lock. Errors:
+  // Requires:
+  //  - This OSD is the primary of the group, and the group is active (Group::active).
+  //  - The mutation's blocks are locked exclusively.
+  //  - `at` comes from a call of MapState::check() that was made under that lock.
+  // Errors:
   //  - kNoSpace: a member is full; nothing changed.
   //  - kStale: a chunk was removed.
-  //  - kUnavailable or kStaleEpoch: the outcome is unknown; the mutation may be retried. Having
-  //    fewer members in sync than the pool requires also gives kUnavailable.
+  //  - kUnavailable or kStaleEpoch: the outcome is unknown; the mutation may be retried.
+  //    kUnavailable is also returned if fewer members are in sync than the pool requires.
   Task<Result<ChunkVersion>> mutate(Placement at, GroupRef group, Mutation mutation);
   // Applies the mutation only to the local store, which holds `shard`. Requires: the mutation's
   // blocks are locked.
   Task<Result<void>> apply(Mutation mutation, Stamp stamp, uint8_t shard);
   // Applies the mutation on `member`, which holds `shard` and may be this OSD. Unlike mutate(),
-  // does not exclude a member that fails; that is left to the caller. `mutation` must outlive the
-  // call. If the member has a newer map, fetches that map and retries, provided that the member
-  // still holds `shard`.
+  // does not exclude a member that fails; the caller must handle the failure. `mutation` must
+  // outlive the call. If the member has a newer map than ours, send() fetches the newer map. It
+  // then retries, provided that the member still holds `shard` in that map.
   Task<Result<void>> send(GroupRef group, OsdId member, uint8_t shard, const Mutation& mutation,
                           ChunkVersion number, ChunkVersion committed);
-  // Waits for all earlier apply() calls of the group, so that the store's history includes them.
+  // Waits until all earlier apply() calls for the group have ended. Store::changes() then includes
+  // their mutations.
   Task<void> applied(GroupId group);
   // An in-memory log of each group's latest mutations, with the blocks that they changed.
   [[nodiscard]] const RecentChanges& recent() const { return recent_; }
-  // Call when the group becomes active. In an erasure-coded group, makes recent() forget the time
-  // before this OSD became the primary. The reason: a mutation reaches only some shards, so this
-  // OSD may have missed some earlier mutations.
+  // Call when the group becomes active. In an erasure-coded group, makes recent() forget all
+  // mutations from before this OSD became the primary. The log of those mutations may be
+  // incomplete, because a mutation reaches only some shards.
   void activated(const Group& group);
 
  private:

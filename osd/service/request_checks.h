@@ -17,12 +17,12 @@ namespace cairn::osd {
 // `wholeBlocks`, offset and length must also be multiples of kBlockSize.
 Result<void> checkRange(uint64_t offset, uint64_t length, bool wholeBlocks);
 
-// kInvalid if the payload's size differs from `length` or exceeds kMaxIoBytes. kCorrupt if `crcs`
-// are not the payload's block checksums.
+// kInvalid if the payload's size differs from `length` or exceeds kMaxIoBytes. kCorrupt if `crcs`,
+// one checksum per block, do not match the payload.
 Result<void> checkPayload(uint32_t offset, uint32_t length, const Buffer& payload, Bytes crcs);
 
-// Source and target must be whole blocks within their chunks, and must not overlap. Otherwise
-// returns kInvalid.
+// The source range and the target range must consist of whole blocks, must lie within their chunks,
+// and must not overlap. Otherwise returns kInvalid.
 Result<void> checkClone(schema::Clone::Reader clone);
 
 // Decodes the block checksums of a request. Requires: checkPayload() has accepted them.

@@ -23,7 +23,8 @@ struct Context {
 };
 
 // The group in which a request is served. `at` is the group's entry in the cluster map. `group` is
-// this OSD's state as the group's primary; it is null unless the request needs the primary.
+// this OSD's state as the group's primary. `group` is set only for a request that was checked with
+// Need::kPrimary.
 struct Served {
   Placement at;
   GroupRef group;
@@ -38,9 +39,9 @@ struct Locked {
 class RequestGate {
  public:
   // The references must outlive this object. `dropping` must return true while this OSD is removing
-  // its data of the given group. Its argument is the id under which the store keeps the group. In
-  // an erasure-coded pool, that id also encodes the number of the shard that this OSD holds
-  // (inStore() in erasure/shard_ids.h).
+  // its data of the given group. The argument of `dropping` is the id under which the store keeps
+  // the group. In an erasure-coded pool, that id also encodes the number of the shard that this OSD
+  // holds (inStore() in erasure/shard_ids.h).
   RequestGate(Env& env, Store& store, ChunkTable& chunks, MapState& map, MapSource& source,
               GroupTable& groups, Peers& peers, Probe& probe, std::function<bool(GroupId)> dropping)
       : env_(env),
@@ -56,16 +57,16 @@ class RequestGate {
   // Checks map, lease and fence. If `chunk` is given, also checks that it belongs to the group. The
   // call may wait before the checks:
   //   - If the sender's map is newer, refreshes ours, with at most one MDS call.
-  //   - With Need::kPrimary, waits until the group can serve (Group::committable), for at most one
-  //     second and not past the sender's deadline.
+  //   - With Need::kPrimary, waits until the group can serve (Group::committable). This wait ends
+  //     after one second or at the sender's deadline, whichever comes first.
   Task<Result<Served>> admit(const Context& ctx, Need need, std::optional<ChunkId> chunk);
   // Makes the checks of admit() without waiting. Call it after taking the request's locks, because
   // the map, lease or fence may have changed meanwhile.
   Result<Served> recheck(const Context& ctx, Need need, std::optional<ChunkId> chunk);
   // True if the sender's map is newer than ours. Always false after our lease has expired.
   [[nodiscard]] bool isBehind(const Context& ctx) const;
-  // Fetches the newer map; kUnavailable if our map is still too old afterwards. Requires:
-  // isBehind(). admit() includes this step.
+  // Fetches a newer map from the MDS. Returns kUnavailable if our map is still older than the
+  // sender's afterwards. Requires: isBehind(). admit() calls this function when necessary.
   Task<Result<void>> catchUp(const Context& ctx);
   Task<Locked> lock(const Mutation& m);
   [[nodiscard]] OutMessage reply(const Target& target) const;

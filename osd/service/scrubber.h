@@ -1,21 +1,23 @@
 // Finds and repairs damage before clients need the data. Scrubs the groups that this OSD leads (is
 // the primary of), one chunk at a time.
 //
-//  - Light: checks that all members have the same chunks, versions and block counts. Chunks that
-//    differ get a deep scrub.
-//  - Deep: reads, verifies and compares every block of every member. The primary's damaged blocks
-//    are fetched from a member, and members are made equal to the primary. If intact copies differ,
-//    a vote decides (copy_vote.h).
+//  - Light scrub: compares the members' lists of chunks, with each chunk's version and block count
+//    (PoolKind::agreement). A chunk in which the members disagree gets a deep scrub.
+//  - Deep scrub: reads, verifies and compares every block of every member. If a block is damaged on
+//    the primary, the primary fetches a good copy from another member. The other members are made
+//    equal to the primary. If copies differ although each matches its checksum, a vote decides
+//    (copy_vote.h).
 //
-// Equal copies may have different block counts, if one member stores zeros or reserves space where
-// another has a hole. The first light scrub that finds such a chunk gives it a deep scrub. Later
-// light scrubs skip the chunk until it changes. The list of these chunks is kept in memory only,
-// and its size is limited (ScrubOptions::remembered).
+// Equal copies may have different block counts, because one member may store zeros or reserve space
+// where another member has a hole. The first light scrub that finds such a chunk gives it a deep
+// scrub, and remembers the chunk. Later light scrubs accept the different block counts until the
+// chunk changes. The list of remembered chunks is kept in memory only, and its size is limited
+// (ScrubOptions::remembered).
 //
-// A group is due when the interval since its last scrub has passed, or on request. The times of
-// requests and scrubs are kept in the store, so scrubbing resumes after a restart. Each OSD keeps
-// its own times, so a new primary does not know when its predecessor scrubbed. The throttle for
-// background work limits the speed of scrubbing. One reactor thread.
+// A group is due for a scrub when the interval since its last scrub has passed, or when a scrub is
+// requested. The times of requests and scrubs are kept in the store, so scrubbing resumes after a
+// restart. Each OSD keeps its own times, so a new primary does not know when its predecessor
+// scrubbed the group. Throttle (throttle.h) limits the speed of scrubbing. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -31,8 +33,8 @@ namespace cairn::osd {
 
 struct ScrubOptions {
   Duration light = 24h, deep = 7 * 24h;  // intervals between scrubs; 0: only on request
-  // How many chunks are remembered as equal despite different block counts. Any further such chunks
-  // are compared at every scrub.
+  // How many chunks are remembered as equal despite different block counts. Each such chunk beyond
+  // this limit gets a deep scrub during every light scrub.
   size_t remembered = 65536;
 };
 

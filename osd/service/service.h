@@ -1,23 +1,36 @@
 // The OSD's request handler: serves osd.capnp to clients, other OSDs, the MDS and tools.
 //
-// A data request is served only if this OSD holds a map lease, has the required role in the group,
-// and has the same epoch for that group as the sender. These checks (map_state.h) are repeated once
-// the blocks are locked, because the map or the lease may have changed while the request waited.
+// A data request is served only if all of these hold:
+//  - This OSD has a lease on the cluster map.
+//  - This OSD has the role in the group that the request needs: primary or member.
+//  - This OSD and the sender have the same epoch for the group.
+// These checks (map_state.h) are repeated once the blocks are locked, because the map or the lease
+// may have changed while the request waited for the lock.
 //
-// All requests of a fenced session are refused, so that another client can take over the data that
-// the session was writing. That client's requests carry the epoch of the map that fenced the
-// session (OsdRequest.mapEpoch), and are admitted only when our map has at least that epoch. From
-// then on, no mutation of the fenced session *starts* (gets its sequence number from the primary).
-// A mutation that started earlier holds its block locks until it ends, so a request for these
-// blocks waits for it.
+// All requests of a fenced session are refused, so that a new client can take over the data that
+// the session was writing. No mutation of the fenced session takes effect after a request of the
+// new client for the same blocks:
+//  - The new client's requests carry the epoch of the map that fenced the session
+//    (OsdRequest.mapEpoch). They are admitted only when our map has at least that epoch.
+//  - Once we have such a map, no mutation of the fenced session *starts* (gets its sequence number
+//    from the primary).
+//  - A mutation that started earlier holds its block locks until it ends, so the new client's
+//    request waits for that mutation.
 //
-// A read locks its blocks shared. A mutation locks them exclusively until every replica has it
-// (replicator.h). So a read returns only data that is durable on every in-sync replica. A clone is
-// a read of its source and a mutation of its target.
+// A read takes a shared lock on its blocks. A mutation takes an exclusive lock, and holds it until
+// every replica has the mutation (replicator.h). So a read returns only data that is durable on
+// every in-sync replica. A clone counts as a read of its source and a mutation of its target.
 //
-// Errors: kUnavailable and kBusyTryLater: try again; kStaleEpoch: fetch the map (the text says our
-// epoch); kSessionExpired: fenced; kStale: the chunk was removed; kCorrupt, kIo: the stored data is
-// damaged or unreadable; kNoSpace; kInvalid: the request makes no sense. One reactor thread.
+// Errors:
+//  - kUnavailable, kBusyTryLater: the sender should try again.
+//  - kStaleEpoch: the sender should fetch the map. The error's text contains our epoch.
+//  - kSessionExpired: the sender's session is fenced.
+//  - kStale: the chunk was removed.
+//  - kCorrupt, kIo: the stored data is damaged or unreadable.
+//  - kInvalid: the request makes no sense.
+//  - kNoSpace.
+//
+// One reactor thread.
 #pragma once
 
 #include <functional>
@@ -49,22 +62,22 @@ struct ServiceOptions {
   ScrubOptions scrub;
   uint64_t incarnation = 0;  // identifies this run of the daemon
   // Limits on the requests in flight, and on their bytes, for all clients together. Replication
-  // requests from other OSDs are limited per connection instead, so that clients cannot starve
-  // them.
+  // requests from other OSDs do not count here, so that clients cannot starve replication. Those
+  // requests have a separate limit for each connection.
   size_t maxOps = 4096;
   size_t maxBytes = 256 * kMiB;
 };
 
 class Service final : public RpcHandler {
  public:
-  // The references must outlive this object. `onStoreError` is called when the store can no longer
-  // be changed or read.
+  // The references must outlive this object. `onStoreError` is called when the store has become
+  // unable to accept changes or to serve reads.
   Service(Env& env, ServiceOptions options, Store& store, MapState& map, MapSource& source,
           std::function<void(const Error&)> onStoreError);
   ~Service() override;
 
-  // Starts the background work, such as activating groups and recovering members. It runs until
-  // close().
+  // Starts the background work, such as preparing groups for serving (peering.h) and recovering
+  // members. That work runs until close().
   void start();
   // Refuses new requests, waits briefly for running ones, then cancels their replication. Close the
   // RpcServer afterwards.
@@ -116,7 +129,7 @@ class Service final : public RpcHandler {
   Task<Result<OutMessage>> stagedOps(Context ctx, ChunkId chunk, Identity sender);
   Task<Result<OutMessage>> shardExtents(Context ctx, ChunkId chunk, uint32_t offset,
                                         Identity sender);
-  // A range of a chunk's blocks, locked shared.
+  // A range of a chunk's blocks under a shared lock.
   struct MemberRange {
     ChunkTable::Ref chunk;
     RangeLock::Guard guard;

@@ -1,15 +1,17 @@
 // Preserves the sharing of blocks between chunks when the chunks are recovered onto a joining
-// member (the *joiner*). If the joiner already has a needed block in another chunk, it is told to
-// clone that block, and no data is read or sent. osd/README.md describes the method.
+// member (the *joiner*). If the joiner already has a needed block in another chunk, the primary
+// tells the joiner to clone that block, instead of reading and sending the data. osd/README.md
+// describes the method.
 //
 // Invariants
-//   - A clone is sent only while its source and target ranges are locked. While they are locked,
-//     the Sharer proves that the joiner's copy of the source holds the bytes that the target needs.
-//     The Sharer finds possible sources in a PlaceIndex, which maps each position on an in-sync
-//     member's disk to a chunk that uses it. A source found in this way still needs that proof.
+//   - A clone is sent only while its source and target ranges are locked. Under these locks, the
+//     Sharer first proves that the joiner's copy of the source holds the bytes that the target
+//     needs. The Sharer looks up candidates for the source in a PlaceIndex, which maps each
+//     position on an in-sync member's disk to a chunk that uses the position. The index only
+//     proposes a source; the proof is still required.
 //   - A clone goes only into holes of the joiner, so it overwrites none of the joiner's data.
 //
-// One reactor thread. Errors: those of MemberCalls and of `copy`.
+// One reactor thread. Errors: those of MemberCalls, and those of the `copy` callback of bring().
 #pragma once
 
 #include <functional>

@@ -1,9 +1,9 @@
 // Throttles background work (recovery, scrub). The work is done in *turns* of about 1 MiB
 // (kStretch) each. Without client load, many turns run at once. While clients are served, one turn
-// runs at a time, and a pause follows it. Clients then keep more than three fifths of their
-// throughput, even with few CPUs (test/bench/failures.py). A turn that covers only a few blocks
-// (Turn::covers) mostly waits for disks and hardly disturbs clients, so its pause is only about as
-// long as the turn.
+// runs at a time, and a pause follows each turn. With these pauses, clients keep more than three
+// fifths of their throughput, even with few CPUs (test/bench/failures.py). A turn that covers only
+// a few blocks (Turn::covers) mostly waits for disks and hardly disturbs clients. So the pause
+// after such a turn is shorter: about as long as the turn itself.
 //
 // Work for the most endangered data goes first. To prevent starvation, one turn in eight goes to
 // the work that has waited longest. One reactor thread.
@@ -56,7 +56,8 @@ class Throttle {
     TimePoint began_;
   };
   // `weight` multiplies the pause after this turn. Use a weight above 1 if the turn keeps several
-  // other OSDs busy, because those OSDs do not throttle this work themselves.
+  // other OSDs busy. Those OSDs do not throttle this work themselves, so only our pause protects
+  // their clients.
   // `spare`: how many more members the placement group can lose without data loss
   // (MapState::spare). Work with a lower value goes first.
   Task<Turn> turn(int weight = 1, size_t spare = MapState::kWhole);

@@ -42,12 +42,14 @@ class ReplicatedPool final : public PoolKind {
 
  private:
   // ---- requests.cc ----
-  // Restores from another member a chunk that is known to hold data but is missing on this OSD.
-  // Errors: kStale if no member has the chunk.
+  // Copies the chunk from another in-sync member to this OSD. Used when the chunk is known to hold
+  // data but is missing on this OSD. Errors: kStale if no in-sync member has the chunk.
   Task<Result<void>> recall(GroupRef group, ChunkId chunk);
-  // Admits a client's mutation and locks its blocks. If necessary, first calls recall() for the
-  // mutation's chunk and for the source of a clone. `sourceWritten`: that source is known to hold
-  // data. Errors: kStale if one of the two chunks was removed or is lost.
+  // Admits a client's mutation (RequestGate::admit) and locks its blocks. If this OSD lacks a chunk
+  // that is known to hold data, first calls recall() for that chunk. Two chunks are checked:
+  //  - the mutation's chunk, which is known to hold data if `ctx.written` is set;
+  //  - the source of a clone, which is known to hold data if `sourceWritten` is set.
+  // Errors: kStale if one of the two chunks was removed or is lost.
   Task<Result<Locked>> lockToChange(const Context& ctx, const Mutation& m, Served& served,
                                     bool sourceWritten = false);
   // `locked` covers the blocks of all pieces, and outlives the call.
