@@ -2,16 +2,19 @@
 // metadata in LevelDB beside it. Format and recovery: osd/FORMAT.md. One reactor thread.
 //
 // Contract
-//  - A completed mutation is durable: it survives a kill and power loss. It is not visible before
-//    it completes. An interrupted mutation is atomic for each 4 KiB block.
-//  - Every 4 KiB block has a CRC32C, kept with its extent. read() verifies it and returns kCorrupt
-//    rather than wrong bytes.
+//  - A completed mutation is durable: it survives a kill and power loss. A mutation is not visible
+//    before it completes. If a crash interrupts a mutation, each 4 KiB block has either its old or
+//    its new contents.
+//  - Every 4 KiB block has a CRC32C, which is kept in the metadata. read() verifies the CRC and
+//    returns kCorrupt rather than wrong bytes.
 //  - An operation that fails with kNoSpace has changed nothing.
-//  - remove(), zero(), clone() and overwrites work on a full store. Two kinds of overwrite are
-//    exceptions and need free space: one whose blocks are shared with a clone, and one that exceeds
-//    512 KiB and uses InParts::kNever.
-//  - A mutation must not run concurrently with an overlapping read or mutation of the same chunk:
-//    the caller locks (see osd/service). All other operations may run concurrently.
+//  - remove(), zero(), clone() and overwrites work on a full store. As exceptions, two kinds of
+//    overwrite need free space:
+//     - an overwrite of blocks that are shared with a clone;
+//     - an overwrite of more than 512 KiB with InParts::kNever.
+//  - A mutation must not run concurrently with an overlapping read or mutation of the same chunk.
+//    The caller must ensure this with locks (see osd/service). All other operations may run
+//    concurrently.
 //  - kIo or kCorrupt from the store's own metadata or log stops the store: every later mutation
 //    fails with kIo. Reads continue.
 //  - The Env outlives the store.
@@ -42,12 +45,12 @@ struct StoreOptions {
   uint64_t sizeBytes = 0;            // total size of the files `block` and `log`; used by create()
   uint64_t walBytes = 256 * kMiB;    // size of the log, at least 4 MiB; used by create()
   uint64_t cacheBytes = 256 * kMiB;  // memory limit for cached chunk maps
-  // The *reserve*: free space that is kept for overwrites. New data may not use it. (It is
-  // unrelated to the blocks that allocate() reserves for a chunk.) Limited to an eighth of the
-  // store.
+  // The *reserve*: free space that is kept for overwrites. New data may not use it. The reserve is
+  // limited to an eighth of the store. It is unrelated to the blocks that allocate() reserves for a
+  // chunk.
   uint64_t reserveBytes = 64 * kMiB;
-  // Describes what a device already holds, such as a filesystem. create() accepts the device only
-  // if the description is empty.
+  // A callback that describes the existing contents of a device, such as a filesystem. create()
+  // accepts the device only if the description is empty.
   std::function<Result<std::string>(const std::string& device)> signatureOf = {};
 };
 
@@ -80,14 +83,15 @@ struct GroupId {
   constexpr auto operator<=>(const GroupId&) const = default;
 };
 
-// The position of a mutation in its group's history. `version` is the mutation's number. It becomes
-// the chunk's version, unless the chunk already has a greater one.
+// The position of a mutation in its group's history. A group numbers its mutations, and `version`
+// is this mutation's number. That number becomes the chunk's version, unless the chunk already has
+// a greater version.
 struct Stamp {
   GroupId group;
   ChunkVersion version;
   // Every mutation of the group up to this number is durable on every in-sync OSD. The store keeps
-  // the greatest value that it has seen, and makes it durable together with the mutation. 0: no
-  // information.
+  // the greatest `committed` that it has seen for the group, and makes that value durable together
+  // with the mutation. 0 means that the stamp gives no such number.
   ChunkVersion committed;
 };
 
@@ -147,8 +151,11 @@ class Store {
   // Creates a store for `cluster`, including its directory. A failure leaves nothing behind.
   // kExists if the directory or the device already holds a store.
   static Task<Result<void>> create(Env& env, StoreOptions options, Uuid cluster);
-  // Recovers and opens. kNotFound: no store here; kVersion: newer or older format; kBusy: in use by
-  // a live daemon; kCorrupt.
+  // Opens the store and recovers it from its log. Errors:
+  //  - kNotFound: the directory holds no store.
+  //  - kVersion: the store's format is too new or too old.
+  //  - kBusy: a running daemon uses the store.
+  //  - kCorrupt: the store is damaged.
   static Task<Result<std::unique_ptr<Store>>> open(Env& env, StoreOptions options);
   // Checkpoints and closes. Requires: no other operation is running.
   virtual Task<void> close() = 0;
@@ -161,25 +168,26 @@ class Store {
   virtual Task<Result<void>> recordOsdId(OsdId id) = 0;
 
   // How to handle an overwrite of more than 512 KiB if there is no free space.
-  //   kIfNeeded: writes in place, in several steps. After a crash, the later steps may be missing.
-  //   kNever: returns kNoSpace.
-  // Blocks shared with a clone cannot be overwritten in place. For these, kIfNeeded may take new
-  // space from the reserve (StoreOptions::reserveBytes); kNever may not.
+  //  - kIfNeeded: writes in place, in several steps. After a crash, the later steps may be missing.
+  //  - kNever: returns kNoSpace.
+  // Blocks that are shared with a clone cannot be overwritten in place, so they need new space.
+  // With kIfNeeded, such a large overwrite may take that space from the reserve
+  // (StoreOptions::reserveBytes). With kNever, it may not.
   enum class InParts : uint8_t { kIfNeeded, kNever };
 
   // Below, a comment that begins with "Whole blocks" states a requirement: offsets and lengths,
   // which are in bytes, must be multiples of 4 KiB.
 
-  // Whole blocks. Stores `data`. `crcs` has one CRC per block, which the caller has verified.
-  // Creates the chunk if it does not exist, even after a removal. All mutations of a chunk must
-  // name the same group; kInvalid otherwise.
+  // Whole blocks. Stores `data`. `crcs` has one CRC per block; the caller must have verified them.
+  // Creates the chunk if it does not exist, even if it was removed earlier. All mutations of a
+  // chunk must name the same group; kInvalid otherwise.
   virtual Task<Result<void>> write(ChunkId chunk, uint32_t offset, Buffer data,
                                    std::vector<uint32_t> crcs, Stamp stamp,
                                    InParts inParts = InParts::kIfNeeded) = 0;
   // Like write(), but only into holes: if any block holds data, returns kExists and changes
-  // nothing. Until the group's `committed` reaches the fill's number, the fill is listed in
-  // GroupState::fills and unfill() can roll it back. The caller must keep that list short, because
-  // each change of the group rewrites it.
+  // nothing. The fill is listed in GroupState::fills until GroupState::committed reaches the fill's
+  // number. While the fill is listed, unfill() can roll it back. The caller must keep that list
+  // short, because the store rewrites the whole list with each change of the group.
   virtual Task<Result<void>> fill(ChunkId chunk, uint32_t offset, Buffer data,
                                   std::vector<uint32_t> crcs, Stamp stamp) = 0;
   // Rolls back the fill with number `stamp.version`: its blocks become holes again. Does nothing if
@@ -192,17 +200,19 @@ class Store {
   // Whole blocks. Turns the range into a hole: it reads as zeros and its space is free. If the
   // chunk does not exist, nothing happens, and nothing is recorded.
   virtual Task<Result<void>> zero(ChunkId chunk, uint32_t offset, uint32_t length, Stamp stamp) = 0;
-  // Whole blocks. Reserves space for the holes of the range, which read as zeros until written.
+  // Whole blocks. Reserves space for the holes in the range. The *reserved* blocks still read as
+  // zeros until they are written.
   virtual Task<Result<void>> allocate(ChunkId chunk, uint32_t offset, uint32_t length,
                                       Stamp stamp) = 0;
   // The removal of chunks[i] gets the number stamp.version + i. It is recorded even if the chunk is
   // absent.
   virtual Task<Result<void>> remove(std::vector<ChunkId> chunks, Stamp stamp) = 0;
-  // Whole blocks. Gives the target range the contents of the source range without copying data:
-  // both reference the same places (physical blocks) until one is changed. Creates the target chunk
-  // if it is missing. Space reserved by allocate() is not cloned. For locking, this is a read of
-  // the source and a mutation of the target. Both ranges may be in one chunk. Errors: kInvalid if
-  // the ranges overlap; kNotFound if the source chunk does not exist.
+  // Whole blocks. Gives the target range the contents of the source range without copying data. A
+  // target block and its source block then reference the same *place* (physical block) until one of
+  // the two is changed. Creates the target chunk if it is missing. Space reserved by allocate() is
+  // not cloned. For locking, a clone is a read of the source and a mutation of the target. Both
+  // ranges may be in one chunk. Errors: kInvalid if the ranges overlap; kNotFound if the source
+  // chunk does not exist.
   virtual Task<Result<void>> clone(ChunkId source, uint32_t sourceOffset, ChunkId target,
                                    uint32_t targetOffset, uint32_t length, Stamp stamp) = 0;
 
@@ -223,7 +233,8 @@ class Store {
                                                                           uint32_t offset,
                                                                           uint32_t length) = 0;
   virtual Result<std::optional<ChunkInfo>> stat(ChunkId chunk) = 0;
-  // Counts the blocks whose place is not shared. Removing the chunk would free these places.
+  // Counts the chunk's blocks whose places are not shared. Removing the chunk would free these
+  // places.
   virtual Result<uint32_t> ownBlocks(ChunkId chunk) = 0;
   // The places of the written blocks in [first, first + count), in block order. A block keeps its
   // place until it is changed.
@@ -241,13 +252,14 @@ class Store {
   virtual Result<std::optional<Changed>> lastChange(ChunkId chunk) = 0;
   // All known groups, ascending.
   virtual Result<std::vector<GroupId>> groups() = 0;
-  // Forgets the removals with numbers up to `upTo`. If a removal with such a number arrives later,
-  // the chunk is removed but gets no entry in the history. The work per call is bounded, so a call
-  // may stop early. Call again while GroupState::trimmed is below both `upTo` and GroupState::last.
-  // Idempotent; not necessarily durable on return.
+  // Forgets (*trims*) the removals with numbers up to `upTo`. If remove() is later called with such
+  // a number, the chunk is removed but gets no entry in the history. The work per call is bounded,
+  // so a call may stop early. Repeat the call until GroupState::trimmed has reached `upTo` or
+  // GroupState::last. Idempotent. The result is not necessarily durable when the call returns.
   virtual Result<void> trimRemovals(GroupId group, ChunkVersion upTo) = 0;
-  // Removes all chunks of the group and its history. Durable when it completes. After a failure or
-  // crash, some chunks are gone, the rest are unchanged, and the group's `committed` is 0.
+  // Removes all chunks of the group, and the group's history. Durable when it completes. After a
+  // failure or crash, some chunks are gone, the rest are unchanged, and the group's `committed` is
+  // 0.
   // Requires: no other operation runs on the group.
   virtual Task<Result<void>> dropGroup(GroupId group) = 0;
 
@@ -267,8 +279,11 @@ class Store {
 
 // checkStore() is the offline checker. It reads the whole store of a stopped OSD and changes
 // nothing. It verifies the superblock, the log, the metadata and every block's checksum. It also
-// checks that no block is leaked, that only shared blocks are used twice, and that each group's
-// history agrees with its chunks. Progress and findings go to `report`, one line each.
+// checks that:
+//  - the block count in each chunk's header agrees with the blocks that the chunk has;
+//  - a physical block has several references only if it is flagged as shared;
+//  - each group's history agrees with the group's chunks.
+// Progress messages and findings are passed to `report`, one line per call.
 struct CheckResult {
   uint64_t chunks = 0, blocks = 0, badBlocks = 0, otherErrors = 0;
   [[nodiscard]] bool clean() const { return badBlocks == 0 && otherErrors == 0; }

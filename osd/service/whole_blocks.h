@@ -1,6 +1,7 @@
-// Turns a write of any byte range into a write of whole blocks. A partially covered first or last
-// block is read, verified, merged and given a new checksum. The other blocks keep the client's
-// bytes and checksums, so the same checksum covers a block all the way from client to disk.
+// Turns a write of any byte range into a write of whole blocks. If the range covers only a part of
+// its first or last block, that block is read and verified, merged with the new bytes, and given a
+// new checksum. The other blocks keep the client's bytes and checksums, so the same checksum
+// protects such a block all the way from the client to the disk.
 //
 // The caller holds the exclusive lock of all blocks touched.
 #pragma once
@@ -22,9 +23,9 @@ struct WholeBlocks {
 // Reads one block of the chunk, at an offset.
 using BlockReader = std::function<Task<Result<ReadData>>(uint32_t offset)>;
 
-// `payload` is the data to write at `offset`, and must not be empty. `wireCrcs` are its verified
-// block checksums (osd.capnp). An aligned payload is taken as it is, without a copy. Errors: those
-// of `read`.
+// `payload` is the data to write at `offset`, and must not be empty. `wireCrcs` are the payload's
+// block checksums, encoded as in osd.capnp and already verified. A payload that consists of whole,
+// aligned blocks is used without being copied. Errors: those of the callback `read`.
 Task<Result<WholeBlocks>> completeBlocks(Env& env, const BlockReader& read, uint32_t offset,
                                          Buffer payload, Bytes wireCrcs);
 

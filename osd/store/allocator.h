@@ -1,6 +1,6 @@
-// Tracks the free data blocks. Kept in memory only: Store::open() rebuilds the free list from the
-// extents of all chunks, so the list cannot leak blocks or disagree with the extents. One reactor
-// thread.
+// Tracks the free data blocks. The free list is kept in memory only. Store::open() rebuilds it from
+// the chunks' maps (chunk_maps.h): a block is free if no chunk uses it. So the list cannot leak
+// blocks or disagree with those maps. One reactor thread.
 #pragma once
 
 #include <map>
@@ -21,8 +21,8 @@ class Allocator {
   void add(PhysRun run);
   // Allocates exactly `count` blocks and appends them to `out`. Requires: that many are free.
   // If block `hint` is free, the allocation starts there, so that a growing file stays contiguous.
-  // The rest comes from one free run, preferably near the last allocation. If no run is large
-  // enough, the rest comes from as few runs as possible.
+  // Any blocks that are still needed come from one free run, preferably near the last allocation.
+  // If no run is large enough, they come from as few runs as possible.
   void take(uint64_t count, PhysBlock hint, std::vector<PhysRun>& out);
   [[nodiscard]] uint64_t freeBlocks() const { return freeBlocks_; }
   [[nodiscard]] size_t fragments() const { return byStart_.size(); }

@@ -1,7 +1,9 @@
-// Delays the reuse of freed blocks. Operations may be in flight when a block is freed; the block is
-// reused only after they have all ended. Otherwise a read could return the data of the block's new
-// owner, or a deferred write (logged earlier, written to its block later) could overwrite that
-// data. One reactor thread.
+// Delays the reuse of freed blocks. Operations may be in flight when a block is freed. The block is
+// reused only after all these operations have ended. The delay prevents two errors:
+//  - A read could return the data of the block's new owner.
+//  - A deferred write could overwrite the new owner's data. A *deferred write* is logged first, and
+//    written to its block later.
+// One reactor thread.
 #pragma once
 
 #include <deque>
@@ -45,7 +47,8 @@ class BlockGuard {
     return {this, epoch_};
   }
 
-  // Returns the runs to the allocator once all currently held tickets are released.
+  // *Retires* freed runs: they go back to the allocator once all tickets that are held at the time
+  // of this call have been released.
   void retire(const std::vector<PhysRun>& runs) {
     if (runs.empty()) return;
     for (const PhysRun& run : runs) retiredBlocks_ += run.count;

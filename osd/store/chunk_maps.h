@@ -1,11 +1,12 @@
 // An LRU cache of chunk maps. In the store, a chunk's *map* says where on the disk each of the
-// chunk's blocks lies; it is not the chunk map of a file. The cache loads maps from the store's
-// metadata, one extent group (64 blocks) at a time, and writes changes back later. Each change is
-// also recorded in the History of the chunk's placement group.
+// chunk's blocks lies. (This differs from the chunk map of a file, which the MDS keeps.) The cache
+// loads maps from the store's metadata, and writes changes back later. It loads one *extent group*
+// at a time: the part of a map that describes 64 blocks. Each change is also recorded in the
+// History of the chunk's placement group.
 // One reactor thread; nothing here suspends.
 //
-// Errors: kIo from the database; kCorrupt, naming the chunk, when an entry does not match its
-// checksum.
+// Errors: kIo from the database; kCorrupt if a database entry does not match its checksum. The
+// message of kCorrupt names the chunk.
 #pragma once
 
 #include <bitset>
@@ -50,9 +51,9 @@ class ChunkMap {
     bool mapped = false;   // true if the block has a place (a physical block)
     bool written = false;  // true if the block has a place and data
   };
-  // Calls visit(run, block, extentGroup) for each run in [first, first+count), clipped to that
-  // range. A *run* is a series of blocks that are contiguous on disk. `block` is the run's first
-  // block, counted from the start of the chunk.
+  // Calls visit(run, block, extentGroup) for each run that overlaps [first, first+count). A *run*
+  // is a series of blocks that are contiguous on disk. Each run is clipped to the given range.
+  // `block` is the first block of the clipped run, counted from the start of the chunk.
   template <class F>
   void forRuns(uint32_t first, uint32_t count, F&& visit) const {
     const uint32_t end = first + count;
@@ -99,8 +100,8 @@ class ChunkMaps {
       : metadata_(metadata), history_(history), dataBlocks_(dataBlocks), cacheBytes_(cacheBytes) {}
 
   // Returns the chunk's map, with the extent groups of blocks [first, first+count) loaded. The
-  // chunk need not exist. The map stays cached while the caller holds the ChunkRef, so a later
-  // apply() does not risk an error from loading it again.
+  // chunk need not exist. The map stays cached while the caller holds the ChunkRef. So a later
+  // apply() that changes these blocks need not load the map again, which could fail.
   Result<ChunkRef> open(ChunkId chunk, uint32_t first, uint32_t count);
   Result<ChunkRef> openHeader(ChunkId chunk) { return open(chunk, 0, 0); }
   Result<ChunkRef> openAll(ChunkId chunk) { return open(chunk, 0, kChunkBlocks); }
@@ -116,8 +117,9 @@ class ChunkMaps {
   // Errors: those at the top of this file, and kCorrupt if the source chunk of a clone does not
   // match the record.
   Result<void> apply(const Record& record, Renamed& renamed);
-  // Forgets the placement group's removed chunks whose version is at most `upTo`, oldest first. A
-  // call may stop early; GroupState::trimmed is the version that it reached.
+  // Forgets the placement group's removed chunks that have a version of at most `upTo`, oldest
+  // first. A call may stop early. Afterwards, GroupState::trimmed is the version that the call has
+  // reached.
   Result<void> trimRemovals(GroupId group, ChunkVersion upTo);
   // Writes all buffered changes to the database; see Metadata::flush.
   Result<void> flush(Lsn applied);

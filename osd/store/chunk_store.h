@@ -8,10 +8,12 @@
 //  - RingLog: makes changes durable.
 //  - DeferredWrites: data that is so far durable only in the log.
 //
-// A mutation allocates places and appends one record to the log. Small data goes into that record;
-// large data is made durable in fresh places before the append. Once the record is durable, it is
-// applied to the maps in one step, in log order. Only then is the mutation visible. In the
-// background, a checkpoint writes deferred data to its places, updates LevelDB, and trims the log.
+// A mutation allocates places and appends one record to the log. The data of a small write goes
+// into that record, and is written to its places later (*deferred* data). The data of a large write
+// is made durable in fresh places before the record is appended. Once the record is durable, it is
+// applied to ChunkMaps in one step. Records are applied in log order, and a mutation is visible
+// only after its record is applied. In the background, a checkpoint writes deferred data to its
+// places, updates LevelDB, and trims the log.
 #pragma once
 
 #include <functional>
@@ -38,8 +40,9 @@ namespace cairn::osd {
 
 // The opened files of a store; see store_files.cc.
 struct StoreFiles {
-  // If the data is on a raw device: the file `block` in the store's directory, which names that
-  // device. It is kept open to hold its lock. Otherwise null.
+  // If the data is on a raw device, this is the file `block` in the store's directory, which then
+  // only names that device. The file is kept open in order to hold the lock on it. Null if the data
+  // is not on a raw device.
   std::unique_ptr<File> record;
   std::unique_ptr<File> file;  // superblocks and data; on a raw device, also the log
   std::unique_ptr<File> log;   // the log, when it is a file of its own
@@ -125,9 +128,9 @@ class ChunkStore final : public Store {
     uint64_t written = 0;
   };
   static Occupancy occupancy(const ChunkMap& chunk, uint32_t first, uint32_t count);
-  // Returns one flag for each block of the range: true if its place is shared. Returns an empty
-  // vector if none is shared. While the caller holds the range lock, no further block of the range
-  // can become shared.
+  // Returns one flag for each block of the range: true if the block's place is shared. Returns an
+  // empty vector if no block is shared. While the caller holds the range's lock, no clone can read
+  // the range, so no further block of the range can become shared.
   [[nodiscard]] std::vector<bool> sharedBlocks(const ChunkMap& chunk, uint32_t first,
                                                uint32_t count) const;
 
@@ -140,8 +143,8 @@ class ChunkStore final : public Store {
   Task<Result<void>> writeDirect(Record record, Buffer data, std::vector<PhysRun> fresh);
   Task<Result<void>> writeInline(Record record, Buffer data);
   // Allocates `blocks` places, preferably right after the place of block `first - 1`. `overwriting`
-  // says how many of the new places replace written blocks. Only that many may come from the space
-  // kept for overwrites (StoreOptions::reserveBytes). Errors: kNoSpace.
+  // says how many of the new places replace written blocks. At most `overwriting` places may come
+  // from the space kept for overwrites (StoreOptions::reserveBytes). Errors: kNoSpace.
   Task<Result<std::vector<PhysRun>>> takeBlocks(const ChunkMap& chunk, uint32_t first,
                                                 uint64_t blocks, uint64_t overwriting);
   Task<Result<void>> writeData(const std::vector<Piece>& pieces, Buffer data);
@@ -198,8 +201,9 @@ class ChunkStore final : public Store {
 
 // ---- Shared with the offline checker ----
 
-// Replays log records into maps, history and deferred data. For the records up to `applied`, it
-// restores only the deferred data, because the maps and history in LevelDB already include them.
+// Replays log records to restore the chunks' maps, the history and the deferred data. The maps and
+// the history in LevelDB already include the records up to `applied`. So for those records, only
+// the deferred data is restored.
 class Replayer {
  public:
   Replayer(Env& env, const Superblock& superblock, ChunkMaps& maps, DeferredWrites::Map& deferred,
@@ -219,7 +223,7 @@ class Replayer {
 };
 
 // Scans the LevelDB entries of all chunks. Checks that the block count in each chunk's header
-// agrees with the chunk's map. If a place has several references, checks that all of them are
+// agrees with the chunk's map. If a place has several references, checks that each reference is
 // flagged as shared.
 class MapScanner {
  public:

@@ -1,13 +1,14 @@
-// Blocks that are durable in the write-ahead log but not yet written to their place (their physical
-// block). Readers take these blocks from this object's memory. flush() writes them in order of
-// address, and merges adjacent blocks into one write. One reactor thread.
+// Holds the blocks that are durable in the write-ahead log but not yet written to their *place*
+// (their physical block). Each such block is one *entry* in memory, and readers take the block from
+// that entry. flush() writes the entries in order of address, and merges adjacent blocks into one
+// write. One reactor thread.
 //
 // Invariants
 //  - A place that has an entry is read from that entry, never from the file.
 //  - At most one write per place is in flight: only one flush runs at a time, and it visits each
 //    place once.
 //  - An entry is removed only when it has been written, or when its place is freed. If put()
-//    replaces an entry that flush() is writing, the end of that write does not remove the new one.
+//    replaces an entry while flush() is writing it, the new entry stays after that write has ended.
 #pragma once
 
 #include <map>

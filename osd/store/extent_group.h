@@ -1,6 +1,8 @@
 // An *extent group* holds the places (physical blocks) and checksums of 64 consecutive blocks of a
-// chunk (256 KiB, aligned). It is the unit in which a chunk's map is stored in LevelDB and cached.
-// A block is a hole, reserved (it has a place and reads as zeros) or written.
+// chunk (256 KiB, aligned). A chunk's *map* consists of all the chunk's extent groups. The map is
+// stored in LevelDB, and cached, one extent group at a time.
+// A block is in one of three states: a *hole* has no place; a *reserved* block has a place but
+// reads as zeros; a *written* block has a place and data.
 #pragma once
 
 #include <array>
@@ -31,9 +33,9 @@ class ExtentGroup {
   [[nodiscard]] bool empty() const { return runs_.empty(); }
   [[nodiscard]] uint32_t blocks() const;  // the number of written or reserved blocks
 
-  // Maps the blocks [first, first+count) to consecutive places from `phys` on. The blocks become
-  // written, with the checksums `crcs`, or reserved if `crcs` is null. If a block had another place
-  // before, that place is appended to `freed`.
+  // Maps the blocks [first, first+count) to consecutive places, starting at `phys`. If `crcs` is
+  // null, the blocks become reserved. Otherwise they become written, with the checksums `crcs`. If
+  // a block had another place before, that place is appended to `freed`.
   void assign(uint32_t first, uint32_t count, PhysBlock phys, const uint32_t* crcs,
               std::vector<PhysRun>& freed);
   void clear(uint32_t first, uint32_t count, std::vector<PhysRun>& freed);
@@ -41,8 +43,8 @@ class ExtentGroup {
   // reference is appended to `named`.
   void share(uint32_t first, uint32_t count, PhysBlock phys, const uint32_t* crcs,
              std::vector<PhysRun>& freed, std::vector<PhysRun>& named);
-  // Flags [first, first+count) as shared. Returns false and changes nothing unless these blocks are
-  // written and have consecutive places from `phys` on.
+  // Flags the blocks [first, first+count) as shared. The blocks must be written and must have
+  // consecutive places, starting at `phys`. Otherwise returns false and changes nothing.
   bool markShared(uint32_t first, uint32_t count, PhysBlock phys);
 
   // Approximate memory use.

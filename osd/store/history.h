@@ -1,24 +1,25 @@
-// The history of each placement group. A history has two parts: the group's state, and an index of
-// the last change of each chunk. Both are stored in LevelDB (metadata.h); only the state is also
-// cached in memory. ChunkMaps tells this class about every change. One reactor thread; nothing here
-// suspends.
+// The history of each placement group. A history has two parts: the group's *state*, and an *index*
+// with one entry for the last change of each chunk. Both parts are stored in LevelDB (metadata.h).
+// The state is also cached in memory. ChunkMaps tells this class about every change. One reactor
+// thread; nothing here suspends.
 //
-// A group's mutations are numbered. These numbers are *versions*, and a chunk has the greatest
-// version of its mutations. The state (GroupState) has three versions:
+// A group's mutations are numbered, and these numbers are called *versions*. A chunk's version is
+// the greatest version of any mutation of that chunk. The state (GroupState) has three versions:
 //   - `last`: the greatest version of any mutation of the group in this store.
 //   - `committed`: all mutations up to this version are durable on every in-sync OSD.
 //   - `trimmed`: the index may lack the entry of a removal whose version is at most this one.
 //
 // Invariants
-//   - Each existing chunk has exactly one entry, in its group's index, under the chunk's version.
-//     The same holds for a removed chunk for a while: its removal is *remembered*.
+//   - Each existing chunk has exactly one entry, in its group's index, under the chunk's version. A
+//     removed chunk also has such an entry for a while. During that time, the removal is said to be
+//     *remembered*.
 //   - A group that has an entry also has a state. No entry has a version above the state's `last`.
 //   - A removal is remembered only if its version is above the state's `trimmed`.
 //   - A fill is remembered only if its version is above the state's `committed`. A fill is a write
 //     into holes; it can be rolled back while it is remembered.
 //
-// Errors: kIo from the database; kCorrupt, naming the group, when an entry does not match its
-// checksum.
+// Errors: kIo from the database; kCorrupt if a database entry does not match its checksum. The
+// message of kCorrupt names the group.
 #pragma once
 
 #include <functional>
@@ -49,21 +50,21 @@ class History {
   using Visit = std::function<bool(const Changed&)>;
   Result<void> scan(GroupId group, const Changed& after, const Visit& visit);
 
-  // Records that a mutation has been applied. `stamp` gives the mutation's group and version, and a
-  // value for `committed`. The state's `last` and `committed` rise to these values if they are
-  // lower.
+  // Records that a mutation has been applied. In the state of `stamp.group`, raises `last` to at
+  // least `stamp.version`, and `committed` to at least `stamp.committed`.
   void note(const Stamp& stamp);
   // Records a fill; call it after note(). Idempotent.
   void filled(GroupId group, const Fill& fill);
   // Records the rollback of a fill. Idempotent.
   void unfilled(GroupId group, ChunkVersion version);
-  // The fill with this version. Null if the group has no such fill that can still be rolled back.
+  // The group's remembered fill with this version. Null if there is none.
   [[nodiscard]] const Fill* fillOf(GroupId group, ChunkVersion version) const;
   void trimmed(GroupId group, ChunkVersion upTo);
-  // Sets the state's `committed` to 0 and forgets the fills. Call it before *dropping* the group:
-  // deleting all its chunks from this store. A dropped chunk leaves no entry in the index, unlike a
-  // removed one. So if a crash interrupts the drop, the index does not show that chunks are
-  // missing. `committed` = 0 is then the only sign that the group is not up to date in this store.
+  // Sets the state's `committed` to 0 and forgets the fills. Call it before the group is *dropped*,
+  // that is, before all its chunks are deleted from this store. Unlike a removed chunk, a dropped
+  // chunk leaves no entry in the index. So if a crash interrupts the drop, the index does not show
+  // that chunks are missing. A `committed` of 0 is then the only sign that the group is not up to
+  // date in this store.
   void dropping(GroupId group);
   // The next three functions maintain the index entry of a chunk.
   void add(GroupId group, const Changed& change);

@@ -1,8 +1,9 @@
 // The part of the offline checker that compares the history (history.h) with the chunks. The
 // history has an index for each placement group, in which an entry records a chunk's last change.
-// The index must have one entry for each existing chunk, one for each removed chunk whose removal
-// is still on record, and no others. No entry's version may exceed the version of the group's last
-// change (GroupState::last).
+// The index must have exactly these entries:
+//  - one for each existing chunk;
+//  - one for each removed chunk that still has a tombstone in the metadata.
+// No entry's version may exceed the version of the group's last change (GroupState::last).
 #pragma once
 
 #include <functional>

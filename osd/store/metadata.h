@@ -1,8 +1,10 @@
-// The store's LevelDB: keys, values, and a write-behind buffer. A key that changes often is written
-// only once per flush. Changes can safely wait in the buffer, because the write-ahead log makes
-// them durable. Reads see the buffered changes. One reactor thread. Errors: kIo and kCorrupt from
-// the database. Once a write to the database has failed, the database is incomplete, so every later
-// call that needs the database fails.
+// The store's LevelDB: keys, values, and a write-behind buffer. Because of the buffer, a key that
+// changes often is written only once per flush. The changes of a mutation can safely wait in the
+// buffer, because the store's write-ahead log has already made them durable. Reads see the buffered
+// changes. One reactor thread.
+//
+// Errors: kIo and kCorrupt from the database. After a write to the database has failed, the
+// database is incomplete. So every later call that needs the database fails too.
 #pragma once
 
 #include <functional>
@@ -31,8 +33,9 @@ struct ChunkHeader {
   static std::optional<ChunkHeader> decode(std::string_view key, std::string_view value);
 };
 
-// The *history index* lists the last change of each chunk, by placement group (history.h). This is
-// the value of one entry. The entry's group, version and chunk are in its key (keys::ChangeKey).
+// The *history index* lists the last change of each chunk, by placement group (history.h).
+// ChangeFlags is the value of one entry of that index. The entry's group, version and chunk are in
+// the entry's key (keys::ChangeKey).
 struct ChangeFlags {
   bool removed = false;
 
@@ -65,15 +68,16 @@ inline constexpr char kChangePrefix = 'i';
 inline constexpr char kRemovedPrefix = 'r';
 
 // In group() and ChunkKey::group, "group" means an *extent group*, not a placement group. An extent
-// group is a database entry that describes kGroupBlocks blocks of a chunk. A chunk's header sorts
-// directly before its extent groups, because they are read together.
+// group is a database entry that describes kGroupBlocks blocks of a chunk. A chunk's header and its
+// extent groups are read together, so the header's key sorts directly before the keys of the extent
+// groups.
 std::string header(ChunkId chunk);
 std::string group(ChunkId chunk, uint32_t group);
 struct ChunkKey {
   ChunkId chunk;
   std::optional<uint32_t> group;  // nullopt for the header
 };
-// nullopt unless it is the key of a header or an extent group.
+// Returns nullopt if `key` is neither a header's key nor an extent group's key.
 std::optional<ChunkKey> parse(std::string_view key);
 
 // The tombstone of a removed chunk.
@@ -100,8 +104,8 @@ class Metadata {
 
   Result<std::optional<std::string>> get(std::string_view key);
   void put(std::string key, std::string value);
-  // Like put(), for a key that is in neither buffer nor database. If del() follows before the next
-  // flush, neither the put nor the deletion is written to the database.
+  // Like put(), but requires that the key is new: it is not in the buffer or in the database. If
+  // del() deletes the key before the next flush, nothing is written to the database for this key.
   void putNew(std::string key, std::string value);
   void del(std::string key);
   // Visits keys in order from `from`, until `visit` returns false. `visit` must not modify the
@@ -110,7 +114,8 @@ class Metadata {
   Result<void> scan(std::string_view from, const Visit& visit);
 
   [[nodiscard]] size_t bufferedBytes() const { return bufferedBytes_; }
-  // Writes the buffer and `applied` to the database in one batch; not durable before sync().
+  // Writes the buffered changes to the database in one batch. The same batch stores `applied` under
+  // keys::kApplied. The batch is not guaranteed to be durable before sync().
   Result<void> flush(Lsn applied);
   // Bypasses the buffer. Durable when it completes.
   Task<Result<void>> putDurably(std::string key, std::string value);

@@ -1,5 +1,6 @@
-// The records of the store's write-ahead log. They describe physical changes, so replaying a record
-// a second time changes nothing. See osd/FORMAT.md.
+// The records of the store's write-ahead log. A record describes the result of a change, such as
+// the *place* (disk block) that each block of a chunk has afterwards. So replaying a record a
+// second time changes nothing. See osd/FORMAT.md.
 //
 // Each record has a *stamp* (Stamp in osd/store.h). The stamp gives the placement group, the number
 // of the mutation in that group (`version`), and the group's `committed` number. All mutations up
@@ -14,7 +15,8 @@
 
 namespace cairn::osd {
 
-// Blocks [first, first+count) of a chunk and where they lie.
+// Says that the blocks [first, first+count) of a chunk lie at consecutive places, starting at
+// `phys`.
 struct Piece {
   uint32_t first = 0;
   uint32_t count = 0;
@@ -66,12 +68,13 @@ struct Record {
   // Encodes the record. For kInline, the result lacks the data; the caller must append it.
   [[nodiscard]] std::string encode() const;
   // Returns nullopt if the record is malformed, or is impossible in a store with `dataBlocks`
-  // blocks. `data` is an output: the payload of a kInline record, whose size is checked too. For
-  // other kinds, `data` is set to empty.
+  // blocks. A kInline record with a payload of the wrong size counts as malformed. `data` is an
+  // output: it is set to the payload of a kInline record, and to empty for other kinds.
   static std::optional<Record> decode(Bytes bytes, uint64_t dataBlocks, Bytes& data);
 };
 
-// Appends a piece, merging it with the last if they are contiguous in the chunk and on disk.
+// Appends `piece`. Merges it with the last element of `pieces` if the two are contiguous both in
+// the chunk and on disk.
 void appendPiece(std::vector<Piece>& pieces, Piece piece);
 
 }  // namespace cairn::osd

@@ -18,13 +18,13 @@ class SharedPlaces {
  public:
   // Adds a reference to each place of the run.
   void add(PhysRun run);
-  // Drops a reference to each place of the run. Appends the places that have no reference left to
-  // `unnamed`.
+  // Drops one reference to each place of the run. If that was a place's last reference, appends the
+  // place to `unnamed`.
   void release(PhysRun run, std::vector<PhysRun>& unnamed);
   [[nodiscard]] bool contains(PhysBlock block) const;
   [[nodiscard]] bool empty() const { return runs_.empty(); }
-  // Subtracts one from every count. Call it once after rebuilding the counts, because the rebuild
-  // calls add() even for the first reference to a place.
+  // Subtracts one from every count. Call it once after rebuilding the counts. The rebuild calls
+  // add() for every reference to a place, including the first reference, which must not be counted.
   void discountFirst();
 
  private:

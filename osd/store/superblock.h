@@ -1,5 +1,6 @@
-// The first blocks of a store: its format, identity and layout. Store::create() writes two copies.
-// Their contents change only when the store is upgraded to a newer format version.
+// The superblock lies at the start of a store, and records the store's format, identity and layout.
+// Store::create() writes two copies of it. The copies change only when the store is upgraded to a
+// newer format version.
 #pragma once
 
 #include <string>
@@ -50,7 +51,7 @@ struct DamagedSuperblock {
   Error error;
   uint64_t copy = 0;
 };
-// Returns the first intact copy. If the other is damaged, reports it through `damage`.
+// Returns the first intact copy. If the other copy is damaged, describes that copy in `damage`.
 Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string& path,
                                         std::optional<DamagedSuperblock>* damage);
 

@@ -1,5 +1,7 @@
-// Simulates an administrator of a cluster under load. Marks OSDs out and in, reweights, adds and
-// removes them; changes a pool's device class, min-size and copy count; pauses rebalancing.
+// Simulates an administrator of a cluster under load. The administrator:
+//  - marks OSDs out and in, changes their weights, and replaces them;
+//  - changes a pool's device class, min-size and copy count;
+//  - pauses and resumes rebalancing.
 #pragma once
 
 #include <set>
@@ -23,7 +25,9 @@ class Administrator {
   void setSizes();
   void weigh(size_t osd, uint32_t weight);
   void pause(bool paused);
-  // Marks the OSD out, drains and removes it, and starts a new one in its place.
+  // Marks the OSD out and waits until its data has moved to other OSDs. Then removes the OSD and
+  // starts a new one in its place. If the data does not move in time, the OSD only stays marked
+  // out.
   void replace(size_t osd);
   Result<void> setPool(const std::function<void(schema::PoolSet::Builder)>& fill);
 

@@ -1,15 +1,16 @@
 // Records the operations on one shared 4 KiB block and checks that they are linearizable. That is,
-// some sequential order of the operations must explain the result of every read. If A ended before
-// B began, A must precede B in that order. An operation without a reply may have taken effect at
-// any time since it began, or never.
+// some sequential order of the operations must explain the result of every read. If operation A
+// ended before operation B began, A must precede B in that order. An operation that got no reply
+// may have taken effect at any time since it began, or may never take effect.
 //
-// Kind::kCopy copies the block from one file to a second file, so a history covers the block in
-// both files.
+// Kind::kCopy copies the block from one file to a second file. So a BlockHistory tracks two blocks:
+// one in each file.
 //
-// The check runs after the recording. It goes through the events, and keeps the set of all states
-// that some valid order can reach. To keep that set small, it delays the effect of a change until
-// the change ends or another operation depends on it (G. Lowe, "Testing for linearizability",
-// 2017). No I/O.
+// The check runs after the recording. It goes through the *events* (the begin and the end of each
+// operation) in time order. It keeps the set of all states that some valid order of the operations
+// can reach. To keep that set small, the check applies a change as late as possible: when the
+// change ends, or when another operation depends on the change (G. Lowe, "Testing for
+// linearizability", 2017). No I/O.
 #pragma once
 
 #include <array>
@@ -28,7 +29,7 @@ class BlockHistory {
   // A cell is a part of a block and holds one number. 0 stands for zeros.
   static constexpr size_t kCells = 4;
   static constexpr uint64_t kCellBytes = kBlockSize / kCells;
-  // The cells of the first file's block, followed by those of the second's.
+  // The cells of the first file's block, followed by the cells of the second file's block.
   using Content = std::array<uint64_t, 2 * kCells>;
   static constexpr size_t kFrom = 0, kTo = kCells;
 
@@ -45,18 +46,23 @@ class BlockHistory {
   // ---- Recording ----
   Id begin(Op op, std::string who);
   void end(Id id);  // the operation succeeded
-  // Ends a read. `seen`: bit mask of the cells that lay within the file; only these are checked.
+  // Ends a read that returned `found`. `seen` is a bit mask of the cells that lay before the end of
+  // the file. Only these cells are checked.
   void endRead(Id id, const Content& found, uint8_t seen = 0xff);
-  // The operation failed. It may have taken effect before this call, but cannot do so later.
+  // The operation failed. It may have taken effect before this call, but it cannot take effect
+  // later.
   void refuse(Id id);
-  void durable(Id id);  // the operation succeeded and survives any crash
+  // Marks an operation as one that survives any crash. The operation must have succeeded (end()).
+  void durable(Id id);
 
   // ---- Checks: return the violation, or an empty string ----
   [[nodiscard]] std::string check();
   // Checks the content `found` after a crash of the whole cluster or of all mounts, and starts a
-  // new history. If all completed changes were durable, the check is as strict as without a crash.
-  // Otherwise a cell may hold its initial value or any value written to it, unless a durable change
-  // has definitely overwritten that value.
+  // new history.
+  //  - If every successful change was durable, the check is as strict as without a crash.
+  //  - Otherwise each cell is checked separately. A cell may hold its initial value, or a value
+  //    that some change wrote to it. But a value is ruled out if a durable change has definitely
+  //    overwritten it.
   [[nodiscard]] std::string crashed(const Content& found);
 
  private:

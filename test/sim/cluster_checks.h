@@ -1,5 +1,5 @@
 // Checks of a whole cluster at rest. Requires: all mounts have ended, and all daemons are up. Call
-// them from the test's main flow; a violation fails the test.
+// these functions from the test's main flow. A violation fails the test.
 #pragma once
 
 #include "test/sim/sim_cluster.h"
@@ -11,15 +11,18 @@ enum class Equality : uint8_t {
   kBelowSize,  // compare up to end of file; a killed mount may leave unequal copies past it
 };
 
-// Waits until deleted chunks and orphans are gone, every group has all its copies or shards, OSDs
-// have dropped the groups that they left, and no stripe change is staged. Fails on a timeout.
+// Waits until all of these hold, and fails the test on a timeout:
+//  - Deleted chunks and orphans are gone.
+//  - Every placement group has all its copies or shards.
+//  - Each OSD has dropped its data of the groups that it has left.
+//  - No change of a stripe is staged.
 void checkDrained(SimCluster& cluster);
-// The MDS's invariants hold.
+// Checks that the MDS's invariants hold.
 void checkState(SimCluster& cluster);
-// OSDs store exactly the chunks that the MDS knows. The members of a group hold identical copies
-// or, in an erasure-coded pool, matching shards.
+// Checks that the OSDs store exactly the chunks that the MDS knows. Also checks that the members of
+// each group hold identical copies or, in an erasure-coded pool, matching shards.
 void checkReplicas(SimCluster& cluster, Equality equality);
-// Stops the daemons and runs the offline checker, which must find nothing.
+// Stops each OSD and runs the offline checker on its store. The checker must find no problem.
 void checkStores(SimCluster& cluster);
 
 }  // namespace cairn::sim::test

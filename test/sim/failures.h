@@ -9,7 +9,7 @@
 namespace cairn::sim::test {
 
 Duration upTo(SimWorld& world, Duration most);
-// SIGKILL of a daemon at a random moment, and its restart some time later.
+// Kills a random daemon (an OSD or the MDS) as if by SIGKILL, and restarts it some time later.
 void killDaemon(Load& load);
 // Injects a network fault, slows a disk or pauses a process, for up to `most`.
 void disturb(Load& load, Duration most);
@@ -17,7 +17,8 @@ void disturb(Load& load, Duration most);
 // Runs the simulation until a stripe change is in progress, or gives up after 2 s. Returns at once
 // in a cluster without erasure coding.
 void untilStaged(Load& load);
-// Runs until a new primary is in the middle of taking over a group, or gives up after 4 s.
+// Runs the simulation until a new primary is in the middle of taking over a group, or gives up
+// after 4 s.
 void untilTakingOver(Load& load);
 // Picks `count` distinct OSDs at random.
 std::vector<size_t> someOsds(SimCluster& cluster, size_t count);
@@ -28,15 +29,16 @@ void sendAway(SimCluster& cluster, const std::vector<size_t>& which,
 // The load continues meanwhile.
 void longAbsence(Load& load, size_t most);
 
-// Kills daemons one after the other, each during the recovery from the previous kill.
+// Kills OSDs one after the other, each while the cluster is recovering from the previous kill.
 void killInTurn(Load& load);
-// Cuts the power of all machines. Then, a random number of times (perhaps zero), restarts the
-// daemons and cuts the power again before the cluster is back in service. No mount survives.
+// Cuts the power of all machines. Then repeats the following a random number of times, perhaps
+// zero: restarts the daemons, and cuts the power again before the cluster is back in service. No
+// mount survives.
 void losePowerInTurn(SimCluster& cluster);
 
-// A random set of disk faults that damage a block silently when it is written. The damage lasts
-// until the block is rewritten. Transient read errors are left out, because they could recur after
-// the block has been repaired.
+// Returns a random set of disk faults. Each fault silently damages a block when the block is
+// written, and the damage lasts until the block is rewritten. The set never includes transient read
+// errors, because such an error could recur after the block has been repaired.
 DiskFaults lies(SimCluster& cluster, size_t osd);
 
 }  // namespace cairn::sim::test
