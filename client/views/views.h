@@ -1,6 +1,6 @@
 // Directories that show data as files. A directory with the extended attribute user.cairn.kind is a
-// view: its data lies in ordinary files in the hidden directory `.cairn`, and an engine (engine.h)
-// derives the files that people see. README.md has the rules.
+// view. The view's data is stored in ordinary files in its hidden subdirectory `.cairn`. From this
+// data, an engine (engine.h) computes the files that users see. README.md has the rules.
 #pragma once
 
 #include <memory>
@@ -10,12 +10,14 @@
 
 namespace cairn::client {
 
-// The attribute that makes an empty directory a view. Its value is the kind and the version of the
-// kind's format: "timeseries 2". Setting the value to "" removes the view and its data.
-// Removing the attribute fails with kPermission.
+// Setting this attribute on an empty directory turns the directory into a view. The value is the
+// kind of view and the version of that kind's format, such as "timeseries 2". Setting the value to
+// "" removes the view and its data. In contrast, removexattr(2) of the attribute fails with
+// kPermission.
 inline constexpr std::string_view kViewMark = "user.cairn.kind";
 // The filesystem's root directory has one extended attribute for each view, so that tools can find
-// all views. Its name is this prefix, followed by the inode number of the view's directory.
+// the views. The attribute's name is this prefix, followed by the inode number of the view's
+// directory. A view that was created as a subdirectory of another view has no such attribute.
 inline constexpr std::string_view kViewRecord = "trusted.cairn.view.";
 
 // Wraps `below` and shows its views. Calls for ordinary files and directories are passed to

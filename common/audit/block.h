@@ -19,8 +19,8 @@ std::string fileName(uint64_t first);
 std::optional<uint64_t> firstInFile(std::string_view name);
 
 // Describes one block. The trail's records form a hash chain, whose latest hash is called the
-// *head* (record.h). analyze() computes a Summary from the block's records and from the head as it
-// was before the block.
+// *head* (record.h). analyze() computes a Summary from the block's records and from `before`, the
+// head that precedes the block's first record.
 struct Summary {
   uint64_t first = 0, last = 0;
   int64_t oldestUs = 0, newestUs = 0;
@@ -48,14 +48,15 @@ struct Block : Summary {
   uint64_t runBytes = 0, filterBytes = 0, packedBytes = 0, filterCrc = 0, packedCrc = 0;
 
   [[nodiscard]] uint64_t end() const { return offset + kHeaderBytes + filterBytes + packedBytes; }
-  // Errors: kCorrupt, and those of `read`.
+  // These two calls read the block's Bloom filter and its decompressed run.
+  // Errors of both: kCorrupt, and the errors of `read`.
   [[nodiscard]] Result<std::string> filter(const ReadAt& read) const;
   [[nodiscard]] Result<std::string> run(const ReadAt& read) const;
 };
 
 struct FileLayout {
   std::vector<Block> blocks;
-  std::vector<std::string> damage;  // one message for each range that is not an intact block
+  std::vector<std::string> damage;  // one message for each damaged range of bytes
 };
 // Reads the block headers of a file. After a damaged range, continues at the next intact header.
 Result<FileLayout> readLayout(const ReadAt& read, uint64_t fileBytes);

@@ -1,6 +1,6 @@
 // Reads and writes plain files. Pass KvFactory::files() as `files`, so that the simulator can
-// replace the filesystem. Every call blocks, so a daemon must call these functions on its thread
-// pool. Error messages name the file.
+// replace the filesystem. These functions block, so a daemon must call them on its thread pool.
+// Each error message contains the name of the file.
 #pragma once
 
 #include "common/base/result.h"

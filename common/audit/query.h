@@ -1,5 +1,6 @@
 // The conditions of a search in the audit trail. makeFilter() builds the Bloom filter of a block of
-// records (block.h); a search uses it to skip blocks that cannot match. Any thread.
+// records (block.h). A search uses these filters to skip blocks that cannot hold a matching record.
+// Any thread.
 #pragma once
 
 #include <span>
@@ -10,8 +11,8 @@ namespace cairn::audit {
 
 // A field that keeps its default value matches every record.
 struct Query {
-  // An fnmatch(3) pattern, in which "*" also matches slashes. It must match the record's path, the
-  // record's new path, or an ancestor directory of one of these two.
+  // An fnmatch(3) pattern, in which "*" also matches slashes. The pattern must match Record::path,
+  // Record::newPath, or a directory above either path. For example, "/a" matches the path "/a/b/c".
   std::string path = {};
   uint32_t uid = kUnknownId;  // matches Record::uid or Record::loginUid
   std::string host = {};      // matches Record::host or Record::address
@@ -20,7 +21,8 @@ struct Query {
   int64_t sinceUs = INT64_MIN, untilUs = INT64_MAX;
 
   [[nodiscard]] bool matches(const Record& record) const;
-  // Returns false only if a block's `filter` proves that no record of the block matches.
+  // `filter` is the Bloom filter of a block. False means that no record of the block matches. True
+  // means that the block's records must be checked with matches().
   [[nodiscard]] bool mayMatch(std::string_view filter) const;
   [[nodiscard]] bool overlaps(int64_t oldestUs, int64_t newestUs) const {
     return newestUs >= sinceUs && oldestUs <= untilUs;

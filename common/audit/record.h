@@ -36,7 +36,7 @@ struct Record {
   [[nodiscard]] bool decode(std::string_view bytes);
 };
 
-// A run is a sequence of encoded records, each prefixed with its length.
+// A *run* is a sequence of encoded records, each prefixed with its length.
 void appendToRun(std::string& run, std::string_view record);
 // The returned string views point into `run`. Errors: kCorrupt.
 Result<std::vector<std::string_view>> splitRun(std::string_view run);
@@ -45,8 +45,8 @@ Result<std::vector<Record>> decodeRun(std::string_view run);
 // A SHA-256 value, or an Ed25519 key.
 using Digest = std::array<uint8_t, 32>;
 Digest sha256(std::string_view bytes);
-// Extends the hash chain by one encoded record and returns the new head, the chain's latest hash.
-// The head before record 1 is all zeros.
+// Extends the hash chain by one encoded record, and returns the new *head*. The head is the chain's
+// latest hash. Before record 1, the head is all zeros.
 Digest chain(const Digest& head, std::string_view record);
 std::string_view rawOf(const Digest& digest);
 // Returns the first 32 bytes of `bytes`. Shorter input is padded with zeros.

@@ -1,6 +1,7 @@
 // A seal is a signature over the *head*, the latest hash in the audit trail's hash chain
-// (FORMAT.md). Each secret key signs one seal, and the hash of that key is the next secret key. A
-// hash cannot be reversed, so a stolen key cannot be used to forge earlier seals. Any thread.
+// (FORMAT.md). Each secret key signs only one seal. The next secret key is a hash of the current
+// one. A hash cannot be reversed, so a stolen key does not reveal the earlier keys, and cannot be
+// used to forge earlier seals. Any thread.
 #pragma once
 
 #include <optional>
@@ -14,8 +15,8 @@ struct Seal {
   static constexpr size_t kBytes = 232;
 
   Uuid cluster;
-  uint64_t first = 1;   // the oldest record that is kept; earlier ones have expired
-  uint64_t number = 0;  // the newest record that `head` covers
+  uint64_t first = 1;   // number of the oldest record that is kept; earlier ones have expired
+  uint64_t number = 0;  // number of the newest record that `head` covers
   int64_t timeUs = 0;
   Digest head{};
   Digest previous{};        // SHA-256 of the previous seal; zeros in the first seal

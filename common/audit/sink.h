@@ -22,15 +22,16 @@ class Sink {
   Sink(Env& env, Destination to) : env_(env), to_(std::move(to)) {}
 
   // `run` is a sequence of encoded records (appendToRun() in record.h).
-  // To a file: the records are durable on completion.
-  // To a syslog server: the server acknowledges nothing. So an error can mean that records of
-  // earlier, successful calls were lost too. The call after an error reconnects. An empty `run`
-  // only tests the connection.
+  //   - If the destination is a file, the records are durable when the call completes.
+  //   - A syslog server acknowledges nothing, so success does not prove that the records arrived.
+  //     An error can therefore mean that records of earlier, successful calls were lost too. After
+  //     an error, the next call reconnects. An empty `run` only tests the connection.
   Task<Result<void>> send(std::string run);
-  // Makes a waiting send() to a syslog server fail, and all later ones too.
+  // If the destination is a syslog server, makes the running send() and every later send() fail.
   void stop();
-  // True if the last send() failed because the server had closed the connection cleanly. A clean
-  // close means that the server read all the data that it received.
+  // True if the last send() failed because the server had closed the connection cleanly, without a
+  // TCP reset. A server that closes with unread data causes a reset. So a clean close shows that
+  // the server had read all the data that had reached it.
   [[nodiscard]] bool closedInOrder() const { return closedInOrder_; }
 
  private:

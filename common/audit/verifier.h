@@ -1,7 +1,7 @@
 // Checks the files of an audit trail: the checksums, the hash chain, the search filters and the
 // seals. A *seal* is a signature over the hash chain up to one record (seal.h). If copies of seals
-// are kept elsewhere, such as at the OSDs, pass them to expect(). The verifier then also checks
-// that the trail contains these seals. One thread.
+// are kept elsewhere, such as at the OSDs, call expect() for each copy. The verifier then also
+// checks that the trail contains these seals. One thread.
 #pragma once
 
 #include <deque>
@@ -18,9 +18,9 @@ struct Verdict {
   uint64_t unsealed = 0;  // records not covered by the newest seal
   int64_t oldestUs = 0, newestUs = 0;
   std::optional<Seal> newestSeal;
-  // Describes the newest seal that was given to Verifier::expect() but could not be checked; empty
-  // if there is none. A seal cannot be checked if its record has expired from the trail, or lies
-  // before the verifier's `from`.
+  // A seal that was given to Verifier::expect() cannot be checked if the record with its number has
+  // expired from the trail, or lies before the `from` of Verifier's constructor. This text
+  // describes the newest such seal. It is empty if there is no such seal.
   std::string expiredSeal;
 };
 
@@ -29,27 +29,30 @@ class Verifier {
   // Records before `from` are not checked and may be missing.
   explicit Verifier(uint64_t from = 1) : from_(from), next_(from) {}
 
-  // Declares that the trail must contain the seal with this number and Seal::name(). `holder` says
-  // where a copy of the seal is kept. Call this before the first addFile().
+  // Declares that the trail must contain the seal with this Seal::number and this Seal::name().
+  // `holder` says, for use in messages, where a copy of the seal is kept. Call expect() before the
+  // first addFile().
   void expect(const std::string& holder, uint64_t number, const std::string& name);
-  // Add files in the order of their first records.
+  // `first` is the number of the file's first record. Add the files in ascending order of `first`.
   void addFile(uint64_t first, std::string_view bytes);
   Verdict finish();
 
  private:
   Result<void> addBlock(const Block& block, const ReadAt& read);
   void addSeal(const Record& record);
-  // Called after a gap or damage: the next record cannot be checked against earlier records.
+  // Forgets the earlier records. Called after a gap or damage, because the next record cannot be
+  // checked against them.
   void interrupt();
 
   const uint64_t from_;
   uint64_t next_;
-  // For each recently checked record, oldest first: the head of the hash chain after that record.
+  // For each recently checked record, oldest first: the latest hash of the chain after that record.
   std::deque<Digest> heads_;
   std::optional<Seal> previous_;
   // The first and last number of each range of missing records.
   std::vector<std::pair<uint64_t, uint64_t>> gaps_;
-  // The expected seals that were not found yet: (number, name) -> the holders given to expect().
+  // The expected seals that were not found yet. Maps a seal's (number, name) to the holders that
+  // were given to expect().
   std::map<std::pair<uint64_t, std::string>, std::string> expected_;
   Verdict verdict_;
 };

@@ -6,9 +6,11 @@
 
 namespace cairn {
 
-// True if a read at `accessNs` updates the atime. It does so if the atime is not later than the
-// mtime or the ctime, or is at least a day old. `always` selects strictatime. The atime never moves
-// backwards.
+// True if a read at `accessNs` updates the atime. The atime never moves backwards, so the result is
+// false if `accessNs <= atimeNs`. Otherwise the result is true in each of these cases:
+//   - `always` is set (strictatime).
+//   - The mtime or the ctime is equal to or later than the atime.
+//   - The atime is at least a day old.
 constexpr bool accessDue(int64_t atimeNs, int64_t mtimeNs, int64_t ctimeNs, int64_t accessNs,
                          bool always) {
   if (accessNs <= atimeNs) return false;

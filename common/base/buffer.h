@@ -1,10 +1,11 @@
 // Aligned, reference-counted byte buffers for bulk data. Data moves between sockets and disks
 // without a copy.
 //
-// BufferPool keeps freed blocks for reuse, in power-of-two size classes from 4 KiB to 4 MiB. The
-// reason: the page faults of fresh memory cost more than a copy of the data would. The pool may own
-// an arena: one contiguous region that can be registered with io_uring. Blocks come from the arena
-// until it is exhausted.
+// A *block* here is one allocation of memory. BufferPool keeps freed blocks for reuse, because the
+// page faults of fresh memory cost more than a copy of the data would. The blocks are kept in
+// power-of-two size classes from 4 KiB to 4 MiB. The pool may own an *arena*: one contiguous region
+// that can be registered with io_uring. New blocks come from the arena until the arena is full, and
+// then from the heap.
 //
 // Thread: a pool and its buffers may be used on any thread. Only one thread at a time may use a
 // given Buffer object. Ownership: a Buffer may outlive its pool; the pool's memory lives until the
@@ -56,8 +57,8 @@ class Buffer {
     return *this;
   }
   ~Buffer() {
-    // As in shared_ptr, the memory order ensures that this owner's accesses happen before the last
-    // owner frees the block.
+    // As in shared_ptr, acq_rel ensures that this Buffer's accesses to the block happen before the
+    // last Buffer frees the block.
     if (block_ && block_->references.fetch_sub(1, std::memory_order_acq_rel) == 1)
       detail::freeBlock(block_);
   }
@@ -79,17 +80,17 @@ class Buffer {
 
 class BufferPool {
  public:
-  // `limitBytes` bounds only the memory cached for reuse. The pool does not bound the memory in
-  // use; callers do that by limiting their queues. `arenaBytes` is the size of the arena, rounded
-  // up to 4 MiB, and comes on top of that limit. The arena uses no physical memory until it is
-  // touched or registered.
+  // `limitBytes` bounds only the freed memory that is kept for reuse. The pool does not bound the
+  // memory in use; callers must bound it by limiting their queues. `arenaBytes` is the size of the
+  // arena, and is rounded up to a multiple of 4 MiB. The arena does not count towards `limitBytes`.
+  // It uses no physical memory until it is touched or registered.
   explicit BufferPool(size_t limitBytes = 256u << 20, size_t arenaBytes = 0);
   ~BufferPool();
   BufferPool(const BufferPool&) = delete;
   BufferPool& operator=(const BufferPool&) = delete;
 
-  // Returns `size` uninitialized bytes, aligned to 4 KiB. The allocation is a multiple of 4 KiB,
-  // so the caller may also use the memory after `size`, up to the next such multiple.
+  // Returns `size` uninitialized bytes, aligned to 4 KiB. The caller may use the memory up to the
+  // next multiple of 4 KiB. For example, after get(5000) it may use 8192 bytes.
   [[nodiscard]] Buffer get(size_t size);
   // As get(), but the bytes are zero.
   [[nodiscard]] Buffer zeroed(size_t size);

@@ -1,4 +1,5 @@
-// Integers and byte strings in stored records. Fixed integers are little-endian. Any thread.
+// Encodes and decodes integers and byte strings in stored records. Fixed-width integers are
+// little-endian. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -42,8 +43,9 @@ class Encoder {
   std::string out_;
 };
 
-// Reads what Encoder wrote. After a malformed or missing field, done() is false and further fields
-// read as zero or empty. The exception is rest(), which still returns the remaining input.
+// Reads the output of an Encoder. After a malformed or missing field, done() is false, and every
+// further read returns zero or an empty string. There are two exceptions: delta() returns its
+// `base`, and rest() still returns the remaining input.
 class Decoder {
  public:
   explicit Decoder(std::string_view in) : in_(in) {}

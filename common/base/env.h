@@ -1,5 +1,5 @@
-// The services that a daemon uses. main() creates one Env and passes it down; the simulator creates
-// one for each simulated process. An Env owns nothing, and the services outlive the daemon.
+// The services that a daemon uses. main() creates one Env and passes it down. The simulator creates
+// one Env for each simulated process. An Env does not own the services; they outlive the daemon.
 #pragma once
 
 namespace cairn {
@@ -23,7 +23,8 @@ struct Env {
   BufferPool& buffers;
   Log& log;
   MetricsRegistry& metrics;
-  // If null, this process neither proves that it has the cluster key nor asks peers to prove it.
+  // If null, authentication is off: this process does not prove that it has the cluster key, and
+  // does not ask its peers for such a proof.
   ClusterKeys* keys = nullptr;
 };
 

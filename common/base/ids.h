@@ -1,5 +1,5 @@
-// Identifiers. Each has its own type, so the compiler catches swapped arguments. Zero means "none",
-// except for PgIndex: the groups of a pool are numbered from zero.
+// Identifiers. Each has its own type, so the compiler catches swapped arguments. Zero means "none".
+// The exception is PgIndex, because the placement groups of a pool are numbered from zero.
 #pragma once
 
 #include <compare>
@@ -21,12 +21,12 @@ struct Id {
 using InodeId = Id<struct InodeIdTag, uint64_t>;  // never reused
 using ChunkId = Id<struct ChunkIdTag, uint64_t>;  // never reused, unique in the cluster
 using SessionId =
-    Id<struct SessionIdTag, uint64_t>;              // one mount, from its first hello to its expiry
+    Id<struct SessionIdTag, uint64_t>;              // a mount's session, from its opening to expiry
 using OsdId = Id<struct OsdIdTag, uint32_t>;        // from 1
 using PoolId = Id<struct PoolIdTag, uint32_t>;      // from 1
 using PgIndex = Id<struct PgIndexTag, uint32_t>;    // 0 .. pool.pgCount-1
 using MapEpoch = Id<struct MapEpochTag, uint64_t>;  // grows with every change of the cluster map
-using LogIndex = Id<struct LogIndexTag, uint64_t>;  // position in a command log, from 1
+using LogIndex = Id<struct LogIndexTag, uint64_t>;  // position in the MDS's command log, from 1
 using ChunkVersion = Id<struct ChunkVersionTag, uint64_t>;
 
 inline constexpr InodeId kRootInode{1};

@@ -2,7 +2,8 @@
 //   - A *page* holds the chunks of consecutive columns.
 //   - A *chunk* here is a compressed list of points of one column, not a chunk of a file.
 //   - A *column* is a series, or one statistic of a series' hourly roll-ups, such as the minimum.
-// Series that are scraped together have the same timestamps, which a page stores only once.
+// Series that are collected together have the same list of timestamps. A page stores each distinct
+// list only once.
 #pragma once
 
 #include <unordered_map>
@@ -35,14 +36,14 @@ class ChunkPageBuilder {
 
 class ChunkPageReader {
  public:
-  // `page` outlives the reader.
+  // `page` must outlive the reader.
   explicit ChunkPageReader(std::string_view page);
 
-  // Appends the points of the column. Requires: columns ascend from call to call.
-  // Errors: kCorrupt.
+  // Appends the points of `column` to `to`.
+  // Requires: `column` is greater than in the previous call. Errors: kCorrupt.
   Result<void> read(Column column, Points& to);
-  // True if no chunk is left on this page. In that case the column of the last read() may have more
-  // points on the next page.
+  // True if the reader has passed the last chunk of this page. The column that was given to the
+  // last read() may then have more points on the next page.
   [[nodiscard]] bool exhausted() const { return directory_.atEnd(); }
 
  private:

@@ -1,8 +1,9 @@
 // One change of a view's *catalog*, which lists the table files that hold the view's compacted
-// data. flushLog() and run() write new tables; publish() then makes them visible in one step. If
-// run() fails, it has changed nothing. If flushLog() fails, discard this object. One reactor
-// thread.
-// Requires: the compaction lock is held, and Store::refresh() was called after taking it.
+// data. flushLog() and run() write new tables; publish() then makes all these tables visible in one
+// step. A failed run() leaves catalog() unchanged. After a failed flushLog(), discard this object.
+// One reactor thread.
+// Requires: the caller has taken the compaction lock (`.cairn/lock`), has then called
+// Store::refresh(), and still holds the lock.
 #pragma once
 
 #include "client/views/timeseries/compaction_plan.h"
@@ -16,9 +17,10 @@ class Compaction {
 
   // The catalog with all changes so far, published or not.
   [[nodiscard]] const Catalog& catalog() const { return catalog_; }
-  // Turns the oldest uncompacted log (Catalog::firstLog) into tables of samples (Block in
-  // catalog.h). If the log changes the index of series, also writes one table for that index.
-  // Requires: that log is sealed, that is, closed to further writes.
+  // Writers append samples to numbered log files. This call turns the oldest uncompacted log
+  // (Catalog::firstLog) into tables of samples (Block in catalog.h). If the log changes the index
+  // of series, the call also writes one table for that index.
+  // Requires: the log is sealed, that is, closed to further writes.
   Task<Result<void>> flushLog();
   Task<Result<void>> run(Job job);
   // The changes are durable when the call completes.

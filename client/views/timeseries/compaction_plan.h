@@ -1,4 +1,5 @@
-// Decides what a compactor does next with the blocks and the index (catalog.h). Pure functions.
+// Chooses the next step in the compaction of a time series view. The steps work on the blocks and
+// on the index of series (catalog.h). Pure functions.
 //   - A *window* is a period of two hours.
 //   - A *roll-up* summarizes the samples of a series by their minimum, maximum, sum and count.
 //   - A *run* holds either the samples that one compaction wrote for one window, or the roll-ups of
@@ -25,8 +26,8 @@ struct Job {
   Kind kind;
   Day day = 0;
   Window window = 0;
-  // A merge takes the window's runs (kMergeWindow) or the tables of Catalog::index (kMergeIndex),
-  // from this position to the newest.
+  // The position of the oldest input of a merge; all newer runs or tables are inputs too.
+  // kMergeWindow counts in the window's list of runs, and kMergeIndex counts in Catalog::index.
   size_t first = 0;
 
   bool operator==(const Job&) const = default;
@@ -37,16 +38,18 @@ struct Circumstances {
   int64_t nowMs = 0;
   bool thorough = false;           // if true, compact as far as possible, whatever it costs
   std::set<Day> damagedDays = {};  // these days are not merged or rolled up
-  // The days before this one get no more samples: writers refuse them, and no log holds any.
+  // The days before `firstUnsettledDay` get no more samples: writers refuse samples for those days,
+  // and no uncompacted log holds such samples.
   Day firstUnsettledDay = 0;
 };
 
-// The bytes of Settings::maxBytes that are set aside for the log that writers append to.
+// Returns how many bytes of Settings::maxBytes are reserved for the log to which writers append.
 uint64_t logAllowance(const Settings& settings);
 // True if the whole day is older than `ageMs`.
 bool expired(Day day, uint64_t ageMs, int64_t nowMs);
 
-// The blocks that retention will drop, except those whose samples must first be rolled up.
+// Returns the blocks that are due to be dropped under the retention settings. A block whose samples
+// must still be rolled up is not included.
 std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstances& now);
 std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now);
 // Returns a retention job if one is due; otherwise a merge or a roll-up, if one is due.

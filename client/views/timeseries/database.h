@@ -1,6 +1,6 @@
-// A time series view as a database. Both the gateway and the view's files in a mount use this
-// interface. README.md explains the parts. One reactor thread; call close() after the last call has
-// completed.
+// A time series view as a database. This interface has two users: cairn-gateway, and the code that
+// shows the view as files in a mount. README.md explains the parts. One reactor thread. Call
+// close() after all other calls have completed.
 #pragma once
 
 #include "client/views/timeseries/appender.h"
@@ -24,13 +24,14 @@ class Database {
   Task<Result<Refusals>> append(Batch batch);
   Task<Result<void>> remove(SeriesId series, std::vector<Day> days);
   Task<Result<void>> compact();
-  // Makes this process take part in compaction and retention, even if it has not written.
+  // Makes this process take part in compaction and retention, even if it has written no samples.
   Task<Result<void>> startMaintenance();
 
   // The series that have samples in the range. Errors: kTooBig if the call needs more than
   // `mostBytes` of memory.
   Task<Result<std::vector<Selected>>> select(Selector selector, TimeRange range, size_t mostBytes);
-  // Runs the query `name` and returns the result, which is the content of the file `.query/NAME`.
+  // Runs a query and returns the result as text. `name` is the text of the query, in the form of a
+  // file name: a mount shows the same result in the view's file `.query/NAME`.
   // Errors: kInvalid; kTooBig if the query exceeds the limits in the view's settings.
   Task<Result<std::string>> query(std::string name);
 

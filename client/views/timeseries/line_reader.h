@@ -1,4 +1,4 @@
-// The tokens of Prometheus' text format and of queries.
+// Splits a line into tokens. Used for Prometheus' text format and for queries.
 #pragma once
 
 #include "common/base/result.h"
@@ -46,8 +46,8 @@ class LineReader {
     while (n < rest_.size() && !isBlank(rest_[n])) ++n;
     return cut(n);
   }
-  // Returns the unescaped content of a quoted string, and takes its closing quote. Requires: the
-  // opening quote was taken.
+  // Returns the unescaped content of a quoted string, and consumes the closing quote.
+  // Requires: the caller has already consumed the opening quote.
   Result<std::string> text() {
     std::string out;
     while (true) {

@@ -1,5 +1,5 @@
-// Compaction and retention in the background. Every process that writes to a view runs them; the
-// lock `.cairn/lock` admits one process at a time. One reactor thread.
+// Runs compaction and retention in the background, in every process that writes to a view. The lock
+// `.cairn/lock` lets only one process at a time do this work. One reactor thread.
 #pragma once
 
 #include "client/views/timeseries/compaction_plan.h"
@@ -11,14 +11,14 @@ class Maintenance {
  public:
   Maintenance(Store& store, OwnFiles& own);
 
-  // Makes the background task look for work within 5 seconds. After that, it looks once an hour and
-  // whenever the settings change.
+  // Makes the background task look for work within 5 seconds. Afterwards, the task looks for work
+  // once an hour, and whenever the settings change.
   void schedule();
   // Like schedule(), but the task looks for work at once.
   void wake();
-  // Returns the number of the log to append to, like SharedLog::openLog(). If too many logs await
-  // compaction (LogLimits::maxLogs), waits for a compaction instead of returning kBusyTryLater.
-  // Fails if that compaction fails.
+  // Like SharedLog::openLog(), returns the number of the log to which the caller should append. If
+  // too many logs await compaction (LogLimits::maxLogs), this call waits for a compaction instead
+  // of returning kBusyTryLater. If that compaction fails, the call returns the compaction's error.
   Task<Result<uint64_t>> openLog();
   // Compacts everything that was written before the call, as far as possible.
   Task<Result<void>> compact();

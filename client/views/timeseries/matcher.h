@@ -19,8 +19,8 @@ struct Matcher {
 
   // Errors: kInvalid if `type` is kMatches or kMatchesNot, and RE2 rejects the pattern `value`.
   static Result<Matcher> make(Type type, std::string label, std::string value);
-  // True if the label value `text` meets the condition. For a missing label, pass "". Patterns are
-  // anchored at both ends.
+  // True if the label value `text` meets the condition. For a missing label, pass "". A pattern
+  // must match the whole of `text`.
   [[nodiscard]] bool accepts(std::string_view text) const;
 
   Type type = kEqual;

@@ -8,12 +8,13 @@
 
 namespace cairn::client::views::timeseries {
 
-// A directory name for any metric: '.', '/', '%' and control characters become %XX. A metric's
-// directory thus cannot have the name of an ordinary file, such as settings.json.
+// Returns the directory name of a metric. '.', '/', '%' and control characters become %XX. The
+// result never contains a dot, so it cannot collide with the view's files, such as settings.json.
 std::string metricDirectory(std::string_view metric);
-// A directory name such as `host=web1,zone=a`, with the labels sorted by name. A series without
-// labels gets `{}`. Control characters and any of `,=/%` in a label's name or value become %XX. A
-// result that is too long for a file name is cut, and then ends with ~ and a hash of the series.
+// Returns the directory name of a series, such as `host=web1,zone=a`. The labels are sorted by
+// name. A series without labels gets `{}`. In a label's name or value, control characters and the
+// four characters `,=/%` become %XX. If the result is too long for a file name, its end is replaced
+// by `~` and a hash of the series.
 std::string seriesDirectory(std::string_view series);
 // Returns METRIC/SERIES: the directory names of the series' metric and of the series.
 std::string seriesPath(std::string_view series);

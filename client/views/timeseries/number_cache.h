@@ -1,6 +1,7 @@
-// Caches the SeriesId of each series that a writer has seen. A series is found by a 96-bit hash of
-// its key. A slot of the hash table takes 16 bytes and stores no name. The hash's seed is secret
-// and differs between processes. Not thread-safe.
+// Caches the SeriesId of each series that a writer has seen. The writer knows a series by a *key*,
+// a string that identifies the series (see hash()). The cache stores only a 96-bit hash of the key,
+// so a slot of the hash table takes 16 bytes. The hash's seed is secret and differs between
+// processes. Not thread-safe.
 #pragma once
 
 #include "client/views/timeseries/series.h"
@@ -18,8 +19,8 @@ class NumberCache {
   explicit NumberCache(uint64_t seed) : seed_(seed) {}
 
   // Hashes the key, and prefetches its slot into the CPU cache. For speed, hash many keys before
-  // calling find() for them. `encoded`: true if the key is a series' labels in a protocol's wire
-  // format, false if it is a SeriesName (see Batch).
+  // calling find() for them. `encoded` tells the form of the key (see Batch): true for a series'
+  // labels in a protocol's wire format, false for a SeriesName.
   [[nodiscard]] Hash hash(std::string_view key, bool encoded) const;
   [[nodiscard]] SeriesId find(Hash hash) const { return slots_[placeOf(hash)].series; }
   void insert(Hash hash, SeriesId series);

@@ -1,7 +1,8 @@
-// For one append to the log, looks up the number (SeriesId) of each series, and assigns numbers to
-// new series. Enforces the limits on series.
-// Requires: `.cairn/series-lock` is held from before `reader` is created until definitions() are
-// appended to the log. The lock keeps two writers from giving out the same number.
+// Looks up the number (SeriesId) of each series, and assigns numbers to new series. One object
+// serves one append to the view's log. Enforces the limits that Settings puts on series.
+// Requires: the caller takes `.cairn/series-lock` before it creates `reader`, and holds the lock
+// until it has appended definitions() to the log. The lock keeps two writers from assigning the
+// same number.
 #pragma once
 
 #include "client/views/timeseries/reader.h"
@@ -13,12 +14,14 @@ class Numbering {
  public:
   Numbering(Reader& reader, Settings settings);
 
-  // Errors: kInvalid if a limit refuses the series; also the errors of Reader.
+  // Errors: kInvalid if the series would exceed a limit; also the errors of Reader.
   Task<Result<SeriesId>> numberOf(SeriesName name);
-  // The series whose name and number the append must write to the log: new ones and *retired* ones.
-  // A series is retired when the compacted tables lose its last data (catalog.h). It keeps its
-  // number, but the index of series may drop its name at any time. So an append with new samples
-  // for it must log the name again.
+  // The series whose name and number the caller must write to the log. There are two kinds:
+  //   - New series.
+  //   - *Retired* series: those that have lost the last of their data in the compacted tables
+  //     (catalog.h). A retired series keeps its number, but the index of series may drop the
+  //     series' name at any time. So new samples of a retired series must be logged together with
+  //     the name.
   [[nodiscard]] const std::map<SeriesName, SeriesId>& definitions() const { return definitions_; }
 
  private:

@@ -1,5 +1,6 @@
-// The two ordinary files of a time series view: settings.json and rejected.jsonl.
-// One reactor thread; close() before the object is destroyed.
+// The two files of a time series view that are stored as ordinary files, not computed from the
+// samples: settings.json and rejected.jsonl.
+// One reactor thread; call close() before the object is destroyed.
 #pragma once
 
 #include "client/views/timeseries/refused_log.h"
@@ -17,8 +18,8 @@ class OwnFiles {
 
   // Creates each of the two files if it is missing.
   Task<Result<void>> create();
-  // Reads settings.json. If the file is missing, empty or invalid, the last good settings stay in
-  // force, also after a restart. If the file is invalid, the reason is appended to rejected.jsonl.
+  // Reads settings.json. If the file is missing, empty or invalid, the last valid settings stay in
+  // force, even after a restart. If the file is invalid, the reason is appended to rejected.jsonl.
   Task<Result<void>> reloadSettings();
   [[nodiscard]] const Settings& settings() const { return settings_; }
   // Appends to rejected.jsonl. If that fails, writes a warning to Env::log.

@@ -8,14 +8,14 @@ namespace cairn::client::views::timeseries {
 
 class Pacer {
  public:
-  // Work is measured in samples. An *entry* (a series, or a record of the index) with N samples
-  // costs kEntryCost + N.
+  // Work is measured in samples. An *entry* is a series, or a record of the view's index.
+  // Processing an entry that has N samples counts as kEntryCost + N samples.
   static constexpr size_t kEntryCost = 16;
 
   Pacer(Reactor& reactor, const Event& closing, TimePoint deadline = TimePoint::max())
       : reactor_(reactor), closing_(closing), deadline_(deadline) {}
 
-  // Counts the work for one entry and its samples. Returns true if it is time for pause().
+  // Counts the work for one entry and its samples. Returns true if the caller should call pause().
   bool spent(size_t samples = 0) { return (work_ += kEntryCost + samples) >= kStepSamples; }
 
   // Lets other requests run. Errors: kCanceled if the view is closing; kTooBig after the deadline.

@@ -9,8 +9,8 @@ namespace cairn::client::views::timeseries {
 
 inline constexpr size_t kMaxPointBytes = storage::kMaxVarintBytes + sizeof(double);
 
-// Encodes `point` at `to`, and returns the end of the written bytes. `lastMs` is the time of the
-// previous point; the call sets it to the time of `point`.
+// Encodes `point` at `to`, and returns the end of the written bytes. On entry, `lastMs` is the time
+// of the previous point. On return, `lastMs` is the time of `point`.
 inline char* putPoint(char* to, Point point, int64_t& lastMs) {
   const int64_t integer = std::abs(point.value) < 0x1p48 ? static_cast<int64_t>(point.value) : 0;
   const bool whole =

@@ -14,9 +14,9 @@ struct Rollup {
 };
 using Rollups = std::vector<Rollup>;
 
-// Appends one Rollup for each hour that has points. NaN values are skipped, because NaN marks the
-// end of a series. Requires: the points are sorted by time, and no two have the same time (see
-// normalize()).
+// Appends one Rollup to `to` for each hour that has points. Points with the value NaN are ignored,
+// because Prometheus writes a NaN to mark the end of a series, not as a measurement.
+// Requires: the points are sorted by time, and no two have the same time (see normalize()).
 void rollUp(std::span<const Point> points, Rollups& to);
 
 Task<Result<void>> writeRollups(RunWriter& run, SeriesId series, const Rollups& rollups);

@@ -1,6 +1,6 @@
-// Writes and reads runs. A *run* holds either the samples that one compaction wrote for a two-hour
-// *window*, or the roll-ups (hourly statistics) of one day. "Block" and "chunk" do not have their
-// usual Cairn meanings here (FORMAT.md):
+// Writes and reads runs. A *window* is a period of two hours. A *run* holds either the samples that
+// one compaction wrote for one window, or the roll-ups (hourly statistics) of one day. "Block" and
+// "chunk" do not have their usual Cairn meanings here (FORMAT.md):
 //   - A run consists of blocks.
 //   - A block is a sorted table. Each of its values is a page, which holds chunks.
 //   - A chunk is a compressed list of points of one column.
@@ -19,8 +19,8 @@ class RunWriter {
  public:
   RunWriter(storage::Files& files, uint64_t blockBytes) : files_(files), blockBytes_(blockBytes) {}
 
-  // Requires: columns ascend from call to call. The points are *normalized*: sorted by time, and no
-  // two have the same time (see normalize()).
+  // Requires: `column` is greater than in the previous call, and `points` is *normalized*: the
+  // points are sorted by time, and no two have the same time (see normalize()).
   Task<Result<void>> add(Column column, std::span<const Point> points);
   // The blocks are durable when the call completes. A run without points has no blocks.
   Task<Result<Run>> finish();
@@ -42,7 +42,8 @@ class RunReader {
   // `run` must outlive the reader.
   RunReader(storage::Tables& tables, const Run& run) : tables_(tables), run_(run) {}
 
-  // Appends the points of the column. Requires: columns ascend from call to call.
+  // Appends the points of `column` to `to`.
+  // Requires: `column` is greater than in the previous call.
   Task<Result<void>> read(Column column, Points& to);
   [[nodiscard]] bool hides(SeriesId series) const { return run_.deleted.contains(series); }
 
@@ -63,7 +64,7 @@ class WindowReader {
   WindowReader(storage::Tables& tables, std::span<const Run> runs);
 
   // Replaces the content of `to` with the normalized points of the series.
-  // Requires: series ascend from call to call.
+  // Requires: `series` is greater than in the previous call.
   Task<Result<void>> read(SeriesId series, Points& to);
 
  private:

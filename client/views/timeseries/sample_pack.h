@@ -1,5 +1,5 @@
-// An immutable set of samples in memory. They take about as many bytes as in the view's log. The
-// points of one series are stored together and are called a *group*.
+// An immutable set of samples in memory. The samples take about as many bytes here as they take in
+// the view's log. The points of one series are stored together and are called a *group*.
 #pragma once
 
 #include "client/views/timeseries/series.h"
@@ -17,8 +17,8 @@ class SamplePack {
   // that occurs in `samples` to `seen`.
   SamplePack(std::vector<Sample>& samples, SeriesSet& seen);
 
-  // The place where the next read() continues. A Position only moves forward, so the read() calls
-  // that share one must ask for series in ascending order.
+  // The place where the next read() continues. A Position only moves forward, so read() calls that
+  // use the same Position must ask for the series in ascending order.
   struct Position {
     size_t offset = 0;
     SeriesId series = 0;  // the series of the group at `offset`
@@ -31,8 +31,8 @@ class SamplePack {
   [[nodiscard]] TimeRange times() const { return times_; }
 
  private:
-  // For each group: the size of its points in bytes, the points, and the next group's SeriesId
-  // minus this group's SeriesId.
+  // The groups, one after the other. Each group is stored as three fields: the size of its points
+  // in bytes; the points; and the next group's SeriesId minus this group's SeriesId.
   std::string bytes_;
   std::vector<Position> marks_;
   TimeRange times_ = TimeRange::none();

@@ -1,6 +1,6 @@
 // A segment is the content of one log of a time series view, held in memory. Not thread-safe; no
-// call suspends. Entries are never removed from the maps that its accessors return, so a reader can
-// keep iterators into them while it is suspended.
+// call suspends. Entries are never removed from the maps that deletions(), names() and paths()
+// return. So a coroutine can keep iterators into these maps while it is suspended.
 #pragma once
 
 #include <map>
@@ -30,19 +30,22 @@ class Segment {
   // The series that have samples in this segment. May include series whose samples were deleted.
   const SeriesSet& sampled();
 
-  // For each deleted day: how many samples the segment had when that day was last deleted. Samples
-  // beyond that count arrived after the deletion, and stay visible.
+  // Maps each deleted day of a series to the number of samples, of all series, that the segment had
+  // received when that day was last deleted. For example, with the value 100, the segment's 101st
+  // sample and all later ones arrived after the deletion, and stay visible.
   using DeletedDays = std::map<Day, uint64_t>;
   [[nodiscard]] const std::map<SeriesId, DeletedDays>& deletions() const { return deletions_; }
   [[nodiscard]] bool deletes(SeriesId series, Day day) const { return hidden(series, day, 0); }
   [[nodiscard]] const std::map<SeriesId, SeriesName>& names() const { return names_; }
   [[nodiscard]] const std::map<std::string, SeriesId, std::less<>>& paths() const { return paths_; }
-  // Greater than every series number in the segment. A series counts even if it has only samples
-  // and no name, which happens if its definition in the log was damaged.
+  // Returns a number greater than every SeriesId in the segment. This includes series that have
+  // samples but no name. A name is missing, for example, if the log record that held it was
+  // damaged.
   [[nodiscard]] SeriesId nextSeries() const { return nextSeries_; }
   [[nodiscard]] TimeRange times() const { return times_; }
 
-  // Reads many series faster than apply(). Requires: the log is sealed (takes no more appends).
+  // For reading many series, a Scan is faster than apply().
+  // Requires: the log is sealed (takes no more appends).
   class Scan {
    public:
     explicit Scan(Segment& segment);
@@ -80,9 +83,10 @@ class Segment {
   std::vector<Packed> packs_;
   uint64_t packedSamples_ = 0;
   std::vector<Sample> recent_;
-  // For each series, a linked list of its samples in recent_, the newest first. The links are
-  // 1-based indexes. The lists are built lazily on reads, so a process that only writes does not
-  // pay for them.
+  // These two members link the samples in recent_ into one list for each series. `newest_` gives
+  // the newest sample of a series, and `previous_[i]` gives the series' sample before `recent_[i]`.
+  // Both hold an index into recent_ plus 1; 0 ends a list. The lists are built lazily on reads, so
+  // a process that only writes does not pay for them.
   std::unordered_map<SeriesId, uint32_t> newest_;
   std::vector<uint32_t> previous_;
 };

@@ -44,7 +44,8 @@ struct TimeRange {
 
 using Points = std::vector<Point>;
 
-// Sorts by time. If several points have the same time, only the last one is kept.
+// Sorts by time. Of several points with the same time, keeps only the one that came last in
+// `points`.
 void normalize(Points& points);
 
 }  // namespace cairn::client::views::timeseries

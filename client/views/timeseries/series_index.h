@@ -1,6 +1,7 @@
-// The index of a view, in sorted tables. It finds series by path, number and label, and lists the
-// series of each day. A series' *path* is its directory, such as `cpu/host=web1,zone=a`. The index
-// may name series that have no samples any more. One reactor thread.
+// The index of a time series view, stored in sorted tables. It finds a series by its path, by its
+// number or by its labels. It also lists the series that have data on each day. A series' *path* is
+// its directory, such as `cpu/host=web1,zone=a`. The index may still hold series whose samples are
+// all gone. One reactor thread.
 #pragma once
 
 #include "client/views/storage/table.h"
@@ -23,8 +24,8 @@ struct SeriesIndex {
   // Removes from `series` every series that does not match `selector`. A series that is not in the
   // index is treated as having no labels.
   Task<Result<void>> filter(const Selector& selector, SeriesSet& series, Pacer& pacer) const;
-  // paths() returns, in order, up to `most` paths that begin with `prefix` and do not sort before
-  // `from`.
+  // paths() returns up to `most` paths that begin with `prefix`, in sorted order. It starts at the
+  // first path that is >= `from`. Requires: `from` >= `prefix`.
   using Paths = std::vector<std::pair<std::string, SeriesId>>;
   Task<Result<Paths>> paths(std::string prefix, std::string from, size_t most) const;
 
@@ -36,8 +37,8 @@ struct SeriesIndex {
 
 // Writes an index table for `segment`, which is the content of one of the view's logs. The table
 // holds the series that the segment defines (their names and numbers), and the entries of `days`.
-// `days` maps each day that the segment has changed to all series of that day, not only to those
-// that the segment added.
+// `days` has an entry for each day whose set of series the segment has changed. The entry must be
+// the day's complete set, not only the series that the segment added.
 Task<Result<void>> writeIndex(storage::TableBuilder& table, const Segment& segment,
                               const std::map<Day, SeriesSet>& days, Pacer& pacer);
 

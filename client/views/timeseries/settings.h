@@ -25,7 +25,8 @@ struct Settings {
   bool operator==(const Settings&) const = default;
 };
 
-// A missing key has its default. Errors: kInvalid, with the key and its valid values.
+// A setting that is missing from `json` gets its default. Errors: kInvalid; for a bad value, the
+// message names the setting and its valid values.
 Result<Settings> parseSettings(std::string_view json);
 // Returns the settings as JSON, with every key on its own line.
 std::string formatSettings(const Settings& settings);

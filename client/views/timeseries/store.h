@@ -1,5 +1,6 @@
-// The state of a time series view in one process: the catalog, which describes the compacted data,
-// and a *segment* for each log that is not compacted yet. A segment is a copy of the log in memory.
+// The state of a time series view in one process. Writers append to log files, and compaction later
+// turns the logs into table files. The state consists of the catalog, which describes the table
+// files, and a *segment* for each uncompacted log. A segment is a copy of the log in memory.
 // One reactor thread; call close() before the Store is destroyed.
 #pragma once
 
@@ -28,7 +29,7 @@ class Store final : storage::LogFollower {
   storage::Tables tables;
   Event closing;  // when set, long work ends at its next Pacer::pause()
 
-  // Catches up with all changes that were durable before the call.
+  // Updates catalog() and segments() with all changes that were durable before the call.
   Task<Result<void>> refresh() { return log.follow(*this); }
   // The catalog as of the last refresh. Do not keep the reference across a co_await.
   [[nodiscard]] const Catalog& catalog() const { return *catalog_; }
@@ -36,7 +37,8 @@ class Store final : storage::LogFollower {
   [[nodiscard]] const Segments& segments() const { return segments_; }
 
   // Calls refresh(), and then awaits `question(reader)` and returns its result. If compaction
-  // removes a table that the reader needs, both steps are repeated with a new Reader.
+  // removes a table that the reader needs, read() refreshes again and calls `question` with a new
+  // Reader.
   template <class Question>
   std::invoke_result_t<Question, Reader&> read(Question question,
                                                TimePoint deadline = TimePoint::max()) {

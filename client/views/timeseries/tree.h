@@ -23,7 +23,8 @@ struct TreePath {
   static Result<TreePath> parse(std::string_view text);
 
   [[nodiscard]] bool isDirectory() const { return kind <= kRollups; }
-  // A file is rendered in parts, which bounds the memory for a day of many samples.
+  // The text of a file is produced one part at a time, so that a day with many samples need not be
+  // in memory at once. A day's file has one part for every two hours.
   [[nodiscard]] size_t parts() const { return kind == kDay ? kWindowsPerDay : 1; }
 
   Kind kind = kRoot;
@@ -51,13 +52,15 @@ struct Deletion {
   std::vector<Day> days;
 };
 // Returns the data to delete for an unlink(2) or rmdir(2) of the path.
-// Errors: kNotEmpty for a directory that still has entries.
 //
-// Retention has dropped the samples of the days before Catalog::firstRawDay, so these old days have
-// only roll-ups. An unlink of a year's file in `1h` deletes only that year's old days. As an
-// exception, an rmdir of `1h` succeeds although `1h` lists files, unless the series has an old day.
-// The roll-ups of a later day can be deleted only together with its samples, by an unlink of the
-// day's file.
+// An *old* day is a day before Catalog::firstRawDay. Retention has dropped its samples, so it has
+// only roll-ups. The roll-ups of any later day can be deleted only together with that day's
+// samples.
+//   - An unlink of a day's file deletes the samples and the roll-ups of that day.
+//   - An unlink of a year's file in `1h` deletes only the old days of that year.
+//   - An rmdir of `1h` fails with kNotEmpty if the series has an old day. Otherwise the rmdir
+//     succeeds and deletes nothing, although `1h` lists files.
+//   - An rmdir of any other directory fails with kNotEmpty.
 Task<Result<Deletion>> deletionOf(Reader& reader, const TreePath& path);
 
 }  // namespace cairn::client::views::timeseries

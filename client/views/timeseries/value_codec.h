@@ -12,7 +12,7 @@ namespace cairn::client::views::timeseries {
 enum class ValueCodec : uint8_t { kRaw, kConstant, kDecimal, kNearDecimal, kDictionary, kXor };
 
 // putValues() requires at least one value. It does not store the number of values, so the span
-// given to readValues() must have the original length.
+// given to readValues() must be as long as the span that was given to putValues().
 void putValues(std::string& to, std::span<const uint64_t> values);
 void readValues(storage::Decoder& in, std::span<uint64_t> values);
 
