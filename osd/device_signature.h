@@ -1,5 +1,5 @@
-// Uses libblkid to detect that a disk is already in use: as a filesystem, a RAID or LVM member, an
-// encrypted volume, or with a partition table.
+// Uses libblkid to detect that a disk is already in use. Such a disk holds a filesystem, an
+// encrypted volume or a partition table, or is a RAID or LVM member.
 #pragma once
 
 #include <string>

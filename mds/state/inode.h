@@ -4,7 +4,7 @@
 //   - encodeInode() and decodeInode() in records.cc. Records of earlier releases must still decode.
 //   - mds/FORMAT.md, which describes the record.
 //   - Attr in common/schema/types.capnp and Inode::write() in machine.cc, if clients need it.
-//     Clients read it in client/core/mds_codec.cc, into ServerAttr (client/core/server_attr.h).
+//     client/core/mds_codec.cc then decodes it into ServerAttr (client/core/server_attr.h).
 //   - record_text.cc, if `cairn-mds --inspect` should show it.
 #pragma once
 
@@ -20,7 +20,8 @@ namespace cairn::mds {
 
 // A large truncation frees its chunks in several steps. The chunks that still wait to be freed are
 // *condemned*. A chunk of the file is condemned if its index is at least `from` and its id is less
-// than `below`. Ids grow, so chunks allocated later are not affected.
+// than `below`. `below` is the next chunk id at the time of the truncation. Ids grow, so a chunk
+// that is allocated after the truncation is not condemned.
 struct Condemned {
   uint32_t from = 0;
   uint64_t below = 0;
@@ -38,18 +39,19 @@ struct Inode {
   // contains the end or in later chunks.
   bool tailUnclean = false;
   // Regular files: the only session that may have uncommitted data past the end of the file. A
-  // session becomes the writer when it creates and opens the file in one request, cleans the tail,
-  // or changes the size (noteWriter() has all cases). If the file has chunks, all other sessions
-  // treat the tail as unclean. 0: no writer.
+  // session becomes the writer when it creates and opens the file in one request, zeroes the tail,
+  // or changes the size. For further cases, see noteWriter() in mds/ops/attributes.h. If the file
+  // has chunks, all other sessions treat the tail as unclean. 0 if there is no writer.
   SessionId writer;
-  // The parent directory, or 0 if it is not recorded. It is always 0 for a non-directory with
-  // several hard links, and may be 0 for one with a single link.
+  // The parent directory, or 0 if it is not recorded. A non-directory with several hard links
+  // always has 0 here. A non-directory with a single link may have 0 too.
   InodeId parent;
   uint64_t changeVersion = 0, dataVersion = 0;
   std::string target;  // symlinks: the path that the link points to
   uint32_t xattrCount = 0, xattrListBytes = 0;
   std::vector<Condemned> condemned;  // regular files; ascending in both `from` and `below`
-  // Two snapshot numbers (mds/state/versions.h), as of the last time that this record was written:
+  // Snapshots are numbered in the order of their creation (mds/state/versions.h). These two fields
+  // are snapshot numbers, and are updated each time this record is written:
   //   - `since`: the newest snapshot in the whole filesystem. Only later snapshots can contain this
   //     version of the record.
   //   - `seen`: the newest snapshot that contains an earlier version of this inode; 0 if none does.
@@ -65,9 +67,9 @@ struct Inode {
   [[nodiscard]] bool isDirectory() const;
   [[nodiscard]] bool isRegular() const;
   [[nodiscard]] bool isSymlink() const;
-  // True if `session` must zero the tail (Attr.tailUnclean) before it extends the file: an expired
-  // writer may have left uncommitted data there. A file without chunks has no such data, because
-  // OSDs hold only chunks that are in the chunk map.
+  // True if `session` must zero the tail (Attr.tailUnclean) before it extends the file. If `writer`
+  // is another session, that session may have expired and left uncommitted data in the tail. A file
+  // without chunks has no such data, because OSDs hold only chunks that are in the chunk map.
   [[nodiscard]] bool tailUncleanFor(SessionId session) const {
     return tailUnclean || (writer != session && chunkCount != 0);
   }

@@ -1,5 +1,6 @@
-// Keys of the MDS database (mds/FORMAT.md): one letter, then big-endian integers, then a name, so
-// that LevelDB's byte order is the logical order. Pure functions.
+// Keys of the MDS database (mds/FORMAT.md). A key is one letter, then big-endian integers, then a
+// name. With this layout, LevelDB's bytewise order of the keys is also their logical order. A
+// function marked "prefix" returns the bytes with which a set of keys begins. Pure functions.
 #pragma once
 
 #include <cstdint>
@@ -52,9 +53,9 @@ std::string mapPool(PoolId id);
 std::string mapGroup(PoolId pool, PgIndex pg);
 std::string mapGroups(PoolId pool);  // prefix
 
-// Snapshots and versions. A *version* is an old value of a record, kept because a snapshot shows it
-// (versions.h). `last` is the number of the newest snapshot that shows the version. The versions of
-// one record share a prefix derived from the record's key, and sort by `last`.
+// Snapshots and versions. A *version* is an old value of a record, kept because a snapshot shows
+// that value (versions.h). `last` is the number of the newest snapshot that shows the version. The
+// versions of one record share a prefix derived from the record's key, and sort by `last`.
 std::string snapshotHeader();
 std::string parentsFilled();
 std::string snapshot(uint64_t number);
@@ -70,7 +71,8 @@ std::string versioned(std::string_view version);
 // Given the key of a version, returns its `last`.
 uint64_t lastOf(std::string_view version);
 
-// Fields of a key at a byte offset; 0 if the key is too short (verify() reports such keys).
+// These two read the big-endian integer at a byte offset in the key. They return 0 if the key is
+// too short; StateMachine::verify() reports such keys.
 uint64_t be64(std::string_view key, size_t offset);
 uint32_t be32(std::string_view key, size_t offset);
 

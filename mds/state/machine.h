@@ -61,8 +61,8 @@ class Machine final : public StateMachine {
   [[nodiscard]] ChunkId nextChunk() const override { return ChunkId{state_.counters.nextChunk}; }
 
  private:
-  // views.cc: inodes inside snapshots. The upper 16 bits of their inode numbers are a *view
-  // number*, which selects the snapshot (versions.h).
+  // The methods from here to viewedReaddir() handle inodes inside snapshots (views.cc). The upper
+  // 16 bits of such an inode's number are a *view number*, which selects the snapshot (versions.h).
   Result<const Snapshot*> snapshotIn(InodeId ino) const;
   Result<bool> shows(const Snapshot& snapshot, InodeId dir);
   Result<Inode> viewed(InodeId ino);
@@ -78,7 +78,8 @@ class Machine final : public StateMachine {
   State state_;
   const size_t batchBytes_;
   kj::Array<capnp::word> scratch_;  // OpContext's reply buffer; all zeros between commands
-  // The garbage queue is empty below this position, so garbage() can skip LevelDB's tombstones.
+  // The garbage queue is empty below this position. garbage() starts its scan here, so that it need
+  // not step over the tombstones that deleted entries leave in LevelDB.
   uint64_t garbageFrom_ = 1;
   std::optional<Error> broken_;  // once set, apply() and writeBack() fail with this error
 };

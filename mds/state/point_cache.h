@@ -1,6 +1,7 @@
-// An LRU cache of encoded inodes and dentries. A hit here is ten times as fast as a hit in the
-// database's own cache, which takes 7 us. The cache is never stale: all writes pass through its
-// owner (Txn), which updates the cache when a batch is written. One thread.
+// An LRU cache of encoded inodes and dentries. A hit in the database's own cache takes 7 us; a hit
+// in a PointCache is ten times as fast. A PointCache is never stale, because all writes pass
+// through its owner, Txn. Txn updates the PointCache whenever it writes a batch to the database.
+// One thread.
 #pragma once
 
 #include <list>

@@ -1,5 +1,5 @@
-// The version byte with which every record begins (mds/FORMAT.md). For the code that encodes and
-// decodes records. Pure functions.
+// The version byte with which every record begins (mds/FORMAT.md). This header is for the code that
+// encodes and decodes records. Pure functions.
 #pragma once
 
 #include "common/base/result.h"
@@ -10,7 +10,7 @@ namespace cairn::mds {
 
 inline constexpr uint8_t kRecordVersion = 1;
 
-// A decoder for the bytes after the version byte.
+// Reads the version byte into `version`, and returns a decoder for the remaining bytes.
 inline Decoder open(std::string_view value, uint8_t& version) {
   Decoder in(value);
   version = in.u8();

@@ -1,6 +1,7 @@
-// Values of the MDS database: mds/FORMAT.md. Every record begins with a version byte. Decoding
-// returns kVersion if that version is newer than ours. It returns kCorrupt, naming the key, if the
-// bytes are invalid; it never guesses. Pure functions.
+// Encodes and decodes the values of the MDS database (mds/FORMAT.md). Every record begins with a
+// version byte. A decoder returns kVersion if that version is newer than this program knows. If the
+// bytes are invalid, a decoder never guesses: it returns kCorrupt with a message that names the
+// key. Pure functions.
 #pragma once
 
 #include <string>
@@ -20,8 +21,8 @@ struct Counters {
   uint64_t nextChunk = 1, nextSession = 1, nextGarbage = 1;
   uint32_t nextOsd = 1, nextPool = 1;
   Counts counts;
-  // True once a chunk has been allocated. Until then there is no data to move, so a placement group
-  // may be given any OSDs, regardless of its current ones.
+  // True once a chunk has been allocated. Until then there is no data to move, so the MDS may
+  // replace all members of a placement group at once.
   bool stored = false;
   bool old = false;  // true if the database has format 3 (StateMachine::upgrade)
   bool operator==(const Counters&) const = default;
@@ -48,10 +49,10 @@ struct ChunkRecord {
   [[nodiscard]] ChunkId birth() const { return first ? first : id; }
 };
 
-// The stored reply to a mutation (`applied`). The other two fields record which replies the client
-// had acknowledged by then: those with a sequence number below `ackedBelow` or in `answered`. When
-// a session is loaded, it gets the highest `ackedBelow` of its records and the union of their
-// `answered`.
+// `applied` is the stored reply to a mutation. The other two fields record which replies the client
+// had acknowledged when this record was written. A reply was acknowledged if its sequence number is
+// below `ackedBelow` or in `answered`. To load a session, the MDS combines all ReplyRecords of the
+// session: it takes the highest `ackedBelow` and the union of the `answered` sets.
 struct ReplyRecord {
   uint64_t ackedBelow = 0;
   IntervalSet answered;
@@ -60,9 +61,9 @@ struct ReplyRecord {
 
 // References to a pool.
 struct PoolUse {
-  uint64_t chunks = 0;   // chunks in chunk maps or snapshots, spares, and lent chunks
+  uint64_t chunks = 0;   // chunks in chunk maps or snapshots, plus spares and lent chunks
   uint64_t inodes = 0;   // inodes whose new chunks or new files go to this pool
-  uint64_t garbage = 0;  // chunks whose space was not given back yet
+  uint64_t garbage = 0;  // chunks in the garbage queue; their space is not yet freed
   bool operator==(const PoolUse&) const = default;
 };
 
@@ -92,7 +93,8 @@ std::string encodeXattr(std::string_view value, uint64_t since);
 std::string encodeSnapshot(const Snapshot& snapshot);
 std::string encodeSchedule(const Schedule& schedule);
 std::string encodeMark();  // a marker without content
-// `versions`: the keys under which one command has saved old versions of records for a snapshot.
+// Encodes a list of keys. Under these keys, one command has saved old versions of records for one
+// snapshot.
 std::string encodeKept(const std::vector<std::string>& versions);
 std::string encodeOrphan(const std::vector<SessionId>& holders);
 std::string encodeSession(const SessionInfo& session);

@@ -1,6 +1,8 @@
-// The state that operations work on: the records, accessed through a transaction, and the in-memory
-// parts (counters, sessions, cluster map), loaded when the database is opened. One thread; owned by
-// the state machine.
+// The state that operations work on. It consists of:
+//   - the records, which are accessed through a transaction;
+//   - the in-memory parts (counters, sessions, cluster map), which are loaded when the database is
+//     opened.
+// One thread; owned by the state machine.
 #pragma once
 
 #include <functional>
@@ -17,8 +19,9 @@
 
 namespace cairn::mds {
 
-// A session numbers its mutations. It *acknowledges* a sequence number when it has received the
-// reply to that mutation. The MDS stores each reply until then.
+// A session numbers its mutations. When the session has received the reply to a mutation, it
+// *acknowledges* that mutation's sequence number. The MDS stores each reply until the number is
+// acknowledged.
 struct Session {
   SessionInfo info;
   uint64_t ackedBelow = 1;        // all lower sequence numbers are acknowledged
@@ -43,7 +46,7 @@ struct ClusterState {
   std::map<std::pair<PoolId, PgIndex>, std::vector<OsdId>> away;
 };
 
-// All snapshots, including those that are removed but whose saved records are not purged yet.
+// All snapshots. A removed snapshot stays here until the records saved for it are purged.
 struct Snapshots {
   uint64_t last = 0;  // number of the last snapshot taken
   std::map<uint64_t, Snapshot> all;
@@ -59,8 +62,8 @@ struct Snapshots {
     byHome.erase({all.at(number).home(), number});
     all.erase(number);
   }
-  // True if `dir`/.snap shows any snapshot: one of `dir` itself, or one of a single file in `dir`.
-  // Removed snapshots do not count.
+  // True if `dir`/.snap shows a snapshot that was taken of `dir` itself or of a single file in
+  // `dir`. Snapshots of the directories above `dir` do not count, nor do removed snapshots.
   [[nodiscard]] bool shownOf(InodeId dir) const;
   // The newest snapshot with a number below `below`; 0: none.
   [[nodiscard]] uint64_t newest(uint64_t below = UINT64_MAX) const;
@@ -82,11 +85,14 @@ struct State {
   std::map<SessionId, Session> sessions;
   ClusterState cluster;
   std::map<PoolId, PoolUse> poolUse;
-  // An *orphan* is an inode that is unlinked but not yet freed, or that has condemned chunks (see
-  // below). The background command `purge` frees such inodes and chunks in steps. This map gives
-  // each orphan's *holders*: the sessions that may still have the unlinked inode open. The inode is
-  // freed only when it has no holders. The map is a copy of the database's records: the MDS lists
-  // the orphans often, and LevelDB scans tombstones slowly.
+  // An inode is an *orphan* in two cases:
+  //   - It is unlinked but not yet freed.
+  //   - It has condemned chunks (see `condemned`).
+  // The background command `purge` frees such inodes and chunks in steps. This map gives each
+  // orphan's *holders*: the sessions that may still have the unlinked inode open. The inode is
+  // freed only when it has no holders. The map is a copy of the database's orphan records. The copy
+  // exists because the MDS lists the orphans often, and a scan in LevelDB would have to step slowly
+  // over the tombstones of freed orphans.
   std::map<InodeId, std::vector<SessionId>> orphans;
   // The orphans that have *condemned* chunks: chunks that are cut off the file but not yet freed.
   std::set<InodeId> condemned;
@@ -100,7 +106,7 @@ struct State {
   // Loads the in-memory parts from the database.
   Result<void> load();
 
-  // Single records; nullopt: not there.
+  // Each of these five reads one record, and returns nullopt if the record does not exist.
   Result<std::optional<Inode>> inode(InodeId ino);
   Result<std::optional<DentryRecord>> dentry(InodeId parent, std::string_view name);
   Result<std::optional<ChunkRecord>> chunk(InodeId ino, uint32_t index);
@@ -108,7 +114,8 @@ struct State {
   Result<std::optional<ChunkRecord>> garbage(uint64_t position);
   // Scans the entries of all directories in the order of (directory, cookie), starting after
   // (`dir`, `cookie`). Returns each entry with its directory. Stops after `limit` entries, but adds
-  // any further entries that have the same directory and cookie as the last one.
+  // any further entries that have the same directory and cookie as the last entry. (A *cookie* is a
+  // name's position in its directory. It is a hash, so several names can have the same cookie.)
   Result<std::vector<std::pair<InodeId, Dentry>>> dentriesBehind(InodeId dir, uint64_t cookie,
                                                                  size_t limit);
   // Chunk records of `ino` with an index in [from, to), at most `limit`, condemned ones included.
@@ -122,7 +129,8 @@ struct State {
   Result<std::vector<std::string>> xattrNames(InodeId ino, size_t limit);
 
   // ---- changes.cc ----
-  // These go to the transaction, and are taken back if the command fails.
+  // The put and erase methods change only the transaction. If the command fails, their changes are
+  // rolled back.
   void putDentry(InodeId dir, std::string_view name, const DentryRecord& entry);
   void eraseDentry(InodeId dir, std::string_view name);
   void putChunk(InodeId ino, uint32_t index, const ChunkRecord& record);
@@ -133,8 +141,8 @@ struct State {
   void eraseGarbage(uint64_t position);
   void putForeignChunks(uint64_t from, uint64_t to);
   void putProgress(OsdId id, uint64_t progress);
-  // The following also change the in-memory parts, which cannot be rolled back. Only
-  // OpContext::finish() may call them.
+  // The methods from here to setCluster() also change the in-memory parts, which cannot be rolled
+  // back. Only OpContext::finish() may call these methods.
   void setInode(const Inode& record);
   void dropInode(InodeId ino);
   void setOrphan(InodeId ino, std::vector<SessionId> holders);
@@ -152,27 +160,27 @@ struct State {
 
   // ---- versions.cc: records as seen by snapshots ----
   // Returns the record as snapshot `number` sees it (versions.h). Each saved version of a record is
-  // labelled with the number of the newest snapshot that sees it. The result is the first version
-  // labelled `number` or higher. If there is none, returns the live record, or nullopt if that is
-  // missing too.
+  // labelled with the number of the newest snapshot that sees that version. The result is the
+  // version with the lowest label that is at least `number`. If there is no such version, the
+  // result is the live record. If there is no live record either, the result is nullopt.
   // The caller must check the record's field `since`: the number of the newest snapshot at the time
   // the record was written. If `since >= number`, snapshot `number` was taken before that write,
   // and does not contain the record.
   Result<std::optional<std::string>> recordAt(std::string_view key, uint64_t number);
   Result<std::optional<Inode>> inodeAt(InodeId ino, uint64_t number);
   Result<std::optional<DentryRecord>> dentryAt(InodeId dir, std::string_view name, uint64_t number);
-  // The entries after `cookie`. Stops after `limit` entries, but adds any further entries that have
-  // the same cookie as the last one.
+  // The entries of `dir` after `cookie`, as snapshot `number` sees them. Stops after `limit`
+  // entries, but adds any further entries that have the same cookie as the last entry.
   Result<std::vector<Dentry>> dentriesAt(InodeId dir, uint64_t number, uint64_t cookie,
                                          size_t limit);
   Result<std::vector<std::string>> xattrNamesAt(InodeId ino, uint64_t number);
   Result<std::vector<Chunk>> chunksAt(InodeId ino, uint64_t number, uint32_t from, uint32_t to);
   // The newest snapshot that contains any version of this live inode; 0: none. If the inode's
-  // parents cannot be followed up to the root, the result may be too high: a newer snapshot that
-  // does not contain the inode.
+  // parents cannot be followed up to the root, the result may be too high: it may be the number of
+  // a newer snapshot that does not contain the inode.
   Result<uint64_t> newestOf(InodeId ino);
   // Like newestOf(), but starts from the inode as snapshot `number` sees it, and considers only
-  // older snapshots.
+  // snapshots that are older than snapshot `number`.
   Result<uint64_t> newestBefore(InodeId ino, uint64_t number);
 
  private:

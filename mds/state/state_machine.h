@@ -1,21 +1,23 @@
-// The deterministic state machine behind the command log: namespace, chunk map, orphans, garbage,
-// sessions, cluster map. The same commands applied to the same state give the same state and the
-// same answers, on every metadata server and in simulation. Keys and values: mds/FORMAT.md. One
-// reactor thread; apply() and queries never wait.
+// The deterministic state machine that applies the commands of the log. It holds the namespace, the
+// chunk maps, orphans, garbage, sessions and the cluster map. The same commands applied to the same
+// state give the same state and the same answers, on every metadata server and in simulation.
+// mds/FORMAT.md describes the keys and values. One reactor thread; apply() and queries never wait.
 //
 // Invariants (checked by StateMachine::verify and by the model tests)
 //   - A file's nlink is the number of its dentries. A directory's nlink is 2 + subdirectories, and
 //     its size is the number of its entries.
 //   - Every inode but the root has a dentry or is an orphan. Every dentry refers to an inode.
-//   - Every chunk id is in at most one of: an inode's chunk map, the chunks kept by snapshots, the
-//     garbage queue. An id passes through these three only in that order, and is never reused.
-//     Lent and leaked chunks are in none of them. A *lent* chunk is the target of an unfinished
-//     move between pools (mds/tiering). A *leaked* chunk is one that no record references; the MDS
-//     queues it as garbage when it finds it (mds/ops/chunks_leaked.cc).
+//   - Every chunk id is in at most one of three places: an inode's chunk map, the chunks kept by
+//     snapshots, or the garbage queue. An id moves only forward in this list, and is never reused.
+//     Lent and leaked chunks are in none of the three places. A *lent* chunk is the target of an
+//     unfinished move between pools (mds/tiering). A *leaked* chunk is stored on OSDs although no
+//     record references it. When the MDS finds such a chunk, it queues the chunk as garbage
+//     (mds/ops/chunks_leaked.cc).
 //   - applied() grows by one for each command, in the same atomic batch as the command's effects.
 //     Replaying a command whose index is at or below applied() changes nothing.
-//   - A session's mutation `seq` is executed at most once. A retry gets the stored reply, or
-//     kInvalid once the session has acknowledged that reply.
+//   - A session gives each mutation a sequence number, `seq`. Each mutation is executed at most
+//     once, and a retry gets the stored reply. After the session has acknowledged that reply, a
+//     retry gets kInvalid.
 //   - The map's fence covers every expired session and no live one. fenceEpoch() is the epoch of
 //     the fence's last change.
 #pragma once
@@ -53,15 +55,16 @@ struct Chunk {
   uint32_t index = 0;
   ChunkId id;
   PoolId pool;
-  // True if the chunk holds data. If a chunk with this mark is on no OSD, data has been lost.
-  // Chunks are allocated ahead of the writer, so an unmarked chunk may never have reached an OSD.
+  // True if the chunk holds data. If `written` is true and no OSD has the chunk, data has been
+  // lost. If `written` is false, it is normal that no OSD has the chunk, because chunks are
+  // allocated before the client writes to them.
   bool written = false;
-  bool frozen = false;  // true if a snapshot holds it
-  ChunkId spare = {};   // the writable copy that will replace it (mds/ops/commit_write.cc)
-  ChunkId first = {};   // its id before it first moved to another pool; 0 if it never moved
+  bool frozen = false;  // true if a snapshot holds the chunk
+  ChunkId spare = {};   // writable copy that will replace the chunk (mds/ops/commit_write.cc)
+  ChunkId first = {};   // the chunk's id before its first move to another pool; 0 if never moved
 
-  // The chunk's id before any move between pools. A snapshot holds the chunk if this id is below
-  // Snapshot::bound.
+  // The chunk's id before any move between pools. A snapshot of the file holds the chunk if this id
+  // is below Snapshot::bound.
   [[nodiscard]] ChunkId birth() const { return first ? first : id; }
 };
 
@@ -69,8 +72,8 @@ struct Chunk {
 struct FileChunk {
   InodeId ino;
   Chunk chunk;
-  // If only snapshots hold the chunk: Snapshot::view of the newest such snapshot (versions.h).
-  // Otherwise 0.
+  // If only snapshots hold the chunk, this is Snapshot::view of the newest of those snapshots
+  // (versions.h). It is 0 if the chunk is in the file's live chunk map.
   uint32_t view = 0;
 };
 
@@ -97,8 +100,8 @@ struct Snapshot {
   [[nodiscard]] bool isOfFile() const { return !file.empty(); }
   // The directory in whose `.snap` the snapshot is created and removed.
   [[nodiscard]] InodeId home() const { return isOfFile() ? fileDir : source; }
-  // True if the snapshot has the name `as` in the `.snap` directory of `dir`. A snapshot of one
-  // file also appears there as a directory, with that file as an entry.
+  // True if the snapshot has the name `as` in the `.snap` directory of `dir`. Even a snapshot of
+  // one file appears in `.snap` as a directory; the file is an entry of that directory.
   [[nodiscard]] bool isAt(InodeId dir, std::string_view as) const {
     return !removed && home() == dir && name == as;
   }
@@ -121,10 +124,11 @@ struct SessionInfo {
 // An inode that the `purge` command has yet to free, in whole or in part. There are two cases:
 //   - The inode is unlinked. It is purged once it has no *holders*: sessions that may have it open.
 //   - A truncation removed more chunks than one command frees. The remaining chunks are
-//     *condemned*, and are purged at any time. While such an inode is linked, `holders` is empty.
+//     *condemned*. They can be purged even while the file is open. As long as such an inode is
+//     linked, `holders` is empty.
 struct Orphan {
   InodeId ino;
-  std::vector<SessionId> holders;  // empty: purge the inode if it is unlinked
+  std::vector<SessionId> holders;  // an unlinked inode is purged once this is empty
   bool condemned = false;          // true if truncations left condemned chunks to purge
 };
 
@@ -145,8 +149,9 @@ struct StateOptions {
   // Changes stay in memory until they total this many bytes. Successive commands often rewrite the
   // same record (counters, a directory, a session's reply); the database gets only its last value.
   size_t batchBytes = 0;
-  // Position of a name in its directory; tests supply a weak hash so that names collide. Fixed for
-  // the database's life. nullptr: nameCookie (mds/state/keys.h).
+  // Computes the position of a name in its directory. Tests supply a weak hash so that names
+  // collide. A database must always be opened with the same function. If null, nameCookie() is used
+  // (mds/state/keys.h).
   uint64_t (*cookieOf)(std::string_view name) = nullptr;
 };
 
@@ -155,33 +160,34 @@ class TierRecords;
 class StateMachine {
  public:
   virtual ~StateMachine() = default;
-  // Opens the database at `path`; makes it if it is missing and `create` is set. A newer format
-  // gives kVersion, damage kCorrupt.
+  // Opens the database at `path`. If `create` is set, a missing database is created. Errors:
+  // kVersion if the format is newer than this program knows; kCorrupt if the database is damaged.
   static Result<std::unique_ptr<StateMachine>> open(Env& env, const std::string& path,
                                                     size_t cacheBytes, bool create);
   // The same on a database that is open already.
   static Result<std::unique_ptr<StateMachine>> open(std::unique_ptr<Kv> kv,
                                                     StateOptions options = {});
 
-  // Converts format 3 to 4; returns false if no conversion is needed. Durable when it returns;
-  // after an interruption, the next call resumes.
+  // Converts the database from format 3 to format 4; returns false if no conversion is needed.
+  // Durable when it returns; after an interruption, the next call resumes.
   // Requires: the log was replayed without an error. Before the conversion, apply() refuses every
-  // command above applied() with kVersion, because this release could compute another result than
-  // the release that logged it. So the replay succeeds only if the database already contains all
-  // logged commands.
+  // command with kVersion, because this release might compute a different result than the release
+  // that logged the command. So the replay succeeds only if it has nothing to apply, that is, if
+  // the database already contains all logged commands.
   virtual Result<bool> upgrade() = 0;
 
   [[nodiscard]] virtual LogIndex applied() const = 0;
-  // Applies commands `first`, `first`+1, … in order as one atomic batch; each sees the effects of
-  // the earlier ones. Skips commands at or below applied() (their Applied is empty). An error means
-  // a database failure (kIo, kCorrupt) or a gap in the log (kCorrupt): the daemon stops, and every
-  // later call fails. The effects are not durable before sync(); after a crash the log replays
-  // them.
+  // Applies commands `first`, `first`+1, … in order as one atomic batch. Each command sees the
+  // effects of the earlier commands. A command whose index is at or below applied() is skipped, and
+  // its entry in the result is empty. An error means a database failure (kIo, kCorrupt) or a gap in
+  // the log (kCorrupt). The daemon then stops, and every later call fails. The effects are not
+  // durable before sync(); after a crash, the commands are replayed from the log.
   virtual Result<std::vector<Applied>> apply(LogIndex first,
                                              std::span<const schema::Command::Reader> commands) = 0;
   // Writes the buffered changes (StateOptions::batchBytes) to the database.
   virtual Result<void> writeBack() = 0;
-  // Makes all applied commands durable. The log may then be trimmed up to applied() as of the call.
+  // Makes all applied commands durable. The log may then be trimmed up to the value that applied()
+  // had when sync() was called.
   virtual Task<Result<void>> sync() = 0;
 
   // Queries see the state after the last apply(). Errors: kStale if the inode is gone; kNotFound if
@@ -189,13 +195,14 @@ class StateMachine {
   virtual Result<Inode> inode(InodeId ino) = 0;
   virtual Result<Inode> lookup(InodeId parent, std::string_view name) = 0;  // "." and ".." too
   // Returns the entries after `cookie`; pass 0 to start. "." and ".." have the cookies 1 and 2.
-  // Returns at most `limit` entries, or more if that is needed to keep names with the same cookie
-  // together. An empty result marks the end of the directory.
+  // Stops after `limit` entries, but adds any further entries that have the same cookie as the last
+  // entry. An empty result marks the end of the directory.
   virtual Result<std::vector<Dentry>> readdir(InodeId dir, uint64_t cookie, size_t limit) = 0;
   virtual Result<std::string> getxattr(InodeId ino, std::string_view name) = 0;
   virtual Result<std::vector<std::string>> listxattr(InodeId ino) = 0;
   virtual Result<std::vector<Chunk>> chunks(InodeId ino, uint32_t first, uint32_t count) = 0;
-  // The entries with ids above `after`, ascending. Ids grow and are not reused.
+  // The entries of the garbage queue whose Garbage::id is above `after`, ascending. Ids grow and
+  // are not reused.
   virtual Result<std::vector<Garbage>> garbage(uint64_t after, size_t limit) = 0;
   virtual Result<std::vector<Orphan>> orphans(InodeId after, size_t limit) = 0;
   virtual std::vector<SessionInfo> sessions() = 0;
@@ -204,14 +211,15 @@ class StateMachine {
   [[nodiscard]] virtual const std::map<InodeId, Schedule>& schedules() const = 0;
   // True once Inode::parent has been filled in for all files that predate this field.
   [[nodiscard]] virtual bool parentsFilled() const = 0;
-  // Returns one page of the chunks that removing the snapshot would free. `after` is a cursor:
-  // start with zero, and call again until it is zero again. An empty page does not mean the end.
-  // (The cursor is the log index of a command that saved old records for the snapshot.)
+  // Returns one page of the chunks that removing the snapshot would free. `after` is a cursor that
+  // each call updates. Start with zero, and repeat the call until `after` comes back as zero. An
+  // empty page does not mean the end. (The cursor is the log index of a command that saved old
+  // records for the snapshot.)
   virtual Result<std::vector<Chunk>> onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) = 0;
   // How many old versions of records were saved for the snapshot. Stops counting when it reaches
   // `limit`.
   virtual Result<uint64_t> versionsKept(uint64_t number, uint64_t limit) = 0;
-  // The snapshots that hold the inode and are not removed.
+  // The snapshots that hold the inode. Removed snapshots are left out.
   virtual Result<std::vector<Snapshot>> snapshotsOf(InodeId ino) = 0;
   // True if the inode is `dir` or lies below it. Also true if the inode's parent is unknown, which
   // happens if a file has several names or predates the field Inode::parent.
@@ -228,8 +236,8 @@ class StateMachine {
   // The groups that a change of the OSD's state can affect: those that it is in, may return to, or
   // is assigned to by placement. Scans all groups. The result is constant within an epoch.
   [[nodiscard]] virtual std::vector<std::pair<PoolId, PgIndex>> groupsOf(OsdId osd) const = 0;
-  // The map epoch in which a session was last fenced; 0 if no session was ever fenced. OSDs with an
-  // older map may still serve that session (MdsReply.barrier).
+  // The map epoch in which a session was last fenced; 0 if no session was ever fenced. An OSD whose
+  // map is older than this epoch may still serve the fenced session (see MdsReply.barrier).
   [[nodiscard]] virtual MapEpoch fenceEpoch() const = 0;
   [[nodiscard]] virtual Counts counts() const = 0;
   // Per pool: the number of chunks in chunk maps or snapshots, plus spares and lent chunks.
@@ -248,21 +256,23 @@ class StateMachine {
   // Includes the chunks of unlinked files, and condemned chunks. Also includes spares, so the
   // result can exceed `limit`.
   virtual Result<std::vector<FileChunk>> fileChunks(InodeId ino, uint32_t index, size_t limit) = 0;
-  // The same for the chunks that only snapshots hold.
+  // Like fileChunks(), but returns the chunks that only snapshots hold.
   virtual Result<std::vector<FileChunk>> keptChunks(InodeId ino, uint32_t index, size_t limit) = 0;
   // All allocated chunk ids are below this one.
   [[nodiscard]] virtual ChunkId nextChunk() const = 0;
   // True if the cluster map comes from an old copy of the metadata. No OSD may act on such a map
   // (mds/server/map_search.h).
   [[nodiscard]] virtual bool mapLost() const = 0;
-  // All records as they are now; later changes do not show. The iterator may be handed to another
-  // thread, but only one thread may use it (mds/state/dump.h).
+  // An iterator over all records as they are at the time of the call. It does not show later
+  // changes. The iterator may be handed to another thread, but only one thread may use it
+  // (mds/state/dump.h).
   virtual Result<std::unique_ptr<KvIterator>> records() = 0;
   // The ids below nextChunk() that this database never allocated: each start of the MDS skips a
   // range of ids (mds/ops/started.cc). If an OSD stores a chunk with such an id, this database is
   // an old copy, and the chunk was allocated after that copy was made.
   virtual Result<IntervalSet> foreignChunks() = 0;
-  // The recorded progress of the OSD's store (mds/ops/osd_progress.cc); 0 if there is none.
+  // The recorded *progress* of the OSD's store: a number that grows with each durable change of the
+  // store (mds/ops/osd_progress.cc). 0 if no progress is recorded.
   virtual Result<uint64_t> progressOf(OsdId id) = 0;
 };
 

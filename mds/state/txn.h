@@ -41,7 +41,7 @@ class Txn {
   // later overwritten.
   [[nodiscard]] size_t changedBytes() const { return changedBytes_; }
 
-  // The first database failure, if any. All results after it are invalid.
+  // The first database failure, if any. After a failure, the results of all calls are invalid.
   [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
 
  private:

@@ -3,22 +3,25 @@
 // filesystem). The other bits are the live inode's number. Pure functions.
 //
 // Besides its view, each snapshot has a *snapshot number*. These numbers count the snapshots of the
-// whole filesystem in creation order. Taking a snapshot changes no live record. A snapshot *sees*
-// the records that are part of it. The first change to such a record saves the old contents as a
-// *version*. A version is labelled with one snapshot number. If snapshots 3 and 5 both see the old
-// contents, the label is the higher number, 5 (OpContext::snapshotOf).
+// whole filesystem in creation order. Taking a snapshot changes no live record. A snapshot *sees* a
+// record if the record is part of the snapshot. The first change to such a record after the
+// snapshot saves the old contents as a *version*. A version is labelled with one snapshot number.
+// If snapshots 3 and 5 both see the old contents, the label is the higher number, 5
+// (OpContext::snapshotOf).
 //
 // A record's field `since` holds the newest snapshot number at the time the record was written.
 // To read a record in the snapshot with number s:
-//  1. Take the version with the lowest number that is at least s, or else the live record.
+//  1. Take the version with the lowest label that is at least s. If there is no such version, take
+//     the live record.
 //  2. Check the `since` of the result. If `since` >= s, the result was written after the snapshot
 //     was taken, so the record does not exist in the snapshot.
 //
-// A snapshot sees an inode if it was taken of that inode, or of a directory that was above the
-// inode at that time. State::newestOf finds the newest such snapshot by walking from the inode up
-// to the root. If the inode has moved from directory A to directory B, that walk does not find the
-// snapshots of A. So the move first walks up from A, and stores the result in the inode's field
-// `seen`. State::newestOf reads that field too.
+// A snapshot sees an inode if the snapshot was taken of that inode, or of a directory that was
+// above the inode at that time. State::newestOf finds the newest such snapshot by walking from the
+// inode up to the root. If the inode has moved from directory A to directory B, that walk does not
+// find the snapshots of A. So a command that moves an inode does the walk before the move, while
+// the walk still passes A. It stores the resulting snapshot number in the inode's field `seen`.
+// State::newestOf reads that field too.
 #pragma once
 
 #include "common/base/ids.h"
@@ -41,9 +44,10 @@ inline InodeId liveOf(InodeId ino) {
 }
 
 // A snapshot may be of a single file. If the files DIR/a and DIR/b each have such a snapshot called
-// NAME, both appear in the one directory DIR/.snap/NAME. Like `.snap`, that directory changes as
-// snapshots come and go, so it also has the view number kListView. Its inode number combines
-// kFilesBit with the snapshot number of the oldest of these snapshots.
+// NAME, both appear in the one directory DIR/.snap/NAME. Like `.snap`, that directory belongs to no
+// single snapshot, and changes as snapshots come and go. So it also has the view number kListView.
+// Its inode number combines kFilesBit with the snapshot number of the oldest snapshot in the
+// directory.
 inline constexpr uint64_t kFilesBit = uint64_t{1} << (kViewShift - 1);
 inline InodeId filesDirectory(uint64_t number) {
   return inView(kListView, InodeId(kFilesBit | number));

@@ -1,8 +1,8 @@
 // Records each *switch*. A move between pools copies a chunk to a new chunk in the target pool; the
-// switch then puts the new chunk into the file. The journal files lie beside the metadata dumps
-// (mds/FORMAT.md). A dump may refer to chunks that were moved and deleted after it was taken.
-// Without the journal, a restore would lose every file that was moved since the dump. One reactor
-// thread; the journal files are read and written on worker threads.
+// switch then replaces the old chunk with the new chunk in the file's chunk map. The journal files
+// lie beside the metadata dumps (mds/FORMAT.md). A dump may refer to old chunks that a later move
+// has replaced and deleted. Without the journal, a restore would lose every file that was moved
+// since the dump. One reactor thread; the journal files are read and written on worker threads.
 #pragma once
 
 #include <functional>
@@ -47,8 +47,9 @@ class MoveJournal {
 };
 
 // For a restore: copies the journal that lies beside `dump` into `directory`, where the MDS reads
-// it. A journal has one file for each day. If `directory` already has the file of a day, the longer
-// of the two files is kept. Blocks; durable when it returns.
+// it. A journal has one file for each day. If both places have a file for the same day, `directory`
+// ends up with the longer one. Blocks the calling thread. The copy is durable when the call
+// returns.
 Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& directory);
 
 }  // namespace cairn::mds

@@ -1,6 +1,6 @@
-// Directory listings that include everything needed to choose each file's pool. A listing neither
-// takes nor recalls leases, so the times and sizes of files that are being written may be stale.
-// One reactor thread.
+// Lists directories for tiering. A listing includes everything that is needed to choose each file's
+// pool. A listing neither takes nor recalls leases, so the times and sizes of files that are being
+// written may be stale. One reactor thread.
 #pragma once
 
 #include "common/schema/tiering.capnp.h"
@@ -11,7 +11,7 @@ namespace cairn::mds {
 Result<void> listForTiering(StateMachine& state, schema::TierRequest::Listing::Reader args,
                             schema::TierReply::Listing::Builder out);
 
-// Writes all fields except name, chunks and policy.
+// Fills in all fields of `out` except `name`, `chunks` and `policy`.
 void writeTierEntry(const Inode& inode, schema::TierEntry::Builder out);
 void writeChunkRef(const Chunk& chunk, schema::ChunkRef::Builder out);
 

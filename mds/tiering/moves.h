@@ -23,26 +23,27 @@ namespace cairn::mds {
 
 class Moves {
  public:
-  // The references must outlive this object. `silence`: a move is refused if a holder of a lease on
-  // the file has been silent for longer than this.
+  // The references must outlive this object. A move is refused if a session with a lease on the
+  // file has not been heard for longer than `silence`.
   Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, const Sessions& sessions,
         RemovalGate& opens, MoveJournal& journal, Duration silence);
 
-  // Call before the first request. If the metadata was restored from a dump, redoes the switches
-  // made after that dump, from the MoveJournal. Then turns all chunks that are still lent (the
-  // targets of unfinished moves) into garbage.
+  // Call before the first request. If the metadata was restored from a dump, first redoes the
+  // switches that the MoveJournal has recorded since that dump. Then releases all chunks that are
+  // still lent (the targets of unfinished moves). Normally these chunks become garbage. After a
+  // restore they are not deleted, because such a chunk may be the only copy of its data.
   Task<Result<void>> recover();
 
   // Errors: kStale, kInvalid, kBusy (the message says what is in the way), kWouldBlock (another
   // move of the file is under way).
   Task<Result<void>> begin(schema::TierRequest::BeginMove::Reader args, Caller& caller,
                            schema::TierReply::Move::Builder reply);
-  // kLeaseLost: the move cannot succeed any more.
+  // Keeps the move alive (see sweep()). Returns kLeaseLost if the move cannot succeed any more.
   Result<void> renew(uint64_t id);
   // Ends the move. On success the switch is durable; on any error the copies become garbage.
   Task<Result<void>> finish(schema::TierRequest::FinishMove::Reader args, Caller& caller);
   void drop(uint64_t id);
-  // Drops the moves that were begun over this connection.
+  // Drops the moves that were begun over the connection of `caller`.
   void disconnected(const Caller& caller);
   // Call several times a second. Ends moves that were not renewed for a minute, and turns the
   // unused copies of ended moves into garbage. Ends a hold after 5 s; the move continues without
@@ -86,7 +87,7 @@ class Moves {
   RemovalGate& opens_;
   MoveJournal& journal_;
   const Duration silence_;
-  Caller holder_;  // shared by all holds (Move::hold), which outlive the requests that took them
+  Caller holder_;  // owns every Move::hold, because a hold outlives the request that took it
   std::map<InodeId, Move> moves_;
   std::vector<ChunkId> unjournaled_, toRelease_;
 };

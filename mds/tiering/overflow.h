@@ -1,6 +1,7 @@
-// Chooses another pool for a file's new chunks if the file's pool is full and the file's tiering
-// rule allows that (`overflow`). The choice is stored in the logged command that allocates the
-// chunks, because the state machine does not know how full the OSDs are. One thread.
+// Chooses another pool for a file's new chunks when the file's own pool is full. This happens only
+// if the file's tiering rule has the option `overflow`. The state machine cannot choose the pool,
+// because it does not know how full the OSDs are. So the pool is chosen beforehand, and is stored
+// in the logged command that allocates the chunks. One thread.
 #pragma once
 
 #include <set>
@@ -16,7 +17,8 @@ class Overflow {
   Overflow(Reactor& reactor, StateMachine& state, const OsdMonitor& osds)
       : reactor_(reactor), state_(state), osds_(osds) {}
 
-  // Call when some rule allows overflow. Until then, poolFor() returns an unset PoolId at once.
+  // Call when some rule allows overflow. Until enable() is called, poolFor() returns an unset
+  // PoolId without any checks.
   void enable() { enabled_ = true; }
   // The pool for the chunks that the mutation allocates. Returns an unset PoolId if the chunks go
   // to their file's own pool.

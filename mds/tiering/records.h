@@ -1,5 +1,6 @@
-// The records of tiering in the MDS database (mds/FORMAT.md): policies, whether tiering is paused,
-// and lent chunks. None of them is kept in memory. One thread.
+// The records of tiering in the MDS database (mds/FORMAT.md): policies, the flag that pauses
+// tiering, and lent chunks. A *policy* is the rule and the pin of one inode. None of these records
+// is kept in memory. One thread.
 #pragma once
 
 #include <functional>
@@ -30,7 +31,7 @@ struct Switched {
 std::string encodeSwitched(const Switched& switched);
 std::string encodePolicy(const tiering::Policy& policy);
 Result<tiering::Policy> decodePolicy(std::string_view key, std::string_view value);
-// Fails if the record cannot be decoded. For keys that begin with keys::kTiering.
+// Fails if the record cannot be decoded. Use it for keys that begin with keys::kTiering.
 Result<void> checkTierRecord(std::string_view key, std::string_view value);
 
 class TierRecords {
@@ -40,7 +41,7 @@ class TierRecords {
   // The inode's own policy. If it has none, the result has neither a rule nor a pin.
   Result<tiering::Policy> policy(InodeId ino);
   // The policies of the inode and of the directories above it, the outermost first. `directory` is
-  // optional: it serves as the parent of a file that has no recorded one (Inode::parent).
+  // optional. If a file has no recorded parent (Inode::parent), `directory` is taken as its parent.
   Result<std::vector<tiering::Policy>> inherited(InodeId ino, InodeId directory = {});
   // Visits the policies of inodes with numbers above `after`, ascending, until `visit` returns
   // false.
@@ -48,14 +49,15 @@ class TierRecords {
   Result<bool> paused();
   // The ids of all lent chunks, in ascending order.
   Result<std::vector<ChunkId>> lent();
-  // Each Switched record is also written to the *journal*, a set of files beside the metadata dumps
-  // (journal.h). When a dump is restored, the journal tells which chunks have moved since the dump
-  // was taken. The database keeps each record until the journal has it. Returns the records that
-  // the journal may still lack, in order of the copies' chunk ids.
+  // Returns the Switched records that the journal may still lack, in order of the copies' chunk
+  // ids. The *journal* is a set of files beside the metadata dumps (journal.h). When a dump is
+  // restored, the journal tells which chunks have moved since the dump was taken. The database
+  // keeps each Switched record until the record has been written to the journal.
   Result<std::vector<Switched>> unjournaled();
-  // Returns the limit for a search for leaked chunks: the lowest id of a lent chunk or, if none is
-  // lent, the next id to be allocated. Below the limit, a chunk that is in no chunk map will never
-  // enter one. The search must ignore ids at or above the limit, because a lent chunk may enter a
+  // Returns an id limit for the search for *leaked* chunks: chunks that OSDs store but no record
+  // references. The limit is the lowest id of a lent chunk. If no chunk is lent, the limit is the
+  // next id to be allocated. If a chunk below the limit is in no chunk map, it will never enter a
+  // chunk map. The search must ignore ids at or above the limit, because a lent chunk may enter a
   // chunk map that the search has already scanned.
   Result<ChunkId> settledBelow();
 

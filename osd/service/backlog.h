@@ -1,6 +1,6 @@
-// The data that a member of a group may lack, and that recovery must compare with the primary's.
-// For each chunk the backlog lists the blocks that may differ, or the whole chunk if they are not
-// known.
+// A *backlog* lists the data that a member of a group may lack. Recovery must compare this data
+// between the member and the primary. For each chunk, the backlog lists the blocks that may differ.
+// If it is not known which blocks may differ, the backlog lists the whole chunk.
 #pragma once
 
 #include <map>
@@ -54,7 +54,7 @@ class Backlog {
   [[nodiscard]] size_t size() const { return chunks_.size(); }
   // The number of chunks to compare completely.
   [[nodiscard]] size_t wholeChunks() const { return wholeChunks_; }
-  // The number of blocks to compare in the chunks that wholeChunks() does not count.
+  // The total number of blocks to compare in the chunks that are compared only in part.
   [[nodiscard]] uint64_t blocks() const { return blocks_; }
 
  private:

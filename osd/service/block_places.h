@@ -1,6 +1,6 @@
-// Finds out which blocks of one store are shared. A block's place is its position on the store's
-// disk, so blocks with the same place are shared. Places of different stores cannot be compared.
-// One reactor thread.
+// Finds out which blocks of one store are shared. A block's *place* is its position on the store's
+// disk. Blocks are *shared* if they have the same place. For example, a frozen chunk and its spare
+// share blocks. Places of different stores cannot be compared. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -36,7 +36,8 @@ Result<ChunkPlaces> placesHere(Store& store, ChunkId stored,
                                BlockRange blocks = {0, kBlocksPerChunk});
 
 // Maps each place to one block that is stored there. If several blocks share a place, the index
-// keeps the one that was added last. So its size does not grow with the number of snapshots.
+// keeps the one that was added last. So the index does not grow when more snapshots share the same
+// places.
 class PlaceIndex {
  public:
   void add(ChunkId chunk, const std::vector<PlacedRun>& runs);

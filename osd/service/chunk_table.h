@@ -1,7 +1,7 @@
 // The chunks in use, and their range locks. An unused chunk has no entry.
 //
-// Lock order: a coroutine holds at most one lock per chunk. Only remove and clone lock several
-// chunks, and they do so in ascending order of id.
+// Lock order: a coroutine holds at most one lock per chunk. Only the operations `remove` and
+// `clone` lock several chunks. They take the locks in ascending order of chunk id.
 // One reactor thread.
 #pragma once
 

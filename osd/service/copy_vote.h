@@ -1,10 +1,13 @@
-// Compares the copies of a chunk block by block, as a deep scrub does, and decides which are right.
+// Compares the copies of a chunk block by block, as part of a deep scrub, and decides which copies
+// are right.
 //
 // Copies may differ although each matches its checksum. This happens if a store was reverted to an
 // older state, or if a disk lost both a write and the store's record of that write. If copies
-// differ, the majority wins. The primary wins a tie, because clients have read its copy.
+// differ, the majority wins. The primary wins a tie, because clients read from the primary and may
+// have seen its copy.
 //
-// A copy with an older version than the primary's does not vote; it is reported in Outcome::differ.
+// If a member's copy has an older version than the primary's copy, that member does not vote. It is
+// reported in Outcome::differ.
 //
 // One reactor thread. The constructor's arguments must outlive the object.
 #pragma once

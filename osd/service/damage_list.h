@@ -1,12 +1,14 @@
-// Tracks chunks with lost blocks for as long as the loss lasts. `cairn fsck` lists them, and the
-// cluster's health counts them.
+// Tracks chunks with lost blocks for as long as the loss lasts. `cairn fsck` lists these chunks,
+// and the cluster's health report counts them.
 //
 // An OSD marks a chunk as a *suspect* if it cannot read one of its own blocks of the chunk. A
-// primary also does so if no member has a valid copy of a block. Each suspect is then checked:
-//   - The primary deep-scrubs the chunk. Blocks that it cannot repair are *lost*. It repeats the
-//     scrub when the chunk changes, and when a member becomes in-sync and may have those blocks.
-//   - Any other member only reads its own blocks again. Usually the primary has repaired them by
-//     then.
+// primary also marks the chunk if no member has a valid copy of some block. Each suspect is then
+// checked:
+//   - The primary deep-scrubs the chunk. Blocks that it cannot repair are *lost*. The primary
+//     repeats the scrub when the chunk changes. It also repeats the scrub when a member becomes
+//     in-sync, because that member may have the lost blocks.
+//   - Any other member only reads its own blocks again. Usually the primary has already repaired
+//     these blocks.
 //
 // If the check confirms the damage, the OSD saves the suspect in its store. A new primary checks
 // the suspects of all members. So the list survives restarts and changes of primary.
@@ -41,12 +43,12 @@ class DamageList {
   // Blocks that have no valid copy on any member and cannot be reconstructed.
   struct Lost {
     GroupId group;
-    // At most kMaxRanges ranges. Further ranges are merged into the last one, which then includes
-    // intact blocks.
+    // At most kMaxRanges ranges. If there are more, the last range is extended to cover the rest.
+    // That range then includes intact blocks too.
     std::vector<BlockRange> blocks;
   };
   static constexpr size_t kMaxRanges = 256;
-  // The chunks with lost blocks, in the groups that this OSD leads.
+  // The chunks with lost blocks, in the groups that this OSD *leads* (is the primary of).
   [[nodiscard]] const std::map<ChunkId, Lost>& lost() const { return lost_; }
   // Up to `limit` groups that this OSD leads and that have lost blocks or unchecked suspects.
   [[nodiscard]] std::set<GroupId> damagedGroups(size_t limit) const;
@@ -54,13 +56,14 @@ class DamageList {
   // group.
   [[nodiscard]] std::vector<ChunkId> suspects(GroupId group, ChunkId after, size_t limit) const;
 
-  // Makes the chunk a suspect. Call it if some of `blocks` are unreadable on this OSD or, on a
-  // primary, have no valid copy on any member.
+  // Makes the chunk a suspect. Call it in either of these cases:
+  //   - Some of `blocks` are unreadable on this OSD.
+  //   - This OSD is the primary, and some of `blocks` have no valid copy on any member.
   void suspect(GroupId group, ChunkId chunk, BlockRange blocks);
   // Reports that the chunk was written, zeroed or removed.
   void changed(ChunkId chunk);
-  // Records the result of the primary's check of the whole chunk. True if the check found lost
-  // blocks and the chunk was not in lost() before.
+  // Records the result of the primary's check of the whole chunk. `lost` lists the blocks that the
+  // check found to be lost. Returns true if the call adds the chunk to lost().
   bool looked(GroupId group, ChunkId chunk, std::vector<BlockRange> lost);
   // Forgets the group's chunks for which `exists` returns false.
   void forgetOthers(GroupId group, const std::function<bool(ChunkId)>& exists);
@@ -94,9 +97,9 @@ class DamageList {
   Throttle& throttle_;
   std::map<ChunkId, Suspect> suspects_;
   std::map<ChunkId, Lost> lost_;
-  // The state of a group when its members were last asked for their suspects. They are asked again
-  // if the epoch or the Group object differs; this OSD makes a new Group each time it becomes the
-  // group's primary.
+  // The state of a group when its members were last asked for their suspects. The members are asked
+  // again when the group has another epoch or another Group object. (This OSD makes a new Group
+  // object each time it becomes the group's primary.)
   struct Asked {
     std::weak_ptr<Group> group;
     MapEpoch epoch;  // of the group
