@@ -1,6 +1,6 @@
-// Predicts the next files of a program that lists a directory and then opens its files one by one.
-// Recognizes three orders: as listed (tar, grep -r), by inode number (cp -r) and by name (a shell's
-// wildcard). Pure.
+// Some programs list a directory and then open its files one by one. WalkPattern predicts which
+// files such a program will open next. It recognizes three orders: as listed (tar, grep -r), by
+// inode number (cp -r) and by name (a shell's wildcard). Pure.
 #pragma once
 
 #include <array>
@@ -17,8 +17,8 @@ class WalkPattern {
  public:
   // Call for each page of a listing. A page with `cookie` 0 starts the listing anew.
   void listed(InodeId dir, uint64_t cookie, const std::vector<DirEntry>& entries);
-  // Call for each open for reading. Returns the files to fetch ahead. While the opens keep
-  // following the same order, no file is returned twice.
+  // Call whenever a file is opened for reading. Returns the files to prefetch. As long as the
+  // program keeps to one order, no file is returned twice.
   std::vector<InodeId> opened(InodeId ino);
 
  private:
@@ -26,12 +26,12 @@ class WalkPattern {
   struct Listing {
     InodeId dir;
     std::vector<std::pair<InodeId, std::string>> files;  // the regular files, as listed
-    // For each order: `indexAt` maps a position in that order to an index in `files`, and
-    // `positionOf` is the inverse. Empty until a file is opened.
+    // `indexAt[order][p]` is the index in `files` of the file at position p in that order.
+    // `positionOf[order]` is the inverse mapping. Both are empty until a file is opened.
     std::array<std::vector<uint32_t>, kOrders> indexAt, positionOf;
     std::optional<uint32_t> last;  // the index of the file that was opened last
     Order order = kAsListed;
-    uint32_t run = 0;      // opens in a row that have followed `order`
+    uint32_t run = 0;      // the number of consecutive opens that have followed `order`
     uint32_t aheadTo = 0;  // prediction has reached this position in `order` (exclusive)
   };
   static void sort(Listing& listing, Order order);

@@ -1,7 +1,7 @@
 // Derives the atime policy from mount options and the kernel's mount table. The kernel leaves atime
-// updates to this process (FUSE inodes are S_NOATIME). It does not tell this process about a
-// remount, so the process watches the table for changed options. The atime options of a bind mount
-// have no effect, because a request does not say which mount it came through.
+// updates to this process (FUSE inodes are S_NOATIME). But the kernel does not report a remount to
+// this process, so the process watches the table for changed options. The atime options of a bind
+// mount have no effect, because a request does not say which mount it came through.
 #pragma once
 
 #include <string>
@@ -19,16 +19,17 @@ AccessPolicy accessPolicyOf(unsigned long flags);
 // The policy that a mount's options in /proc/self/mountinfo ask for.
 AccessPolicy accessPolicyOf(std::string_view mountOptions);
 
-// Sets the atime options of the mount at `directory`; libfuse cannot pass them to the kernel.
+// Sets the atime options of the mount at `directory`. This separate step is needed because libfuse
+// cannot pass these options to the kernel.
 // Errors: kPermission if the process is not root.
 Result<void> setAccessOptions(const std::string& directory, AccessPolicy policy);
 
-// Like setAccessOptions(), for the option nosymfollow. If this fails, the caller must abort the
-// mount.
+// Sets the option nosymfollow of the mount at `directory`. Only root may do so. If the call fails,
+// the caller must abort the mount.
 Result<void> followNoLinks(const std::string& directory);
 
-// Passes the new atime policy to `fs` when the options of the mount at `directory` change. Use it
-// on the reactor's thread.
+// Passes the new atime policy to `fs` when the options of the mount at `directory` change. Use this
+// class on the reactor's thread.
 class MountTableWatch {
  public:
   MountTableWatch(UringReactor& reactor, Filesystem& fs, const std::string& directory);

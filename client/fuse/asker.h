@@ -1,7 +1,7 @@
 // The credentials of the process that made a request, for permission decisions. A kernel that
 // supports id-mapped FUSE mounts (Linux 6.12) sends the uid and gid only in requests that create an
-// inode. If a request lacks them, Asker reads them from proc(5); the process is still waiting for
-// the reply at that time.
+// inode. If a request lacks these ids, Asker reads them from proc(5). The requesting process is
+// still waiting for its reply at that time.
 #pragma once
 
 #include <cstdint>
@@ -19,8 +19,8 @@ class Asker {
         gid_(fuse_req_ctx(request)->gid),
         pid_(fuse_req_ctx(request)->pid) {}
   // True if the uid is 0. False if neither the request nor proc(5) gives the uid. A request does
-  // not carry capabilities, so callers use this in place of a check for CAP_FSETID (the right to
-  // keep a file's set-id bits when changing the file).
+  // not carry capabilities. Callers therefore use isRoot() in place of a check for CAP_FSETID (the
+  // right to keep a file's set-id bits when changing the file).
   [[nodiscard]] bool isRoot() const { return is(0); }
   [[nodiscard]] bool is(uint32_t uid) const;
   [[nodiscard]] bool inGroup(uint32_t gid) const;  // always true for root

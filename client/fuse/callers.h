@@ -1,12 +1,14 @@
-// Tracks which thread waits for which request, so that a process can be killed while a daemon is
-// unreachable. Once the mount has read a request, Linux does not cancel it: even a killed process
-// waits for the reply. So if a process is being killed, or is closing its files on exit, the mount
-// answers its request with EINTR. The real reply is discarded ("swallowed").
+// Tracks which thread waits for which request, so that a process can be killed while an MDS or OSD
+// is unreachable. Once the mount has read a request, Linux does not cancel the request: even a
+// killed process waits for the reply. So if a process is being killed, or is closing its files on
+// exit, the mount answers that process's request with EINTR. The real reply is discarded
+// ("swallowed").
 //
-// The operation that serves the request is notified (FuseEdge::onGivenUp). It makes no further
-// change: after the EINTR, another process may change the same file, and a late change could
-// overwrite that work. Despite the EINTR, the operation may already have taken effect, as when a
-// machine crashes between request and reply. The caller is dead, so it never sees the false error.
+// The operation that serves the request is notified of the EINTR (FuseEdge::onGivenUp), and then
+// makes no further change. A late change could overwrite the work of another process, which may
+// change the same file after the EINTR. The operation may already have taken effect before the
+// EINTR, as when a machine crashes between request and reply. The EINTR is then a false error, but
+// the dying process never sees it.
 //
 // A non-fatal signal causes no EINTR, because programs do not expect one from calls like unlink(2).
 // There is also no EINTR if the request's thread has already exited. Such a request comes from
@@ -31,18 +33,19 @@ class Callers {
  public:
   // Records a request. `request` holds the bytes read from the kernel.
   void asked(std::span<const uint8_t> request, TimePoint now);
-  // Call swallowed() with the kernel's request id (`unique`) before writing a reply. If it returns
-  // a value, the request was already answered with EINTR, and the reply must be discarded.
+  // Describes a request that was answered with EINTR.
   // `changed`: true if the request may have changed a file or a name. The kernel has seen only the
   // EINTR, so its cached attributes and names may then be stale.
-  // `files`: the files whose pages may be stale. An unused element is 0.
+  // `files`: the files whose cached pages may be stale. An unused element is 0.
   struct Swallowed {
     bool changed = false;
     std::array<InodeId, 2> files;
   };
+  // Call with the kernel's request id (`unique`) before writing a reply. If the result has a value,
+  // the request was already answered with EINTR, and the reply must be discarded.
   [[nodiscard]] std::optional<Swallowed> swallowed(uint64_t unique);
-  // Returns the requests that arrived at or before `cutoff` and whose callers are dying. Reply to
-  // them with EINTR at once.
+  // Returns the ids of the requests that arrived at or before `cutoff` and whose processes are
+  // dying. Reply to these requests with EINTR at once.
   [[nodiscard]] std::vector<uint64_t> abandoned(TimePoint cutoff);
 
  private:

@@ -8,19 +8,21 @@
 //
 // The kernel's caches never show stale data. A reply lets the kernel cache only while this client
 // holds a lease. A recall invalidates the caches through the hooks of client/core/kernel_cache.h:
-//   - Attributes are invalidated without locks. This also prevents stale reads, because the kernel
-//     serves a file's cached pages only while its attributes are valid. New attributes would make
-//     those pages readable again. So a reply with attributes waits (settledAttr) in two cases:
+//   - Attributes are invalidated without locks. Invalid attributes also prevent stale reads,
+//     because the kernel serves a file's cached pages only while the file's attributes are valid.
+//     New attributes would make those pages readable again. So a reply with attributes waits
+//     (settledAttr) in two cases:
 //       - Stale pages of the file are being dropped.
 //       - A write to the file is waiting for its lease. The kernel has already copied the write's
 //         data into its pages, and readers must not see that data yet.
-//   - Pages are dropped on a pool thread. The drop skips pages that are locked by requests waiting
-//     in this client (page_drops.h).
-//   - Names get a short timeout, and a recall waits for it to expire (kernel_names.h). Names are
-//     not invalidated, for two reasons. First, an invalidation needs the directory's lock, and a
-//     request that waits for this client may hold that lock. Second, invalidating the name of a
-//     directory would detach filesystems mounted on it, and break getcwd(2) for processes in it.
-//     Raising the FUSE epoch (Linux 6.16) would invalidate all names, and so do the same harm.
+//   - Pages are dropped on a thread of the thread pool. The drop skips pages that are locked by
+//     requests waiting in this client (page_drops.h).
+//   - Names get a short timeout, and a recall waits until that timeout expires (kernel_names.h).
+//     Names are not invalidated, for two reasons. First, an invalidation needs the directory's
+//     lock, and a request that waits for this client may hold that lock. Second, invalidating the
+//     name of a directory would detach filesystems mounted on that directory, and would break
+//     getcwd(2) for processes inside it. The edge does not raise the FUSE epoch (Linux 6.16)
+//     either: that would invalidate all names, with the same harm.
 //
 // After a reply to a lookup or create, the kernel sets up the inode only when the requesting
 // process runs again and *consumes* the reply. Until then an invalidation of the inode fails, so
@@ -29,21 +31,22 @@
 // Reads and mappings cannot go past the file size that the kernel has cached, so that size must be
 // current. But the kernel ignores the size in a reply in two cases.
 //
-// Case 1: the inode is invalidated between the request and the moment when the process consumes the
-// reply, which may be long after the edge has written it. The edge avoids such invalidations in
-// three ways:
+// Case 1: the inode is invalidated after the request is made, but before the process consumes the
+// reply. The process may consume the reply long after the edge has written it. The edge avoids such
+// invalidations in three ways:
 //   - Once the invalidation for a recall has succeeded, the edge does not repeat it.
-//   - It replies to open(2) only after stale pages are dropped: a drop invalidates the inode too.
-//   - On a recall, it does not invalidate an open file if the kernel caches nothing of that file
-//     (KernelState::keepsAttrs).
+//   - Dropping pages invalidates the inode too. So the edge replies to open(2) only after the
+//     file's stale pages are dropped.
+//   - On a recall, the edge skips the invalidation of an open file if the kernel caches nothing of
+//     that file (KernelState::keepsAttrs).
 //
-// Case 2: a write(2) to the inode runs at any time between the request and its reply. A mount that
-// is writing could then miss another mount's appends. So if the kernel may have missed a larger
-// size, the edge pushes that size to the kernel before it replies (raiseSize).
+// Case 2: a write(2) to the inode runs at any time between the request and its reply. The kernel of
+// a mount that is writing could then miss another mount's appends. So if the kernel may have missed
+// a larger size, the edge pushes that size to the kernel before replying (raiseSize).
 //
 // The kernel may send RELEASE after close(2) has returned, so a closed file may seem to still hold
 // its locks. When client/core needs to know which locks are really held, it calls hearCloses()
-// through a hook. That function fetches the outstanding RELEASE requests from the kernel.
+// through a hook. hearCloses() fetches the outstanding RELEASE requests from the kernel.
 #pragma once
 
 #define FUSE_USE_VERSION 314
@@ -96,8 +99,8 @@ inline std::shared_ptr<Handle> handleOf(const fuse_file_info* info) {
   return openFileOf(info).handle;
 }
 
-// An open directory: the page of entries fetched last, so that the kernel's small readdir buffers
-// cost no round trips.
+// An open directory. It keeps the page of entries that was fetched last. The kernel reads entries
+// in small portions, and the page serves these reads without round trips to the MDS.
 struct OpenDir {
   InodeId ino;
   DirPage page;
@@ -126,7 +129,7 @@ class FuseEdge {
   void quit();
   [[nodiscard]] bool mounted() const { return mounted_; }
 
-  // Call for each message to the kernel. Returns true only for the first one, the reply to INIT.
+  // Call for each reply to the kernel. Returns true only for the first reply, which answers INIT.
   bool firstAnswer() { return std::exchange(unanswered_, false); }
   // Whether the reply to a request must be written. False if the requesting process was killed, and
   // the edge has already answered the request with EINTR.
@@ -134,7 +137,7 @@ class FuseEdge {
   // Call when the reply is being written.
   void answering(uint64_t unique) { underWay_.answered(unique); }
 
-  // ---- for the operations ----
+  // ---- For the operations, that is, the handlers of the kernel's requests ----
   Env& env;
   UringReactor& reactor;
   Filesystem& fs;
@@ -152,10 +155,11 @@ class FuseEdge {
   // Runs `task`. If the task fails, run() replies with its errno. A task that succeeds must send
   // the reply itself.
   void run(fuse_req_t request, const char* op, Task<Result<void>> task);
-  // The same for a request that libfuse does not know. `unique` is the kernel's id of the request.
+  // Like run() above, for a request that libfuse does not know. `unique` is the kernel's id of the
+  // request.
   void run(uint64_t unique, const char* op, Task<Result<void>> task);
-  // Answers a request that libfuse does not know. On failure, returns a negative errno: -ENOENT if
-  // the request was interrupted.
+  // Answers a request that libfuse does not know. Returns a negative errno if the reply cannot be
+  // delivered. -ENOENT means that the request was interrupted.
   int answer(uint64_t unique, int error, std::string_view payload);
   // Returns the bytes of a write request. To avoid a large copy, the result may be a slice of the
   // request's own memory.
@@ -164,15 +168,16 @@ class FuseEdge {
   static FuseEdge& of(fuse_req_t request) {
     return *static_cast<FuseEdge*>(fuse_req_userdata(request));
   }
-  // Whether an open file's reads and writes must bypass the page cache. True for O_APPEND, for two
-  // reasons. The kernel would cache appended bytes at its own end-of-file offset, which may be
-  // stale. It would also split a write(2) at each page that is not cached, and other clients could
-  // append between the parts.
+  // Whether an open file's reads and writes must bypass the page cache. True for O_APPEND, because
+  // the page cache would cause two problems:
+  //   - The kernel would cache appended bytes at its own end-of-file offset, which may be stale.
+  //   - The kernel would split a write(2) at each page that is not cached, and other clients could
+  //     append between the parts.
   [[nodiscard]] static bool bypassesPages(int flags) { return (flags & O_APPEND) != 0; }
   static struct stat statOf(const Attr& attr);
   static timespec timeOf(int64_t ns);
-  // Keeps an open file until the kernel releases it or the mount ends. A forced unmount sends no
-  // releases.
+  // Keeps the OpenFile alive until the kernel sends its RELEASE, or until the mount ends. After a
+  // forced unmount, the kernel sends no RELEASE.
   void handedOut(std::shared_ptr<OpenFile> file) {
     OpenFile* const key = file.get();
     open_[key] = std::move(file);
@@ -193,31 +198,31 @@ class FuseEdge {
   }
   // Records that a direct write failed; see FailedWrites. `caller` is the id of the writing thread,
   // and `end` is the offset at which the write would have ended. Send the write's error reply only
-  // after this completes.
+  // after writeFailed() completes.
   Task<void> writeFailed(InodeId ino, OpenFile& file, uint32_t caller, uint64_t end);
   // Adds one to the kernel's lookup count of the inode.
   void entryGiven(uint64_t ino) { ++known_[InodeId(ino)]; }
   // Subtracts `count` from the kernel's lookup count of the inode.
   void entriesForgotten(uint64_t ino, uint64_t count);
-  // An entry reply with a timeout for its attributes.
+  // Builds an entry reply that has a cache timeout for the attributes, but none for the name.
   [[nodiscard]] fuse_entry_param entryOf(const Attr& attr);
-  // The same, with a timeout for the name too. The caller must send the returned entry as the reply
-  // to `request` at once.
+  // Builds an entry reply that has cache timeouts for both the attributes and the name. The caller
+  // must send the returned entry as the reply to `request` at once.
   [[nodiscard]] fuse_entry_param entryOf(fuse_req_t request, InodeId dir, const std::string& name,
                                          const Attr& attr);
   // Await this before replying to a rename. On the reply, the kernel moves the cached name from the
-  // directory `from` to the directory `to`, and the name keeps its timeout. If caching is not
-  // allowed in `to`, nameMoves() waits for that timeout to expire.
+  // directory `from` to the directory `to`, and the name keeps its timeout. If the kernel must not
+  // cache the name in `to`, nameMoves() waits for that timeout to expire.
   Task<void> nameMoves(InodeId from, InodeId to, std::string newName);
   // Seconds for which the kernel may cache the attributes of a reply that is sent now.
   [[nodiscard]] double attrTimeout(InodeId ino);
-  // Starts dropping the kernel's pages of the file. Call when they may be stale.
+  // Starts dropping the kernel's cached pages of the file. Call when those pages may be stale.
   void startDrop(InodeId ino);
   [[nodiscard]] bool dropping(InodeId ino) const { return drops_.underWay(ino); }
-  // A callback for each request, by request id. It is called at most once, when the reply is not
-  // wanted any more: the requesting process was killed, or the kernel ended the mount. The default
-  // callback sets the operation's cancellation flag (unwanted() in common/reactor/task.h). An
-  // operation may install its own callback instead.
+  // A callback for each request, by request id. The callback runs at most once, when the reply is
+  // not wanted any more: either the requesting process was killed, or the kernel ended the mount.
+  // The default callback sets the operation's cancellation flag (unwanted() in
+  // common/reactor/task.h). An operation may install its own callback instead.
   std::unordered_map<uint64_t, std::function<void()>> onGivenUp;
   // Starts a background task. serve() waits for it before returning.
   void start(Task<void> task) { scope_.spawn(std::move(task)); }
@@ -227,12 +232,13 @@ class FuseEdge {
   [[nodiscard]] bool clearsSuid() const { return clearsSuid_; }
   // Waits until no pages of the inode are being dropped.
   Task<void> dropped(InodeId ino) { return drops_.ended(ino); }
-  // Waits until a reply with attributes cannot make a stale page readable, and returns the
-  // attributes. For `toRead`, see Filesystem::getattr.
+  // Returns the attributes once they are safe to send to the kernel, that is, once they cannot make
+  // a stale page readable (see the top of this file). For `toRead`, see Filesystem::getattr.
   Task<Result<Attr>> settledAttr(InodeId ino, bool toRead);
 
  private:
-  // kAll: the kernel's queue is empty. kSome: it may hold more. kGone: the mount has ended.
+  // kAll: the kernel's queue is empty. kSome: the queue may hold more requests. kGone: the mount
+  // has ended.
   enum class Taken : uint8_t { kAll, kSome, kGone };
   // Reads and dispatches a limited number of the kernel's queued requests.
   Taken takeRequests();
@@ -251,8 +257,8 @@ class FuseEdge {
   [[nodiscard]] bool forgetAttr(InodeId ino);
   // On completion, the kernel's cached attributes are invalid.
   Task<void> attrForgotten(InodeId ino);
-  // Invalidates the attributes of all inodes in the kernel. Only one pass runs at a time, however
-  // often this is called.
+  // Starts a background pass that invalidates the kernel's cached attributes of all inodes. If a
+  // pass is already running, one more pass follows it.
   void doubtAllAttrs();
   Task<void> forgetAllAttrs();
   // Replies EINTR to callers that were killed. Runs until `gone_` is set.

@@ -1,10 +1,10 @@
 // The failed direct writes (those that bypass the page cache) of one open file.
 //
 // The kernel caches the file's size. If a direct write past the cached size fails, Linux truncates
-// the file to the cached size (fs/fuse/file.c, fuse_direct_IO). To the mount, this request looks
-// like an ftruncate(2). Obeying it could remove data that other clients have appended. So the mount
-// pushes the current size to the kernel before returning the error, and then ignores a matching
-// truncation from the same thread.
+// the file to the cached size (fs/fuse/file.c, fuse_direct_IO). To the mount, this truncation looks
+// like an ftruncate(2). Carrying it out could remove data that other clients have appended. So the
+// mount pushes the current size to the kernel before returning the write's error. The mount then
+// ignores a matching truncation from the thread that made the write (see explain()).
 //
 // One reactor thread.
 #pragma once
@@ -33,8 +33,9 @@ class FailedWrites {
   void writes(uint32_t caller) {
     std::erase_if(all_, [&](const Failed& f) { return f.caller == caller; });
   }
-  // Whether a truncation to `size` results from a failed write of `caller`. If so, that write is
-  // forgotten, so it explains only one truncation.
+  // Whether a truncation to `size` results from a recent failed write of `caller`. Example: after
+  // failed() with size 100 and end 150, a truncation to any size from 100 to 149 matches. A match
+  // removes the record of the write, so one failed write explains only one truncation.
   [[nodiscard]] bool explain(uint32_t caller, uint64_t size, TimePoint now) {
     auto it = std::ranges::find_if(all_, [&](const Failed& f) {
       return f.caller == caller && size >= f.size && size < f.end && now - f.at <= kFollows;
@@ -45,8 +46,8 @@ class FailedWrites {
   }
 
  private:
-  // How long after a failure a truncation still matches it. The kernel sends the truncation before
-  // the caller's system call returns.
+  // The longest time between a failed write and a matching truncation. The kernel sends the
+  // truncation before the system call that made the write returns.
   static constexpr Duration kFollows = std::chrono::seconds(2);
   struct Failed {
     uint32_t caller;

@@ -1,17 +1,20 @@
 // Tracks the directories in which the kernel may have names cached. One reactor thread.
 //
 // The kernel may cache an existing name for kTimeout. Resolving a path then costs one request,
-// instead of one for each directory. A name cannot be invalidated safely (edge.h). So before the
-// mount returns a directory's lease, it stops letting the kernel cache names, and waits until the
-// cached ones expire.
+// instead of one for each directory. A cached name cannot be invalidated safely (edge.h). So before
+// the mount gives a directory's lease back to the MDS, the mount stops letting the kernel cache
+// names, and waits until the names already cached in that directory expire.
 //
-// A name's timeout starts when the requesting thread consumes ("takes up") the lookup's reply. This
-// can happen long after the reply was sent, if the thread gets no CPU. The reply counts as consumed
-// once the thread sends its next request, sleeps, has used a few ms of CPU time, or is gone.
+// A name's timeout starts when the requesting thread *consumes* the lookup's reply, that is, runs
+// again and processes the reply in the kernel. If the thread gets no CPU, this can happen long
+// after the reply was sent. The reply counts as consumed once the thread has sent its next request,
+// is sleeping, has used a few ms of CPU time, or is gone. After 10 s it counts as consumed in any
+// case.
 //
-// Waiting for names to expire delays any other mount that wants the directory's lease. So after
-// such a wait, name caching pauses for 2 s in this whole mount, and for 10 s in that directory.
-// Each further wait for the directory doubles its pause, up to 10 min.
+// Waiting for names to expire delays any other mount that wants the directory's lease. To make such
+// waits rare, name caching pauses after each wait: for 2 s in this whole mount, and for 10 s in
+// that directory. Each further wait for the same directory doubles that directory's pause, up to
+// 10 min.
 #pragma once
 
 #include <functional>
@@ -34,8 +37,8 @@ class KernelNames {
   // Call when a reply to `thread` gives the kernel a name in `dir`. Returns how long the kernel may
   // cache the name: kTimeout or 0. The caller must then send the reply at once.
   Duration give(InodeId dir, uint32_t thread);
-  // Call when the thread has sent a synchronous request. The thread has then consumed its earlier
-  // replies.
+  // Call when the thread has sent a synchronous request. Such a request proves that the thread has
+  // consumed the replies to its earlier requests.
   void asked(uint32_t thread);
   // Call before replying to a rename from directory `from` to directory `to`. The kernel moves a
   // cached name to `to`, where the name stays cached for the rest of its timeout.

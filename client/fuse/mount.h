@@ -20,21 +20,21 @@ struct MountOptions {
   Options filesystem;
   GivenOptions given;
   uint64_t kernelReadaheadBytes = 8 * kMiB;
-  // If set, wraps the filesystem in another one, such as the layer that shows views. The kernel's
-  // requests then go to the returned wrapper.
+  // If set, this function is called with the filesystem and returns a wrapper around it, such as
+  // the layer that shows views. The kernel's requests then go to the wrapper.
   std::function<std::unique_ptr<Filesystem>(Env&, std::unique_ptr<Filesystem>)> inFront;
 };
 
 // Checks that `directory` is a directory and not already a Cairn mount, and that /dev/fuse works.
-// The error says what to do. Also detects a dead mount ("transport endpoint is not connected") and
-// says how to clear it.
+// Also detects a *dead* mount, whose process is gone ("transport endpoint is not connected"). Each
+// error message tells the user what to do.
 Result<void> checkMountPoint(const std::string& directory);
 
-// Unmounts a Cairn mount at `directory` if the process that served it is gone.
+// If `directory` is a dead Cairn mount, unmounts it.
 void clearDeadMount(const std::string& directory);
 
 // Connects, mounts, calls `onMounted`, and serves until the unmount (by umount, fusermount3 -u, or
-// setting `stop`). Then flushes and ends the MDS session.
+// setting `stop`). Then flushes all written data, and ends the MDS session.
 Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions options, Event& stop,
                             std::function<void()> onMounted);
 

@@ -19,13 +19,14 @@ struct GivenOptions {
   bool background = false, syncClose = false, views = true;
 };
 
-// Each of `lists` is "a,b,..."; a comma inside double quotes does not end an option. If options
-// conflict, the later one wins.
-// Errors: kInvalid for a wrong value. An unknown option is kInvalid too, unless `tolerant` is set.
+// Each string in `lists` has the form "a,b,..."; a comma inside double quotes does not end an
+// option. If options conflict, the later one wins.
+// Errors: kInvalid for a wrong value. An unknown option is ignored if `tolerant` is set, and
+// otherwise gives kInvalid too.
 Result<GivenOptions> parseMountOptions(const std::vector<std::string>& lists, bool tolerant);
 
-// The argument of libfuse's "-o" for a mount of `source`. `byRoot`: root makes the mount, so by
-// default all users may use it, and devices and set-id bits work.
+// Returns the argument of libfuse's "-o" for a mount of `source`. Set `byRoot` if root makes the
+// mount. The defaults then let all users access the mount, and enable devices and set-id bits.
 std::string fuseOptions(const GivenOptions& given, const std::string& source, bool byRoot);
 
 }  // namespace cairn::client

@@ -20,7 +20,7 @@ struct MountLine {
   [[nodiscard]] bool isCairn() const { return type == "fuse.cairn"; }
 };
 
-// If several mounts share a directory, the last one is on top.
+// If several returned lines have the same directory, the last of them is the visible mount.
 std::vector<MountLine> mountTable();
 
 // `directory` is absolute and without symbolic links.

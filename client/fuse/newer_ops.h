@@ -7,7 +7,7 @@
 
 namespace cairn::client {
 
-// Serves the request and returns true if it is one of these operations. `request` holds the bytes
+// If the request is a STATX or a TMPFILE, serves it and returns true. `request` holds the bytes
 // read from /dev/fuse, and need not outlive the call.
 bool takeNewer(FuseEdge& edge, std::span<const uint8_t> request);
 

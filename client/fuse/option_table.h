@@ -1,6 +1,7 @@
-// Every mount option: its effect on a mount and on a remount, and its text in mount.cairn(8).
-// man/generate.cc writes that text from this table. Settings of the [client] section are options
-// too; they are in common/config/tables.cc.
+// The table of mount options. For each option it gives the effect on a mount and on a remount, and
+// the text for mount.cairn(8). man/generate.cc copies that text into the man page. The settings of
+// the configuration file's [client] section can be given as mount options too, but are declared in
+// common/config/tables.cc.
 #pragma once
 
 #include <sys/mount.h>
@@ -16,7 +17,7 @@ struct MountOption {
     kFlags,  // clears the mount(2) flags in `clear`, then sets those in `set`
     kFuse,   // passed to libfuse
     kLabel,  // an SELinux label; passed to libfuse only if SELinux is on
-    kEcho,   // valid only at a remount (mount(8) copies it from the mount table); no effect
+    kEcho,   // no effect; valid only at a remount, where mount(8) adds it from the mount table
     kConfig,
     kBackground,
     kForeground,
@@ -29,7 +30,8 @@ struct MountOption {
   std::string_view names;
   Effect effect = Effect::kNone;
   unsigned long set = 0, clear = 0;
-  // For the man page. A row without a text shares the entry of the next row that has one.
+  // The text for the man page. A row without text is listed together with the next row that has
+  // text, as "ro" is with "symfollow".
   std::string_view text = {};
 };
 

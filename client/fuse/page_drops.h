@@ -1,17 +1,21 @@
-// Drops a file's pages from the kernel's cache. The kernel drops them one by one, and waits for
-// each page that is locked. A request may keep pages locked while it waits for a lease, and the
-// grant of that lease may in turn wait for this drop. So the drop must not wait for the pages of
-// such a request:
+// Drops a file's pages from the kernel's cache. The kernel drops the pages one by one, and waits
+// for each page that is locked. This can deadlock: a request may keep pages locked while it waits
+// for a lease, and the grant of that lease may in turn wait for this drop. So the drop must not
+// wait for the pages of such a *waiting* request:
 //   - The pages of a waiting read are skipped. They stay empty until the read has its lease.
 //   - The pages of a waiting write are skipped too. But the kernel may also have locked pages
-//     outside the range of the write request, and these cannot be skipped. So if dropping stalls
-//     while writes are waiting, drop() completes although pages remain. To drop all pages,
-//     LeaseTable first lets the waiting writes run, and then repeats the drop.
-// A *walk* is one pass over a list of byte ranges (spans), and occupies a thread of the thread
-// pool. If a request locks a page after the walk began and then waits, the walk may get stuck at
-// that page. A new walk then starts and skips the page. The old walk is *superseded*: it ends after
-// its current span. Each new walk occupies one more thread. But many waiting requests can share one
-// new walk, because it skips the pages of all requests that are waiting when it starts.
+//     outside the range of the write request, and the drop cannot skip those pages. So if the drop
+//     stalls while writes are waiting, drop() completes although some pages are still cached. When
+//     all pages must go, LeaseTable (client/core) first lets the waiting writes run, and then
+//     repeats the drop.
+//
+// A *walk* is one pass that drops the pages of a list of byte ranges (spans). Each walk occupies a
+// thread of the thread pool. After a walk has begun, a request may lock a page and start waiting.
+// The walk may then get stuck at that page, so a new walk starts and skips the page. The old walk
+// is *superseded*: it ends after its current span. Each new walk occupies one more thread. But one
+// new walk can be enough for many requests, because a walk skips the pages of all requests that are
+// waiting when the walk starts.
+//
 // One reactor thread; join `scope` before destroying this object.
 #pragma once
 
@@ -46,10 +50,12 @@ class PageDrops {
         drop_(std::move(drop)),
         changed_(reactor) {}
 
-  // Drops the file's currently cached pages in `span`, with the exceptions above.
+  // Drops the file's currently cached pages in `span`. Waiting requests can make some pages remain;
+  // see the top of this file.
   Task<void> drop(InodeId ino, Span span = {0, UINT64_MAX});
-  // Whether a drop of the file is in progress. True from the call of drop(), even before its task
-  // starts, until the task and all its walks have ended. A walk may outlast the task.
+  // Whether a drop of the file is in progress. Becomes true when drop() is called, even before the
+  // returned task starts. Stays true until that task and all its walks have ended. A walk may
+  // outlast the task.
   [[nodiscard]] bool underWay(InodeId ino) const { return underWay_.contains(ino); }
   // Waits until no drop of the file is in progress.
   Task<void> ended(InodeId ino);

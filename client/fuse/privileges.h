@@ -1,9 +1,9 @@
 // Tells whether a FUSE request asks the mount to clear a file's set-id bits. Pure.
 //
 // The mount promises to clear set-id bits and security.capability itself (FUSE_HANDLE_KILLPRIV_V2).
-// In return the kernel stops asking for security.capability before every write. The kernel sets a
-// flag in each write, truncation or change of owner that must clear the bits. libfuse 3.14 does not
-// pass the flags on, so they are read from the raw request.
+// In return the kernel stops asking for security.capability before every write. If a write, a
+// truncation or a change of owner must clear the bits, the kernel sets a flag in the request.
+// libfuse 3.14 does not pass this flag on, so the function below reads it from the raw request.
 // FALLOCATE and COPY_FILE_RANGE have no such flag. For these requests the mount clears the bits
 // unless the caller is root.
 #pragma once

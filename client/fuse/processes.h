@@ -1,8 +1,9 @@
 // Fills in the details of a request's Caller from proc(5). The *thread* below is the application's
-// thread that made the request. It is still waiting for the reply while its details are read.
+// thread that made the request. That thread is still waiting for the reply while its details are
+// read.
 //
-// The proc files are kept open, but their contents are not cached: between two requests, a shell
-// may call execve(2), or a file server setfsuid(2). One reactor thread.
+// The proc files are kept open. Their contents are not cached, because they can change between two
+// requests: a shell may call execve(2), and a file server may call setfsuid(2). One reactor thread.
 #pragma once
 
 #include <list>
@@ -14,8 +15,8 @@ namespace cairn::client {
 
 class Processes {
  public:
-  // `said` has the ids from the kernel's request; its `pid` is a thread id. In the result, `pid` is
-  // the process id. If the thread is not visible in proc(5), returns `said` unchanged.
+  // `said` has the ids from the kernel's request, and `said.pid` is a thread id. In the result,
+  // `pid` is the process id. If the thread is not visible in proc(5), returns `said` unchanged.
   Caller describe(Caller said);
 
  private:

@@ -15,8 +15,8 @@ struct ThreadState {
   std::optional<Duration> cpuTime = {};  // empty on kernels without CONFIG_SCHED_INFO
 };
 
-// Empty if the thread is gone, or if /proc does not show it to this process. Never waits for the
-// thread.
+// Returns nullopt if the thread is gone, or if /proc hides the thread from this process. Never
+// waits for the thread.
 std::optional<ThreadState> threadState(uint32_t thread);
 
 }  // namespace cairn::client

@@ -1,8 +1,8 @@
 // Tracks the kernel's background requests (reads, writes and RELEASE) from arrival to reply. The
-// mount uses this to wait for the RELEASE of a file that a program has closed. Unanswered requests
-// can delay that RELEASE in two ways:
-//   - At its limit of background requests, the kernel holds further ones back.
-//   - The kernel sends no RELEASE for an open file while a read or write of it is in flight.
+// mount uses this class to wait for the RELEASE of a file that a program has closed. Unanswered
+// requests can delay that RELEASE in two ways:
+//   - Once its limit of background requests is reached, the kernel holds further requests back.
+//   - The kernel sends no RELEASE for an open file while a read or write of that file is in flight.
 // One reactor thread.
 #pragma once
 
@@ -27,7 +27,7 @@ class UnderWay {
   // Call when the reply is being written.
   void answered(uint64_t unique);
 
-  // Whether the limit is reached. Below it, the kernel holds no request back.
+  // Whether `limit` requests are unanswered. Only then does the limit hold further requests back.
   [[nodiscard]] bool full() const { return requests_.size() >= limit_; }
   // Waits for the next reply.
   Task<void> nextAnswer() { return answered_.wait(); }

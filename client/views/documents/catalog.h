@@ -1,6 +1,7 @@
-// Reads and changes the catalog of a collection within one transaction. The catalog has a record
-// for each document, the index entries, and a list of the documents by the time of their last save.
-// FORMAT.md lists the keys. One reactor thread.
+// Reads and changes the catalog of a *collection* (a directory of JSON documents) within one
+// transaction. The catalog has a record for each document, the index entries, and a list of the
+// documents by the time of their last save. A collection's *rules* are its schema and its settings.
+// FORMAT.md lists the catalog's keys. One reactor thread.
 #pragma once
 
 #include "client/views/documents/rules.h"
@@ -12,7 +13,7 @@ struct Record {
   // The sequence number of the document's latest line in .changes.jsonl, the collection's feed of
   // changes. 0: the catalog has no record of the document.
   uint64_t sequence = 0;
-  // `lineBytes`: the size of the document as a line of .all.jsonl.
+  // `lineBytes` is the document's size as a line of .all.jsonl, the file that shows all documents.
   uint64_t savedMs = 0, fileBytes = 0, lineBytes = 0;
   // True if the document violates the schema, has too many indexed values, or is not valid JSON.
   bool misfit = false;
@@ -21,10 +22,13 @@ struct Record {
 };
 using Records = std::vector<std::pair<std::string, Record>>;  // by name
 
-// The pass over all documents after a change of the schema or of the indexed fields.
+// The progress of a *survey*: the pass that checks and indexes all documents again after a change
+// of the schema or of the indexed fields.
 struct Survey {
   bool running = false;
-  bool listsMisfits = false;  // true: report all misfits in .rejected.jsonl; false: only new ones
+  // If true, the survey reports every misfit (see Record::misfit) in .rejected.jsonl. If false, it
+  // reports only the documents that have newly become misfits.
+  bool listsMisfits = false;
   uint64_t checked = 0;
   std::string after = {};  // the name of the last checked document
   bool operator==(const Survey&) const = default;
@@ -63,15 +67,15 @@ class Catalog {
   // Record::sequence of the document at such a path, or 0 if the index has no such path.
   Task<Result<uint64_t>> sequenceAt(std::string path);
   // Lists the index directory `path`, starting after the name `after`. Only an empty result means
-  // the end of the directory. `limit` counts the index entries read, so the result may have fewer
-  // names even if more follow. For example, in ".by/color" the entries "red/a.json" and
-  // "red/b.json" count as two, but give the single name "red".
+  // the end of the directory. `limit` counts the index entries read, not the names returned. So the
+  // result may have fewer than `limit` names even if more names follow. For example, in ".by/color"
+  // the entries "red/a.json" and "red/b.json" count as two, but give the single name "red".
   Task<Result<std::vector<std::string>>> children(std::string path, std::string after,
                                                   size_t limit);
 
   Task<Result<Rules>> loadRules();
-  // Stores the text of the schema file or the settings file, and starts a survey if the change
-  // needs one.
+  // Stores `text` as the content of `name`, which is the schema file or the settings file. Starts a
+  // survey if the change requires one.
   void changeRules(const std::string& name, std::string_view text, const Rules& rules);
 
  private:

@@ -1,5 +1,6 @@
-// One directory of documents: commits their changes, and keeps the catalog up to date. A committed
-// file is never written again, so a reader keeps the version that it has opened.
+// One directory of JSON documents. Commits changes to the documents, and keeps the catalog
+// (catalog.h) up to date. Each commit writes a new file, and a committed file is never written
+// again. So a reader keeps seeing the version that it has opened.
 //
 // One reactor thread. Call close() before the object is destroyed.
 #pragma once
@@ -12,19 +13,21 @@ namespace cairn::client::views::documents {
 
 inline constexpr size_t kMaxChangesAtOnce = 10'000;
 
-// A new version, or the removal, of a document or a rules file (schema or settings).
+// A change saves a new version of one file, or removes the file. The file is either a document or a
+// *rules* file: the collection's schema or its settings.
 struct Change {
   std::string name;
   std::optional<std::string_view> text = {};  // null: a removal
   Metadata metadata = {};
   std::optional<InodeId> expected = {};  // if set, `name` must have this inode; 0: must be absent
-  // True if `text` is that of a stored document that is being renamed. The text is then accepted
-  // even if it does not fit the rules.
+  // True if `text` comes from a stored document that is being renamed. The text is then accepted
+  // even if it violates the rules.
   bool renamed = false;
   std::string label = {};  // prefix for error messages, such as "line 3: "
-  // An empty unnamed file into which commit() writes `text`. If none is given, commit() makes one.
-  // commit() checks the texts of all changes before it writes any file. If that check fails, the
-  // caller keeps the handle. Otherwise commit() releases the handle, even if a later step fails.
+  // An empty unnamed file into which commit() writes `text`. If the caller gives no file, commit()
+  // creates one. commit() checks the texts of all changes before it writes any file. If that check
+  // fails, the caller still owns `file.handle`. Otherwise commit() releases the handle, even if a
+  // later step fails.
   Filesystem::Opened file = {};
 
   // Set by commit().
@@ -41,22 +44,24 @@ class Collection {
   Filesystem& fs;
   const InodeId directory;
 
-  // Makes all changes or none. Requires: each name occurs once. Errors: kInvalid with the reason;
-  // kExists or kStale if `expected` is not met; kNotFound for the removal of an absent document.
+  // Makes all changes or none. Requires: no two changes have the same name. Errors: kInvalid, with
+  // the reason in the message; kExists or kStale if Change::expected is not met; kNotFound for the
+  // removal of an absent document.
   Task<Result<void>> commit(std::span<Change> changes, Caller caller);
   // Commits one removal. Works even if the pool is full.
   Task<Result<void>> remove(std::string name, Caller caller);
-  // Applies a JSON merge patch to the document's current version. The lock of the catalog's
-  // kv::Store keeps other writers out meanwhile. `ifNew` is the metadata to use if the document
-  // does not exist.
+  // Applies a JSON merge patch to the document's current version. The catalog's lock (kv::Store) is
+  // held from the read to the commit, so no other writer can intervene. `ifNew` is the metadata to
+  // use if the document does not exist.
   Task<Result<void>> merge(std::string name, const Json& patch, Metadata ifNew, Caller caller);
 
-  // When settle() completes, every earlier commit is fully visible in the directory. settle() also
-  // removes expired documents. In the background, it resumes an unfinished *survey*: the pass that
-  // applies new rules to the stored documents.
-  // If `reading` is given, settle() calls it with the catalog, perhaps several times. The last call
-  // sees the catalog in the state that the returned Totals describe.
+  // A function that reads or changes the catalog within one transaction.
   using Step = std::function<Task<Result<void>>(Catalog&)>;
+  // When settle() completes, every earlier commit is fully visible in the directory. settle() also
+  // removes expired documents. If a *survey* is unfinished, settle() resumes it in the background.
+  // A survey is the pass that applies new rules to the stored documents.
+  // If `reading` is given, settle() calls that function with the catalog, perhaps several times.
+  // The last call sees the catalog in the state that the returned Totals describe.
   Task<Result<Totals>> settle(Step reading = {});
   template <class T>
   Task<Result<T>> query(std::function<Task<Result<T>>(Catalog&)> step) {
@@ -70,7 +75,7 @@ class Collection {
   [[nodiscard]] const Rules& rules() const { return *rules_; }
   // The text of .status.json.
   Task<Result<std::string>> status();
-  // Runs `work`, which processes `bytes` of JSON. If `bytes` is large, it runs on a pool thread.
+  // Runs `work`, which processes `bytes` bytes of JSON. A large job runs on the thread pool.
   Task<void> compute(size_t bytes, std::function<void()> work);
 
   kv::Store& store() { return store_; }
@@ -110,7 +115,8 @@ class Collection {
   Stage stage_;
   kv::Store store_;
   RulesPtr rules_ = std::make_shared<Rules>();
-  // Runs large compute() jobs one at a time: a parsed document takes up to 5 times its size.
+  // Makes large compute() jobs run one at a time, to bound memory: a parsed document takes up to 5
+  // times the size of its text.
   AsyncMutex computing_;
   Event closing_;
   TaskScope upkeep_;

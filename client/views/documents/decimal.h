@@ -1,5 +1,5 @@
-// JSON numbers, compared exactly. A double is not enough: it cannot tell 9007199254740993 from
-// 9007199254740992, and as a double 19.99 is not a multiple of 0.01. Pure.
+// JSON numbers, compared exactly. A double is not precise enough: it cannot tell 9007199254740993
+// from 9007199254740992. Also, with doubles, 19.99 is not a multiple of 0.01. Pure.
 #pragma once
 
 #include <compare>
@@ -19,7 +19,7 @@ class Decimal {
   std::strong_ordering operator<=>(const Decimal& other) const;
 
   [[nodiscard]] bool isInteger() const { return exponent_ >= 0; }
-  // Null unless the number is an integer from 0 to 2^64 - 1.
+  // Returns the number if it is an integer from 0 to 2^64 - 1, and otherwise null.
   [[nodiscard]] std::optional<uint64_t> toUnsigned() const;
   // True if this number can be the divisor in isMultipleOf(): it is positive and has at most 18
   // significant digits.

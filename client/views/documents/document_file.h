@@ -1,4 +1,5 @@
-// Reads and writes whole files in the filesystem that stores a collection. One reactor thread.
+// Reads and writes whole files in the filesystem that stores a *collection*, which is a directory
+// of JSON documents. One reactor thread.
 #pragma once
 
 #include <map>
@@ -10,8 +11,8 @@ namespace cairn::client::views::documents {
 // The attributes that a new version of a document gets.
 struct Metadata {
   uint32_t mode = 0, uid = 0, gid = 0, umask = 0;
-  // If true, the attributes are set exactly as given. If false, they are derived as for a new file,
-  // with the directory's group and default ACL.
+  // If true, the attributes are set exactly as given. If false, the usual rules for a new file
+  // apply, so the file may inherit the directory's group and default ACL.
   bool exact = false;
   std::map<std::string, std::string> xattrs = {};
   std::optional<int64_t> mtimeNs = {};
@@ -23,8 +24,8 @@ struct Content {
   Metadata metadata;  // as metadataOf() returns it
 };
 
-// Returns the file's metadata, with `exact` set. Leaves out the mtime and privileges (set-user-ID,
-// capabilities).
+// Returns the file's metadata, with `exact` true. The result has no mtime and no privileges
+// (set-user-ID, capabilities).
 Task<Result<Metadata>> metadataOf(Filesystem& fs, InodeId ino);
 
 Task<Result<std::string>> readRange(Filesystem& fs, std::shared_ptr<Handle> file, uint64_t offset,
@@ -48,15 +49,16 @@ inline bool isShared(const Attr& directory) {
 }
 
 // True if `caller` has the permission `right` (R_OK or W_OK) on `file`. The view opens files with
-// the rights of the mount, not those of `caller`. So the view must call this function if the kernel
-// has checked the caller's permission only on `directory`, and not on `file`.
+// the rights of the mount, not those of `caller`. So the view must call this function whenever the
+// kernel has checked the caller's permission on `directory` alone.
 // Requires: `caller` has `right` on `directory`. FUSE does not pass on the caller's supplementary
-// groups, but this requirement can reveal one. Example: the directory has mode 0770, and the caller
-// is not its owner. Since the caller has `right` on the directory, it must be in the directory's
-// group.
+// groups, but from this requirement the function can sometimes infer such a group. Example: the
+// directory has mode 0770, and the caller is not its owner. Since the caller has `right` on the
+// directory, the caller must be in the directory's group.
 bool mayAccess(const Caller& caller, const Attr& file, const Attr& directory, uint32_t right);
 
-// Runs `job` for 0 to count - 1, several at a time. Stops at the first error, and returns it.
+// Calls `job(i)` for each i from 0 to count - 1, several calls at a time. Stops at the first error,
+// and returns that error.
 Task<Result<void>> forEach(Reactor& reactor, size_t count,
                            std::function<Task<Result<void>>(size_t)> job);
 

@@ -1,5 +1,5 @@
 // A JSON text (RFC 8259), checked and parsed. In memory, each value takes 8 bytes plus its text.
-// Numbers are kept as text, so they lose no digits. Immutable, so any thread may read it.
+// Numbers are kept as text, so they lose no digits. A Json is immutable, so any thread may read it.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,7 @@ class Json {
   class Value;
 
   // Refuses invalid JSON. Also refuses a byte-order mark, encodings other than UTF-8, a key that
-  // occurs twice in one object, and a text beyond the limits above.
+  // occurs twice in one object, and a text that exceeds kMaxDocumentBytes or kMaxJsonDepth.
   static std::expected<Json, JsonError> parse(std::string_view text);
 
   // Values are valid until the Json is moved or destroyed.
@@ -35,8 +35,8 @@ class Json {
 
  private:
   class Builder;
-  // Nodes are stored in the order of the text. In an object, a string node with the key precedes
-  // each value.
+  // Nodes are stored in the order of the text. Each member of an object is stored as a string node
+  // for the key, followed by the value. A *container* is an array or an object.
   struct Node {
     uint32_t type : 3;
     uint32_t size : 29;  // scalar: length of its text; container: number of children
@@ -54,7 +54,7 @@ class Json::Value {
   [[nodiscard]] bool is(Type wanted) const { return type() == wanted; }
   [[nodiscard]] bool isContainer() const { return type() >= Type::kArray; }
   [[nodiscard]] bool isTrue() const { return is(Type::kBoolean) && text() == "true"; }
-  // For a string, its content. For another scalar, its literal. For a container, empty.
+  // Returns the content of a string, or the literal of any other scalar. Empty for a container.
   [[nodiscard]] std::string_view text() const;
   // The number of children.
   [[nodiscard]] size_t size() const { return isContainer() ? node().size : 0; }
