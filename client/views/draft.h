@@ -1,10 +1,13 @@
-// An open file whose writes stay in memory until a close or an fsync commits them together.
+// A *draft* is an open file whose writes stay in memory until a close or an fsync commits them
+// together.
 //
 // close(2) can be called several times for one open file. For `command > file`, a shell closes a
-// duplicate descriptor before the command writes, and each child process closes its copy. So a
-// close commits only if there was a write since the last attempt to commit. If the subclass finds
-// the content incomplete, it may put the commit off until a later close. After the last close,
-// released() commits any content that is still unsaved; it cannot return an error.
+// duplicate descriptor before the command writes, and each child process closes its copy. So the
+// content may be incomplete at a close, and these rules apply:
+//   - A close commits only if there was a write since the last attempt to commit.
+//   - If the subclass finds the content incomplete, it may postpone the commit to a later close.
+//   - After the last close, released() commits any content that is still unsaved. released() cannot
+//     return an error.
 //
 // One reactor thread.
 #pragma once
@@ -35,14 +38,14 @@ class Draft : public OpenItem {
     kFile,    // each commit takes the whole file
     kStream,  // each commit takes the bytes that were written since the previous commit
   };
-  // `bytes`: the content at the open. If the open truncates or creates the file, unsaved() is true
-  // even before the first write.
+  // `bytes`: the file's content when it is opened. If `request` truncates or creates the file,
+  // unsaved() is true even before the first write.
   Draft(Reactor& reactor, const OpenRequest& request, Kind kind, uint64_t limitBytes,
         std::string bytes = {});
 
-  // Stores `bytes` in the view and returns true. If the content is incomplete and `final` is false,
-  // may instead return false to put the commit off. `final` is true for an fsync and after the last
-  // close.
+  // Stores `bytes` in the view and returns true. `final` is true for an fsync and after the last
+  // close. If `final` is false and the content is incomplete, the subclass may postpone the commit
+  // by returning false.
   virtual Task<Result<bool>> commit(std::string_view bytes, bool final) = 0;
   // Called when a commit fails, or the draft outgrows a size limit. The subclass must record the
   // error in a file that users can read, because shells ignore the errors of close(2).

@@ -1,13 +1,14 @@
-// An engine implements one kind of view. It derives files from the view's data. When a program
-// changes such a file, the engine commits the change to that data. A path is relative to the view's
-// directory ("" is that directory), with names joined by '/'. The layer above (views.h) adds inode
-// numbers, owners and modes, and answers system calls.
+// An engine implements one kind of view. From the view's data it computes *derived* files and
+// directories, which have no real inodes. When a program changes a derived file, the engine commits
+// the change to the view's data. A path is relative to the view's directory ("" is that directory),
+// with names joined by '/'. The layer above (views.h) adds inode numbers, owners and modes, and
+// answers system calls.
 //
 // A path is *managed* if only the engine may create, open, rename and remove the file at that path
 // (Engine::manages()). An example is the path of a key in a key-value view.
 //
-// One reactor thread. An engine lives as long as the mount keeps the engine's view in memory. All
-// changes are durable when they complete.
+// One reactor thread. An engine lives as long as the mount keeps the engine's view in memory. Each
+// change is durable when the call that makes it completes.
 #pragma once
 
 #include <fcntl.h>
@@ -41,7 +42,7 @@ struct OpenedItem {
   std::shared_ptr<OpenItem> open;
 };
 
-// A rename in which at least one of source and target is a managed path (Engine::manages()).
+// A rename whose source or target (or both) is a managed path (Engine::manages()).
 struct RenameRequest {
   // The source's parent directory, if `from` names an ordinary file or directory. 0 if `from` is a
   // managed path.
@@ -56,8 +57,8 @@ class Engine {
   virtual ~Engine() = default;
   // Called once, on the mount that has made the view.
   virtual Task<Result<void>> created() { co_return {}; }
-  // Ends background work and releases open files. Call it before destruction; it may be called more
-  // than once.
+  // Ends background work and releases open files. Call close() before the engine is destroyed. It
+  // may be called more than once.
   virtual Task<void> close() = 0;
 
   // kNotFound: the engine shows nothing at this path.
@@ -65,14 +66,15 @@ class Engine {
   virtual Task<Result<std::vector<Listed>>> list(std::string path) = 0;
   // Requires: find() has found a file at `path`, and the path is not managed.
   virtual Task<Result<std::shared_ptr<OpenItem>>> open(std::string path) = 0;
-  // unlink(2) and rmdir(2) of a derived item. An item with a real inode (Item::file) is a *stored
-  // file*, and is removed by removeStored() instead.
+  // Serves unlink(2) and rmdir(2) for a derived file or directory. A file with a real inode
+  // (Item::file) is called a *stored file*, and is removed by removeStored() instead.
   virtual Task<Result<void>> remove(std::string path, bool directory) = 0;
 
-  // True if the view's hidden directory `.cairn` holds data that removing the view would delete.
+  // True if removing the view would delete data. Only data in the view's hidden directory `.cairn`
+  // counts.
   virtual Task<Result<bool>> holdsData() = 0;
-  // The names of the engine's own files in the view's directory, such as its settings. They are
-  // deleted when the view is removed.
+  // The names of the engine's own files in the view's directory, such as the settings file. These
+  // files are deleted when the view is removed.
   [[nodiscard]] virtual std::vector<std::string> ownFiles() const = 0;
   // True if listings leave out this name, although it exists in the view's directory.
   [[nodiscard]] virtual bool hides(std::string_view name) const { return false; }
@@ -83,7 +85,7 @@ class Engine {
   // ---- Managed paths: only the engine creates, opens, renames and removes their files ----
 
   [[nodiscard]] virtual bool manages(std::string_view path) const { return false; }
-  // kStale: the stored file of `request.item` is gone.
+  // Errors: kStale if `request.item` is a stored file whose inode is gone.
   virtual Task<Result<OpenedItem>> openManaged(OpenRequest request) {
     co_return fail(Errc::kPermission);
   }

@@ -77,12 +77,12 @@ class MountedViews final : public Filesystem, private KernelCache {
 
  private:
   KernelFiles& files() override { return cacheBelow_.files(); }
-  // A *derived* item is a file or directory that a view's Engine computes from the view's data. It
-  // can change without a lease recall.
+  // A *derived* item is a file or directory that a view's Engine computes from the view's data.
+  // Such an item can change without a lease recall.
   //
   // A readdir reply passes an entry's attributes to the kernel only if the entry's *stamp* shows
-  // that they are still valid (KernelCache::stillTrue()). A derived item gets an empty stamp, which
-  // always fails that check.
+  // that the attributes are still valid (KernelCache::stillTrue()). A derived item gets an empty
+  // stamp, which always fails that check.
   Stamp stamp(InodeId ino) const override {
     return isDerived(ino) ? Stamp{} : cacheBelow_.stamp(ino);
   }
@@ -97,20 +97,21 @@ class MountedViews final : public Filesystem, private KernelCache {
     const std::string kind;
     std::unique_ptr<Engine> engine;      // null if the kind or version is unknown to this program
     std::unordered_set<InodeId> cached;  // derived directories whose attributes the kernel may keep
-    // release() holds this mutex while it commits a draft: an open file's unsaved writes (draft.h).
-    // close(2) can return before that commit ends. Lookups and listings therefore wait for the
-    // mutex, so that they see the result of the commit.
+    // release() holds this mutex while it commits a *draft*, that is, an open file's unsaved writes
+    // (draft.h). close(2) can return before that commit ends. Lookups and listings therefore wait
+    // for the mutex, so that they see the result of the commit.
     AsyncMutex releasing;
   };
   using ViewPtr = std::shared_ptr<View>;
-  // An item that an engine shows, with its view and path. The item is either derived or a *stored
-  // file*: a real inode, such as a document (Item::file).
+  // A Place is an item that an engine shows, together with the item's view and path. A *shown* item
+  // is either derived or a *stored file*. A stored file has a real inode (Item::file); a document
+  // is an example.
   struct Place {
     ViewPtr view;
     std::string path;
     Item item = {};
-    // True if create() made this Place, for the file that it opened. Until that file is committed,
-    // the engine may show nothing at `path`.
+    // True if this Place belongs to a new file that create() has opened. Until that file is
+    // committed, the engine might show nothing at `path`.
     bool created = false;
   };
   struct OpenShown {
@@ -121,8 +122,8 @@ class MountedViews final : public Filesystem, private KernelCache {
   };
   using OpenPtr = std::shared_ptr<OpenShown>;
   // Filesystem identifies an open file by a shared_ptr<Handle>, but a file that an engine shows has
-  // no Handle. Such a file gets a shared_ptr with this deleter, which carries the OpenPtr. shown()
-  // returns that OpenPtr, or null for an ordinary file.
+  // no Handle. Such a file gets a shared_ptr whose deleter is a HandleOf, and the deleter carries
+  // the file's OpenPtr. shown() returns that OpenPtr, or null for an ordinary file.
   struct HandleOf {
     OpenPtr open;
     void operator()(Handle*) const {}
@@ -134,8 +135,8 @@ class MountedViews final : public Filesystem, private KernelCache {
   static constexpr uint64_t kDerivedBit = 1ull << 63;
   static bool isDerived(InodeId ino) { return (ino.value & kDerivedBit) != 0; }
   [[nodiscard]] bool isShown(InodeId ino) const { return isDerived(ino) || places_.contains(ino); }
-  // Returns the view at `directory`, or null. This function never loads a view: noted() has already
-  // done that when the kernel looked the directory up.
+  // Returns the view at `directory`, or null. This function need not load the view, because noted()
+  // loaded it when the kernel looked the directory up.
   [[nodiscard]] ViewPtr viewAt(InodeId directory) const {
     auto at = views_.find(directory);
     return at == views_.end() ? nullptr : at->second;
@@ -143,9 +144,9 @@ class MountedViews final : public Filesystem, private KernelCache {
   [[nodiscard]] bool inView(InodeId parent) const { return isDerived(parent) || viewAt(parent); }
 
   // view_lifecycle.cc
-  // Returns the result of `task`, and keeps `views_` up to date if that result is a directory. If
-  // the directory has the xattr kViewMark, its view is loaded. If not, any view that is still
-  // loaded for it is unloaded (retire()).
+  // Returns the result of `task`. If that result is a directory, also updates `views_`:
+  //   - If the directory has the xattr kViewMark, loads the directory's view.
+  //   - Otherwise, unloads any view that is still loaded for the directory (retire()).
   Task<Result<Attr>> noted(Task<Result<Attr>> task);
   Task<Result<void>> load(Attr directory);
   void retire(InodeId directory);
@@ -157,20 +158,25 @@ class MountedViews final : public Filesystem, private KernelCache {
   Task<Result<void>> removeIfEmpty(InodeId parent, std::string name, Caller caller);
 
   // mounted_views.cc
-  // Returns the Place of `name` in `parent`, with `item` not filled in. Null outside views.
+  // Returns the Place of `name` in `parent`, with `item` not filled in. Returns null if `parent` is
+  // neither a view's directory nor a directory that a view shows.
   [[nodiscard]] std::optional<Place> pathAt(InodeId parent, const std::string& name) const;
   // Like pathAt(), but also null if the engine does not manage the path. An engine *manages* a path
   // if only the engine may create, open, rename and remove the file there (Engine::manages()).
   [[nodiscard]] std::optional<Place> managedAt(InodeId parent, const std::string& name) const;
   [[nodiscard]] bool nests(InodeId parent, const std::string& name) const;
-  // Asks the engine for `name`. Null means that the name may belong to an ordinary file: `parent`
-  // is the view's top directory, and the engine neither shows nor manages the name. Requires:
-  // inView(parent).
+  // Asks the engine for `name`. Requires: inView(parent). A null result means that `name` may
+  // belong to an ordinary file. The result is null if all of these hold:
+  //   - `parent` is the view's top directory.
+  //   - The engine shows nothing under `name`.
+  //   - The engine does not manage `name`.
   Task<Result<std::optional<Place>>> find(InodeId parent, std::string name);
   Task<Result<Attr>> remember(Place place);
   [[nodiscard]] Result<Place> placeOf(InodeId ino) const;
-  // Like placeOf(), but refreshes `item` from the engine. No refresh is done for a stored file, for
-  // an item that never changes (Item::version is not 0), or if Place::created is set.
+  // Like placeOf(), but refreshes `item` from the engine. The refresh is skipped in three cases:
+  //   - The item is a stored file.
+  //   - The item never changes (Item::version is not 0).
+  //   - Place::created is set.
   Task<Result<Place>> currentPlace(InodeId ino);
   Task<Result<Attr>> directoryOf(View& view) { return below_->getattr(view.directory); }
   Task<void> forgetDerived(InodeId directory);
@@ -179,9 +185,10 @@ class MountedViews final : public Filesystem, private KernelCache {
   static Attr describe(InodeId ino, const Item& item, const Attr& directory);
   Task<Result<std::vector<DirEntry>>> listing(Place place, InodeId dir);
 
-  // A commit can replace a stored file with a new inode between the kernel's lookup and its next
-  // request. Replying ESTALE is not enough: the kernel retries only once, and another commit may
-  // intervene. So the next three functions redirect requests for the old inode to the new one.
+  // A commit can replace a stored file with a new inode after the kernel has looked the file up.
+  // The kernel's next request then names the old inode. Replying ESTALE is not enough: the kernel
+  // retries only once, and another commit may replace the file again before the retry. So the next
+  // three functions redirect requests for the old inode to the new inode.
   [[nodiscard]] std::optional<Attr> storedFileOf(InodeId ino) const;
   Task<Result<void>> followCommit(InodeId ino, Attr gone);
   template <class T, class Operation>

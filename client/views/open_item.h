@@ -15,8 +15,9 @@ struct Item {
   bool takesInput = false;  // true if the item can be written
   uint64_t size = 0;        // must be exact, because tools ask for the size before they read
   int64_t mtimeNs = 0;
-  // If `version` is not 0, this item's attributes and bytes never change. When the data at its path
-  // changes, the engine returns a new item with another `version`, which gets another inode number.
+  // If `version` is not 0, this item's attributes and bytes never change. When the data at the
+  // item's path changes, the engine returns a new item with another `version`. The new item gets
+  // another inode number.
   uint64_t version = 0;
   // Set if the item is a *stored* file: a real inode in the view's directory, such as a document.
   // Such a file is shown under its own name and inode.
@@ -37,18 +38,20 @@ class OpenItem {
   }
   virtual Task<Result<void>> resize(uint64_t size) { co_return {}; }
 
-  // For close(2): an error that write() has not reported. Each error is returned once.
+  // Returns an error that write() has not reported, so that close(2) can report it. Each error is
+  // returned once.
   virtual Result<void> closeError() { return {}; }
-  // close(2) of one descriptor.
+  // Called for each close(2) of a descriptor of this open file.
   virtual Task<Result<void>> flush() { co_return closeError(); }
-  // fsync(2): all writes are durable when it completes.
+  // Called for fsync(2). All writes are durable when sync() completes.
   virtual Task<Result<void>> sync() { co_return {}; }
   // Called after the last close.
   virtual Task<void> released() { co_return; }
 
   // The size that this open file sees, if that differs from the item's size.
   [[nodiscard]] virtual std::optional<uint64_t> ownSize() const { return std::nullopt; }
-  // True if this open file holds uncommitted changes, so that released() can still change the view.
+  // True if this open file holds uncommitted changes. In that case released() may still change the
+  // view.
   [[nodiscard]] virtual bool unsaved() const { return false; }
   // The item as of this open file's latest commit, if known.
   [[nodiscard]] virtual std::optional<Item> saved() const { return std::nullopt; }

@@ -9,7 +9,8 @@
 namespace cairn::client::views {
 
 inline constexpr const char* kStateName = ".cairn";
-// Values of the extended attribute kViewMark (views.h): the kind of view, and its format version.
+// Values of the extended attribute kViewMark (views.h). Each value gives the kind of view, followed
+// by the version of its format.
 inline constexpr std::string_view kTimeSeriesKind = "timeseries 2";
 inline constexpr std::string_view kDocumentsKind = "documents 1";
 inline constexpr std::string_view kKeyValueKind = "kv 1";
@@ -18,12 +19,14 @@ inline bool isTimeSeriesKind(std::string_view mark) {
   return mark == kTimeSeriesKind || mark == "timeseries 1";
 }
 
-// The upper 16 bits of an inode number name its snapshot (mds/state/versions.h).
+// The upper 16 bits of an inode number identify the snapshot that the inode belongs to, and are 0
+// outside snapshots (mds/state/versions.h).
 inline bool inSnapshot(InodeId ino) {
   return (ino.value >> 48) != 0;
 }
 
-// The owner of the files that a view creates for itself: the owner of the view's `directory`.
+// Returns the owner of the view's `directory`. The files that a view creates for itself get this
+// owner.
 inline Maker ownerOf(const Attr& directory) {
   return {.uid = directory.uid, .gid = directory.gid, .umask = 0};
 }
@@ -34,7 +37,7 @@ Task<Result<InodeId>> stateDirectory(Filesystem& fs, Attr directory);
 Task<Result<Attr>> findOrMakeDirectory(Filesystem& fs, InodeId parent, std::string name,
                                        uint32_t mode, Maker owner);
 
-// All entries of a directory but "." and "..".
+// Returns all entries of a directory except "." and "..".
 Task<Result<std::vector<DirEntry>>> namesIn(Filesystem& fs, InodeId directory);
 
 }  // namespace cairn::client::views

@@ -1,5 +1,5 @@
-// The opens and renames that a collection (a directory of documents) handles itself. One reactor
-// thread; the collection must outlive the files that are opened here.
+// Opens and renames files of a *collection*, which is a directory of JSON documents. One reactor
+// thread. The collection must outlive the files that are opened here.
 #pragma once
 
 #include "client/views/documents/collection.h"
@@ -17,7 +17,7 @@ Task<Result<OpenedItem>> openDocument(Collection& collection, OpenRequest reques
 std::shared_ptr<OpenItem> openMerge(Collection& collection, const OpenRequest& request);
 std::shared_ptr<OpenItem> openAllLines(Collection& collection, const OpenRequest& request);
 
-// Requires: at least one of source and target is a document or a rules file.
+// Requires: the source or the target (or both) is a document or a rules file.
 Task<Result<void>> renameDocument(Collection& collection, RenameRequest request);
 // Commits all files of the directory `request.from` to the collection as one batch. Then removes
 // that directory with its files.

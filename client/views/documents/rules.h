@@ -1,5 +1,5 @@
-// The schema and the settings of a *collection*, which is a directory of JSON documents. Also
-// checks a document against them. Pure.
+// The *rules* of a collection (a directory of JSON documents) are its schema and its settings. This
+// header holds the rules, and checks a document against them. Pure.
 #pragma once
 
 #include <set>
@@ -15,8 +15,8 @@ inline constexpr const char* kSettingsName = ".settings.json";
 inline bool isRulesName(std::string_view name) {
   return name == kSchemaName || name == kSettingsName;
 }
-// A name that begins with '.' or '#' is not a document: editors use such names for lock files and
-// automatic saves.
+// A file whose name begins with '.' or '#' is not a document, because editors use such names for
+// lock files and automatic saves.
 inline bool isDocumentName(std::string_view name) {
   return name.ends_with(".json") && !name.starts_with('.') && !name.starts_with('#') &&
          !name.contains('/');
@@ -33,7 +33,8 @@ struct Settings {
 };
 
 struct Findings {
-  // The document's size as a file, and as a line of .all.jsonl.
+  // `fileBytes` is the size of the document's file. `lineBytes` is the document's size as a line of
+  // .all.jsonl, the file that shows all documents of the collection.
   uint64_t fileBytes = 0, lineBytes = 0;
   // The document's index entries. Each has the form "FIELD/VALUE", and means that the document is
   // listed in the directory .by/FIELD/VALUE.
@@ -42,7 +43,8 @@ struct Findings {
 };
 
 struct Rules {
-  // Changes whenever the schema file or the settings file changes. 0: neither has ever existed.
+  // A number that changes whenever the schema file or the settings file changes. 0 if neither file
+  // has ever existed.
   uint64_t id = 0;
   std::optional<Schema> schema;
   Settings settings;
@@ -55,7 +57,7 @@ struct Rules {
   [[nodiscard]] std::expected<Findings, JsonError> examine(std::string_view text) const;
 };
 
-// Returns the name under which a scalar value appears in .by/FIELD.
+// Returns the name of the index directory for this value: the VALUE in .by/FIELD/VALUE.
 std::string valueName(Json::Value scalar);
 
 }  // namespace cairn::client::views::documents

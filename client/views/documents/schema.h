@@ -1,5 +1,6 @@
-// A JSON Schema of draft 7. cairn-documents(7) lists the parts that are not supported. With any
-// schema, a check needs only bounded time and stack space. Immutable, so any thread may use it.
+// A JSON Schema of draft 7. cairn-documents(7) lists the parts of the draft that are not supported.
+// Checking a document takes bounded time and stack space, however complex the schema is. A Schema
+// is immutable, so any thread may use it.
 #pragma once
 
 #include <memory>

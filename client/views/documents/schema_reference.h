@@ -1,4 +1,5 @@
-// The two parts of a "$ref": a URI and a JSON pointer. Pure; nothing is fetched.
+// Resolves the two parts of a "$ref" in a JSON Schema: the URI and the JSON pointer. Pure; no URI
+// is ever fetched.
 #pragma once
 
 #include <optional>
@@ -13,8 +14,8 @@ namespace cairn::client::views::documents {
 // '#') is dropped.
 std::string resolveUri(std::string_view base, std::string_view reference);
 
-// Returns the value that `fragment` points to. `fragment` is a JSON pointer in URI form (RFC 6901,
-// section 6), such as "/a~1b/0".
+// Returns the value that `fragment` points to, starting at `from`. `fragment` is a JSON pointer in
+// URI form (RFC 6901, section 6), such as "/a~1b/0".
 std::optional<Json::Value> followPointer(Json::Value from, std::string_view fragment);
 
 }  // namespace cairn::client::views::documents

@@ -31,8 +31,8 @@ struct SchemaRule {
   bool refusesAll = false;  // true for the schema `false`
   Ptr ref = nullptr;
   Names type;
-  // The values that `enum` and `const` allow, as canonical JSON texts. Each keyword adds one set,
-  // and a valid value is in every set.
+  // The values that `enum` and `const` allow, as canonical JSON texts (json_text.h). Each of the
+  // two keywords adds one set. A value must be in every set to be valid.
   std::vector<Names> choices;
 
   std::optional<Decimal> minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf;

@@ -1,11 +1,13 @@
-// Renames and unlinks files in a collection's directory to match the collection's log. A *step* is
+// A *collection* is a directory of JSON documents, and its changes are committed to a log. Stage
+// renames and unlinks files in that directory, so that the directory matches the log. A *step* is
 // one transaction, and a *turn* is a batch of steps that share one append to the log (kv/store.h).
 // A turn does three things, in this order:
-//   - It links its new files into `.cairn/staged`.
+//   - It *stages* its new files: it links them into the directory `.cairn/staged`.
 //   - It appends a log record that lists the changed names. This append is the commit.
 //   - It renames the new files into place, and unlinks the removed names.
-// After a crash, the next mount that takes the view's file lock completes the listed changes. That
-// mount also removes all other staged files, except notes (see removeUnlogged()).
+// After a crash, the next mount that takes the view's file lock completes the changes that the
+// record lists. That mount then keeps only *notes* (see removeUnlogged()) in `.cairn/staged`, and
+// removes all other files there.
 //
 // One reactor thread.
 #pragma once
@@ -25,17 +27,19 @@ class Stage final : public kv::SideEffects {
         state_(state),
         owner_(std::move(owner)) {}
 
-  // When the turn commits, the unnamed `file` gets `name`. If `file` is 0, the name is removed.
-  // Requires: the calling step has already written to its kv::Transaction, and will not fail after
-  // this call.
+  // When the turn commits, the unnamed `file` gets the name `name`. If `file` is 0, the commit
+  // removes `name` instead. Requires: the calling step has already written to its kv::Transaction,
+  // and will not fail after this call.
   void add(const std::string& name, InodeId file, Caller caller);
   [[nodiscard]] bool changes(const std::string& name) const { return added_.contains(name); }
-  // The file that `name` refers to, or 0. Includes the changes of this turn's earlier steps.
+  // Returns the file that `name` refers to, or 0 if there is none. The result reflects the changes
+  // of this turn's earlier steps.
   Task<Result<InodeId>> current(std::string name);
 
-  // Removes a document without appending to the log. For use when a full pool refuses the append.
-  // Leaves a *note*: an empty staged file with the document's name. The note means that the catalog
-  // (catalog.h) may still list the removed document.
+  // Removes a document without appending to the log. Use this function when the append fails
+  // because the pool is full. The function leaves a *note*: an empty file in `.cairn/staged` with
+  // the document's name. The note means that the catalog (catalog.h) may still list the removed
+  // document.
   Task<Result<void>> removeUnlogged(std::string name, Caller caller, std::shared_ptr<Handle> lock);
   [[nodiscard]] const std::set<std::string>& notes() const { return notes_; }
   Task<Result<void>> dropNote(std::string name, std::shared_ptr<Handle> lock);

@@ -1,11 +1,12 @@
-// The data of one key-value view, for the mount and for the gateway.
+// The data of one key-value view. Used by the mount and by the Redis gateway.
 //
-// An expired key exists until its removal is written to the log. Each reader and writer compares
-// the expiry time with its own clock, and the first to find the key expired writes the removal. So
-// one clock decides, and all mounts see the same keys even if their clocks differ. In two cases a
-// reader cannot write the removal:
+// An expired key exists until its removal is written to the store's log. Each reader and writer
+// compares the expiry time with its own clock. The first of them that finds the key expired writes
+// the removal, and every mount then sees that removal. So all mounts see the same keys, even if
+// their clocks differ. In two cases a reader cannot write the removal:
 //  - The store is read-only. The reader then still sees the key.
-//  - The pool is full. The reader then treats the key as absent, judging by its own clock.
+//  - The pool is full. The reader then judges by its own clock, and its lookups treat the key as
+//    absent. Keys::page() still lists the key.
 //
 // One reactor thread. Call close() before the object is destroyed.
 #pragma once
@@ -22,8 +23,8 @@ class Database {
   // `state`: the hidden directory of the view.
   Database(Env& env, Filesystem& fs, InodeId state, Maker owner)
       : store_(env, fs, state, std::move(owner)) {}
-  // `path`: the view's path from the root of `fs`. Requires: `fs` is the plain filesystem, without
-  // the layer that shows the data of views as files.
+  // `path`: the view's path from the root of `fs`. Requires: `fs` is the plain filesystem, not
+  // wrapped in the layer that shows views (views.h).
   static Task<Result<std::shared_ptr<Database>>> open(Env& env, Filesystem& fs, std::string path);
 
   // read(), write() and query() give the same guarantees as Store's methods of the same names.

@@ -1,6 +1,6 @@
-// A feed is a file of JSON lines that grows at its end, kept in a Store. Each line describes one
-// change or one rejected write, and is committed with the transaction that appends it. When the
-// file passes its limit, its older half is dropped.
+// A feed is a file of JSON lines that grows at its end. Its lines are kept in a Store. Each line
+// describes one change or one rejected write, and is committed with the transaction that appends
+// the line. When the file exceeds `limitBytes`, its older half is dropped.
 #pragma once
 
 #include "client/views/engine.h"
@@ -25,7 +25,7 @@ inline constexpr Feed kRejected{".rejected.jsonl", 'r', 64 * kMiB};
 // Returns kChanges or kRejected by file name, or null.
 const Feed* feedNamed(std::string_view fileName);
 
-// Appends a line about a refused write to kRejected. If that fails, reports the refusal as a
+// Appends a line about a refused write to kRejected. If the append fails, reports the refusal as a
 // warning in `env.log` instead.
 Task<void> listRefusal(Env& env, Store& store, std::string name, Error why);
 

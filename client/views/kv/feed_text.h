@@ -8,10 +8,10 @@
 
 namespace cairn::client::views::kv {
 
-// `bytes` as a JSON string. U+FFFD stands for each byte that is not UTF-8.
+// Returns `bytes` as a JSON string. Each byte that is not valid UTF-8 is replaced by U+FFFD.
 std::string jsonString(std::string_view bytes);
 
-// RFC 3339, in UTC with milliseconds, as a JSON string.
+// Returns the time as a JSON string in the format of RFC 3339, in UTC and with milliseconds.
 std::string jsonTime(uint64_t unixMs);
 
 }  // namespace cairn::client::views::kv

@@ -1,4 +1,5 @@
-// A path in a key-value view. Prefixes add conditions or a time to live (TTL) to a write:
+// A path in a key-value view. Prefixes before the key add conditions or a time to live (TTL) to a
+// write:
 //   path := (".if/" KEY "=" VERSION "/" | ".ttl/" TIME "/")* KEY
 // For example, a write to .if/a=7/.ttl/30s/b sets b for 30 s, but only if a has version 7.
 #pragma once
@@ -16,13 +17,17 @@ struct KeyPath {
   std::optional<uint64_t> ttlMs;
   std::optional<std::string> key;  // null: the path ends before KEY, so it names a directory
 
-  // Errors: kNotFound if the path does not have the form above, or KEY begins with a dot;
-  // kNameTooLong; kInvalid for a malformed condition or TIME, or a needless escape sequence in KEY.
+  // Errors:
+  //   - kNotFound: the path does not have the form above, or the final KEY begins with a dot.
+  //   - kNameTooLong: the final KEY is too long for a file name.
+  //   - kInvalid: a condition or a TIME is malformed, or KEY has a needless escape sequence. For
+  //     example, "a%2Eb" is invalid, because only a leading dot is escaped (names.h).
   static Result<KeyPath> parse(std::string_view path);
 
   // Errors: kStale if a condition does not hold; the message names the condition.
   Task<Result<void>> check(Keys& keys) const;
-  // The `expiresMs` argument for Keys::put(): now plus `ttlMs`, or null if the path has no TTL.
+  // Returns the `expiresMs` argument for Keys::put(): the transaction's time plus `ttlMs`, or null
+  // if the path has no TTL.
   [[nodiscard]] std::optional<uint64_t> expiry(const Keys& keys) const;
 };
 

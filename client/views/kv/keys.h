@@ -9,7 +9,8 @@ namespace cairn::client::views::kv {
 inline constexpr size_t kMaxValueBytes = 1 * kMiB;
 
 struct KeyInfo {
-  uint64_t version = 0;  // the number of the feed line for the last write; 0: the key is absent
+  // The number of the feed line that records the key's last write. 0 if the key is absent.
+  uint64_t version = 0;
   uint64_t sizeBytes = 0, writtenMs = 0;
   uint64_t expiresMs = 0;  // 0: never
   [[nodiscard]] bool exists() const { return version != 0; }
@@ -33,27 +34,28 @@ class Keys {
   [[nodiscard]] uint64_t count() const { return count_; }
   Task<Result<KeyInfo>> find(std::string key);
   Task<Result<std::optional<std::string>>> value(std::string key);
-  // Returns about `limit` keys. A key that exists during the whole listing appears on exactly one
-  // page. The listing starts at cursor 0.
-  // Errors: kTooBig once the transaction has listed 200,000 keys, because a long transaction may
-  // block all writers. A small page is charged as if it had 1,000 keys.
+  // Returns one page of a listing, with about `limit` keys. A listing starts at cursor 0. A key
+  // that exists during the whole listing appears on exactly one page.
+  // Errors: kTooBig once the transaction has listed 200,000 keys. This limit exists because a long
+  // transaction may block all writers. Each page counts as at least 1,000 keys toward the limit.
   Task<Result<KeyPage>> page(uint64_t cursor, size_t limit);
 
-  // Returns the new version. Without `expiresMs`, the key keeps its expiry.
+  // Returns the key's new version. If `expiresMs` is null, the key keeps its expiry time.
   Task<Result<uint64_t>> put(std::string key, std::string value, std::optional<uint64_t> expiresMs);
   // Keeps the key's version. Returns false if the key is absent.
   Task<Result<bool>> setExpiry(std::string key, uint64_t expiresMs);
   // Returns false if the key is absent.
   Task<Result<bool>> remove(std::string key) { return drop(std::move(key), "delete"); }
 
-  // False if no key expires at or before `timeMs`. True means only that some key might.
+  // A result of false guarantees that no key expires at or before `timeMs`. A result of true means
+  // that some key might expire by then.
   [[nodiscard]] bool mayExpire(uint64_t timeMs) const {
     return nextExpiryMs_ != 0 && nextExpiryMs_ <= timeMs;
   }
   // Removes a bounded number of expired keys.
   Task<Result<void>> expire();
-  // Makes find() and value() skip expired keys. Reads use this when expire() cannot store its
-  // removals because the pool is full.
+  // Makes find() and value() skip expired keys. A reader calls this function when the pool is full,
+  // because expire() then cannot store its removals.
   void hideExpired() { hiddenUntilMs_ = transaction.nowMs(); }
 
  private:

@@ -1,5 +1,5 @@
-// Reads stored tables and in-memory maps (layers) as one sorted sequence. Each key appears once,
-// with its newest value. Erased keys appear with an empty value. One reactor thread.
+// Reads stored tables and in-memory maps (called *layers*) as one sorted sequence. Each key appears
+// once, with its newest value. Erased keys appear with an empty value. One reactor thread.
 #pragma once
 
 #include "client/views/kv/sorted_map.h"

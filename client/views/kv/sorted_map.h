@@ -22,7 +22,8 @@ inline constexpr size_t kMaxAppendBytes = 15 * kMiB;
 // neither "f50" nor "e1".
 inline constexpr char kFloorPrefix = '!';
 
-// The default sizes are part of the format (FORMAT.md). Only tests use other, smaller ones.
+// The default sizes are part of the format (FORMAT.md). Only tests override them, with smaller
+// sizes.
 struct LogSizes {
   uint64_t sealBytes = 4 * kMiB;  // a log of this size is sealed (closed), and later compacted
   uint64_t maxBytes = 16 * kMiB;  // the size limit of a log; leaves room for one large record
@@ -32,11 +33,13 @@ class SortedMap final : private storage::LogFollower {
  public:
   SortedMap(storage::Files& files, LogSizes sizes);
 
-  // Reads what other mounts have appended. Errors: kCorrupt if a record is damaged or missing. Such
-  // a record is not skipped: readers would see old values, and writers would reuse version numbers.
+  // Reads the records that other mounts have appended. Errors: kCorrupt if a record is damaged or
+  // missing. Skipping such a record would be unsafe: readers would see old values, and writers
+  // would reuse version numbers.
   Task<Result<void>> refresh();
-  // The sequence number of the newest append, by any mount, that this object has seen. It can also
-  // advance during get(), scan() and compact(), because they may call refresh().
+  // Appends are numbered in one sequence across all mounts. Returns the number of the newest append
+  // that this object has seen. The number can also advance during get(), scan() and compact(),
+  // because these functions may call refresh().
   [[nodiscard]] uint64_t sequence() const { return sequence_; }
 
   Task<Result<std::string>> get(std::string key);
@@ -45,8 +48,8 @@ class SortedMap final : private storage::LogFollower {
   Task<Result<Entries>> scan(std::string from, std::string to, size_t limit,
                              std::vector<const Entries*> overlays = {});
 
-  // Stores all changes or none. Durable when it completes. Requires: `lock` excludes other writers,
-  // and refresh() ran under it.
+  // Stores all changes or none. Durable when it completes. Requires: the handle `lock` holds a file
+  // lock that excludes other writers, and refresh() has run since that lock was taken.
   Task<Result<void>> append(const Entries& changes, std::shared_ptr<Handle> lock);
 
   [[nodiscard]] bool needsCompaction() const;
@@ -64,7 +67,8 @@ class SortedMap final : private storage::LogFollower {
   Result<void> onManifest(const storage::ManifestPtr& manifest) override;
   bool onRecord(storage::LogPosition at, const storage::Record& record) override;
   // Decides whether to repeat a read of tables that failed with `error`. `used` is the manifest
-  // that listed the tables. Success means: a compaction has replaced them, so repeat the read.
+  // that listed those tables. Returns success if a compaction has replaced the tables; the caller
+  // must then repeat the read.
   Task<Result<void>> mayRepeat(Error error, storage::ManifestPtr used);
   Task<Result<Entries>> scanOnce(std::string from, std::string to, size_t limit,
                                  std::vector<const Entries*> layers);

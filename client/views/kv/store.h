@@ -1,10 +1,11 @@
 // Serializable transactions on a SortedMap, across all mounts. Key-value views keep their data in a
 // Store. Document views keep their index and their change feeds in a Store too.
 //
-// A *step* is one transaction. One worker runs all steps of this mount, one at a time. Write steps
-// run in batches, called *turns*. In a turn, the worker holds the view's file lock, runs the queued
-// write steps, and stores their changes with one append to the map's log. The append succeeds only
-// if the mount's session still holds the lock, so a mount that has lost the lock changes nothing.
+// A *step* is one transaction. One worker runs all steps of this mount, one at a time. Steps that
+// write run in batches, called *turns*. In a turn, the worker holds the view's file lock, runs the
+// queued writing steps, and stores their changes with one append to the map's log. The append
+// succeeds only if the mount's session still holds the lock, so a mount that has lost the lock
+// changes nothing.
 //
 // One reactor thread. Call close() before the object is destroyed.
 #pragma once
@@ -15,17 +16,18 @@
 
 namespace cairn::client::views::kv {
 
-// Changes outside the map that must happen if and only if a turn is *stored*, that is, appended to
-// the log. Each function is called with the view's file lock held; `lock` is the handle that holds
-// it. After a turn is stored, apply() carries out its side effects. If apply() fails or the mount
-// dies, recover() completes them. No step runs on any mount until they are complete.
+// *Side effects* are changes outside the map, such as renames of files. They must happen if and
+// only if their turn is *stored*, that is, appended to the log. After a turn is stored, apply()
+// carries out its side effects. If apply() fails or the mount dies, recover() completes the side
+// effects. Until they are complete, no step runs on any mount.
+// Each function below is called with the view's file lock held; `lock` is the handle that holds it.
 class SideEffects {
  public:
   // Called before the append. Records the intended side effects in `turn`.
   virtual Task<Result<void>> prepare(Transaction& turn, std::shared_ptr<Handle> lock) = 0;
   virtual Task<Result<void>> apply(std::shared_ptr<Handle> lock) = 0;
-  // Completes the side effects that prepare() recorded in the last stored turn. Also undoes a
-  // prepare() whose turn was never stored.
+  // Completes the side effects that prepare() recorded in the last stored turn. If prepare() ran
+  // for a turn that was never stored, also undoes the work of that prepare() call.
   virtual Task<Result<void>> recover(Transaction& stored, std::shared_ptr<Handle> lock) = 0;
 
  protected:
@@ -37,7 +39,7 @@ class Store {
   // A step must not call read() or write().
   using Step = std::function<Task<Result<void>>(Transaction&)>;
 
-  // `directory` holds the store's files. `effects` may be null, and outlives the store.
+  // `directory` holds the store's files. `effects` is either null or must outlive the store.
   Store(Env& env, Filesystem& fs, InodeId directory, Maker owner, SideEffects* effects = nullptr,
         LogSizes sizes = {});
 
@@ -45,10 +47,10 @@ class Store {
   // The step may run more than once.
   Task<Result<void>> read(Step step) { return submit(reads_, std::move(step)); }
   // The step runs at most once. Its changes are durable when write() succeeds, and are dropped if
-  // the step fails. After kIo or kLeaseLost the outcome is unknown.
+  // the step fails. If write() fails with kIo or kLeaseLost, the changes may or may not be stored.
   Task<Result<void>> write(Step step);
 
-  // read() for a step that has a result.
+  // Like read(), for a step that returns a value.
   template <class T>
   Task<Result<T>> query(std::function<Task<Result<T>>(Transaction&)> step) {
     T result{};
@@ -95,7 +97,7 @@ class Store {
   SortedMap map_;
   SideEffects* const effects_;
   Requests reads_, writes_;
-  // The side effects are complete up to this value of SortedMap::sequence().
+  // The side effects of all turns up to this sequence number (SortedMap::sequence()) are complete.
   std::optional<uint64_t> applied_;
 
   uint64_t lockOwner_;

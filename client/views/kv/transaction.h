@@ -1,6 +1,7 @@
-// A transaction on a SortedMap. It buffers changes until they are stored, and its reads see the map
-// with these changes applied. The reads and changes of one caller are a *step*. A *turn* is a batch
-// of steps that share one Transaction object and are stored together (store.h). One reactor thread.
+// A transaction on a SortedMap. The transaction buffers changes until they are stored. A read
+// through the transaction sees the map with the buffered changes applied. The reads and changes of
+// one caller form a *step*. A *turn* is a batch of steps that share one Transaction object and are
+// stored together (store.h). One reactor thread.
 #pragma once
 
 #include "client/views/kv/sorted_map.h"
@@ -41,7 +42,7 @@ class Transaction {
     co_return co_await map_.get(std::move(key));
   }
 
-  // The first `limit` entries whose keys begin with `prefix` and do not sort before `from`.
+  // Returns the first `limit` entries whose keys begin with `prefix` and sort at or after `from`.
   // Requires: the last byte of `prefix` is ASCII.
   Task<Result<Entries>> scan(const std::string& prefix, const std::string& from, size_t limit) {
     std::string end = prefix;
@@ -55,7 +56,7 @@ class Transaction {
     step_.insert_or_assign(std::move(key), std::move(value));
   }
   void erase(std::string key) { put(std::move(key), {}); }
-  // Keeps the step's changes so far, even if the step fails later.
+  // Keeps the changes that the current step has made so far, even if the step fails later.
   void keepChanges() { endStep(true); }
 
   // An upper bound for the size of the current step's changes.
@@ -81,7 +82,8 @@ class Transaction {
 
   SortedMap& map_;
   const uint64_t nowMs_;
-  // The changes kept so far in this turn (store.h), and the current step's changes.
+  // `accepted_` holds the changes that this turn has kept so far. `step_` holds the changes of the
+  // current step.
   Entries accepted_, step_;
   size_t acceptedBytes_ = 0, stepBytes_ = 0;
 };

@@ -1,4 +1,5 @@
-// A key that is open for writing. One reactor thread; the database outlives the draft.
+// A key that is open for writing. Its new value stays in memory until it is committed (draft.h).
+// One reactor thread; the database must outlive the draft.
 #pragma once
 
 #include "client/views/draft.h"

@@ -1,4 +1,5 @@
-// Numbers and strings in the files of a view. Fixed-size numbers are little-endian, except in keys.
+// Encodes and decodes numbers and strings for the files of a view. Fixed-size numbers are
+// little-endian, but numbers in keys are big-endian (putOrdered()).
 #pragma once
 
 #include <bit>
@@ -45,14 +46,14 @@ template <class T>
 void putFixed(std::string& to, T value) {
   to.append(reinterpret_cast<const char*>(&value), sizeof value);
 }
-// Big-endian: keys sort as their numbers do.
+// Writes `value` big-endian, so that keys sort in the order of their numbers.
 template <class T>
 void putOrdered(std::string& to, T value) {
   putFixed(to, std::byteswap(value));
 }
 
-// Safe to use on any input, including damaged data. After the first error good() is false, and
-// every call gives 0 or "".
+// Safe to use on any input, including damaged data. After the first error, good() is false and
+// every read returns 0 or "".
 class Decoder {
  public:
   explicit Decoder(std::string_view bytes = {}) : at_(bytes.data()), end_(at_ + bytes.size()) {}
@@ -73,8 +74,8 @@ class Decoder {
     reject();
     return 0;
   }
-  // Reads the number of items in a list. Each item takes at least one byte, so a number above the
-  // remaining bytes is an error.
+  // Reads the number of items in a list. Each item takes at least one byte, so a count greater than
+  // the number of remaining bytes is an error.
   size_t count() { return upTo(rest().size()); }
   std::string_view take(uint64_t size) {
     if (size <= static_cast<size_t>(end_ - at_)) return {std::exchange(at_, at_ + size), size};

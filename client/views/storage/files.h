@@ -1,6 +1,6 @@
 // The files of one directory, as the storage engine of a view uses them. Callers share open files.
-// A file that is unused for one to two seconds is closed. So an idle mount holds neither write
-// leases nor the space of removed files.
+// A file that has not been used for one to two seconds is closed. So an idle mount holds no write
+// leases, and does not keep the space of removed files in use.
 //
 // One reactor thread. Drop every FilePtr and call close() before the object is destroyed.
 #pragma once
@@ -14,8 +14,8 @@
 
 namespace cairn::client::views::storage {
 
-// An open file. When the last FilePtr to it is dropped, the file and its lock are released in the
-// background.
+// An open file. When the last FilePtr to the file is dropped, the file is closed in the background.
+// Closing also releases any lock taken by lock().
 using FilePtr = std::shared_ptr<const Filesystem::Opened>;
 
 class Files {
@@ -33,16 +33,18 @@ class Files {
   Task<Result<Attr>> findOrCreate(std::string name, uint32_t mode = 0600);
   // Returns an open file that other callers may share. Errors: kStale if the file was removed.
   Task<Result<FilePtr>> open(InodeId ino, int flags);
-  // Forgets the shared open files of `ino`, so that the next open() opens it anew. Call after an
-  // error, because their handles may belong to an expired session.
+  // Forgets the shared open files of `ino`, so that the next open() opens the inode again. Call
+  // after an error, because the handles of those files may belong to an expired session.
   void discard(InodeId ino);
 
-  // Exactly `length` bytes. Errors: kStale if the file was removed, kCorrupt if it is too short.
+  // Returns exactly `length` bytes. Errors: kStale if the file was removed; kCorrupt if the file is
+  // too short.
   Task<Result<std::string>> read(InodeId ino, uint64_t offset, uint64_t length);
   // The data is not durable before fsync. Requires: `bytes` stays valid until the call completes.
   Task<Result<void>> write(FilePtr file, uint64_t offset, std::string_view bytes);
-  // Creates or replaces a file atomically. Durable when it completes. If `lock` (a handle from
-  // lock()) is given, the call fails unless the current session holds that lock.
+  // Creates or replaces a file atomically. Durable when it completes. `lock` is an optional handle
+  // from lock(). If it is given, the call succeeds only if the current session still holds that
+  // lock.
   Task<Result<void>> replace(std::string name, std::string bytes,
                              std::shared_ptr<Handle> lock = {});
   // A missing file is no error.

@@ -1,6 +1,7 @@
-// The file `manifest` describes a view's compacted data. It lists the tables, and gives the number
-// of the first log that is not yet compacted. Only the holder of the view's compaction lock changes
-// the manifest. One reactor thread.
+// A view appends its changes to numbered *logs*, and compaction turns the logs into sorted
+// *tables*. The file `manifest` lists the tables, and gives the number of the first log that is not
+// yet compacted. Only the holder of the view's compaction lock changes the manifest. One reactor
+// thread.
 #pragma once
 
 #include "client/views/storage/files.h"
@@ -27,15 +28,15 @@ class ManifestFile {
  public:
   explicit ManifestFile(Files& files) : files_(files), reading_(files.env.reactor) {}
 
-  // Returns a manifest that was current at some moment during the call. Errors: kCorrupt if it is
-  // damaged or lost.
+  // Returns a manifest that was current at some moment during the call. Errors: kCorrupt if the
+  // manifest file is damaged or lost.
   Task<Result<ManifestPtr>> current();
-  // Stores `next` as the next generation, then removes the tables and logs that it replaces.
-  // Durable when it completes. Requires: the new tables are finished, and all logs before
-  // `next.firstLog` are sealed (take no more appends). `lock` is the handle that holds the
-  // compaction lock. If that lock was lost, the call fails and changes nothing.
+  // Stores `next` as the next generation of the manifest. Then removes the old tables and logs that
+  // `next` does not need. Durable when it completes. Requires: the new tables are finished, and all
+  // logs before `next.firstLog` are sealed (take no more appends). `lock` is the handle that holds
+  // the compaction lock. If that lock was lost before the call, the call fails and changes nothing.
   Task<Result<void>> publish(Manifest next, std::shared_ptr<Handle> lock);
-  // Removes the files that a failed compactor has left. Requires: no table is being built.
+  // Removes the files that a failed compaction has left. Requires: no table is being built.
   Task<Result<void>> removeLeftovers(std::shared_ptr<Handle> lock);
 
  private:

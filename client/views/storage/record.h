@@ -11,7 +11,8 @@ namespace cairn::client::views::storage {
 inline constexpr size_t kRecordHeadBytes = 32;
 inline constexpr size_t kMaxRecordBodyBytes = 16u << 20;
 
-// The view's engine (time series or key-value, for example) gives all three fields their meaning.
+// The meaning of all three fields is defined by the view's engine (time series or key-value, for
+// example).
 struct Record {
   uint32_t kind = 0;
   uint64_t tag = 0;
@@ -25,9 +26,9 @@ struct Scanned {
   size_t damaged = 0;  // damaged records; a stretch without a valid record head counts as one
 };
 
-// Calls `take` with each whole record and its offset in `bytes`. Damaged records are skipped and
-// counted. A record for which `take` returns false also counts as damaged. Zero padding at the end
-// of `bytes` is skipped, and is not damage.
+// Calls `take` for each complete record, with the record's offset in `bytes`. Damaged records are
+// skipped and counted. A record for which `take` returns false also counts as damaged. Zero padding
+// at the end of `bytes` is skipped, and does not count as damage.
 Scanned scanRecords(std::string_view bytes, const std::function<bool(size_t, const Record&)>& take);
 
 }  // namespace cairn::client::views::storage

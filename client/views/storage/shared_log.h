@@ -2,12 +2,12 @@
 // that is, reads their new records in order.
 //
 // Invariants:
-//   - A log whose size has reached `logBytes` is sealed, and takes no more appends.
-//   - A log takes appends only after the log before it is sealed.
-//   - A mount first looks up a log's file, and then reads the manifest (manifest.h). It uses the
-//     file only if that manifest shows the log as not yet compacted. The file can exist although
-//     the log is compacted: a paused mount may create it again after compaction has removed it.
-//     Records appended to such a file would be lost.
+//   - A log whose size has reached LogLimits::logBytes is *sealed*: it takes no more appends.
+//   - A log takes appends only after the previous log is sealed.
+//   - A mount first looks up a log's file, and then reads the manifest (manifest.h). The mount uses
+//     the file only if that manifest shows the log as not yet compacted. This check is needed
+//     because a compacted log can still have a file: a mount that was paused may create the file
+//     again after compaction has removed it. Records appended to such a file would be lost.
 //
 // One reactor thread; one object for each view and Filesystem.
 #pragma once
@@ -25,14 +25,15 @@ struct LogPosition {
 // These limits are part of a view's stored format: all mounts must use the same values.
 struct LogLimits {
   uint64_t logBytes = 32 * kMiB;
-  uint64_t maxLogs = 3;  // the most logs that may wait for compaction; bounds the replay
+  // The most logs that may wait for compaction. This bounds the amount that a mount must replay.
+  uint64_t maxLogs = 3;
 };
 
 class LogFollower {
  public:
   // Called before the first record, and again for each newer manifest. All logs before
-  // `manifest->firstLog` are compacted. follow() skips those logs, even if onRecord() has not yet
-  // been called for all their records.
+  // `manifest->firstLog` are compacted. follow() skips those logs, so onRecord() may never see some
+  // of their records.
   virtual Result<void> onManifest(const ManifestPtr& manifest) = 0;
   // Called once for each record, in order. Returns false if the record is malformed.
   virtual bool onRecord(LogPosition at, const Record& record) = 0;
@@ -46,22 +47,26 @@ class SharedLog {
   SharedLog(Files& files, ManifestFile& manifest, LogLimits limits = {});
 
   // Appends `records`, made by putRecord(), to the first unsealed log. The append is atomic, and
-  // durable when it completes. `lock`, if given, is a handle through which a file lock was taken;
-  // the append fails unless the current session holds that lock. `records` must outlive the call.
-  // Errors: kBusyTryLater if `maxLogs` logs are sealed (compact, then repeat); kTooBig if no log
-  // can hold the records; kStale if the view was removed.
+  // durable when it completes. `records` must outlive the call. `lock` is an optional handle
+  // through which a file lock was taken. If it is given, the append succeeds only if the current
+  // session still holds that lock.
+  // Errors:
+  //   - kBusyTryLater: `maxLogs` sealed logs wait for compaction. Compact, then repeat the call.
+  //   - kTooBig: `records` is larger than a whole log.
+  //   - kStale: the view was removed.
   Task<Result<void>> append(std::string_view records, std::shared_ptr<Handle> lock = {});
 
-  // Like append() followed by follow(), but where possible passes `records` to `follower` from
-  // memory instead of reading them back from the log. Requires: every writer appends only while it
-  // holds the same file lock; the caller holds that lock through `lock`; and follow() has run since
-  // the caller took it.
+  // Like append() and then follow(). Where possible, passes `records` to `follower` from memory
+  // instead of reading them back from the log. Requires:
+  //   - All writers use one file lock, and append only while they hold it.
+  //   - The caller holds that lock through the handle `lock`.
+  //   - follow() has run since the caller took the lock.
   Task<Result<void>> appendFollowed(std::string_view records, std::shared_ptr<Handle> lock,
                                     LogFollower& follower);
 
-  // The two steps of append(). Call them separately if the contents of the records depend on which
-  // log they go to. openLog() gives the number of the log to try. appendTo() gives false, and
-  // writes nothing, if that log is sealed.
+  // openLog() and appendTo() are the two steps of append(). Call them separately if the contents of
+  // the records depend on the log that receives the records. openLog() returns the number of the
+  // log to try. If that log is sealed meanwhile, appendTo() writes nothing and returns false.
   Task<Result<uint64_t>> openLog();
   Task<Result<bool>> appendTo(uint64_t log, std::string_view records,
                               std::shared_ptr<Handle> lock = {});
@@ -69,10 +74,11 @@ class SharedLog {
   // Seals a log before it is full. Requires: `log` <= position().log.
   Task<Result<void>> seal(uint64_t log);
 
-  // Passes each new record to `follower`, including all that were durable before the call. Always
-  // pass the same follower.
+  // Passes each new record to `follower`. Afterwards the follower is up to date with every append
+  // that was durable before the call. Use the same follower in every call.
   Task<Result<void>> follow(LogFollower& follower);
-  // Where follow() continues. All logs before `position().log` are sealed and can be compacted.
+  // The position at which the next follow() continues. All logs before `position().log` are sealed
+  // and can be compacted.
   [[nodiscard]] LogPosition position() const { return position_; }
   // When the log at position() was created. Requires: `position().offset` > 0.
   [[nodiscard]] WallNs createdAt() const { return createdAt_; }
@@ -81,7 +87,8 @@ class SharedLog {
  private:
   Task<Result<void>> sealFile(InodeId ino);
   Task<Result<Attr>> followedLog();
-  // Moves position_ past the whole records in `bytes`, and returns their length.
+  // Passes the complete records in `bytes` to `follower`, and moves position_ past them. Returns
+  // the number of bytes consumed.
   size_t handOn(std::string_view bytes, LogFollower& follower);
   Task<Result<void>> replay(Attr log, LogFollower& follower);
 

@@ -1,7 +1,9 @@
-// Reads the immutable sorted tables of a view through one cache. Keys and values are any bytes.
+// Reads the immutable sorted tables of a view through one cache. Keys and values may contain any
+// bytes.
 //
-// Errors of every operation: kCorrupt; kStale if the table was removed. After kStale, call
-// SharedLog::follow() and repeat with the tables of the newer manifest. One reactor thread.
+// Every operation can fail with kCorrupt, or with kStale if the table was removed. After kStale,
+// call SharedLog::follow() to get the newer manifest (the list of current tables), and repeat the
+// operation with those tables. One reactor thread.
 #pragma once
 
 #include <list>
@@ -16,13 +18,15 @@ class Tables {
   Tables(Files& files, size_t cacheBytes) : files_(files), cacheBytes_(cacheBytes) {}
 
   Task<Result<std::optional<std::string>>> get(TableId table, std::string key);
-  // Opens the tables in parallel, to speed up later reads. Ignores errors; those reads report them.
+  // Opens the tables in parallel, to speed up later reads. Ignores errors, because the later reads
+  // will report them.
   Task<void> preload(std::vector<TableId> ids);
   void setCacheBytes(size_t bytes) { cacheBytes_ = bytes; }
 
  private:
   friend class TableCursor;
-  // Either a leaf, whose `page` holds entries, or a table's root, whose `page` is the index.
+  // A cached page. In a *leaf*, `page` holds entries of the table. In a table's *root*, `page` is
+  // the index of the leaves.
   struct Node {
     Page page;
     InodeId ino = {};         // root only
@@ -52,7 +56,7 @@ class TableCursor {
  public:
   TableCursor(Tables& tables, TableId table) : tables_(&tables), table_(table) {}
 
-  // Moves to the first entry whose key is not below `key`.
+  // Moves to the first entry whose key is greater than or equal to `key`.
   Task<Result<void>> seek(std::string key);
   Task<Result<void>> next();
   [[nodiscard]] bool valid() const { return leaf_ && entry_ < leaf_->page.size(); }
@@ -80,7 +84,7 @@ class MergedCursor {
   [[nodiscard]] std::string_view key() const { return atKey_.back()->key(); }
   // The value in the newest table that has the key.
   [[nodiscard]] std::string_view value() const { return atKey_.back()->value(); }
-  // The cursors of all tables that have the key, the oldest first.
+  // The cursors of all tables that have the current key, with the oldest table first.
   [[nodiscard]] const std::vector<TableCursor*>& versions() const { return atKey_; }
 
  private:

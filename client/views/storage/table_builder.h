@@ -1,5 +1,6 @@
-// Writes an immutable sorted table. If the table is never added to a manifest,
-// ManifestFile::removeLeftovers() later removes its file. One reactor thread, one call at a time.
+// Writes an immutable sorted table. If the table is never added to a manifest (the list of a view's
+// tables), ManifestFile::removeLeftovers() later removes the table's file. One reactor thread, one
+// call at a time.
 #pragma once
 
 #include "client/views/storage/manifest.h"
@@ -11,10 +12,12 @@ class TableBuilder {
  public:
   explicit TableBuilder(Files& files) : files_(files), id_(files.env.random.next()) {}
 
-  // Requires: keys ascend strictly. Set `forGet` to false if the key will be read only by cursors,
-  // never by Tables::get(). The key then takes no room in the table's Bloom filter.
+  // Requires: each key is greater than the previous key. Tables::get() uses a Bloom filter, but
+  // cursors do not. If only cursors will read this key, set `forGet` to false; the key then takes
+  // no room in the filter.
   void add(std::string_view key, std::string_view value, bool forGet = true);
-  // Call drain() when full() is true, to bound the memory.
+  // When full() is true, call drain(). It writes the buffered pages to the file, which bounds the
+  // memory in use.
   [[nodiscard]] bool full() const { return unwritten_.size() >= kMiB; }
   Task<Result<void>> drain();
   // The table is durable when this completes.

@@ -31,8 +31,8 @@ struct TableFooter {
 };
 static_assert(sizeof(TableFooter) == 56);
 
-// Appends a page to `to`, compressed if that saves at least a tenth of its size. `offset` is the
-// page's position in the file.
+// Appends the page `plain` to `to`. The page is compressed if compression saves at least a tenth of
+// its size. `offset` is the page's position in the file.
 PagePointer storePage(std::string_view plain, uint64_t offset, std::string& to);
 // Errors: kCorrupt.
 Result<std::string> loadPage(const PagePointer& pointer, std::string stored);
@@ -59,7 +59,8 @@ class Page {
   [[nodiscard]] std::string_view value(size_t i) const {
     return {plain_.data() + entries_[i].valueAt, entries_[i].valueSize};
   }
-  // The first entry whose key is not below `key`, or size().
+  // Returns the index of the first entry whose key is greater than or equal to `key`. Returns
+  // size() if there is no such entry.
   [[nodiscard]] size_t lowerBound(std::string_view key) const;
   [[nodiscard]] size_t memoryBytes() const;
 
@@ -76,9 +77,9 @@ class Page {
 
 // The hash of a key, for makeFilter() and passesFilter().
 uint64_t filterHash(std::string_view key);
-// Builds a Bloom filter with 10 bits per key. 1 % of absent keys pass it.
+// Builds a Bloom filter with 10 bits per key. Its rate of false positives is 1 %.
 std::string makeFilter(std::span<const uint64_t> hashes);
-// Every key passes an empty filter.
+// False if the key is certainly absent. For an empty `filter`, the result is always true.
 bool passesFilter(std::string_view filter, uint64_t hash);
 
 }  // namespace cairn::client::views::storage

@@ -1,6 +1,6 @@
-// Writes samples and deletions to the log. Batches that arrive while a write to the log is in
-// progress are stored together by the next write. The samples of one such write are called a
-// *turn*. One reactor thread.
+// Writes samples and deletions to the log of a time series view. While a write to the log is in
+// progress, further batches may arrive. The next write then stores these batches together. The
+// samples of one write are called a *turn*. One reactor thread.
 #pragma once
 
 #include <deque>
@@ -14,8 +14,8 @@ class Appender {
  public:
   Appender(Store& store, OwnFiles& own, Maintenance& maintenance);
 
-  // Returns the samples that it refused; all others are then durable. After an error, some samples
-  // may be stored; repeating the batch is harmless.
+  // Returns the refused samples. All other samples of the batch are then durable. After an error,
+  // some samples may already be stored; repeating the batch is harmless.
   Task<Result<Refusals>> append(Batch batch);
   // Durable when it completes.
   Task<Result<void>> remove(SeriesId series, std::vector<Day> days);
@@ -33,7 +33,8 @@ class Appender {
   using Turn = std::vector<Part*>;
   struct Encoded {
     std::string records;
-    // New entries for `numbers_`. They are valid only once `records` is durable.
+    // New entries for `numbers_`, the cache of SeriesIds. The entries become valid when `records`
+    // is durable.
     std::vector<std::pair<NumberCache::Hash, SeriesId>> learned;
   };
 
@@ -43,8 +44,8 @@ class Appender {
   Task<Result<void>> write(const Turn& turn);
   Task<Result<void>> enterLog(uint64_t log);
   [[nodiscard]] TimeRange acceptedTimes() const;
-  // Encodes the turn's samples as log records. Returns an empty string if `numbers_` lacks the
-  // SeriesId of any sample, or if any sample's time is outside acceptedTimes().
+  // Encodes the turn's samples as log records. Returns an empty string if at least one sample has a
+  // series that is not in `numbers_`, or a time outside acceptedTimes().
   [[nodiscard]] std::string encodeFromCache(const Turn& turn);
   Task<Result<bool>> writeWithLookups(uint64_t log, const Turn& turn);
   Task<Result<Encoded>> encodeWithLookups(Reader& reader, const Turn& turn);
@@ -56,10 +57,11 @@ class Appender {
 
   AsyncMutex writing_;
   NumberCache numbers_;
-  // The log number and the counter Catalog::retirements, as of the last enterLog(). A series is
-  // *retired* when the last of its samples and roll-ups are deleted from the compacted data; the
-  // counter then grows. If enterLog() sees that the counter has grown, it prunes `numbers_`, the
-  // cache of SeriesIds. Only the series that have compacted data stay in the cache.
+  // `log_` is the log number, and `retirements_` is the counter Catalog::retirements, both as of
+  // the last enterLog(). A series is *retired* when the last of its samples and roll-ups
+  // (aggregates of samples) are deleted from the compacted data; the counter then grows. If
+  // enterLog() sees that the counter has grown, it prunes `numbers_`, the cache of SeriesIds. Only
+  // the series that have compacted data stay in the cache.
   uint64_t log_ = 0, retirements_ = 0;
   std::vector<Sample> samples_;
 };

@@ -12,7 +12,8 @@
 namespace cairn::client::views::timeseries {
 
 // The identity of a series: its metric, followed by the name and value of each label. The labels
-// are sorted by name. Each of these strings ends with a zero byte.
+// are sorted by name. Each of these strings ends with a zero byte. For example, up{job="db"} is
+// "up\0job\0db\0".
 using SeriesName = std::string;
 
 struct Point {
@@ -33,7 +34,8 @@ inline constexpr int64_t kMinTimeMs = 100'000'000'000;
 // A date in 2286. A larger timestamp cannot be in milliseconds.
 inline constexpr int64_t kMaxTimeMs = 9'999'999'999'999;
 
-// Sorts the labels and drops those without a value. Errors: kInvalid, with the reason.
+// Builds the SeriesName in `out`. Sorts `labels`, and removes the labels whose value is empty.
+// Errors: kInvalid, with the reason in the message.
 Result<void> makeSeriesName(std::string_view metric, std::vector<Label>& labels, SeriesName& out);
 std::string_view metricOf(std::string_view series);
 std::vector<Label> labelsOf(std::string_view series);
@@ -41,9 +43,9 @@ Result<void> checkTime(int64_t timeMs);
 // True if `bytes` is valid UTF-8 without zero bytes.
 bool isText(std::string_view bytes);
 
-// Each sample names its series by a key. A key is either a SeriesName or an *encoded* key: the
-// series' labels in the wire format of the protocol that delivered them. A writer decodes and
-// checks an encoded key only the first time it sees that key.
+// Each sample names its series by a key. A key is either a SeriesName or an *encoded* key. An
+// encoded key holds the series' labels in the wire format of the protocol that delivered the
+// sample. A writer decodes and checks an encoded key only the first time it sees that key.
 class Batch {
  public:
   struct Sample {
@@ -51,12 +53,12 @@ class Batch {
     int64_t timeMs = 0;  // has passed checkTime()
     double value = 0;
   };
-  // Converts an encoded key to a SeriesName, which is never longer than the key. Errors: kInvalid;
-  // the message gives the series and the reason.
+  // Converts an encoded key to a SeriesName. The SeriesName is never longer than the key. Errors:
+  // kInvalid; the message gives the series and the reason.
   using KeyDecoder = Result<SeriesName> (*)(std::string_view key);
 
   Batch() = default;
-  // The keys of `samples` lie in `message`.
+  // Each sample's `keyAt` and `keySize` locate its key in `message`.
   Batch(std::string message, std::vector<Sample> samples, KeyDecoder decoder)
       : keys_(std::move(message)), samples_(std::move(samples)), decoder_(decoder) {}
 
@@ -83,7 +85,7 @@ class Batch {
   KeyDecoder decoder_ = nullptr;
 };
 
-// The lines or samples that were left out of an input.
+// The lines or samples of an input that were refused, and so were not stored.
 struct Refusals {
   struct Entry {
     std::string line, reason;

@@ -34,8 +34,8 @@ class BitWriter {
   unsigned used_ = 0;
 };
 
-// A read past the end returns zeros. After such a read, finish() puts the Decoder `in` into its
-// error state.
+// A read past the end returns zeros. If there was such a read, finish() puts the Decoder `in` into
+// its error state.
 class BitReader {
  public:
   explicit BitReader(storage::Decoder& in) : in_(in), bytes_(in.rest()) {}
@@ -49,8 +49,8 @@ class BitReader {
     at_ += count;
     return value;
   }
-  // Skips a run of 0 bits and the 1 bit after it. Returns the number of 0 bits; a result above 64
-  // means that the run is too long.
+  // Skips a run of 0 bits and the 1 bit after the run. Returns the number of 0 bits. A result above
+  // 64 means that the run is too long, and the input is invalid.
   unsigned unary() {
     unsigned zeros = 0;
     for (; zeros <= 64; zeros += kPeekBits, at_ += kPeekBits)
