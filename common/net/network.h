@@ -1,5 +1,5 @@
-// Byte streams between processes: TCP (UringNetwork) or in-memory pipes (sim::SimNetwork). All
-// calls on the reactor's thread. One reader and one writer at a time per stream.
+// Byte streams between processes: TCP (UringNetwork) or in-memory pipes (sim::SimNetwork). Make all
+// calls on the reactor's thread. A stream allows one read and one write in flight at a time.
 #pragma once
 
 #include <sys/uio.h>
@@ -24,9 +24,9 @@ struct Endpoint {
   [[nodiscard]] std::string text() const;  // HOST:PORT, IPv6 in brackets
   bool operator==(const Endpoint&) const = default;
 };
-// "HOST:PORT" or "[V6]:PORT". The error says what is wrong with the text and shows the right form.
+// Parses "HOST:PORT" or "[V6]:PORT". An error says why the text is wrong, and shows the right form.
 Result<Endpoint> parseEndpoint(std::string_view text);
-// Comma-separated list, at least one.
+// Parses a comma-separated list of at least one endpoint.
 Result<std::vector<Endpoint>> parseEndpoints(std::string_view text);
 
 class Stream {
@@ -41,8 +41,7 @@ class Stream {
   // Ends both directions; pending and later operations fail soon. May be called at any time, any
   // number of times.
   virtual void shutdown() = 0;
-  // Whether the peer is known to have closed its end. Data that it sent earlier may still be
-  // unread.
+  // True if the peer is known to have closed its end. There may still be unread data from the peer.
   [[nodiscard]] virtual bool peerGone() const { return false; }
   // The peer's numeric address, as HOST:PORT.
   [[nodiscard]] virtual std::string peer() const = 0;
@@ -63,7 +62,8 @@ class Network {
  public:
   virtual ~Network() = default;
   virtual Task<Result<std::unique_ptr<Stream>>> connect(Endpoint to, Duration timeout) = 0;
-  // Port 0 picks a free one. A port in use gives kBusy with the port in the message.
+  // If `at.port` is 0, picks a free port. Errors: kBusy if the port is in use; the message names
+  // the port.
   virtual Result<std::unique_ptr<Listener>> listen(Endpoint at) = 0;
 };
 

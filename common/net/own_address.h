@@ -11,7 +11,7 @@ namespace cairn {
 
 // Returns these candidates, the most likely first:
 // 1. the host name, if it resolves to an address other than loopback;
-// 2. the source address of packets to `server`;
+// 2. the source address that this machine would use for packets to `server`;
 // 3. the IPv4 address of the default route's interface;
 // 4. the host name, if step 1 left it out.
 std::vector<std::string> ownAddresses(const std::string& hostName, const Endpoint& server);

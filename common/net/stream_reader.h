@@ -1,7 +1,7 @@
 // Reads an exact number of bytes from a Stream. The reader buffers up to 64 KiB, so one system call
-// can serve several small reads. For a large read, it copies the buffered bytes and receives the
-// rest directly into the destination. One reactor thread; the stream and the pool must outlive the
-// reader.
+// can serve several small reads. For a large read, the reader copies the buffered bytes and
+// receives the rest directly into the destination. One reactor thread. The stream and the
+// BufferPool must outlive the reader.
 #pragma once
 
 #include "common/base/buffer.h"
@@ -12,7 +12,7 @@ namespace cairn {
 class StreamReader {
  public:
   StreamReader(Stream& stream, BufferPool& buffers);
-  // kUnavailable at the end of the stream.
+  // Fills all of `into`. Errors: kUnavailable if the stream ends first.
   Task<Result<void>> fill(MutBytes into);
   // The next byte, without consuming it.
   Task<Result<uint8_t>> peek();

@@ -1,5 +1,5 @@
 // The TLS 1.3 handshake with a pre-shared key and a fresh Diffie-Hellman exchange, done by OpenSSL.
-// It does no I/O: the caller passes the bytes in both directions. One thread.
+// This class does no I/O: the caller receives and sends the bytes (see advance()). One thread.
 #pragma once
 
 #include <array>
@@ -11,7 +11,7 @@
 namespace cairn {
 
 struct TlsSecret {
-  std::array<uint8_t, 32> name{};  // sent in the clear: it tells the server which secret is meant
+  std::array<uint8_t, 32> name{};  // sent unencrypted; tells the server which secret is meant
   std::array<uint8_t, 32> key{};
 };
 
@@ -24,11 +24,13 @@ class TlsHandshake {
   ~TlsHandshake();
 
   enum class State : uint8_t { kNeedsMore, kDone, kFailed };
-  // Consumes the handshake's bytes from the front of `received`; later bytes stay there. Appends
-  // the bytes for the peer to `toSend`. On failure, appends a TLS alert.
+  // Consumes the handshake's bytes from the front of `received`. Bytes that follow the handshake
+  // stay in `received`. Appends the bytes for the peer to `toSend`; on failure, they include a TLS
+  // alert.
   State advance(Bytes& received, std::vector<uint8_t>& toSend);
 
-  // The application traffic secret for the records that `sender` sends. Requires: kDone.
+  // Returns the application traffic secret for the records that `sender` sends.
+  // Requires: advance() has returned kDone.
   [[nodiscard]] const TlsRecords::Secret& secretOf(TlsRole sender) const;
 
  private:

@@ -1,10 +1,10 @@
-// Protects the records of one direction of a TLS 1.3 connection after its handshake, with
-// TLS_AES_128_GCM_SHA256 (RFC 8446, 5.2 and 7.2). The cipher and the key derivation are OpenSSL's.
-// No I/O; one thread.
+// Encrypts or decrypts the records of one direction of a TLS 1.3 connection after the handshake,
+// with TLS_AES_128_GCM_SHA256 (RFC 8446, 5.2 and 7.2). The cipher and the key derivation are
+// OpenSSL's. No I/O; one thread.
 //
-// SSL_read() and SSL_write() each copy the data twice. The copies take two thirds as long as the
-// cipher itself. This class exists to avoid them: it encrypts directly from the caller's memory,
-// and decrypts directly into it.
+// OpenSSL's SSL_read() and SSL_write() each copy the data twice. That copying takes two thirds as
+// long as the cipher itself. This class avoids the copying: it encrypts directly from the caller's
+// memory, and decrypts directly into the caller's memory.
 #pragma once
 
 #include <array>
@@ -32,14 +32,15 @@ class TlsRecords {
   TlsRecords(const TlsRecords&) = delete;
   TlsRecords& operator=(const TlsRecords&) = delete;
 
-  // Switches to the next key. Call after sealing or opening a KeyUpdate message.
+  // Switches to the next key. Call this after seal() or open() of a KeyUpdate message.
   void nextKey();
 
-  // Writes one record whose content is `parts`, at most kMaxContent bytes in all. Returns the
-  // record's size. Requires: `to` has room for the content and kOverhead.
+  // Encrypts `parts` as one record, and writes the record to `to`. Returns the record's size.
+  // Requires: `parts` total at most kMaxContent bytes, and `to` has room for kOverhead bytes more
+  // than that total.
   size_t seal(TlsContent type, std::span<const Bytes> parts, uint8_t* to);
 
-  // The size of the record that begins with `header`. Empty if that is not a valid header.
+  // The size of the record that begins with `header`, or nullopt if the header is invalid.
   static std::optional<size_t> sizeOf(std::span<const uint8_t, kHeaderBytes> header);
 
   struct Opened {

@@ -1,7 +1,7 @@
-// TLS 1.3 over another Stream. The ends authenticate with a shared secret (a pre-shared key), not
-// with certificates. Each connection also has a fresh Diffie-Hellman exchange. Without the secret
-// the handshake fails at both ends. The rules of Stream apply, including those for threads. Call
-// handshake() first.
+// TLS 1.3 over another Stream. The two ends authenticate each other with a shared secret (a
+// pre-shared key), not with certificates. Each connection also has a fresh Diffie-Hellman exchange.
+// If one end lacks the secret, the handshake fails at both ends. The rules of Stream (network.h)
+// apply, including its rules for threads. Call handshake() first.
 #pragma once
 
 #include <memory>
@@ -25,7 +25,8 @@ class TlsStream final : public Stream {
   // The sender changes its encryption key after it has sent this many bytes. AES-GCM allows 2^24.5
   // records per key (RFC 8446, 5.5).
   static constexpr uint64_t kBytesPerKey = 64 * kGiB;
-  // `secrets`: one for a client. A server may have several, and accepts a client with any of them.
+  // `secrets`: a client passes one secret. A server may pass several; its client needs only one of
+  // them.
   // `received`: bytes already read from `below`.
   TlsStream(std::unique_ptr<Stream> below, Role role, std::vector<TlsSecret> secrets,
             Bytes received = {}, uint64_t bytesPerKey = kBytesPerKey);

@@ -2,11 +2,13 @@
 // outlive the UringNetwork, its streams and its listeners. Streams and listeners may outlive the
 // UringNetwork.
 //
-// connect() tries the addresses of a name in the resolver's order until one answers. `timeout`
-// limits the total time of these attempts. It does not limit the name look-up, which runs on the
-// reactor's thread pool. Streams use TCP_NODELAY, because every message is written whole. They also
-// use keepalive, which detects a vanished peer machine within a minute. No operation here makes
-// anything durable.
+// connect() tries the addresses of a name in the resolver's order until one address answers.
+// `timeout` limits the total time of these attempts. It does not limit the name look-up, which runs
+// on the reactor's thread pool.
+//
+// Streams use TCP_NODELAY: callers write each message whole, so waiting for more bytes gains
+// nothing. Streams also use keepalive, which detects within a minute that the peer's machine has
+// vanished. No operation here makes anything durable.
 #pragma once
 
 #include "common/net/network.h"
@@ -19,9 +21,10 @@ class UringNetwork final : public Network {
   explicit UringNetwork(UringReactor& reactor) : reactor_(reactor) {}
 
   Task<Result<std::unique_ptr<Stream>>> connect(Endpoint to, Duration timeout) override;
-  // Call only at start-up, because it can block the thread. It blocks for a lookup if `at` has a
-  // host name instead of the usual numeric address. It also retries for up to a second if the port
-  // is in use, because a process that was just killed may still hold the port.
+  // Call this only at start-up, because it can block the thread in two cases:
+  //   - `at` has a host name instead of the usual numeric address. The call waits for the look-up.
+  //   - The port is in use. The call retries for up to a second, because a process that was just
+  //     killed may still hold the port.
   Result<std::unique_ptr<Listener>> listen(Endpoint at) override;
   // Takes over a socket that is already listening: a Unix socket, or a socket passed by the service
   // manager.

@@ -1,5 +1,5 @@
-// Precompiled header: external headers that nearly every file includes. Without precompilation they
-// take two thirds of the compile time.
+// Precompiled header: external headers that nearly every file includes. Without precompilation,
+// these headers take two thirds of the compile time.
 #pragma once
 
 #include "common/schema/kj_fix.h"

@@ -1,5 +1,5 @@
-// Clock and Random, created in main(), are the sources of time and randomness. The exception is
-// systemRandom64(), for values that must be unique or unpredictable.
+// Code gets the time from a Clock and random numbers from a Random; main() creates both. There is
+// one exception: values that must be unique or unpredictable come from systemRandom64().
 #pragma once
 
 #include <cstdint>
@@ -25,8 +25,8 @@ class Random {
   bool chance(uint64_t num, uint64_t den) { return below(den) < num; }
 };
 
-// xoshiro256** (Blackman, Vigna), seeded by splitmix64: deterministic, for the simulator and for
-// jitter.
+// The generator xoshiro256** (Blackman, Vigna), seeded by splitmix64. It is deterministic, and is
+// used for the simulator and for jitter.
 class SeededRandom final : public Random {
  public:
   explicit SeededRandom(uint64_t seed);

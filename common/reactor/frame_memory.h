@@ -1,6 +1,6 @@
-// The allocator of coroutine frames. A request allocates and frees many frames, often too large for
-// malloc's fast path, so each thread caches freed frames by size. With an address sanitizer every
-// frame is its own allocation.
+// The allocator of coroutine frames. A request allocates and frees many frames, and they are often
+// too large for malloc's fast path. So each thread keeps a cache of freed frames for each size. A
+// build with an address sanitizer has no cache: it allocates and frees each frame separately.
 #pragma once
 
 #include <array>

@@ -1,8 +1,8 @@
-// A few threads for jobs that block, either on local resources or on other machines (see `Blocks`).
-// Threads are started when jobs need them. Jobs that wait for other machines may occupy all threads
-// but one, so one thread is left for local work. An eventfd tells the reactor that jobs have
-// finished. submit() and takeDone() are called on the reactor's thread; jobs run on a pool thread,
-// with every signal blocked.
+// A few threads for jobs that block. A job waits either for local resources or for other machines
+// (see `Blocks`). Threads are started when jobs need them. Jobs that wait for other machines may
+// occupy at most `maxThreads` - 1 threads, so one thread is left for local work. An eventfd tells
+// the reactor that jobs have finished. submit() and takeDone() are called on the reactor's thread.
+// Jobs run on a pool thread, with every signal blocked.
 #pragma once
 
 #include <condition_variable>
@@ -43,7 +43,7 @@ class OffloadPool {
   const int wakeFd_;
   std::vector<std::thread> threads_;  // accessed only by the reactor's thread
 
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   std::deque<Job> local_, remote_;
   size_t waitingForOthers_ = 0;  // threads that run a job from `remote_`

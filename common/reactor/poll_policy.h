@@ -1,8 +1,9 @@
-// Decides whether an idle reactor polls its ring for a moment before it sleeps. Waking a thread on
-// an idle CPU takes longer than serving a small request, above all in a virtual machine. Pure.
+// Decides whether an idle reactor polls its io_uring for a moment before it sleeps. A poll that
+// catches an event saves a wake-up. Waking a thread on an idle CPU takes longer than serving a
+// small request, especially in a virtual machine. Pure.
 //
-// A *wait* lasts from the moment the reactor becomes idle until its next event. A wait is *long* if
-// it exceeds the time limit of a poll. Polling pauses in two cases:
+// A *wait* lasts from the moment when the reactor becomes idle until its next event. A wait is
+// *long* if it exceeds the time limit of a poll. The reactor sleeps without polling in two cases:
 //   - Several waits in a row were long, so events are too rare for a poll to catch one.
 //   - Other threads often need the CPU (see polled()).
 #pragma once
@@ -15,7 +16,7 @@ namespace cairn {
 
 class PollPolicy {
  public:
-  // `limit`: the longest poll. Zero: never poll.
+  // `limit` is the maximum duration of a poll. If it is zero, the reactor never polls.
   explicit PollPolicy(Duration limit = {}) : limit_(limit) {}
 
   [[nodiscard]] bool enabled() const { return limit_ > Duration::zero(); }
@@ -40,9 +41,10 @@ class PollPolicy {
  private:
   static constexpr int kLongWaits = 3;  // polling stops after this many long waits in a row
   static constexpr Duration kOverrun = 500us, kMaxPause = 1s;
-  // Each overrun adds to a *debt* of time: a poll that ends 1 ms late adds 50 ms. The debt shrinks
-  // as time passes, and polling pauses while it exceeds kCredit. So overruns cost at most 2 % of
-  // the time, and a rare overrun causes no pause.
+  // Each overrun adds to a *debt* of time: its lateness times kPauseFactor, capped at kMaxPause.
+  // For example, a poll that ends 1 ms late adds 50 ms. The debt shrinks by one second per second,
+  // and polling pauses while the debt exceeds kCredit. So overruns cost at most about 1/50 (2 %) of
+  // the time, and a rare, short overrun causes no pause.
   static constexpr int kPauseFactor = 50;
   static constexpr Duration kCredit = 500ms;
 

@@ -25,7 +25,7 @@ class Pulse {
     event_.reset();
   }
   Task<void> wait() { return event_.wait(); }
-  // Pass this to Retry::pause, so that fire() ends the pause early.
+  // Pass this event to Retry::pause(). A call of fire() then ends that pause early.
   [[nodiscard]] Event& event() { return event_; }
 
  private:

@@ -14,9 +14,9 @@
 
 namespace cairn {
 
-// When an operation ends, the reactor's loop calls complete() once, never from inside the
-// submitting call. `result` is the kernel's result: >= 0, or -errno. The object must live until
-// complete() is called.
+// Receives the result of an asynchronous operation. When the operation ends, the reactor's loop
+// calls complete() once, never from inside the call that submitted the operation. `result` is the
+// kernel's result: >= 0, or -errno. The Completion must live until complete() is called.
 class Completion {
  public:
   virtual void complete(int64_t result) = 0;
@@ -25,7 +25,7 @@ class Completion {
   ~Completion() = default;
 };
 
-// A one-shot timer. Owned by the waiter; disarmed by its destructor.
+// A one-shot timer, owned by the waiting code. The destructor disarms the timer.
 class Timer {
  public:
   explicit Timer(class Reactor& reactor) : reactor_(reactor) {}
@@ -45,9 +45,10 @@ class Timer {
   bool armed_ = false;
 };
 
-// The two kinds of blocking work for Reactor::offload(). kHere work waits for local disks and
-// processors; kElsewhere work waits for other machines. kElsewhere work, such as a name lookup, may
-// take arbitrarily long. It never delays kHere work.
+// The two kinds of blocking work for Reactor::offload():
+//   - kHere: the work waits for local disks and processors.
+//   - kElsewhere: the work waits for other machines, as a name lookup does. Such work may take
+//     arbitrarily long, but it never delays work of the kind kHere.
 enum class Blocks : uint8_t { kHere, kElsewhere };
 
 class Reactor {
@@ -56,9 +57,9 @@ class Reactor {
   [[nodiscard]] virtual Clock& clock() = 0;
   // Resumes `h` from the loop, in the order of posting, after the running coroutine has suspended.
   virtual void post(std::coroutine_handle<> h) = 0;
-  // Runs `work` on a small pool of threads (in simulation: inline, at once) and then completes
-  // `done` on the loop. For blocking work: LevelDB sync and open, large compression. `work` must
-  // not touch the reactor's state.
+  // Runs `work` on a small pool of threads (in simulation: inline, at once). Then the loop calls
+  // done.complete(). Use this for work that blocks, such as syncing or opening LevelDB, or
+  // compressing much data. `work` must not touch the reactor's state.
   virtual void offload(std::function<void()> work, Blocks on, Completion& done) = 0;
 
   [[nodiscard]] TimePoint now() { return clock().now(); }

@@ -27,8 +27,8 @@ class Event {
   [[nodiscard]] bool isSet() const { return set_; }
   // Waits until set.
   Task<void> wait();
-  // Waits until set or until `duration` has passed; true when set. Use it for sleeps that a
-  // shutdown must interrupt.
+  // Waits until the event is set or `duration` has passed. Returns true if the event was set. Use
+  // this function for sleeps that a shutdown must interrupt.
   Task<bool> waitFor(Duration duration);
 
  private:
@@ -132,7 +132,7 @@ class RangeLock {
     RangeLock* lock_ = nullptr;
     uint64_t id_ = 0;
   };
-  // [from, to). Shared holders do not exclude each other.
+  // Locks the range [from, to). Locks that are not exclusive may overlap each other.
   Task<Guard> lock(uint64_t from, uint64_t to, bool exclusive);
   [[nodiscard]] bool idle() const { return held_.empty(); }
 
@@ -183,8 +183,8 @@ class Queue {
   bool closed_ = false;
 };
 
-// Owns concurrent tasks. All tasks must have ended before the scope is destroyed (asserted); use
-// join().
+// Owns concurrent tasks. All tasks must have ended before the scope is destroyed (asserted). Use
+// join() to wait for them.
 class TaskScope {
  public:
   explicit TaskScope(Reactor& reactor) : reactor_(reactor), idle_(reactor) {}
@@ -207,8 +207,9 @@ class TaskScope {
   size_t running_ = 0;
 };
 
-// Runs all tasks concurrently, waits for all to end, and returns their results in order. If tasks
-// throw, rethrows the exception of the one that comes first in `tasks`.
+// Runs all tasks concurrently, waits for all to end, and returns their results in order. If any
+// task throws, whenAll() rethrows the exception. If several throw, it rethrows the exception of the
+// task with the lowest index.
 template <class T>
 Task<std::vector<T>> whenAll(Reactor& reactor, std::vector<Task<T>> tasks);
 Task<void> whenAll(Reactor& reactor, std::vector<Task<void>> tasks);
@@ -218,7 +219,7 @@ template <class T>
 Task<void> storeResult(Task<T> task, std::optional<T>& slot) {
   slot.emplace(co_await std::move(task));
 }
-// Like storeResult(), but stores an exception in `error`.
+// Like storeResult(), but if the task throws, stores the exception in `error`.
 template <class T>
 Task<void> storeOrCatch(Task<T> task, std::optional<T>& slot, std::exception_ptr& error) {
   try {

@@ -1,5 +1,5 @@
-// The machine's clocks. Only this class asks the system for the time. main() creates the object and
-// passes it down as a Clock. Any thread.
+// The machine's clocks. Daemons ask the system for the time only through this class. main() creates
+// the object and passes it down as a Clock. Any thread.
 #pragma once
 
 #include "common/reactor/clock.h"

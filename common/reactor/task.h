@@ -4,16 +4,16 @@
 // message) propagates to the awaiting coroutine.
 //
 // Rules that keep buffers and frames safe:
-//   - A started Task is never destroyed before it is done (asserted). To cancel it, close the
-//     object that it waits on (Stream::shutdown, Event, Queue::close). The task then runs to its
-//     end.
+//   - A started Task must not be destroyed before it is done (asserted). To cancel a task, end its
+//     wait with Stream::shutdown(), Event::set() or Queue::close(). The task then runs to its end.
 //   - A caller may attach a cancellation flag (Task::unless). Each coroutine passes the flag on to
-//     the tasks that it awaits, but not to those that it spawns. Setting the flag interrupts
-//     nothing: a coroutine must check `co_await unwanted()` before it retries, and before it
-//     changes data after a wait. (Compare folly::coro::co_withCancellation.)
+//     the tasks that it awaits, but not to the tasks that it spawns. Setting the flag interrupts
+//     nothing. Instead, a coroutine must check the flag with `co_await unwanted()` at two points:
+//     before a retry, and between a wait and a change of data. (Compare
+//     folly::coro::co_withCancellation.)
 //   - A coroutine takes its arguments by value, or by reference to an object that outlives the
-//     coroutine. A capturing lambda must not be a coroutine, because its captures are destroyed
-//     with the lambda object, not with the frame.
+//     coroutine. A capturing lambda must not be a coroutine: the captures live in the lambda
+//     object, not in the coroutine's frame, so they may be destroyed while the coroutine runs.
 #pragma once
 
 #include <concepts>
@@ -104,8 +104,8 @@ class [[nodiscard]] Task {
     return Awaiter{handle_};
   }
 
-  // Attaches a cancellation flag. The caller sets `gone` when it no longer needs the result. The
-  // flag must outlive the task.
+  // Attaches `gone` as the task's cancellation flag. The caller sets the flag when it no longer
+  // needs the result. The flag must outlive the task.
   Task unless(const bool& gone) && {
     handle_.promise().unwanted = &gone;
     return std::move(*this);

@@ -1,15 +1,18 @@
-// The reactor on one io_uring: sockets, disks, timers and the FUSE descriptor of a thread.
+// The Reactor for real processes. One io_uring (the *ring*) drives the sockets, disks, timers and
+// the FUSE descriptor of a thread.
 //
-// Thread: call everything here, including run(), on the thread that called create(). The ring uses
-// IORING_SETUP_SINGLE_ISSUER. A process that forks must create its reactor in the child.
+// Thread: call everything here, including run(), on the thread that called create(), because the
+// ring uses IORING_SETUP_SINGLE_ISSUER. A process that forks must create its reactor in the child.
 //
-// Each turn of the loop runs the posted coroutines and fires due timers. Then one system call
-// submits all prepared operations and waits for the first completion. Finally, the loop delivers
-// all completions. That last step resumes the waiting coroutines directly, without posting them.
+// Each turn of the loop has three steps:
+//   1. Run the posted coroutines, and fire the timers that are due.
+//   2. Submit all prepared operations in one system call. If there is nothing else to do, wait for
+//      the first completion or timer.
+//   3. Deliver all completions. This resumes the waiting coroutines directly, without post().
 //
-// Ownership: the issuer of an operation must keep the operation's memory valid until it completes.
-// The destructor cancels operations in flight and waits until the kernel has released them, without
-// notifying their Completions.
+// Ownership: the code that starts an operation must keep the operation's memory valid until the
+// operation completes. The reactor's destructor cancels the operations in flight, and waits until
+// the kernel has released them. It does not notify their Completions.
 #pragma once
 
 #include <liburing.h>
@@ -34,7 +37,7 @@ class OffloadPool;
 struct UringOptions {
   // Size of the submission queue. A turn with more operations needs several system calls.
   unsigned entries = 1024;
-  // Maximum number of threads for offload(); at least 2. They start when first needed.
+  // Maximum number of threads for offload(); at least 2. A thread starts when it is first needed.
   unsigned offloadThreads = 4;
   // Sets up the ring as on kernels before 6.1: without SINGLE_ISSUER and DEFER_TASKRUN.
   bool basicRing = false;
@@ -72,9 +75,9 @@ class UringReactor final : public Reactor {
   UringReactor(const UringReactor&) = delete;
   UringReactor& operator=(const UringReactor&) = delete;
 
-  // Runs `main` and all other work of the loop until `main` ends. May be called again
-  // afterwards. Rethrows an exception that escapes `main`. Stops the process if `main` can never
-  // end because no operation is in flight, nothing is posted and no timer is armed.
+  // Runs `main` and all other work of the loop until `main` ends. May be called again afterwards.
+  // Rethrows an exception that escapes `main`. Stops the process if `main` can never end. That is
+  // the case when the loop has no operation in flight, no posted coroutine and no armed timer.
   void run(Task<void> main);
   template <class T>
     requires(!std::is_void_v<T>)
@@ -94,12 +97,13 @@ class UringReactor final : public Reactor {
 
   // ---- Operations of the ring ----
 
-  // Returns a cleared submission queue entry whose result goes to `done` (nullptr: discarded).
-  // Never null: a full queue is submitted first. The entry is submitted at the end of this turn.
-  // The io_uring_prep_*() functions preserve the entry's user data.
+  // Returns a submission queue entry, never null: if the queue is full, sqe() submits the queue
+  // first. The operation's result goes to `done`, or is discarded if `done` is null. The entry is
+  // submitted at the end of this turn. sqe() stores `done` as the entry's user data, which the
+  // io_uring_prep_*() functions preserve.
   io_uring_sqe* sqe(Completion* done);
-  // Ensures that the next `n` entries from sqe() reach the kernel in one submission. Linked entries
-  // require this.
+  // Ensures that the next `n` entries from sqe() reach the kernel in one submission. Entries that
+  // are linked with IOSQE_IO_LINK must be submitted together.
   void reserve(unsigned n);
   // Requests cancellation of the operation that reports to `done`. The operation completes with
   // -ECANCELED, or with its result if it finished first.
@@ -109,16 +113,17 @@ class UringReactor final : public Reactor {
   // value is -errno.
   class PollAwaiter;
   [[nodiscard]] PollAwaiter pollFd(int fd, unsigned events);
-  // Ends every current poll of `fd` with -ECANCELED. Later polls are not affected, so the owner of
-  // `fd` needs its own "closed" flag.
+  // Ends every current poll of `fd` with -ECANCELED. Later polls are not affected. To prevent later
+  // polls, the owner of `fd` must keep a "closed" flag and check it before each poll.
   void cancelPoll(int fd);
 
   // ---- Registered memory ----
 
-  // Registers `arena` (BufferPool::arena()), so that the kernel need not pin its pages for each
-  // disk operation. The arena must outlive the reactor. Call this once. Returns false if the arena
-  // cannot be locked in memory, or if it exceeds a quarter of RLIMIT_MEMLOCK and the user is not
-  // root. Everything still works then, a little slower.
+  // Registers `arena` (BufferPool::arena()), so that the kernel need not pin the arena's pages for
+  // each disk operation. The arena must outlive the reactor. Call this once. Returns false in two
+  // cases; disk operations then still work, but a little more slowly:
+  //   - The arena cannot be locked in memory.
+  //   - The user is not root, and the arena exceeds a quarter of RLIMIT_MEMLOCK.
   bool registerArena(MutBytes arena);
   // True if all of [data, data + size) is registered. For such memory, pass 0 as the buffer index
   // of io_uring's fixed-buffer operations.
@@ -129,10 +134,11 @@ class UringReactor final : public Reactor {
 
   // ---- Signals ----
 
-  // Blocks SIGTERM, SIGINT and SIGHUP in the calling thread and ignores SIGPIPE. A daemon calls it
-  // first in main(), so that threads started later by libraries inherit the signal mask. Otherwise
-  // a signal meant for nextSignal() could reach such a thread and end the process. Executed
-  // programs inherit the mask too, so code that spawns a process must reset it in the child.
+  // Blocks SIGTERM, SIGINT and SIGHUP in the calling thread and ignores SIGPIPE. A daemon calls
+  // this function first in main(), so that threads started later by libraries inherit the signal
+  // mask. Otherwise a signal meant for nextSignal() could reach such a thread and end the process.
+  // A program started with exec() inherits the mask too, so code that spawns a process must reset
+  // the mask in the child.
   static void adoptSignals();
   // Waits for the next SIGTERM, SIGINT or SIGHUP and returns its number. Returns 0 after
   // closeSignals(). The first call runs adoptSignals(). One caller at a time.

@@ -1,5 +1,5 @@
-// Cap'n Proto 0.9.2 under C++20's rewritten comparison operators: `const char* == StringPtr` is
-// ambiguous without this. Include before any capnp header.
+// A fix for Cap'n Proto 0.9.2. Because C++20 rewrites comparisons, `const char* == StringPtr` is
+// ambiguous without the operator below. Include this file before any capnp header.
 #pragma once
 
 #include <kj/string.h>

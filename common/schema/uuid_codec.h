@@ -1,4 +1,4 @@
-// Uuid to and from its schema form.
+// Converts a Uuid to and from its Cap'n Proto form.
 #pragma once
 
 #include "common/base/uuid.h"

@@ -1,5 +1,5 @@
 // Latencies and faults of simulated hosts. Faults are off by default. The test harness may change
-// these values between events. A change applies from the next operation on.
+// these values between two events of the simulation. A change applies from the next operation on.
 #pragma once
 
 #include <cstdint>
@@ -11,14 +11,14 @@
 
 namespace cairn::sim {
 
-// How a node ends.
+// How a node (a simulated process) ends.
 enum class Crash : uint8_t {
   kProcess,  // SIGKILL: unsynced data survives, as in a page cache, and peers are disconnected
   kPower,    // power loss of the host: some unsynced data is lost, and peers are not notified
 };
 
 // The link from one host to another, in one direction. These options cannot cut or heal a link. Use
-// SimFabric for that: it also wakes the traffic that waits for the link.
+// SimFabric to do that. When SimFabric heals a link, it also resumes the traffic that was waiting.
 struct LinkOptions {
   Duration latency = 40us;
   Duration jitter = 20us;  // uniform random extra latency per segment; order is kept
@@ -44,14 +44,16 @@ struct DiskFaults {
   double syncError = 0;    // kIo; nothing became durable
   double flipOnRead = 0;   // a read returns one wrong bit; the stored bytes are right
   double flipOnWrite = 0;  // one stored bit is wrong
-  double lostWrite = 0;    // reported done, never stored
-  double misdirected = 0;  // stored at another block of the same file
-  double unreadable = 0;   // a stored block gives kIo until it is written again
-  // If `file` is not empty, the faults above hit only the file with that path, from byte offset
-  // `from` on.
+  double lostWrite = 0;    // a write reports success, but stores nothing
+  double misdirected = 0;  // a write is stored at a random block of the same file
+  double unreadable = 0;   // after a write, one of its blocks gives kIo until it is rewritten
+  // If `file` is not empty, the faults above hit only the file with that path. In that file, they
+  // hit only the reads and writes that start at byte offset `from` or later.
   std::string file = {};
   uint64_t from = 0;
-  double tornBlock = 0.25;  // on power loss: an unsynced block mixes old and new 512-byte sectors
+  // The probability that a power loss leaves an unsynced block with a mix of old and new 512-byte
+  // sectors.
+  double tornBlock = 0.25;
   // Creating a file gives kNoSpace if the total size of all files would exceed this limit.
   std::optional<uint64_t> capacityBytes = {};
   bool noSpace = false;  // if true, every write gives kNoSpace, as on a full thin-provisioned disk
@@ -63,15 +65,18 @@ struct DiskFaults {
     bool writes = true;
     bool untilWritten = false;  // if true, a write heals the range, like a remapped sector
   };
-  std::vector<BadRange> bad = {};  // ranges in which the selected accesses always give kIo
+  // Ranges in which accesses always give kIo. The flags `reads` and `writes` choose the accesses.
+  std::vector<BadRange> bad = {};
 };
 
 // Faults of the file system that LevelDB sees.
 struct KvFaults {
   double syncError = 0;
   double appendError = 0;
-  std::optional<uint64_t> capacityBytes = {};  // appends beyond this total give ENOSPC
-  // The probability that a power loss leaves a file's lost tail as zeros instead of truncating it.
+  // An append gives ENOSPC if the total size of all files would exceed this limit.
+  std::optional<uint64_t> capacityBytes = {};
+  // A power loss may lose the last bytes appended to a file. With this probability the file keeps
+  // its size, and the lost bytes read as zeros. Otherwise the file is truncated.
   double zeroTail = 0.125;
 };
 

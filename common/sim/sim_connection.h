@@ -26,13 +26,13 @@ struct Segment {
 
 // One direction of a connection.
 struct Pipe {
-  // At the sender: sent and not delivered.
+  // The sender's part: segments that were sent but are not delivered yet.
   std::deque<Segment> inFlight;
   size_t inFlightBytes = 0;
   TimePoint lastDelivery;
   uint64_t generation = 0;  // changing it cancels the deliveries that are already scheduled
   bool stalled = false;     // true while nothing gets through and the segments wait
-  // At the receiver: arrived and not read.
+  // The receiver's part: bytes that have arrived but are not read yet.
   std::deque<std::vector<uint8_t>> unread;
   size_t frontUsed = 0;
   size_t unreadBytes = 0;
@@ -47,7 +47,7 @@ struct Pipe {
 
 struct Side {
   SimNode* node = nullptr;
-  std::string name;             // its endpoint, as the other side sees it
+  std::string name;             // this side's HOST:PORT, as the other side sees it
   bool closed = false;          // set once this side calls shutdown() or its process dies
   std::optional<Error> broken;  // set after a reset or a timeout
 };
@@ -66,7 +66,8 @@ struct Connection : std::enable_shared_from_this<Connection> {
   void breakSide(int i, Error error);
   // Drops the undelivered segments of side `from`, and sends a reset to the other side.
   void sendReset(int from);
-  // Local shutdown: written data still arrives, followed by the end of the stream.
+  // Shuts down side `i`. The other side still receives the data that side `i` has written, followed
+  // by the end of the stream.
   void close(int i);
   // True if traffic from side `from` can reach the other side.
   [[nodiscard]] bool passable(int from) const;

@@ -1,12 +1,13 @@
-// Simulated disks: the files of a host (SimDiskStore) and one process's access to them (SimDisk),
-// with the contract of common/disk/disk.h.
+// Simulated disks. SimDiskStore holds the files of a host. SimDisk gives one process access to
+// these files, with the contract of common/disk/disk.h.
 //
-// Every block keeps its durable version and the versions written since. A write completes after the
-// disk's latency, and its data is then readable. Operations in flight complete in any order.
-//   - On power loss, each unsynced block ends up as its durable version, any later version, or a
-//     mix of 512-byte sectors from two versions. Of a write in flight, a random subset of the
-//     blocks counts as unsynced in this sense, and the rest as not written.
-//   - When only the process dies, its writes in flight are stored whole, in part or not at all.
+// Every block keeps its durable version and the versions written after it. A write completes after
+// the disk's latency, and its data is then readable. Operations in flight complete in any order.
+//   - On power loss, each unsynced block ends up as its durable version, as any later version, or
+//     as a mix of 512-byte sectors from two versions. A write in flight first stores a random
+//     subset of its blocks, which are then treated like other unsynced blocks.
+//   - If a process dies but its host keeps power, each of the process's writes in flight is stored
+//     whole, in part or not at all.
 #pragma once
 
 #include <array>
@@ -43,8 +44,8 @@ class StoredFile {
   // Offsets and lengths are multiples of kBlockSize and inside the file.
   void read(uint64_t offset, MutBytes into) const;
   void write(uint64_t offset, Bytes bytes, bool durable);
-  // Returns a number that stands for the writes made so far. Passing it to syncTo() makes those
-  // writes durable.
+  // Returns a number that stands for the writes made so far. Passing the number to syncTo() makes
+  // those writes durable.
   [[nodiscard]] uint64_t version() const { return version_; }
   void syncTo(uint64_t version);
   void losePower(Random& random, uint64_t tornPer1024);
@@ -101,15 +102,15 @@ class SimDiskStore {
   // ---- For the simulation ----
   Result<std::shared_ptr<StoredFile>> create(const std::string& path, uint64_t sizeBytes);
   Result<void> remove(const std::string& path);
-  // True if anything is below this directory.
+  // True if `directory` contains a file or a directory, at any depth.
   [[nodiscard]] bool anyBelow(const std::string& directory) const;
   std::set<std::string> directories;
-  // Queues a transfer of `bytes` bytes behind the earlier ones. Returns the time until it is done,
-  // plus the latency `base` with jitter.
+  // Queues a transfer of `bytes` bytes behind the earlier transfers. Returns the time until this
+  // transfer ends, plus the latency `base`, plus random jitter.
   Duration transit(Duration base, size_t bytes);
   std::list<WriteInFlight> inFlight;
-  // Called when a process dies. Releases its locks, and stores its writes in flight fully, partly
-  // or not at all.
+  // Called when the process `node` dies. Releases its locks. Stores each of its writes in flight
+  // whole, in part or not at all.
   void abandon(SimNode& node);
   void losePower();
 
@@ -122,7 +123,8 @@ class SimDiskStore {
 class SimDisk final : public Disk {
  public:
   explicit SimDisk(SimNode& node) : node_(node) {}
-  // A new file is durable at once, because the real Disk syncs the file and its directory.
+  // A new file is durable at once. This matches the real Disk, which syncs a new file and its
+  // directory.
   Task<Result<std::unique_ptr<File>>> open(std::string path, OpenOptions options) override;
   Task<Result<bool>> makeDirectory(std::string path) override;
   Task<Result<void>> remove(std::string path) override;

@@ -1,6 +1,7 @@
-// The key-value store of a simulated process: the real store (LevelKv), running on the process's
-// SimKvEnv. Every operation of a killed process fails with kCanceled. LevelDB's background work
-// runs in separate, delayed events, so that a crash can happen before that work is done.
+// The key-value store of a simulated process. It is the real store (LevelKv), running on the
+// process's simulated file system (SimKvEnv). Every operation of a killed process fails with
+// kCanceled. LevelDB's background work runs later, in separate events of the simulation, so that a
+// crash can happen before that work is done.
 #pragma once
 
 #include <memory>

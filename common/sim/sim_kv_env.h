@@ -1,21 +1,21 @@
-// An in-memory file system that tracks durability (SimVolume, one per host) and LevelDB's interface
-// to it (SimKvEnv, one per process).
+// SimVolume is an in-memory file system that tracks which data is durable; each host has one.
+// SimKvEnv is LevelDB's interface to that file system; each process has one.
 //
 // The model is a journaling file system in its usual mode (ext4, XFS):
 //   - Appended bytes are durable after a sync of the file. On power loss the unsynced bytes are
 //     lost from a random point on. Sometimes the file keeps its size, and the lost bytes read as
 //     zeros.
-//   - Changes of names (creations, renames and removals) become durable in order: power loss keeps
-//     a prefix of them. Syncing a file makes the last change of its name durable, and so all
-//     earlier changes of names too. Syncing a MANIFEST makes all changes of names durable, because
-//     LevelDB's real environment also syncs the directory then.
-//   - A killed process loses nothing that it wrote. (The real environment buffers 64 KiB in the
-//     process, but LevelDB flushes every log record at once, and syncs other files before it relies
-//     on them.)
+//   - Name changes (creations, renames and removals) become durable in order. A power loss undoes
+//     the unsynced name changes from a random point on. Syncing a file makes the last change of its
+//     name durable, together with all earlier name changes of any file. Syncing LevelDB's MANIFEST
+//     file makes all name changes durable, because LevelDB's real Env syncs the directory with it.
+//   - A killed process loses nothing that it wrote. (LevelDB's real Env buffers 64 KiB in the
+//     process, and a kill loses that buffer. The model can ignore this: LevelDB flushes every log
+//     record at once, and syncs other files before it relies on them.)
 //
-// LevelDB's background work runs only in runBackground(), on the caller's thread, which keeps the
-// simulation deterministic. So runBackground() must precede any call that would wait for background
-// work; SimKv ensures that.
+// To keep the simulation deterministic, LevelDB's background work runs only in runBackground(), on
+// the caller's thread. A LevelDB call that waits for background work would therefore hang. SimKv
+// (sim_kv.cc) prevents this by calling runBackground() before any such call.
 //
 // Limits: one volume is one directory tree with one journal; there are no hard links; LevelDB's own
 // info log is not kept; time does not pass inside a call.
@@ -90,10 +90,11 @@ class SimKvEnv final : public leveldb::Env {
   SimKvEnv(SimNode& node, SimVolume& volume) : node_(node), volume_(volume) {}
   ~SimKvEnv() override;
 
-  // Makes every later change fail, and releases the locks.
+  // Called when the process dies. Makes every later change to the files fail, and releases the
+  // process's file locks.
   void freeze();
   [[nodiscard]] bool frozen() const { return frozen_; }
-  // Calls `f` once, just before the `n`-th change takes effect; 1 means the next change.
+  // Calls `f` once, just before the `n`-th change to the files takes effect; 1 is the next change.
   void beforeMutation(uint64_t n, std::function<void()> f);
   [[nodiscard]] uint64_t mutations() const { return mutations_; }
 
@@ -127,7 +128,7 @@ class SimKvEnv final : public leveldb::Env {
 
  private:
   friend class SimKvFile;
-  // Called before every change. Returns the error that prevents it, if any.
+  // Called before every change to the files. Returns an error if the change must not happen.
   leveldb::Status mutate(const std::string& path);
 
   SimNode& node_;

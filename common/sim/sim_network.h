@@ -2,11 +2,13 @@
 // link's latency, in pieces of random size. Buffers are bounded, so a stalled reader blocks the
 // writer.
 //
-// A cut link loses no data and reports no error: traffic waits until the link heals, as TCP would
-// retransmit it. If LinkOptions::resetAfter is set and traffic has waited that long, the connection
-// breaks at the sender's end. A host that lost power is silent; once it is up again, it answers
-// traffic of old connections with a reset. So a process notices a half-open connection only through
-// a reset or its own timeout.
+// A cut link loses no data and reports no error. Traffic waits until the link heals; this models
+// TCP's retransmissions. If LinkOptions::resetAfter is set and traffic has waited that long, the
+// connection breaks at the sender's end.
+//
+// A host that has lost power sends nothing. Once it is up again, it answers data on its old
+// connections with a reset. So a process learns that its peer has lost power only from such a
+// reset, or from a timeout at its own end.
 #pragma once
 
 #include <deque>
@@ -28,7 +30,7 @@ class SimWorld;
 struct SimMachine;
 struct Connection;
 
-// All links and connections of a world, and the harness's controls for them.
+// All links and connections of a SimWorld. The test harness controls them through this class.
 class SimFabric {
  public:
   explicit SimFabric(SimWorld& world);
@@ -36,7 +38,8 @@ class SimFabric {
   SimFabric(const SimFabric&) = delete;
   SimFabric& operator=(const SimFabric&) = delete;
 
-  // The options of the link from one host to another. The first use copies them from `defaults`.
+  // The options of the link from one host to another. They start as a copy of `defaults`, made when
+  // the link is first used.
   LinkOptions& link(const std::string& from, const std::string& to);
   LinkOptions defaults;
   // The options of the link from a host to itself.
@@ -46,7 +49,7 @@ class SimFabric {
   void healOneWay(const std::string& from, const std::string& to);
   void cut(const std::string& a, const std::string& b);   // both ways
   void heal(const std::string& a, const std::string& b);  // both ways
-  // Cuts every link between the two groups.
+  // Cuts every link between a host in `a` and a host in `b`, both ways.
   void partition(const std::vector<std::string>& a, const std::vector<std::string>& b);
   void healAll();
   [[nodiscard]] bool isCut(const std::string& from, const std::string& to) const {
@@ -60,7 +63,8 @@ class SimFabric {
   std::shared_ptr<Connection> makeConnection(SimNode& client, const Endpoint& to, SimNode& server);
   void nodeDied(SimNode& node, Crash how);
   void poweredOn(SimMachine& machine);
-  // How long `bytes` take from one host to another now.
+  // Queues `bytes` bytes on the link, behind its earlier traffic. Returns the time until they
+  // arrive.
   Duration transit(const std::string& from, const std::string& to, size_t bytes);
 
  private:

@@ -1,12 +1,13 @@
-// One simulated process: everything a daemon gets from main(), on one simulated host. Created by
-// SimWorld::addNode. Even a killed node is kept until the world ends, because its coroutines still
-// have to unwind. Persistent state belongs to the host (SimMachine).
+// A *node* is one simulated process on a simulated host. It provides everything that a real daemon
+// gets from main(). SimWorld::addNode creates nodes. Even a killed node is kept until the SimWorld
+// is destroyed, because the node's coroutines must still run to their end. Persistent state belongs
+// to the host (SimMachine).
 //
-// A killed node has no more effect on anything outside it. Its operations end with kCanceled, both
-// those in flight and those started later. An operation started after the kill does not return at
-// once: the caller suspends, and the reactor resumes it with kCanceled. So a killed daemon can
-// unwind through its normal shutdown path: the harness calls the daemon's stop(), and then waits
-// for the node's tasks to end (SimWorld::drain).
+// A killed node cannot affect anything outside itself. Its operations in flight end with kCanceled,
+// and so do the operations that it starts later. Even such a later operation does not return at
+// once: the caller suspends, and the reactor resumes the caller with kCanceled. Because its code
+// still runs, a killed daemon can end through its normal shutdown path. The test harness calls the
+// daemon's stop(), and then waits for the node's tasks to end (SimWorld::drain).
 #pragma once
 
 #include <functional>
@@ -42,14 +43,14 @@ struct NodeOptions {
   Duration wallOffset{};  // offset of the node's wall clock from the world's
   int64_t driftPpm = 0;   // drift of the node's monotonic clock from the world's
   Duration offloadLatency = 50us;
-  // The maximum delay of LevelDB's background work. Zero: it runs at once.
+  // The maximum delay of LevelDB's background work. If zero, that work runs at once.
   Duration kvBackgroundDelay = 5ms;
   LogLevel logLevel = LogLevel::kInfo;
 };
 
-// A running operation of a node. It lives in the frame of the coroutine that awaits it. end() is
-// called by a simulated event, such as a timer, or when the node dies. `co_await op` returns the
-// result given to the first end().
+// A running operation of a node. The SimOp lives in the frame of the coroutine that awaits it. A
+// simulated event, such as a timer, calls end(). The node's death also calls end(). `co_await op`
+// returns the result that was passed to the first call of end().
 class SimOp {
  public:
   explicit SimOp(SimNode& node);

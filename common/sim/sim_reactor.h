@@ -1,6 +1,6 @@
 // The reactor of one simulated process. All code of the process runs inside run(), the reactor's
-// loop. SimWorld calls run() from its event queue. While the process is paused (SIGSTOP), its work
-// queues up in order.
+// loop. SimWorld calls run() from its event queue. While the process is paused (as by SIGSTOP), its
+// work waits in a queue and keeps its order.
 #pragma once
 
 #include <deque>
@@ -39,13 +39,13 @@ class SimReactor final : public Reactor {
   void post(std::coroutine_handle<> h) override;
   // Runs `work` at once. Completes `done` after a random delay of 1 to 2 times `offloadLatency`.
   void offload(std::function<void()> work, Blocks on, Completion& done) override;
-  // Calls `f` from the loop. Such calls and posted coroutines share one FIFO queue.
+  // Queues `f` to be called from the loop. call() and post() share one FIFO queue.
   void call(std::function<void()> f);
 
   void pause() { paused_ = true; }
   void resume();
   [[nodiscard]] bool paused() const { return paused_; }
-  // Schedules a wake-up for the earliest timer. Needed when a timer is armed outside the loop.
+  // Schedules a wake-up for the earliest timer. Call this after arming a timer outside the loop.
   void noteTimers();
 
   Duration offloadLatency = 50us;
@@ -62,7 +62,7 @@ class SimReactor final : public Reactor {
   const uint64_t nodeId_;
   SimClock clock_;
   std::deque<Item> ready_;
-  // World time of this reactor's earliest wake-up in the world's queue.
+  // The time, by the world's clock, of the earliest wake-up that this reactor has scheduled.
   std::optional<TimePoint> wakeAt_;
   bool scheduled_ = false;
   bool paused_ = false;

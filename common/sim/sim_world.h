@@ -1,5 +1,6 @@
-// A world of simulated hosts and processes: one thread, simulated time, one seed. The same seed and
-// the same calls give the same run, event by event. Compare traceHash() to verify that.
+// A world of simulated hosts and processes (*nodes*). It runs on one thread, in simulated time, and
+// takes all randomness from one seed. The same seed and the same calls give the same run, event by
+// event. To verify that two runs were the same, compare their traceHash().
 //
 //   SimWorld world(seed);
 //   SimNode& node = world.addNode("host1");
@@ -32,7 +33,7 @@ namespace cairn::sim {
 inline constexpr TimePoint kWorldStart{std::chrono::hours(1)};
 inline constexpr WallNs kWorldWallStart = 1'735'689'600'000'000'000;
 
-// What an entry of the trace is about.
+// The kinds of events that trace() adds to traceHash().
 enum class TraceKind : uint8_t {
   kRun = 1,
   kNode,
@@ -48,7 +49,7 @@ struct WorldOptions {
   // A connection's capacity per direction. It covers bytes in transit, and bytes that have arrived
   // but are not read yet.
   size_t pipeBytes = 256u << 10;
-  bool logToStderr = false;  // nodes log to standard error, not into logText()
+  bool logToStderr = false;  // if true, nodes log to standard error, not into logText()
 };
 
 class SimWorld {
@@ -82,8 +83,8 @@ class SimWorld {
   // network traffic until addNode() powers it on again.
   void powerOff(const std::string& host);
   void crash(SimNode& node, Crash how);
-  // Arranges one crash of the node, just before a change to its database's files takes effect.
-  // `mutations` selects that change: 1 is the next change, 2 is the one after it, and so on.
+  // Makes the node crash once, just before a change to its database's files takes effect.
+  // `mutations` selects the change: 1 is the next change, 2 is the change after it, and so on.
   void crashDuringKv(SimNode& node, uint64_t mutations, Crash how);
   void pause(SimNode& node);  // like SIGSTOP: code stops, but I/O in flight continues
   void resume(SimNode& node);
@@ -103,8 +104,8 @@ class SimWorld {
   bool await(SimNode& node, Task<void> task, Duration limit = std::chrono::minutes(10));
   // Runs until every task that was spawned on the node has ended.
   bool drain(SimNode& node, Duration limit = std::chrono::minutes(10));
-  // Calls `f` (a harness action: a fault, a kill) after `delay`. If the world ends first, `f` is
-  // not called.
+  // Calls `f` after `delay`. Tests use this for actions such as a fault or a kill. If the world is
+  // destroyed first, `f` is not called.
   void after(Duration delay, std::function<void()> f);
 
   // ---- Trace and logs ----
@@ -119,7 +120,7 @@ class SimWorld {
   void schedule(Duration delay, std::function<void()> f) { scheduleAt(now_ + delay, std::move(f)); }
   void scheduleAt(TimePoint at, std::function<void()> f) { push(at, std::move(f), false); }
   [[nodiscard]] int logFd() const { return logFd_; }
-  // `base` plus up to `jitter`.
+  // Returns `base` plus a random duration of up to `jitter`.
   [[nodiscard]] Duration jittered(Duration base, Duration jitter);
 
  private:
@@ -128,7 +129,7 @@ class SimWorld {
     uint64_t order;
     std::function<void()> f;
     bool harness;
-    // For a heap with the earliest on top; at one instant, in the order of insertion.
+    // Puts the earliest event on top of the heap. Events with equal times run in insertion order.
     bool operator<(const Queued& o) const { return at != o.at ? at > o.at : order > o.order; }
   };
   void push(TimePoint at, std::function<void()> f, bool harness);
