@@ -1,13 +1,13 @@
 // The context of one command: the state, the command's own values (time, session), the inodes it
-// has touched and its reply. Lives for one command; one thread.
+// has touched and its reply. It lives for one command and is used by one thread.
 //
-// A failed operation has no effect. Changes of database records go to the state's transaction,
-// which is rolled back on failure. All other changes stay in this object until finish() moves them
-// into the state. So operations may mix checks and changes in any order, and return an error at any
-// point.
+// A failed operation has no effect. An operation writes database records through the state's
+// transaction, which is rolled back on failure. All other changes stay in this object until
+// finish() moves them into the state. So operations may mix checks and changes in any order, and
+// return an error at any point.
 //
-// Asking twice for one inode returns the same object, which stays valid until the command ends. A
-// rename within one directory relies on this.
+// Asking twice for one inode returns the same object, which stays valid until the command ends. For
+// example, in a rename within one directory, the old and the new parent are one object.
 #pragma once
 
 #include <map>
@@ -24,8 +24,9 @@ namespace cairn::mds {
 
 class OpContext {
  public:
-  // `state`, the command's memory and `scratch` must outlive this object. `scratch` holds the
-  // reply's first segment; it must be zeroed, and is zeroed again on destruction.
+  // `state`, the command's memory and `scratch` must outlive this object. `scratch` is the memory
+  // for the reply's first Cap'n Proto segment. The caller must pass it zeroed; the destructor
+  // zeroes it again.
   OpContext(State& state, schema::Command::Reader command, kj::ArrayPtr<capnp::word> scratch);
 
   [[nodiscard]] State& state() { return state_; }
@@ -40,7 +41,7 @@ class OpContext {
   // Returns any inode that still has a record, even an unlinked one that no session keeps open.
   // nullptr if there is no record.
   Result<Inode*> storedInode(InodeId ino);
-  // Like inode(). Further errors: kNotDirectory; kNotFound if it is removed but still open.
+  // Like inode(). Further errors: kNotDirectory; kNotFound for a removed but still open directory.
   Result<Inode*> directory(InodeId ino);
   // Like inode(). Further errors: kIsDirectory; kInvalid for any other non-regular file.
   Result<Inode*> regularFile(InodeId ino);
@@ -49,46 +50,47 @@ class OpContext {
   // The root directory of a new filesystem.
   Inode& newRoot(PoolId pool);
   // Stores the record without raising the inode's change version, for example for a new atime. Do
-  // not combine it with touch(), changed() or modified() on the same inode in one command: after
-  // store(), they would not raise the version.
+  // not combine store() with touch(), changed() or modified() on the same inode in one command.
+  // After store(), those three would not raise the version.
   void store(Inode& inode) { loaded(inode).dirty = true; }
-  // Stores the changed record and raises its change version, at most once per command. If the
-  // previous record belongs to a snapshot, it is kept as an old version.
+  // Stores the changed record and raises the inode's change version. The version rises at most once
+  // per command. If the previous record belongs to a snapshot, that record is kept for the
+  // snapshot.
   void touch(Inode& inode);
   // Call when the inode changed in a way that stat(2) shows. Calls touch() and sets ctime.
   void changed(Inode& inode);
   // Call when the contents changed, or a directory gained or lost an entry. Calls changed() and
   // sets mtime.
   void modified(Inode& inode);
-  // Sets the pool for the inode's new chunks or files.
+  // Sets the pool for a file's new chunks, or for the new files in a directory.
   void setPool(Inode& inode, PoolId pool);
   // Deletes the record.
   void dropInode(Inode& inode);
 
   // ---- snapshots (mds/state/versions.h) ----
   // The number of the newest snapshot that *sees* the inode, or 0 if there is none. A snapshot sees
-  // an inode if the inode is part of the snapshot. The snapshot then sees the inode's contents too.
+  // an inode if the inode is part of the snapshot. Such a snapshot sees the inode's contents too.
   // The result ignores the changes made by this command.
   uint64_t snapshotOf(InodeId ino);
-  // Whether a snapshot holds the chunk: then the chunk must not change.
+  // True if a snapshot holds the chunk. Such a chunk must not change.
   bool isFrozen(const Inode& file, ChunkId chunk) {
     return chunk.value < state_.snapshots.bound(snapshotOf(file.ino));
   }
   // Keeps old versions of records for snapshots. A record's `since` is the number of the newest
-  // snapshot that existed when the record was written. Only later snapshots can see the record.
-  // So if snapshotOf(ino) > since, where `ino` is the record's inode, a snapshot sees the record.
-  // In that case, save the record here before changing or deleting it.
+  // snapshot that existed when the record was written. Only snapshots with a higher number can see
+  // the record. So a snapshot sees a record of inode `ino` if snapshotOf(ino) > since. In that
+  // case, save the record in versions() before changing or deleting it.
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
   void setParentsFilled() { parentsFilled_ = true; }
-  // Sets the directory's schedule, or removes it if `schedule.everySec` is 0.
+  // Sets the directory's snapshot schedule, or removes the schedule if `schedule.everySec` is 0.
   void putSchedule(InodeId dir, const Schedule& schedule) { newSchedules_[dir] = schedule; }
   void dropSnapshot(uint64_t number) { newSnapshots_[number] = std::nullopt; }
 
   // ---- orphans (state_machine.h) ----
-  // An orphan is an inode that is unlinked, or whose truncation left chunks to purge. Returns the
-  // sessions that keep the orphan open; nullptr if the inode is not an orphan. The pointer is valid
-  // until that orphan changes.
+  // An inode is an orphan if it is unlinked, or if a truncation has cut off chunks that are not
+  // freed yet. Returns the sessions that keep the orphan open; nullptr if the inode is not an
+  // orphan. The pointer is valid until that orphan changes.
   [[nodiscard]] const std::vector<SessionId>* orphan(InodeId ino) const;
   void setOrphan(InodeId ino, std::vector<SessionId> holders) {
     orphans_[ino] = std::move(holders);
@@ -96,11 +98,12 @@ class OpContext {
   void dropOrphan(InodeId ino) { orphans_[ino] = std::nullopt; }
 
   // ---- names ----
-  // The entry's inode; nullptr when there is none of that name.
+  // The inode that `name` refers to in `dir`; nullptr if `dir` has no such entry.
   Result<Inode*> child(Inode& dir, std::string_view name);
   Result<bool> hasEntry(const Inode& dir, std::string_view name);
-  // Add or remove a directory entry and update the counts of entries and subdirectories. The caller
-  // updates times and the child's nlink. attach() also sets the child's parent.
+  // attach() adds a directory entry, and detach() removes one. Both update the directory's counts
+  // of entries and subdirectories. The caller updates times and the child's nlink. attach() also
+  // sets the child's parent.
   void attach(Inode& dir, std::string_view name, Inode& child);
   void detach(Inode& dir, std::string_view name, const Inode& child);
 
@@ -127,17 +130,17 @@ class OpContext {
 
   // For each changed inode, saves the previous record if a snapshot sees it. Call before finish().
   Result<void> preserveInodes();
-  // Ends a command that succeeded: writes its inodes and moves the rest into the state. Cannot
-  // fail.
+  // Ends a command that succeeded: moves the changed inodes, and all other changes that this object
+  // holds, into the state. Cannot fail.
   void finish();
-  // The reply as one flat segment; empty if none was built.
+  // The reply, serialized as one Cap'n Proto segment; empty if no reply was built.
   std::string takeReply();
 
  private:
   struct Loaded {
     Inode inode;
     bool dirty = false, gone = false;
-    bool changed = false;  // true if anything other than atime changed
+    bool changed = false;  // true for a new inode and after touch(); store() does not set it
     bool dated = false;    // true if this command has set the inode's ctime
   };
   Inode& add(InodeId ino, uint32_t mode);

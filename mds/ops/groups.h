@@ -5,66 +5,71 @@
 // group's member list, `osds`, holds the in-sync members; `joining` is a separate list. Below, "the
 // rule" means these three steps, which apply to every group whose `osds` is not empty:
 //   1. An OSD that is down leaves `osds`. Exception: if all OSDs in `osds` are down, the list stays
-//      as it is, because other OSDs may lack acknowledged writes. Only an OSD from `complete` (see
-//      below) can then replace them.
+//      as it is, because the OSDs outside it may lack acknowledged writes. Only an OSD from
+//      `complete` (see below) can then replace the down members.
 //   2. If the target is full-width and all its OSDs are in `osds`, then `osds` is set to the
-//      target. So surplus members leave, and the target's first OSD becomes the primary. With too
-//      few failure domains the target is not full-width, so this step removes no member.
+//      target. So the members outside the target leave, and the target's first OSD becomes the
+//      primary. If the cluster has too few failure domains, the target is not full-width, and this
+//      step does nothing.
 //   3. Each target OSD that is up and not in `osds` is `joining`.
 // Any change of `osds`, `joining`, `complete` or a member's shard sets the group's epoch to the
-// map's epoch. The rule changes no other field of the group.
+// map's epoch. The rule changes nothing else in the group.
 //
 // While rebalancing is paused, the rule uses another target (pausedTarget). That target has up to
 // Pool::width() OSDs, taken from these sources in this order:
 //   - the in-sync members, so that a group with all its copies or shards in sync does not move;
 //   - the `away` OSDs (see below) that are not marked out, so that a short absence moves no data;
-//   - the OSDs of the usual target whose failure domain the group does not use yet.
+//   - the OSDs of the usual target. Such an OSD is skipped if the paused target already has an OSD
+//     in the same failure domain.
 // An OSD that was joining only to rebalance is not in the paused target. So it leaves `joining` as
 // the pause begins. That OSD deletes the data that it received, and starts over after the pause.
-// Keeping it would be costly: the primary would have to send it every write during the pause, or
-// compare all its data afterwards.
+// Keeping the data would be costly: the primary would have to send the OSD every write during the
+// pause, or compare all the OSD's data afterwards.
 //
-// An OSD enters `osds` when the group gets its first member list, when the primary reports it as
-// synced (group_report.cc), or when it returns from `complete`. So every OSD in `osds` holds every
-// acknowledged write, or its shard of that write. (For a store that was replaced by an older copy,
-// see osd_register.cc.)
+// An OSD enters `osds` in one of three ways:
+//   - The group gets its first member list.
+//   - The primary reports that the OSD is in sync (group_report.cc).
+//   - The OSD returns from `complete`.
+// In each case the OSD lacks nothing. So every OSD in `osds` holds every acknowledged write, or its
+// shard of that write. (osd_register.cc handles an OSD whose store was replaced by an older copy.)
 //
 // `complete` lists OSDs that have left `osds` but still hold all acknowledged mutations. A group
 // with fewer than PoolInfo.minSize members in sync acknowledges no mutation. So if a member goes
 // down and fewer than minSize remain, that member misses nothing and enters `complete`. The list is
 // cleared when minSize members are in sync again.
 // Example: three OSDs lose power together and are marked down one by one. Only the last one stays
-// in `osds`. Without `complete`, the group would have to wait for that OSD, even if another one
-// returned first and lacked nothing.
+// in `osds`. Without `complete`, the group would have to wait for that last OSD, even if one of the
+// other two returned first and lacked nothing.
 // Further rules for `complete`:
-//   - A read needs Pool::needed() members: one copy, or four shards of a 4+2 code. While too few
-//     in-sync members are up for a read, the group is not served, so its data cannot change. In
-//     that state, every `complete` OSD that is up returns to `osds`.
+//   - A read needs Pool::needed() members: one copy, or four shards of a 4+2 code. While fewer
+//     in-sync members than that are up, the group is not served, so its data cannot change. In that
+//     state, every `complete` OSD that is up returns to `osds`.
 //   - If the primary reports a member as failed, that member lacks a mutation. So it leaves `osds`
 //     without entering `complete`.
 //   - In a replicated pool, returning `complete` OSDs replace the members that are down. In an
-//     erasure-coded pool they are added to the members that are still up.
-//   - In an erasure-coded pool, a `complete` OSD may lack a mutation that an earlier primary staged
-//     but never acknowledged. So before the new primary applies that mutation, it sends a report
-//     that removes the OSD from `complete`.
+//     erasure-coded pool, the returning OSDs are added to the members that are still up.
+//   - In an erasure-coded pool, a new primary may find a mutation that an earlier primary staged
+//     but never acknowledged. A `complete` OSD may lack that mutation. So before the new primary
+//     applies the mutation, it sends the MDS a report that removes the OSD from `complete`.
 //
-// Shards. In an erasure-coded pool members are not interchangeable, and only distinct shards count
-// as in sync (PlacementGroup::inSync).
-//   - In a group's first member list, member i holds shard i. An OSD, even one that is down, keeps
-//     its shard while it is in the target, `osds`, `joining`, `complete` or `away`. So it only has
-//     to catch up when it returns. The primary may hold any shard.
-//   - An OSD that enters the target without a shard gets one that no other target OSD holds. If a
-//     member outside the target holds that shard, the shard is copied to the new OSD. The old
+// Shards. In an erasure-coded pool members are not interchangeable. Two in-sync members with the
+// same shard count as one (PlacementGroup::inSync).
+//   - In a group's first member list, member i holds shard i. An OSD keeps its shard as long as the
+//     OSD is in the target, `osds`, `joining`, `complete` or `away`. This is true even while the
+//     OSD is down, so that it only has to catch up when it returns. The primary may hold any shard.
+//   - An OSD that enters the target without a shard gets a shard that no other target OSD holds. If
+//     a member outside the target holds that shard, the shard is copied to the new OSD. The old
 //     holder stays in `osds` until step 2 removes it.
 //   - Target OSDs hold distinct shards. Otherwise a shard could be missing although all target OSDs
-//     are in sync. If a changed target has two holders of one shard, only one keeps the shard. The
-//     order of preference is: in `osds`, in `complete`, in `away`, the rest. The other holder
+//     are in sync. If a changed target has two holders of one shard, only one keeps the shard. A
+//     holder in `osds` is preferred, then one in `complete`, then one in `away`. The other holder
 //     starts over with a different shard.
 //
-// Away (ClusterState.away): OSDs that left `osds` and have not been in sync since. They keep their
-// data, even if the group has replaced them. An away OSD that returns and is in the target only has
-// to catch up. If it is not in the target, it is dropped from `away`. It then deletes its data of
-// the group (osd/service/recovery.cc).
+// Away (ClusterState.away): OSDs that left `osds` and have not been in sync since. These OSDs keep
+// their data, even if the group has replaced them. When an away OSD returns, there are two cases:
+//   - The OSD is in the target. It then needs only the changes that it missed.
+//   - The OSD is not in the target. It is dropped from `away`, and then deletes its data of the
+//     group (osd/service/recovery.cc).
 #pragma once
 
 #include "mds/cluster/placement.h"
@@ -73,14 +78,14 @@
 namespace cairn::mds::ops {
 
 // Starts the next epoch of `cluster`: updates the targets (mds/cluster/targets.h) and applies the
-// rule to all groups. Before applying the rule, it sets a group's `osds` to the target in these
-// cases:
-//   - The group has no members yet, and the target is full-width. Waiting for the full width keeps
-//     clients from writing to a partial group.
+// rule to all groups. Before applying the rule, newEpoch() sets a group's `osds` to the target in
+// these cases:
+//   - The group has no members yet, and the target is full-width. The MDS waits for the full width
+//     so that clients do not write to a group that lacks members.
 //   - The group has no members because its data was declared lost, and the target has enough OSDs
 //     for writes.
-//   - The cluster has never allocated a chunk, and the target is full-width. So each OSD of a new
-//     cluster gets its share of the groups at once.
+//   - The cluster has never allocated a chunk, and the target is full-width. There is no data to
+//     copy, so each OSD of a new cluster gets its share of the groups at once, without joining.
 void newEpoch(ClusterState& cluster, const Counters& counters);
 
 // Applies the rule to one group whose `osds` is not empty; the caller updates the epochs. `placed`
@@ -97,7 +102,7 @@ std::vector<OsdId> pausedTarget(const ClusterMap& map, const Pool& pool,
                                 const std::vector<OsdId>& placed, const PlacementGroup& group,
                                 const std::vector<OsdId>& away);
 
-// Marks an OSD up. Also marks it in, if it was put out automatically after a long absence.
+// Marks an OSD up. If the MDS had marked the OSD out because of a long absence, also marks it in.
 inline void comeUp(OsdEntry& osd) {
   osd.up = true;
   osd.in = osd.in || osd.autoOut;

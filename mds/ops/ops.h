@@ -1,7 +1,7 @@
-// One function per kind of mutation. Each is defined and documented in the file named after it,
-// such as allocChunks() in alloc_chunks.cc; mapLost() is in map_found.cc. An operation reads and
-// writes through its context; on failure it simply returns the error (context.h). The messages are
-// in common/schema/mds.capnp.
+// One function per kind of mutation. Each function is defined and documented in a file of the same
+// name, such as allocChunks() in alloc_chunks.cc. As an exception, mapLost() is in map_found.cc. An
+// operation reads and writes through its context; on failure it simply returns the error
+// (context.h). The messages are in common/schema/mds.capnp.
 #pragma once
 
 #include "mds/ops/context.h"

@@ -17,8 +17,8 @@ inline uint32_t weightOf(uint64_t bytesTotal) {
 }
 
 // True if `registration` shows that the store of `osd` has lost changes, for example because it was
-// restored from a backup. `recorded` is the last OsdRegister.progress (a count of the store's
-// writes) that the MDS has saved for this store.
+// restored from a backup. A store's *progress* is a count of its durable writes
+// (OsdRegister.progress). `recorded` is the latest progress that the MDS has saved for this store.
 bool isSetBack(const OsdEntry& osd, uint64_t recorded, schema::OsdRegister::Reader registration);
 
 }  // namespace cairn::mds::ops

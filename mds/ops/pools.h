@@ -6,8 +6,8 @@
 
 namespace cairn::mds::ops {
 
-// A `minSize` of 0 selects the pool's default. Errors: kInvalid if any other value lies outside
-// [pool.needed(), pool.width()].
+// Sets how many members of a group must be in sync for writes. `minSize` must lie in
+// [pool.needed(), pool.width()], or be 0 for the pool's default. Errors: kInvalid otherwise.
 inline Result<void> setMinSize(Pool& pool, uint16_t minSize) {
   const size_t least = pool.needed();
   if (minSize != 0 && (minSize < least || minSize > pool.width()))

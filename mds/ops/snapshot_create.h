@@ -6,10 +6,10 @@
 
 namespace cairn::mds::ops {
 
-// Checks that a new snapshot called `name` does not clash with the snapshot `existing`. The new
-// snapshot is of the directory `dir` or, if `file` is not empty, of that file in `dir`. Returns
-// kExists if `existing` has the same name and is listed in the same place (`dir`/.snap). As an
-// exception, snapshots of two different files may share a name.
+// Checks that a new snapshot called `name` does not clash with the snapshot `existing`. If `file`
+// is empty, the new snapshot is of the directory `dir`. Otherwise it is of the file called `file`
+// in `dir`. Returns kExists if `existing` has the same name and is listed in the same place
+// (`dir`/.snap). As an exception, snapshots of two different files may share a name.
 Result<void> checkNameFree(const Snapshot& existing, InodeId dir, std::string_view file,
                            std::string_view name);
 

@@ -16,7 +16,7 @@ namespace cairn::mds::ops {
 inline constexpr std::string_view kViewMark = "user.cairn.kind";
 
 Result<bool> hasXattr(OpContext& ctx, const Inode& inode, std::string_view name);
-// Errors: kNoSpace if the names would exceed the limit of listxattr(2).
+// Errors: kNoSpace if the list of the inode's xattr names would become too long for listxattr(2).
 Result<void> putXattr(OpContext& ctx, Inode& inode, std::string_view name, std::string_view value);
 // Saves the xattr's current value if a snapshot still needs that value. Call before changing or
 // deleting the xattr. Does nothing if the xattr does not exist.
@@ -28,7 +28,7 @@ Result<bool> dropXattr(OpContext& ctx, Inode& inode, std::string_view name);
 // changed, even by root.
 Result<void> dropCapability(OpContext& ctx, Inode& inode);
 
-// The ACL stored under kAccessAcl or kDefaultAcl; nullopt: none.
+// The ACL in the xattr `name`, which is kAccessAcl or kDefaultAcl. nullopt if there is no such ACL.
 Result<std::optional<Acl>> aclOf(OpContext& ctx, const Inode& inode, std::string_view name);
 // Stores the access ACL and updates the mode to match.
 Result<void> setAccessAcl(OpContext& ctx, Inode& inode, const Acl& acl);

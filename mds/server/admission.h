@@ -1,6 +1,6 @@
-// Checks that a peer may send a request and that every field is readable. This happens before the
-// request becomes a command, because a command cannot be rejected once it is in the log. Pure; any
-// thread.
+// Checks that a peer may send a request and that every field is readable. The check runs before the
+// request is written to the log as a command, because the command cannot be taken out of the log
+// again. Pure; any thread.
 #pragma once
 
 #include <string_view>
@@ -28,11 +28,11 @@ inline constexpr size_t kMaxLabelBytes = 1024;  // addresses, host names, mount 
 inline constexpr size_t kMaxPoolNameBytes = 64;
 // The MDS numbers its grants of leases with *serials*. After a reconnect, a client sends a
 // *reclaim*, which lists what the client holds and the highest serial that it has seen. The reclaim
-// is refused if that serial is kSerialsEnd or higher. Genuine serials are lower: the MDS counts
-// them up from its start time in nanoseconds since 1970.
+// is refused if that serial is kSerialsEnd or higher. Genuine serials are lower: the first serial
+// is the MDS's start time in nanoseconds since 1970, and the MDS counts up from there.
 inline constexpr uint64_t kSerialsEnd = uint64_t{1} << 62;
 
-// Errors: kPermission if the command is reserved for the leading MDS, or is not allowed for `role`;
+// Errors: kPermission if `role` may not send the request, or if only the MDS itself may issue it;
 // kInvalid; kNameTooLong; kTooBig if the request exceeds a limit. Throws kj::Exception if the
 // message is damaged.
 Result<void> admit(schema::MdsRequest::Reader request, schema::Hello::Role role);

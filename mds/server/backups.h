@@ -1,6 +1,6 @@
 // Writes periodic dumps of the database (mds/state/dump.h) while the server runs, and keeps old
-// dumps up to a size limit. Each dump reads every record, so it also finds damage. One reactor
-// thread; the dump itself is written on a worker thread.
+// dumps up to a size limit. Writing a dump reads every record, so it also finds damaged metadata.
+// One reactor thread; the dump itself is written on a worker thread.
 #pragma once
 
 #include <atomic>
@@ -28,8 +28,8 @@ struct Backup {
 };
 
 // Returns the dumps to delete; `all` is sorted by name. Keeps the newest 24 dumps. Of the older
-// ones, keeps one per day for 7 days. If the kept dumps total more than `bytes`, the oldest of them
-// are deleted too. The newest dump is always kept.
+// dumps, keeps the newest of each day, for up to 7 days. If the kept dumps total more than `bytes`,
+// the oldest of them are deleted too. The newest dump is always kept.
 std::vector<Backup> outdated(std::vector<Backup> all, uint64_t bytes);
 
 class Backups {

@@ -2,10 +2,12 @@
 // reactor thread.
 //
 // A request may wait for a name or a lease that another client holds. Once the request's connection
-// closes, the reply cannot be delivered. The wait must then end, or it could cause a deadlock:
+// closes, the reply cannot be delivered. The wait must then end. Otherwise the clients could
+// deadlock:
 //  - The MDS accepts the client's next connection only after all requests of the old connection
 //    have ended (common/wire/PROTOCOL.md).
-//  - Until then the client cannot return its leases, and other clients may be waiting for them.
+//  - Until then the client cannot return its leases, and other clients may be waiting for those
+//    leases.
 #pragma once
 
 #include <coroutine>
@@ -19,7 +21,7 @@ namespace cairn::mds {
 
 class Wait;
 
-// One connection. Outlives the waits of its requests.
+// Represents one connection. It must outlive the waits of that connection's requests.
 class Caller {
  public:
   Caller() = default;
@@ -29,13 +31,14 @@ class Caller {
 
   // Called when the connection closes. Wakes all waits and prevents new ones.
   void leave();
-  // Errors: kUnavailable (the connection is closed), kBusyTryLater (it has too many waits).
+  // Errors: kUnavailable (the connection is closed), kBusyTryLater (kMaxWaits is reached).
   [[nodiscard]] Result<void> mayWait() const;
   [[nodiscard]] bool gone() const { return gone_; }
 
-  // Maximum number of waits per connection. It is far below RpcLimits::maxInFlight, so waiting
-  // requests cannot fill a connection. There is always room for a request that unblocks another
-  // client, such as the return of a lease. Such a request never waits for another client itself.
+  // Maximum number of waits per connection. It is far below the number of requests that a
+  // connection may have in flight (RpcLimits::maxInFlight). So there is always room for a request
+  // that unblocks another client, such as the return of a lease. Such a request never waits for
+  // another client itself.
   static constexpr size_t kMaxWaits = 1024;
 
  private:
@@ -45,7 +48,7 @@ class Caller {
 };
 
 // `co_await wait` suspends until wake() or until the connection closes (Caller::leave()). Wakeups
-// may be spurious, so recheck the condition. One coroutine may await it repeatedly.
+// may be spurious, so recheck the condition. One coroutine may await the same Wait repeatedly.
 class Wait {
  public:
   Wait(Reactor& reactor, Caller& caller) : reactor_(reactor), caller_(caller) {}

@@ -1,7 +1,7 @@
-// Takes checkpoints, so that the next start has little to replay. A checkpoint syncs the database
-// and trims the command log. One is taken when the log is half full, and otherwise every 30 s if
-// anything has changed. Between checkpoints, the state machine's buffered changes are written to
-// the database once a second. One reactor thread.
+// Takes checkpoints, so that the MDS has few commands to replay at its next start. A checkpoint
+// syncs the database and trims the command log. A checkpoint is taken when the log is half full,
+// and otherwise every 30 s if anything has changed. Between checkpoints, the state machine's
+// buffered changes are written to the database once a second. One reactor thread.
 #pragma once
 
 #include "common/base/env.h"
@@ -18,7 +18,7 @@ class Checkpointer {
 
   // Call after commands were applied. Wakes run() if the log is filling up.
   void noteAppended();
-  // Runs until stop(); ends with the database's error if there is one.
+  // Runs until stop(). If the database fails, ends early and returns that error.
   Task<Result<void>> run();
   void stop();
   // Takes one checkpoint immediately.

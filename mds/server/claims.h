@@ -1,12 +1,13 @@
-// Per-inode FIFO queues of claims, which decide whether a claim proceeds or waits. A plain data
-// structure, used by leases.h. One reactor thread.
+// Keeps a FIFO queue of claims for each inode, and decides whether a claim proceeds or waits. A
+// plain data structure, used by leases.h. One reactor thread.
 //
 // A claim is a session's request on an inode. There are two sorts:
 //   - A *change* modifies the inode.
 //   - An *acquiring* claim asks for a lease, or for the current attributes of a file that another
-//     session writes.
-// Two claims conflict if they are of different sessions and at least one of them is acquiring. A
-// claim is admitted when it conflicts with no earlier claim on its inode, admitted or waiting.
+//     session is writing.
+// Two claims conflict if they belong to different sessions and at least one of the claims is
+// acquiring. A claim is *admitted* (may proceed) when no earlier claim in its queue conflicts with
+// it. Earlier claims count even if they are still waiting themselves.
 #pragma once
 
 #include <cstdint>
@@ -37,12 +38,12 @@ class Claims {
   Claims(const Claims&) = delete;
   Claims& operator=(const Claims&) = delete;
 
-  // Appends the entry to its inode's queue, and sets `admitted` if it need not wait.
+  // Appends the entry to its inode's queue, and sets `admitted` if the claim need not wait.
   void add(Entry& entry);
   // Calls `admit` for each claim that the removal unblocks.
   void remove(Entry& entry, const std::function<void(Entry&)>& admit);
   void forEachAdmitted(InodeId ino, const std::function<void(Entry&)>& f) const;
-  // True if a session other than `session` has a claim on the inode, admitted or waiting.
+  // True if a session other than `session` has an admitted or waiting claim on the inode.
   [[nodiscard]] bool foreign(InodeId ino, SessionId session) const;
   [[nodiscard]] size_t size() const { return size_; }
 

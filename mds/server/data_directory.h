@@ -1,8 +1,8 @@
-// The data directory of cairn-mds on the host's file system. It records its cluster and its format.
-// Only one daemon may use it at a time. The methods block the thread, so call them before
-// serving. A new directory is not durable until commit().
+// The data directory of cairn-mds on the host's file system. The directory records its own format
+// and the cluster that it belongs to. Only one daemon may use the directory at a time. The methods
+// block the thread, so call them before serving. A new directory is not durable until commit().
 //
-//   version   the number of the directory's format; any but kDirectoryFormat is refused (kVersion)
+//   version   the number of the directory's format; it must be kDirectoryFormat (else kVersion)
 //   cluster   the cluster's UUID
 //   lock      locked (flock) while a daemon uses the directory; holds its process id
 //   making    exists while the directory is being created: the other files are not valid yet
@@ -36,9 +36,10 @@ class DataDirectory {
   DataDirectory& operator=(DataDirectory&&) = delete;
   ~DataDirectory();
 
-  // Call before opening the log and the database of an existing cluster. Checks that all their
-  // files are present. Returns true if LevelDB's file CURRENT was missing and this call recreated
-  // it (common/kv/database_files.h). Changes nothing else. Errors: kNotFound, kCorrupt.
+  // Call before opening the log and the database of an existing cluster. Checks that no file of the
+  // log or the database is missing. Returns true if LevelDB's file CURRENT was missing and this
+  // call recreated it (common/kv/database_files.h). Changes nothing else. Errors: kNotFound,
+  // kCorrupt.
   [[nodiscard]] Result<bool> completeFiles() const;
 
   // True if the directory holds no cluster yet; prepare() and commit() create one.
@@ -53,10 +54,11 @@ class DataDirectory {
   // Locks the directory; creates it if it is missing. Errors: kBusy, kInvalid (it contains
   // unrelated files), kWrongCluster.
   static Result<DataDirectory> openToRestore(const std::string& path, Uuid cluster);
-  // Creates an empty subdirectory for the new `meta` and `log`.
+  // Creates an empty subdirectory for the new `meta` and `log`, and returns its path.
   Result<std::string> prepareRestore();
-  // Durably installs the new `meta` and `log`. Moves the old ones to a subdirectory and returns its
-  // path. The path is empty if there was no old metadata.
+  // Durably installs the new `meta` and `log`. Moves the old `meta` and `log` to a new
+  // subdirectory, and returns the path of that subdirectory. The path is empty if there was no old
+  // metadata.
   Result<std::string> replaceMetadata(WallNs now);
 
   // Finishes the creation that prepare() began: durably marks the directory as complete.

@@ -17,8 +17,8 @@
 
 namespace cairn::mds {
 
-// Reads one segment. Not movable, because readers point into it. Accessors throw kj::Exception on a
-// damaged message.
+// Reads a message of one segment. A FlatReader is not movable, because the Cap'n Proto readers from
+// root() point into it. Accessors throw kj::Exception on a damaged message.
 class FlatReader {
  public:
   // If `bytes` is aligned to 8 bytes, it is read in place and must outlive the reader. Otherwise it
@@ -43,8 +43,8 @@ class FlatReader {
     std::memcpy(copy_.data(), bytes.data(), words * sizeof(capnp::word));
     return {reinterpret_cast<const capnp::word*>(copy_.data()), words};
   }
-  // Raises Cap'n Proto's traversal limit, because the messages can be large. The limit guards
-  // against hostile input, but the MDS builds these messages itself.
+  // Raises Cap'n Proto's traversal limit, because the messages can be large. This is safe: the
+  // limit guards against hostile input, and the MDS builds these messages itself.
   static capnp::ReaderOptions limits() {
     capnp::ReaderOptions o;
     o.traversalLimitInWords = uint64_t{1} << 30;
@@ -56,7 +56,7 @@ class FlatReader {
   capnp::SegmentArrayMessageReader reader_;
 };
 
-// A message that is being built and will be one segment.
+// Builds a message of one segment.
 class FlatBuilder {
  public:
   // `words`: an upper bound of the message size.

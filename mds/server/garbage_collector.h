@@ -1,10 +1,11 @@
-// Frees the space of deleted chunks: reads the garbage queue, asks each group's primary to remove
-// the chunks, and records the removals. If a group accepts no mutations, its chunks stay queued but
-// do not block other groups. One reactor thread.
+// Frees the space of deleted chunks, which the metadata lists in the *garbage queue*. The collector
+// reads the queue, asks the primary of each chunk's placement group to remove the chunk, and
+// records the removals. If a group accepts no mutations, its chunks stay queued, and the collector
+// continues with the other groups. One reactor thread.
 //
 // Durability: a chunk leaves the queue only after the primary acknowledges its removal. The removal
-// is then durable on every in-sync member. Other members learn of the removal when they join.
-// Removing a chunk is idempotent, so repeating it after a crash is harmless.
+// is then durable on every in-sync member. A member that is not in sync learns of the removal when
+// it joins. A removal is idempotent, so repeating it after a crash is harmless.
 #pragma once
 
 #include <map>
@@ -23,7 +24,7 @@ class GarbageCollector {
 
   // Runs until stop().
   Task<void> run();
-  // Ends run() soon; calls under way fail.
+  // Makes run() end soon. Requests to OSDs that are in flight fail.
   Task<void> stop();
 
   [[nodiscard]] uint64_t removed() const { return removed_; }
@@ -53,7 +54,7 @@ class GarbageCollector {
   };
   std::map<OsdId, Link> links_;
   std::vector<std::unique_ptr<RpcClient>> retired_;  // connections to OSDs' old addresses
-  Semaphore slots_;                                  // limits concurrent groups
+  Semaphore slots_;                                  // limits the groups handled at once
   Event stopped_;
   uint64_t removed_ = 0;
   uint64_t& counter_;

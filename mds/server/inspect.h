@@ -9,8 +9,9 @@
 
 namespace cairn::mds {
 
-// Calls `print` with one line for each record, then one for each broken invariant, then a summary.
-// Returns the number of problems. Changes no metadata, and does not replay the command log. Blocks.
+// Calls `print` with one line for each record, then with one line for each broken invariant, and
+// last with a summary. Returns the number of problems. Changes no metadata, and does not replay the
+// command log. The call blocks the thread.
 // Errors: kNotFound if `directory` holds no metadata; any error of DataDirectory::open or Kv.
 Result<size_t> inspectMetadata(Env& env, const std::string& directory,
                                const std::function<void(const std::string&)>& print);

@@ -1,8 +1,9 @@
 // Removes chunks that are stored on OSDs but are not referenced by any metadata record. An
 // administrator submits the *suspects*: chunks that seem unreferenced (`cairn fsck --repair`). The
-// server verifies them itself: it scans the chunks of all files and snapshots, and the garbage
-// queue, page by page while it keeps serving. A chunk that the scan finds unreferenced cannot gain
-// a reference later; mds/ops/chunks_leaked.cc explains why. One reactor thread.
+// MDS verifies the suspects itself. It scans the chunks of all files, the chunks of all snapshots,
+// and the garbage queue (the chunks that await deletion). It reads them in pages, and keeps serving
+// between pages. If the scan finds no reference to a chunk, the chunk cannot gain a reference
+// later; mds/ops/chunks_leaked.cc explains why. One reactor thread.
 #pragma once
 
 #include <vector>
@@ -22,15 +23,16 @@ struct Suspect {
 
 struct Leaked {
   std::vector<Suspect> chunks;  // ascending
-  // The scan checked only ids below this limit. The limit is fixed when the scan starts: it is the
-  // lowest id of a chunk that is lent to a move or, if none is lent, the next id to be allocated.
+  // The scan checked only ids below this limit. The limit is fixed when the scan starts. It is the
+  // lowest id of any lent chunk (the target of an unfinished move between pools). If no chunk is
+  // lent, the limit is the next id to be allocated.
   ChunkId below;
 };
 
 // Returns the unreferenced `suspects`, except for these:
 //   - Ids at or above `Leaked::below`.
-//   - Ids that the MDS skipped when it moved its id counter forward at a start
-//     (`State::foreignChunks`). If the metadata was restored from an old copy, a chunk with such an
+//   - Skipped ids (`State::foreignChunks`). At each start, the MDS moves its id counter forward,
+//     and so skips some ids. If the metadata was restored from an old copy, a chunk with a skipped
 //     id may hold data that was written after the copy was made.
 //   - Chunks of pools that do not exist.
 // Yields after every `page` records. `state` and `caller` must outlive the task.

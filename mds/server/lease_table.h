@@ -1,14 +1,14 @@
 // Records lease holders (common/schema/LEASES.md) and unanswered recalls. This is a plain data
 // structure; the code that decides and waits is in leases.h. Each lease has a *serial*, a number
 // that is greater for a later grant. The table is kept only in memory: after a restart of the MDS,
-// sessions *reclaim* their leases. One reactor thread.
+// sessions *reclaim* their leases, that is, list them again. One reactor thread.
 //
 // Invariant: while a session holds a write lease, no other session holds any lease on that inode.
-// Callers of grant() must ensure this; the table asserts it.
+// Callers of grant() must keep this invariant; the table asserts it.
 //
-// Costs: a query for one session and inode takes constant time, however many holders there are;
-// only recall() and holders() visit each holder. A lease takes 72 bytes. The first lease on an
-// inode takes 40 bytes more.
+// Costs: a query for one session and inode takes constant time, however many holders there are.
+// recall(), holders(), debtors(ino) and dropInode() visit each holder. A lease takes 72 bytes of
+// memory. The first lease on an inode takes 40 bytes more.
 #pragma once
 
 #include <cstdint>
@@ -55,24 +55,26 @@ class LeaseTable {
 
   // Sets the session's lease to exactly `mode`. Cancels an unanswered recall of the previous lease.
   void grant(SessionId session, InodeId ino, LeaseMode mode, uint64_t serial);
-  // If set, grant() calls this for each write lease that it grants.
+  // Optional. grant() calls this function for each write lease that it grants.
   std::function<void(InodeId)> onWriter;
 
   // Records that all sessions but `except` must downgrade to `keep`. Returns the recalls that the
-  // caller must send. A session gets no recall if its lease is at most `keep`, or if an earlier
-  // recall already asks for `keep` or less.
+  // caller must send. A session gets a recall only if its lease is stronger than `keep`. The recall
+  // is left out if an earlier, unanswered recall already asks for `keep` or a weaker mode.
   std::vector<Recall> recall(InodeId ino, SessionId except, LeaseMode keep, TimePoint now);
 
   struct GivenBack {
     bool less = false;                    // true if the lease was downgraded or dropped
     std::optional<TimePoint> recalledAt;  // if a recall was satisfied: when it was sent
   };
-  // Downgrades the lease to at most `keep` (kNone or kRead). No effect if the session holds no
-  // lease, or if `serial` is older than the lease's serial (the lease was granted again since).
+  // Downgrades the lease to at most `keep` (kNone or kRead). Does nothing if the session holds no
+  // lease. Also does nothing if `serial` is lower than the lease's serial, which means that the
+  // lease has been granted again in the meantime.
   GivenBack giveBack(SessionId session, InodeId ino, uint64_t serial, LeaseMode keep,
                      TimePoint now);
-  // Gives a reclaimed lease the new `serial`, and downgrades it to `atMost` if it is stronger.
-  // Unlike grant(), it does not cancel an unanswered recall. True if the lease was downgraded.
+  // Gives a reclaimed lease the new `serial`, and downgrades the lease if it is stronger than
+  // `atMost`. Unlike grant(), renew() does not cancel an unanswered recall. True if the lease was
+  // downgraded.
   bool renew(SessionId session, InodeId ino, LeaseMode atMost, uint64_t serial, TimePoint now);
   // Drops the session's leases whose serial is below `serial`, and returns their inodes.
   std::vector<InodeId> dropOlder(SessionId session, uint64_t serial);
@@ -104,7 +106,7 @@ class LeaseTable {
     uint64_t serial = 0;
     Lease *previous = nullptr, *next = nullptr;
     LeaseMode mode = LeaseMode::kNone;
-    LeaseMode keep = LeaseMode::kNone;  // if below `mode`: an unanswered recall asks for this mode
+    LeaseMode keep = LeaseMode::kNone;  // the mode that an unanswered recall asks for, else `mode`
   };
   struct Session {
     SessionId id;

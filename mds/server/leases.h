@@ -1,18 +1,20 @@
 // The server's side of leases (common/schema/LEASES.md): grants, recalls and returns. A request
 // uses a Claim to wait until all conflicting leases are returned. One reactor thread.
 //
-// Why there is no deadlock. A request waits, in this order, for
-//   1. the locks on names (NameLocks). The request locks no further name once it has a claim.
-//   2. its single claim. The claim enters the queues of all its inodes in one step and waits only
-//      for earlier claims, so claims cannot form a cycle, whatever inodes they share.
-//   3. the return of leases on these inodes. The holder returns a lease once its operations under
+// Why there is no deadlock. A request waits for these things, in this order:
+//   1. The locks on names (NameLocks in victims.h). The request locks no further name once it has a
+//      claim.
+//   2. Its turn in the queues of its inodes (claims.h). A request has a single claim, which enters
+//      all these queues in one step. So any two claims are in the same order in every queue. A
+//      claim waits only for earlier claims, so claims cannot wait for each other in a cycle.
+//   3. The return of leases on these inodes. The holder returns a lease once its operations under
 //      that lease have ended. These operations wait only for OSDs and for *holder requests* to the
 //      MDS: commitWrite and the like, leaseReturn, reclaim, keepalive. A holder request never waits
 //      for another client. A client that does not answer is expired, see overdue().
-//   4. RemovalGate and the command itself, which wait only for the log.
-// The number of waiting requests on a connection is limited (Caller::kMaxWaits), so holder requests
-// always find room. Waits end when the connection closes (Caller::leave), so they do not block the
-// client's new connection.
+//   4. The RemovalGate (victims.h), and the request's own command. Both wait only for the log.
+// The number of waiting requests on a connection is limited (Caller::kMaxWaits), so the connection
+// always has room for holder requests. A request stops waiting when its connection closes
+// (Caller::leave), so it does not block the client's next connection.
 #pragma once
 
 #include <array>
@@ -39,14 +41,16 @@ class Leases {
   // `push` sends a recall if the session is connected. `env` and `sessions` must outlive this
   // object.
   // A recall never overtakes the reply that granted the lease. Other requests for the inode
-  // wait behind the granting request's Claim (below). Destroying that Claim wakes them, but does
-  // not run them at once. They run later, from the event loop, and send their recalls only then.
+  // wait behind the granting request's Claim (below). Destroying that Claim wakes the waiting
+  // requests, but does not run them at once. They run later, from the event loop, and send their
+  // recalls only then.
   using Push = std::function<void(const Recall&)>;
   Leases(Env& env, const Sessions& sessions, Push push);
 
   // A session from an earlier run of the server might hold any lease until it has *reclaimed*, that
-  // is, listed its leases again. Each grant of a lease has a sequence number, its *serial*. This
-  // run's serials start at `serial`, which must exceed all serials of earlier runs.
+  // is, listed its leases again. Each grant of a lease has a sequence number, its *serial*. The
+  // serials of this run start at the argument `serial`, which must exceed all serials of earlier
+  // runs.
   void start(TimePoint now, uint64_t serial);
 
   // ---- claims ----
@@ -58,7 +62,7 @@ class Leases {
   class Claim {
    public:
     static constexpr size_t kMaxInodes = 4;
-    // Ignores zero and duplicate inodes.
+    // Ignores inode number 0 and duplicates in `inodes`.
     Claim(Leases& leases, Caller& caller, SessionId session, ClaimKind kind,
           std::initializer_list<InodeId> inodes);
     ~Claim();
@@ -94,8 +98,8 @@ class Leases {
   // them. Use it in two steps:
   //   1. flush() makes clients write back their buffered data, but lets them go on writing.
   //   2. close() stops their writes until the Freeze is destroyed.
-  // A Freeze waits only for lease returns, for reclaims, and for links and renames that are being
-  // logged (Moving). The only claims that it blocks are those that acquire a write lease.
+  // A Freeze waits only for three things: returned leases, reclaims, and links and renames that are
+  // in progress (see Moving). A Freeze blocks a claim only if the claim asks for a write lease.
   class Freeze {
    public:
     using Covers = std::function<bool(InodeId)>;
@@ -104,15 +108,15 @@ class Leases {
     Freeze(const Freeze&) = delete;
     Freeze& operator=(const Freeze&) = delete;
 
-    // Recalls the write leases, but does not block new ones. When it completes, all writes from
-    // before the call are committed.
+    // Recalls the write leases on the selected files, but does not block new write leases. When it
+    // completes, all writes from before the call are committed.
     Task<Result<void>> flush();
-    // Blocks new write leases, hard links, and renames between directories. Waits for the links and
-    // renames in progress, then recalls the write leases and waits for their return. Returns false
-    // if either wait exceeds `patience`.
+    // Blocks new write leases on the selected files. Also blocks all new hard links and all renames
+    // between directories. First waits for the links and renames in progress. Then recalls the
+    // write leases and waits for their return. Returns false if either wait exceeds `patience`.
     Task<Result<bool>> close(Duration patience);
-    // Waits until `done` returns true. Calls `done` at every lease return and every look(). False
-    // if `patience` runs out first.
+    // Waits until `done` returns true. Calls `done` whenever a lease is returned or look() is
+    // called. Returns false if `patience` runs out first.
     Task<Result<bool>> until(std::function<bool()> done, Duration patience);
 
    private:
@@ -125,7 +129,7 @@ class Leases {
     bool closed_ = false;
   };
   // Marks a hard link, or a rename between directories, as in progress. Such an operation can
-  // change which files a Freeze covers, so the two exclude each other:
+  // change which files a Freeze covers, so the operation and a Freeze exclude each other:
   //   - move(), which returns a Moving, waits while any Freeze is blocking writers (Freeze::close).
   //   - Freeze::close waits until every Moving is destroyed.
   // A request that holds a Moving may wait only for the log.
@@ -161,8 +165,8 @@ class Leases {
   //   - No session is writing the file.
   //   - The tail is not marked unclean.
   //   - The last writer's session is still alive.
-  // The last writer may then extend the file without zeroing the tail first. Any data past the end
-  // would become visible.
+  // In that state, the last writer may extend the file without zeroing the tail first. So any data
+  // past the end would become visible.
   [[nodiscard]] bool sealed(const Inode& file) const {
     return !behind({}, file) && !file.tailUnclean && sessions_.alive(file.writer);
   }
@@ -176,19 +180,23 @@ class Leases {
   // reading. If the hook is not set, no inode is watched.
   std::function<bool(const Inode&)> watched;
 
-  // `told` is called whenever any request grants a write lease.
+  // Sets the function that is called whenever a write lease is granted.
   void onWriter(std::function<void(InodeId)> told) { table_.onWriter = std::move(told); }
 
-  // The leases that one reply grants. Create and use it while building the reply, without
-  // suspending, so that any later recall is sent after the reply.
+  // The leases that one reply grants. Create and use a Grants object while building the reply, and
+  // do not suspend meanwhile. A suspension would let a recall of these leases overtake the reply.
   class Grants {
    public:
     Grants(Leases& leases, SessionId session) : leases_(leases), session_(session) {}
     // Writes the inode's attributes into the reply, and grants the session a lease if possible. The
-    // lease has the mode `wanted`, or a weaker one if `wanted` conflicts. It is never weaker than
-    // the lease that the session already holds, or than the lease that `claim` acquires.
-    // Requires: `claim` is null, or it belongs to this session, is ready(), and has kind
-    // kAcquireRead or kAcquireWrite.
+    // mode of the lease is `wanted`, with two exceptions:
+    //   - If the session already holds a stronger lease, that mode is granted again.
+    //   - If `wanted` conflicts with another session's lease or with a Freeze, a weaker mode is
+    //     granted.
+    // If another session has a claim on the inode, a lease is granted only if `claim` has acquired
+    // it (Claim::acquired).
+    // Requires: a non-null `claim` belongs to this session and is ready(). Its kind is kAcquireRead
+    // or kAcquireWrite.
     void attr(const Inode& inode, schema::Attr::Builder attr, LeaseMode wanted = LeaseMode::kRead,
               const Claim* claim = nullptr);
     // Grants a read lease on the directory if possible. True if it was granted.
@@ -206,10 +214,11 @@ class Leases {
   // ---- returns, reclaims and the end of sessions ----
 
   void giveBack(SessionId session, schema::LeaseReturn::Reader back, TimePoint now);
-  // A long reclaim arrives in several parts; this handles one. For the first part on a connection,
-  // pass `serial` 0. Returns the serial to pass with the other parts. A listed lease is recalled at
-  // once if it conflicts with a Freeze, or with another session's lease or claim. A correct client
-  // lists no such lease.
+  // Handles one part of a reclaim; a long reclaim arrives in several parts. For the first part on a
+  // connection, pass `serial` 0. Returns the serial to pass with the other parts.
+  // A correct client lists no conflicting lease. Such a lease is recalled at once. A lease can
+  // conflict with a Freeze, with another session's lease, or with another session's claim. Claims
+  // are ignored in a session's first reclaim after a restart of the MDS.
   uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial);
   // Completes a reclaim and drops the leases that the session did not list. Returns the session's
   // unanswered recalls, to be resent after the reply.
@@ -219,12 +228,13 @@ class Leases {
   // The inode is gone.
   void dropInode(InodeId ino);
 
-  // Returns the sessions to expire. A session qualifies only if it keeps others waiting, for its
-  // answer to a recall or for its reclaim. In addition, one of these must hold:
+  // Returns the sessions to expire. The candidates are the sessions that have not answered a
+  // recall, and the sessions whose missing reclaim keeps others waiting. A candidate is returned if
+  // one of these holds:
   //   - It has been silent for more than `silence`.
-  //   - More than `patience` has passed since the recall (for a reclaim: since start()). Time
-  //     before `ableSince` does not count, because the session may have been unable to write back
-  //     to the OSDs until then.
+  //   - It has had more than `patience` to answer. The time counts from the recall, or from start()
+  //     for a missing reclaim. Time before `ableSince` does not count, because until then the OSDs
+  //     may have been unable to accept the session's writes.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence, Duration patience,
                                                TimePoint ableSince) const;
   // The server was paused for `gap`; that time does not count towards timeouts.
@@ -235,8 +245,9 @@ class Leases {
   // The time from a recall to its answer.
   [[nodiscard]] const LatencyHistogram& answers() const { return answers_; }
 
-  // A session with this many leases gets new ones only on request, not piggybacked on replies.
-  // Bounds the memory that one client can use by browsing the namespace.
+  // A session with this many leases gets further leases only by asking for them. Replies to its
+  // other requests grant no new lease. This limits the MDS memory that one client can use by
+  // browsing the namespace.
   static constexpr size_t kMaxLeasesPerSession = 500'000;
 
  private:
