@@ -1,19 +1,19 @@
 // Access times: decides which reads through this mount update atime, and sends the updates to the
 // MDS.
 //
-// A read never waits for this. When a read must update atime, the mount notes the new time and
-// shows it at once. It sends the updates in the background, many inodes in one message. An unsent
-// update does not keep the inode or its lease alive. At most 65,536 updates wait to be sent; they
-// are dropped if the session ends.
+// A read never waits for the MDS to store an atime. When a read must update atime, the mount notes
+// the new time, and stat(2) on this mount shows it at once. The mount sends the updates in the
+// background, many inodes in one message. An unsent update does not keep the inode or its lease
+// alive. At most 65,536 updates wait to be sent; they are dropped if the session ends.
 //
-// If an inode is read and then changed, the MDS must not apply the two in reverse order. Three
-// rules prevent that:
-//   - Call supersede() before this mount sets a time itself.
-//   - Call hurry() before returning the lease under which the inode was read. The update is then
-//     applied before the change that caused the recall.
+// If an inode is read and then changed, the MDS must not apply the atime update after the change.
+// Three rules prevent that:
+//   - Call supersede() before this mount sets the atime explicitly, as for utimensat(2).
+//   - Call hurry() before returning the lease under which the inode was read. Another client's
+//     change waits for that lease, so the MDS applies the update before that change.
 //   - An update is not sent while this mount has changes of the inode's times that the MDS does not
-//     know yet (*uncommitted times*, Hooks::unsettled). The MDS would check the update against
-//     outdated times, and might decide that no update is due.
+//     know yet (*uncommitted times*, Hooks::unsettled). With relatime, the MDS compares the atime
+//     with the mtime and ctime. If those two were outdated, the MDS might wrongly skip the update.
 //
 // One reactor thread; the constructor's arguments outlive this object. Set `stop` and let run() end
 // before destruction.
@@ -54,11 +54,12 @@ class AccessTimes {
   // Returns `attr` with this mount's pending atime update applied.
   [[nodiscard]] Attr shown(Attr attr) const;
 
-  // Call before an application sets the inode's times. Drops the inode's unsent update, which is
-  // older than those times. Then waits until no update of the inode is in flight.
+  // Call before setting the inode's atime for an application. Drops the inode's unsent update,
+  // which must not overwrite that atime. Then waits until no update of the inode is in flight.
   Task<void> supersede(InodeId ino);
   // Call before returning the inode's lease. Sends the inode's unsent update at once. Drops the
-  // update instead if the inode has uncommitted times, or an earlier update in flight.
+  // update instead if the inode has uncommitted times, or if an earlier update of the inode is in
+  // flight.
   void hurry(InodeId ino);
   // Call when other clients have read these inodes. Marks their cached atimes as stale.
   void readElsewhere(const std::vector<InodeId>& inodes);

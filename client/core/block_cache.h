@@ -5,8 +5,9 @@
 // the piece wait for the fill instead of reading again.
 //
 // An operation that has changed bytes on the OSDs must call invalidate() before readers learn of
-// the change. That drops the cached pieces of the range. Fills of the range may still return the
-// old bytes, so their results are not cached, and later readers do not wait for them.
+// the change. invalidate() drops the cached pieces of the range. A fill of the range that has
+// already begun may still return the old bytes. So its result is not cached, and later readers do
+// not wait for that fill.
 // No method suspends. One reactor thread.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The process that asks for a change, as the audit trail names it (man/cairn-audit.7).
+// Identifies the process that asks for a change. The audit trail records it (man/cairn-audit.7).
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,7 @@ struct Caller {
   bool operator==(const Caller&) const = default;
 };
 
-// This process, for programs that change files without a kernel mount.
+// Returns the Caller of this process. For programs that change files without a kernel mount.
 const Caller& ownCaller();
 
 }  // namespace cairn::client

@@ -1,22 +1,24 @@
 // Reads and writes chunks at the primary OSD of their placement group. Every payload carries the
 // checksums of its blocks; a damaged payload is sent or requested again.
 //
-// Transient failures (no connection, a stale map, an OSD without a lease, a primary that is down)
-// are retried with the same bytes. That is safe for two reasons:
+// After a transient failure (no connection, a stale map, an OSD without a lease, a primary that is
+// down), the request is sent again with the same bytes. Such a retry is safe for two reasons:
 //   - The caller never has two overlapping mutations of one chunk in flight.
 //   - An OSD finishes the requests of a client's old connection before it serves the new one.
 // A returned error is final: kNoSpace, kIo, kCorrupt (stored bytes do not match their checksum),
 // kSessionExpired, kStale (see below), kLeaseLost (see Recalled), kCanceled (unmounting).
 //
 // Every request carries its session and a map epoch, the *barrier*. An OSD may serve the request
-// only if its own map has at least that epoch. The OSD then knows all sessions that had expired by
-// that epoch, and refuses their late writes (LEASES.md, "Clients that are silent").
+// only if its own map has at least that epoch. The map lists the expired sessions. So the OSD knows
+// all sessions that had expired by that epoch, and refuses their late writes (LEASES.md, "Clients
+// that are silent").
 //
 // A request is sent only in the session in which its operation began. Once that session has ended,
 // another client may have written the chunk, so the request fails with kSessionExpired. A read must
 // then start over under the next session's leases. ChunkIo learns that a session has ended from
-// sessionLost(), or from an OSD's refusal. After such a refusal it contacts the MDS before the
-// request fails, so that the rest of the client finds out too.
+// sessionLost(), or from an OSD's refusal. After such a refusal, ChunkIo contacts the MDS before it
+// returns the error. From the MDS's reply, the rest of the client learns that the session has
+// ended.
 //
 // A mutation that completed is durable on every in-sync copy. One reactor thread.
 #pragma once
@@ -39,15 +41,14 @@ struct ChunkAddr {
   PoolId pool;
   // True if data was stored in the chunk. If the OSDs lack such a chunk, data has been lost.
   bool written = false;
-  // True if a snapshot holds the chunk. Before a change, the file must then get another chunk in
-  // its place (File::ownChunk). The flag is valid while the write lease is held.
+  // True if a snapshot holds the chunk. Such a chunk must not change, so a writer first replaces it
+  // in the file with a copy (File::ownChunk). The flag is valid while the write lease is held.
   bool frozen = false;
   bool operator==(const ChunkAddr& o) const { return chunk == o.chunk && pool == o.pool; }
 };
 
-// The ranges of a chunk that hold data, as ascending (offset, length). The list covers only the
-// part of the chunk from the offset passed to ChunkIo::extents() up to `end`. It has all the ranges
-// of that part.
+// The ranges of a chunk that hold data, as ascending (offset, length). The list is complete from
+// the offset passed to ChunkIo::extents() up to `end`. It says nothing about the rest of the chunk.
 struct ChunkExtents {
   std::vector<std::pair<uint32_t, uint32_t>> data;
   uint32_t end = 0;
@@ -77,14 +78,15 @@ class ChunkIo {
   // The requests below fail with kStale in three cases:
   //   - The chunk or its pool was removed.
   //   - The chunk is marked `written`, but the OSDs do not have it: its data is lost.
-  //   - The chunk's placement group was declared lost during the request. Data is lost only if the
-  //     chunk was ever written, which the caller must check.
+  //   - The chunk's placement group was declared lost during the request. The caller must check
+  //     whether the chunk was ever written; only then has data been lost.
   //
   // In each request, `session` is the session that had the inode's lease when the operation began.
 
-  // A callback that returns true if the MDS is recalling the lease under which the read runs. A
-  // failed read is then not retried, and returns kLeaseLost. Retries would only delay the clients
-  // that wait for the lease, and those clients may be able to reach the OSD.
+  // A callback that returns true if the MDS is recalling the lease under which the read runs.
+  // During a recall, a read that meets a transient failure is not retried, and returns kLeaseLost.
+  // Retries would only delay the clients that wait for the lease, and those clients may be able to
+  // reach the OSD.
   using Recalled = std::function<bool()>;
   // Returns exactly `length` bytes. Requires: the range consists of whole blocks, and `length` is
   // at most kPieceSize. A hole costs no memory.
@@ -98,8 +100,8 @@ class ChunkIo {
   Task<Result<void>> zero(ChunkAddr at, uint32_t offset, uint32_t length, SessionId session);
   Task<Result<void>> allocate(ChunkAddr at, uint32_t offset, uint32_t length, SessionId session);
   // Makes `target` share the blocks of `source` at the same offset, without moving data. Requires:
-  // both are in one group. Errors: kStale as above, or if `source` was never written; kNotSupported
-  // if the OSD cannot clone.
+  // both chunks are in the same placement group. Errors: kStale in the three cases above, or if
+  // `source` was never written; kNotSupported if the OSD cannot clone.
   Task<Result<void>> clone(ChunkAddr source, ChunkAddr target, uint32_t offset, uint32_t length,
                            SessionId session);
   [[nodiscard]] bool sameGroup(ChunkAddr a, ChunkAddr b) const;
@@ -110,11 +112,11 @@ class ChunkIo {
   // Counts the chunk's stored blocks. In replicated pools, reserved blocks count too.
   Task<Result<uint64_t>> storedBlocks(ChunkAddr at, SessionId session, Recalled recalled);
 
-  // Whether the pool is low on space. If so, data is stored before write(2) returns, so that the
-  // writer gets ENOSPC.
+  // Whether the pool is low on space. Writes to such a pool are not buffered: the data is stored
+  // before write(2) returns. So if the space runs out, that write(2) fails with ENOSPC.
   [[nodiscard]] bool nearlyFull(PoolId pool) const;
 
-  // Shared zeros, read-only, at most kPieceSize.
+  // Returns `length` zero bytes, at most kPieceSize. The memory is shared and must not be changed.
   [[nodiscard]] Buffer zeros(size_t length) const { return zeros_.slice(0, length); }
 
  private:
@@ -122,7 +124,7 @@ class ChunkIo {
   void noteFull(PoolId pool, std::map<PoolId, TimePoint>& until, const char* what);
   // Sets the operation in the request (its Cap'n Proto union); called once for each attempt.
   using Fill = std::function<void(schema::OsdRequest::Builder)>;
-  // Validates a reply. kCorrupt means that it was damaged in transit.
+  // Validates a reply. Returns kCorrupt if the reply was damaged in transit.
   using Check = std::function<Result<void>(const InMessage&)>;
   Task<Result<void>> ask(SessionId session, ChunkAddr at, Fill fill, std::vector<Buffer> payload,
                          Check take, Recalled recalled = {});

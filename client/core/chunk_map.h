@@ -1,7 +1,8 @@
-// The cached chunk map of one file. Each index is a chunk, a hole, or unknown. One reactor thread;
-// `mds` outlives this object.
+// The cached chunk map of one file. An *index* is the position of a chunk in the file: 0, 1, 2, ...
+// The cache knows that an index has a chunk, knows that it is a hole, or knows nothing about it.
+// One reactor thread; `mds` outlives this object.
 //
-// The File that owns the map reports this client's changes (truncated(), removed()), and calls
+// The File that owns the map calls truncated() and removed() for this client's changes. It calls
 // forget() when another client has changed the file.
 #pragma once
 
@@ -25,8 +26,9 @@ class ChunkMap {
 
   // Grows whenever this client changes the cached map.
   [[nodiscard]] uint64_t version() const { return changes_; }
-  // Replaces the whole map with the reply to open() or create(). Do not call learn() if version()
-  // has changed since the request was sent: the reply may lack newly allocated chunks.
+  // Replaces the whole map with the chunks in the MDS's reply to an open or create request. Do not
+  // call learn() if version() has changed since the request was sent: the reply may lack newly
+  // allocated chunks.
   void learn(const ServerEntry& entry);
   // The chunk at `index`, or none for a hole.
   Task<Result<std::optional<ChunkAddr>>> find(uint32_t index);
@@ -37,25 +39,29 @@ class ChunkMap {
   }
   // The first index in [index, end) that has a chunk, or none.
   Task<Result<std::optional<uint32_t>>> firstFrom(uint32_t index, uint32_t end);
-  // The chunk at `index`, allocated if missing. Allocates a few more ahead of a sequential writer.
-  // `holder`, here and below, is the session that had the write lease when the operation began. The
-  // request to the MDS is sent only in that session (see MdsOps).
+  // Returns the chunk at `index`, and allocates it if it is missing. For a sequential writer, also
+  // allocates the next few chunks. `holder`, here and below, is the session that had the write
+  // lease when the operation began. The request to the MDS is sent only in that session (see
+  // MdsOps).
   Task<Result<ChunkAddr>> make(uint32_t index, SessionId holder);
   // Like make(), but places new chunks so that they can share blocks with the chunks in `near`.
   // Asks the MDS for `near.size()` chunks, with chunk `index + i` in the placement group of
-  // `near[i]`. If a chunk is cached at `index`, returns it without asking, unless `replace` is set.
-  // Set `replace` if chunk `index` lies wholly past the end of the file. The MDS may then replace
-  // an existing chunk that is in the wrong group.
+  // `near[i]`. `replace` decides what happens if a chunk is already cached at `index`:
+  //   - false: returns that chunk without asking the MDS.
+  //   - true: asks the MDS, which may replace the chunk if it is in the wrong group. Pass true if
+  //     the chunk lies wholly past the end of the file.
   Task<Result<ChunkAddr>> makeNear(uint32_t index, std::vector<ChunkId> near, bool replace,
                                    SessionId holder);
   // Allocates the missing chunks of [first, first + count).
   Task<Result<void>> makeRange(uint32_t first, uint32_t count, SessionId holder);
 
   // Returns a spare: an empty chunk that may replace the frozen chunk at `index`. If the MDS
-  // replies that the chunk is not frozen any more, records that in the cached map and returns none.
+  // replies that the chunk is not frozen any more, clears the chunk's cached `frozen` flag and
+  // returns none.
   Task<Result<std::optional<ChunkAddr>>> makeSpare(uint32_t index, SessionId holder);
   // Call when `spare` holds all data of the frozen chunk at `index`. The file then uses the spare.
-  // The MDS keeps listing the frozen chunk until the next commit (MdsOps::commitWrite).
+  // The MDS keeps listing the frozen chunk until the next *commit*, the request that reports this
+  // client's writes to the MDS (MdsOps::commitWrite).
   void replaced(uint32_t index, ChunkAddr frozen, ChunkAddr spare);
   struct Replaced {
     ChunkId frozen;
@@ -67,8 +73,9 @@ class ChunkMap {
   [[nodiscard]] Replacements replacedToTell() const;
   void told(const Replacements& replacements);
 
-  // Call when data has become durable in the chunk at `index`. The next commit reports this to the
-  // MDS, once per chunk. So if the OSDs later lose the chunk, readers do not mistake it for a hole.
+  // Call when data has become durable in the chunk at `index`. The next commit makes the MDS mark
+  // the chunk as written; each chunk is reported only once. If the OSDs later lose the chunk, the
+  // mark tells readers that the chunk is lost and not a hole.
   void wrote(uint32_t index, ChunkAddr addr);
   [[nodiscard]] bool untold() const { return !untold_.empty(); }
   // toTell() returns the written chunks for the next commit, at most kMaxChunksPerCall.
@@ -86,8 +93,8 @@ class ChunkMap {
   void truncated(uint32_t index);
   // Call when the chunks [first, first + count) have been removed, leaving a hole.
   void removed(uint32_t first, uint32_t count);
-  // Call when an OSD reports `addr` as removed, perhaps because another client has truncated the
-  // file. The next lookup of `index` then asks the MDS.
+  // Call when an OSD reports that the chunk `addr` was removed, perhaps because another client has
+  // truncated the file. The next lookup of `index` then asks the MDS.
   void doubt(uint32_t index, ChunkAddr addr);
   void forget();
 

@@ -1,7 +1,7 @@
 // Limits the memory that all files of a mount together may hold as dirty data. Writers wait while
-// usage is at or above the limit. Below the limit a write of any size is admitted, so that a write
-// larger than the limit does not wait forever. Usage may therefore exceed the limit. One reactor
-// thread.
+// usage is at or above the limit. While usage is below the limit, a write of any size is admitted,
+// even if it raises the usage above the limit. Without this rule, a write larger than the limit
+// would wait forever. One reactor thread.
 #pragma once
 
 #include <cstdint>

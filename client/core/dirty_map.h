@@ -2,19 +2,21 @@
 //
 // The file is divided into windows of 1 MiB. Inside a window, adjacent or overlapping bytes form
 // one *extent*. Each extent has one buffer, and that buffer starts at a 4 KiB boundary of the file.
-// When a sequential writer enters a window, it gets a buffer for the whole window. So its bytes are
-// copied once, and sent as whole windows.
+// When a sequential writer enters a window, the new extent gets a buffer for the whole window. That
+// buffer never has to grow, so the writer's bytes are copied only once. They are sent as whole
+// windows.
 //
 // An extent is first idle, then queued for flushing, then being flushed. While it is being flushed,
-// it is immutable: an overwrite starts a new extent, which is flushed after the old one. An extent
-// is gone once it has left the map: it was flushed, dropped, or merged into another extent.
+// it is immutable: an overwrite starts a new extent, which is flushed after the old one. The last
+// state is kGone: the extent has left the map because it was flushed, dropped, or merged into
+// another extent.
 //
 // Invariants
 //   - Idle and queued extents do not overlap each other. Extents that are being flushed do not
 //     overlap each other either.
-//   - An extent lies inside one window, so inside one chunk.
+//   - An extent lies inside one window, and therefore inside one chunk.
 //   - overlay() shows the most recently written bytes.
-// Pure data: nothing waits here. One reactor thread; `budget` outlives the map.
+// No method waits or does I/O. One reactor thread; `budget` outlives the map.
 #pragma once
 
 #include <deque>
@@ -36,7 +38,7 @@ struct DirtyExtent {
   // them 1, 2, 3, ... For example, `cut` is 2 if the oldest write came between cuts 2 and 3.
   uint64_t cut = 0;
   State state = State::kIdle;
-  // Queued extents that overlap this one and wait for its flush.
+  // Queued extents that overlap this extent. They must wait until this extent is flushed.
   std::vector<std::shared_ptr<DirtyExtent>> behind;
 
   [[nodiscard]] Buffer bytes() const { return buffer.slice(from - base, to - from); }
@@ -68,20 +70,22 @@ class DirtyMap {
   [[nodiscard]] bool pending(uint64_t from, uint64_t to, uint64_t cut) const;
 
   // A *run* is a series of queued extents of one chunk that adjoin at window boundaries. next()
-  // returns the next run to flush, and marks its extents as being flushed. A run has at most `most`
-  // bytes, unless it is a single extent. The result is empty if no run is ready, or if the next run
-  // is shorter than `least` bytes and a sequential writer is still extending it.
+  // returns the next run to flush, and marks its extents as being flushed. A run of several extents
+  // has at most `most` bytes; a single extent may be longer. The result is empty in two cases:
+  //   - No run is ready.
+  //   - The next run is shorter than `least` bytes, and a sequential writer is still extending it.
   // overlay() still returns the run's bytes until done() is called.
   using Run = std::vector<ExtentPtr>;
   Run next(uint64_t most, uint64_t least = 0);
-  // Call when the extent is stored or its flush has failed. Does nothing if it was dropped
-  // meanwhile.
+  // Call when the extent is stored or its flush has failed. Does nothing if drop() has removed the
+  // extent meanwhile.
   void done(const ExtentPtr& extent);
   // Drops all extents, including those being flushed.
   void drop();
 
   // The dirty bytes of [from, to). Where pieces overlap, the later piece in the list wins. The
-  // buffers are not copies: a later write to the same range may change them.
+  // pieces share memory with the extents, so a later write to the same range may change their
+  // bytes.
   [[nodiscard]] std::vector<Piece> overlay(uint64_t from, uint64_t to) const;
   [[nodiscard]] bool touches(uint64_t from, uint64_t to) const;
   [[nodiscard]] bool empty() const { return unflushed_.empty() && flushing_.empty(); }

@@ -1,30 +1,36 @@
-// One regular file as this client holds it: attributes, chunk map, dirty data, errors. Shared by
-// all handles of the inode, and kept for a while after the last was released. One reactor thread;
-// `core` outlives the File.
+// This client's state of one regular file: attributes, chunk map, dirty data, errors. All handles
+// of the inode share one File, which is kept for a while after the last handle was released. One
+// reactor thread; `core` outlives the File.
+//
+// To *flush* is to store dirty data on the OSDs. To *commit* is to report stored changes, such as a
+// new size and mtime, to the MDS.
 //
 // A read needs a read lease on the inode, and a change of size or data needs a write lease
 // (lease_table.h). Each operation first calls enter() to begin using the lease. From then on, the
-// operation must not wait for an MDS request that another client could block. It may wait only for
-// chunk lookups, and for requests that only the lease holder may send, such as commitWrite.
+// operation must not wait for an MDS request that another client could block, because that client
+// may itself be waiting for the lease. Two kinds of MDS requests are allowed: chunk lookups, and
+// requests that only the lease holder may send, such as commitWrite.
 //
 // Order of locks, outermost first:
 //   the lease
-//   appending_  appends, one at a time
-//   gate_       keeps writes apart from truncate, punch and fallocate: writes hold it shared, and
-//               those three hold it exclusively
-//   onDisk_     byte ranges that are being changed on the OSDs: no two overlapping changes are in
-//               flight, so retrying a change is safe (see chunk_io.h)
-//   committing_ commits of size and time, one at a time
+//   appending_  lets only one append run at a time.
+//   gate_       is held shared by writes, and exclusively by truncate, fallocate (including hole
+//               punching) and cloneFrom(). So no write runs during one of those operations.
+//   onDisk_     locks the byte ranges that are being changed on the OSDs. So no two overlapping
+//               changes are in flight, and retrying a change is safe (see chunk_io.h).
+//   committing_ lets only one commit run at a time.
 // An operation may wait for a flush while it holds gate_, or while it uses or returns the lease. To
-// avoid a deadlock, a flush therefore never takes gate_ and never calls enter(). Dirty data stays
-// under the write lease until it is flushed and committed.
+// avoid a deadlock, a flush therefore never takes gate_ and never calls enter(). A flush does not
+// need enter(), because the write lease is kept until all dirty data is flushed and committed.
 //
-// Data first, size after: commit() tells the MDS only of bytes that are durable.
+// Data is stored before its size is committed: commit() reports only bytes that are durable.
 //
-// Mappings: the kernel does not report stores into mapped pages. So while a handle that allows such
-// stores (O_RDWR) is open, pages are filled only under the write lease. The pages are dropped when
-// that lease is returned (lease_table.h). A writable page thus exists in one mount at a time, and
-// mappings are as coherent across mounts as on one machine.
+// Mappings: the kernel does not tell this client when a process modifies a mapped page. So the
+// client must already hold the write lease when it gives the kernel such a page. While a handle
+// that allows writable mappings (O_RDWR) is open, even reads into the kernel's page cache therefore
+// take the write lease. The pages are dropped when that lease is returned (lease_table.h). A
+// writable page thus exists in one mount at a time, and mappings are as coherent across mounts as
+// on one machine.
 #pragma once
 
 #include <algorithm>
@@ -63,13 +69,14 @@ struct Core {
   BlockCache& cache;
   DirtyBudget& budget;
   TaskScope& scope;
-  KernelFiles& kernel;                           // for its hooks
-  std::function<void(File&)> onPending;          // the file has changes to flush or commit
-  std::function<void(PoolId)> onScarceRoom;      // flush the data buffered for this pool
+  KernelFiles& kernel;                           // only the hooks are used
+  std::function<void(File&)> onPending;          // called when a file has new changes
+  std::function<void(PoolId)> onScarceRoom;      // flushes the data buffered for this pool
   std::function<Task<void>(InodeId)> dropPages;  // drops the file's pages in the kernel
   // Counts this client's requests that change a file's attributes without returning the new ones,
   // such as unlink, rename and setxattr. The counter is incremented both before and after each such
-  // request. If it has grown since a file's attributes were requested, they may be stale.
+  // request. If the counter has grown since a file's attributes were requested, those attributes
+  // may be stale.
   uint64_t nameChanges = 0;
 };
 
@@ -85,8 +92,9 @@ class Handle {
   bool wrote = false;  // see File::noteWriter
   bool released = false;
   bool broken = false;  // set once locks taken through this handle are lost, see FileLocks
-  // Fails if the handle's file locks were lost. Call under a lease: the session is then alive, so
-  // success means that no other client has taken over the locks.
+  // Fails if the handle's file locks were lost. Call under a lease. A valid lease shows that the
+  // session, which holds the locks, is alive. Success then means that no other client has taken
+  // over the locks.
   [[nodiscard]] Result<void> usable() const {
     if (broken) return fail(Errc::kIo, "the file locks of this handle were lost");
     return {};
@@ -110,11 +118,11 @@ class File : public std::enable_shared_from_this<File> {
     uint64_t nameChanges, chunkVersion;
   };
   [[nodiscard]] Asked asking() const { return {core_.nameChanges, chunks_.version()}; }
-  // Applies a reply of the MDS. Call it at once, before any other task runs.
+  // Applies a reply of the MDS. Call it as soon as the reply arrives, before any other task runs.
   void learn(const ServerAttr& a);
   void learn(const ServerAttr& a, Asked asked);
-  // Applies the reply to open, create or lease. Returns true if the data is unchanged since this
-  // client last saw it.
+  // Applies the reply to an open, create or lease request. Returns true if the file's data is
+  // unchanged since this client last saw that data.
   bool learn(const ServerEntry& entry, Asked asked);
   // Call when the MDS has stored this atime.
   void accessed(int64_t atNs) { state_.accessed(atNs); }
@@ -137,19 +145,22 @@ class File : public std::enable_shared_from_this<File> {
 
   Task<Result<std::vector<Buffer>>> read(Handle& handle, uint64_t offset, uint32_t length,
                                          Reading how = {});
-  // Starts to read a small file into the BlockCache, unless the kernel may have the file's pages.
+  // Starts to read a small file into the BlockCache, unless the kernel may already have pages of
+  // the file cached.
   void prefetch();
   Task<Result<void>> write(Handle& handle, uint64_t offset, Buffer data, Writing how = {});
-  // Makes all earlier writes durable. With `sizeOnly` (fdatasync), the commit at the MDS is skipped
-  // except in three cases: the file has grown; a spare has replaced a frozen chunk; or a writer has
-  // yet to be reported to the audit trail.
+  // Makes all earlier writes durable. With `sizeOnly` (fdatasync), commits at the MDS only in these
+  // cases:
+  //   - The file has grown.
+  //   - A spare has replaced a frozen chunk.
+  //   - A process that wrote the file has not been reported to the audit trail yet.
   Task<Result<void>> sync(bool sizeOnly);
   // Changes any attributes. A new size truncates or extends the file, under the write lease.
   Task<Result<Attr>> setattr(AttrChange change);
-  // Applies the change locally. The MDS gets it later, after the buffered data (file_held.cc). Does
-  // nothing and returns false if the change cannot be deferred (a new size, for example), or if the
-  // file is not pending(). `nowNs` is the estimated time on the MDS's clock
-  // (MapCache::mdsTimeNs()).
+  // Defers the change: attr() shows it at once, but it is sent to the MDS only after the buffered
+  // data is stored (file_held.cc). Returns false and does nothing if the file is not pending(), or
+  // if the change cannot be deferred (a new size, for example). `nowNs` is the estimated time on
+  // the MDS's clock (MapCache::mdsTimeNs()).
   bool hold(const AttrChange& change, int64_t nowNs);
   [[nodiscard]] bool holds() const { return state_.holds(); }
   // Whether close(2) may return before the file is stored.
@@ -157,7 +168,7 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<void>> fallocate(const Handle& handle, int mode, uint64_t offset, uint64_t length,
                                bool clearSuid);
   Task<Result<uint64_t>> seek(uint64_t offset, int whence);
-  // file_ranges.cc, for block devices; see Filesystem.
+  // The next two functions are for block devices (file_ranges.cc). Filesystem describes them.
   Task<Result<void>> zeroRange(const Handle& handle, uint64_t offset, uint64_t length,
                                bool keepSpace);
   Task<Result<Filesystem::DataRanges>> dataRanges(uint64_t offset, uint64_t length);
@@ -169,20 +180,21 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<std::vector<std::optional<ChunkAddr>>>> lookToClone(const Handle& handle,
                                                                   uint64_t from, uint64_t& to);
   // Step 2, on the target: clones `sources[0]` into [offset, offset + length), which must be whole
-  // blocks of one chunk. The blocks keep their offsets within the chunk. The further entries of
-  // `sources` are the source file's next chunks; they only tell in which placement groups to
-  // allocate this file's next chunks. An empty entry is a hole. Returns false and clones nothing if
-  // the target chunk is not in the group of `sources[0]`. Errors: kStale if `sources[0]` was
-  // removed or never written.
+  // blocks of one chunk. The blocks keep their offsets within the chunk. `sources[1]` and later
+  // entries are the source file's next chunks. This call does not clone them. It uses them only to
+  // choose the placement groups of this file's next chunks. An empty entry of `sources` stands for
+  // a hole. Returns false and clones nothing if the target chunk is not in the group of
+  // `sources[0]`. Errors: kStale if `sources[0]` was removed or never written.
   Task<Result<bool>> cloneFrom(Handle& handle, uint64_t offset, uint64_t length,
                                std::span<const std::optional<ChunkAddr>> sources, bool clearSuid);
   // Call when an OSD reports the chunk as missing; see ChunkMap::doubt().
   void doubtChunk(uint32_t index, ChunkAddr chunk) { chunks_.doubt(index, chunk); }
 
-  // At close(2): sends the file's block count if the file may have holes and the MDS has no count.
-  // If this client lacks the write lease, the count is sent later in the background.
+  // Call at close(2). If the file may have holes and the MDS has no count of its stored blocks,
+  // counts them and sends the count to the MDS. If this client lacks the write lease, the count is
+  // sent later in the background.
   Task<void> countBlocks();
-  // Whether anything is not flushed or not committed.
+  // Whether any change still has to be flushed, or sent to the MDS.
   [[nodiscard]] bool pending() const {
     return !dirty_.empty() || state_.uncommitted() || chunks_.anyReplaced() || state_.holds();
   }
@@ -191,21 +203,21 @@ class File : public std::enable_shared_from_this<File> {
   [[nodiscard]] TimePoint pendingSince() const { return pendingSince_; }
   // The time of the last write.
   [[nodiscard]] TimePoint writtenAt() const { return writtenAt_; }
-  // Flushes and commits in the background; errors are kept for the handles.
+  // Flushes and commits in the background. Errors go to errors(), so the handles report them later.
   Task<void> settle();
   [[nodiscard]] bool settling() const { return settling_; }
   [[nodiscard]] PoolId pool() const { return state_.server().pool; }
   // Starts flushing all dirty data. Returns the bytes of memory that this will free.
   uint64_t pushOut();
-  // Flushes and commits everything before the write lease is returned. Errors are kept for the
-  // handles.
+  // Call before the write lease is returned. Flushes and commits everything. Errors go to errors().
   Task<void> writeBack();
   // Call when the session has expired. Drops uncommitted changes and records an error for the
   // handles.
   void loseUnflushed();
   KernelState& kernel() { return kernel_; }
   [[nodiscard]] bool mapped() const { return mappable != 0; }
-  // Acquires the write lease. While mapped() is true, the kernel's pages are filled only under it.
+  // Acquires the write lease. While mapped() is true, the kernel's pages may be filled only under
+  // that lease.
   Task<Result<void>> holdToMap();
   // Call before handing out the first handle that allows writable mappings. Ensures that all cached
   // pages were filled under the write lease.
@@ -215,8 +227,8 @@ class File : public std::enable_shared_from_this<File> {
   void abandon() { dirty_.drop(); }
 
   ErrorSeq& errors() { return errors_; }
-  // Call before data changes through the handle. After the first call for a handle, the next commit
-  // reports the handle's opener to the audit trail.
+  // Call before data changes through the handle. The first call for a handle makes the next commit
+  // report Handle::opener to the audit trail. Later calls for that handle do nothing.
   void noteWriter(Handle& handle);
 
   // Counts that FileTable maintains:
@@ -239,7 +251,7 @@ class File : public std::enable_shared_from_this<File> {
   [[nodiscard]] ChunkIo::Recalled recalled() const {
     return [this] { return core_.leases.givingUp(ino_); };
   }
-  // Call when [from, to) of the file has changed on the OSDs. Invalidates it in the BlockCache.
+  // Call when [from, to) of the file has changed on the OSDs. Drops that range from the BlockCache.
   void changedOnDisk(uint64_t from, uint64_t to);
   void foreignChange();
   void pagesUntrue() { kernel_.pagesUntrue(opens != 0); }
@@ -252,21 +264,23 @@ class File : public std::enable_shared_from_this<File> {
   Task<void> drain(uint64_t from, uint64_t to);
   Task<Result<void>> commit(bool sizeOnly);
   Task<Result<void>> sendHeld(uint64_t upTo);
-  // `session` is the session in which the write was accepted. Stores nothing once it has ended.
+  // `session` is the session in which the write was accepted. Stores nothing once that session has
+  // ended.
   Task<Result<void>> store(uint64_t offset, std::vector<Buffer> parts, SessionId session);
-  // Handles `why`, an OSD's error for the chunk at `index`. Returns false unless `why` is kStale,
-  // which means that some client may have removed the chunk. A result of true tells the caller to
-  // look `index` up again and retry. `tries` counts the kStale errors, and the caller starts it
-  // at 0. When `tries` reaches kMaxStale, the chunk is lost: the function sets `why` to kCorrupt
-  // and returns false.
+  // Call when an OSD has returned the error `why` for the chunk at `index`. Returns true if the
+  // caller must look `index` up again and retry. `tries` counts the kStale errors; pass 0 at first.
+  //   - If `why` is not kStale, returns false.
+  //   - If `why` is kStale, some client may have removed the chunk. Returns true.
+  //   - But once `tries` reaches kMaxStale, the chunk counts as lost. Sets `why` to kCorrupt and
+  //     returns false.
   bool lookAgain(uint32_t index, ChunkAddr chunk, Error& why, int& tries);
 
   // file_write.cc
   // Fails if the session in which the bytes were accepted has ended. The bytes must not be stored
   // in another session.
   [[nodiscard]] Result<void> stillIn(SessionId accepted) const;
-  // Records a change made directly on the OSDs, for the next commit. A failed change is recorded
-  // too, because part of it may be stored.
+  // Records for the next commit that data was changed on the OSDs without being buffered. A failed
+  // change is recorded too, because part of it may be stored.
   void changedThrough(const Result<void>& outcome, uint64_t end);
   Result<void> checkMapping(uint64_t lossesBefore);
   Task<Result<void>> clearPrivileges(const Writing& how, SessionId session);
@@ -299,8 +313,8 @@ class File : public std::enable_shared_from_this<File> {
       uint32_t index, std::span<const std::optional<ChunkAddr>> sources, SessionId session);
   Task<Result<void>> tookData(uint32_t index, ChunkAddr chunk, SessionId session);
 
-  // file_space.cc. `session` had the lease when the operation began. Once that session has ended,
-  // these functions neither read nor change anything.
+  // file_space.cc. `session` is the session that had the lease when the operation began. Once that
+  // session has ended, these functions neither read nor change anything.
   Task<Result<uint64_t>> seekHeld(uint64_t offset, bool data, SessionId session);
   Task<Result<Attr>> resize(AttrChange change, SessionId session);
   Task<Result<void>> punch(uint64_t from, uint64_t to, SessionId session);
@@ -328,8 +342,9 @@ class File : public std::enable_shared_from_this<File> {
   std::vector<Caller> writers_;  // writers that no commit has reported to the audit trail yet
   RangeLock gate_;
   // A lock on ranges of blocks. It keeps a read from seeing a block that a write has only partly
-  // changed. A write holds it exclusively. A read holds it shared, but only if its range has dirty
-  // bytes: such a read must combine them with data from the OSDs.
+  // changed. A write holds the lock exclusively. A read whose range has dirty bytes holds the lock
+  // shared, because it must combine those bytes with data from the OSDs. Other reads do not take
+  // the lock.
   RangeLock mixing_;
   RangeLock onDisk_;
   AsyncMutex committing_;

@@ -1,15 +1,16 @@
 // This mount's file locks (common/schema/LOCKS.md). The MDS decides every request. This table keeps
-// the outstanding requests and the granted locks. The first request on each new connection, the
-// *reclaim*, lists the granted locks for the MDS. One reactor thread.
+// the outstanding requests and the granted locks. The first request on each new connection to the
+// MDS is the *reclaim*. It tells the MDS which locks this mount holds. One reactor thread.
 //
 // Each lock has an *owner*, which the kernel identifies by a number. The owner of a POSIX lock is a
-// process. The owner of an flock or an OFD lock is an open file.
+// process. The owner of an flock(2) lock or an OFD lock (F_OFD_SETLK) is an open file.
 //
 // Invariant: a reclaim never lists a lock that the MDS may already have released. Two rules ensure
 // this:
 //  - Replies update the table in the order of their serials (sequence numbers given by the MDS).
-//  - Before a reclaim, weaken() removes or downgrades each lock that an unanswered request may have
-//    released or downgraded.
+//  - Before a reclaim, weaken() checks each unanswered request. If the request would release or
+//    downgrade a lock, the MDS may already have done so. So weaken() makes the same change in the
+//    table.
 #pragma once
 
 #include <compare>
@@ -37,7 +38,7 @@ class FileLocks {
   FileLocks(const FileLocks&) = delete;
   FileLocks& operator=(const FileLocks&) = delete;
 
-  // See Filesystem.
+  // For these two, see the functions of the same names in Filesystem.
   Task<Result<void>> lock(std::shared_ptr<Handle> h, LockRequest what,
                           std::shared_ptr<LockWait> wait);
   Task<void> unlockRanges(InodeId ino, uint64_t owner);
@@ -51,8 +52,8 @@ class FileLocks {
   // There are two possible causes:
   //  - A process has opened the file several times.
   //  - The kernel has reused the owner's number. The number belonged to an open file that has been
-  //    closed, but the release of that file's handle has not reached this mount yet. The caller
-  //    must process that release before `what`.
+  //    closed, but the kernel's RELEASE request for that file has not reached this mount yet. The
+  //    caller must process the RELEASE before it sends the lock request `what`.
   [[nodiscard]] bool tookThroughAnother(const Handle& h, const LockRequest& what) const;
 
   // ---- Hooks of the session ----
@@ -89,11 +90,11 @@ class FileLocks {
     bool waiting = false;           // the MDS has replied "waiting"
     bool again = false;             // the connection closed during the wait; repeat the request
     bool taken = false;             // the granted change was applied to held_
-    bool over = false;              // answered; only follow-up work remains
+    bool over = false;              // the request has ended; only cleanup remains
     bool ownerGone = false;         // true if this unlock also cancels the owner's earlier requests
     bool orphaned = false;          // the owner stopped waiting and closed the file; undo any grant
     std::optional<uint64_t> grant;  // the serial of the grant that the MDS pushed
-    // Locks that were removed from held_ because this request may have released them.
+    // Locks that weaken() removed or downgraded in held_ because of this request.
     std::vector<LockPiece> weakened;
   };
   using Asks = std::list<Ask*>;
@@ -134,8 +135,8 @@ class FileLocks {
   [[nodiscard]] bool nothingThere(const Key& key, const LockPiece& piece) const;
   // Whether the caller has stopped waiting for the request.
   [[nodiscard]] static bool abandoned(const Ask& ask) { return ask.wait && ask.wait->interrupted_; }
-  // Whether the request may be dropped: it is abandoned() and is not an unlock. An unlock is
-  // carried out even if it is abandoned.
+  // Whether the request may be dropped: it is abandoned() and is not an unlock. An abandoned unlock
+  // is still carried out.
   [[nodiscard]] static bool interrupted(const Ask& ask) {
     return abandoned(ask) && ask.piece.type != LockType::kNone;
   }

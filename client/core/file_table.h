@@ -1,5 +1,5 @@
-// The open files of this mount, and a cache of closed ones. Keeps the MDS's table of open files up
-// to date. Flushes dirty data when it gets old or memory runs short. One reactor thread; `core`
+// The open files of this mount, and a cache of closed ones. Tells the MDS which files are open.
+// Flushes dirty data when that data gets old, or when memory runs short. One reactor thread; `core`
 // outlives the table. Before destruction, call stop() and let flushAging() and sendReleases() end.
 #pragma once
 
@@ -24,14 +24,14 @@ class FileTable {
   Attr see(const ServerAttr& a);
   // The file if it is known, or nullptr.
   [[nodiscard]] std::shared_ptr<File> find(InodeId ino) const;
-  // Returns the file with current attributes, which it fetches from the MDS if necessary. The file
-  // is in the table afterwards, even if it is not open. Errors: kIsDirectory or kInvalid if the
-  // inode is not a regular file.
+  // Returns the file. If its cached attributes are not current, first fetches them from the MDS.
+  // The file is in the table afterwards, even if it is not open. Errors: kIsDirectory or kInvalid
+  // if the inode is not a regular file.
   Task<Result<std::shared_ptr<File>>> fetch(InodeId ino);
 
   Task<Result<Filesystem::Opened>> open(InodeId ino, int flags, bool clearSuid, Caller caller);
-  // Opens the file at the MDS in the background, and fetches its data if it is small. An open() for
-  // reading within the next second then needs no request (file_ahead.cc).
+  // Opens the file at the MDS in the background, and fetches the data of a small file too. If an
+  // open() for reading follows within a second, it needs no request to the MDS (file_ahead.cc).
   void openAhead(InodeId ino);
   // Returns a handle for a file that the MDS has created and opened.
   Filesystem::Opened adopt(const ServerEntry& entry, int flags);
@@ -39,8 +39,10 @@ class FileTable {
   // nothing was started: the caller must store the file and wait.
   bool closeEarly(const std::shared_ptr<File>& file);
   void release(Handle& handle);
-  // The inodes that this mount keeps open at the MDS: files that are open or being opened, files
-  // being stored after closeEarly(), and the inodes of openAhead() and keep().
+  // The inodes that this mount keeps open at the MDS:
+  //   - files that are open or being opened;
+  //   - closed files whose changes are still being stored, for example after closeEarly();
+  //   - inodes that openAhead() has opened, or that were passed to keep().
   [[nodiscard]] std::vector<InodeId> openInodes() const;
   // Counts an unlinked inode as open until forgotten() is called, so that the MDS does not free it.
   // Requires: the inode is not a regular file.
@@ -49,7 +51,7 @@ class FileTable {
   // An upper bound on how many bytes of the open files are in the kernel's page cache.
   [[nodiscard]] uint64_t shownBytes() const;
 
-  // For LeaseTable::Hooks.
+  // The next three functions implement hooks of LeaseTable::Hooks.
   Task<void> writeBack(InodeId ino);
   [[nodiscard]] bool keepsLease(InodeId ino) const;
   [[nodiscard]] bool mapped(InodeId ino) const;
@@ -58,8 +60,9 @@ class FileTable {
   // Marks all cached atimes as stale. The MDS notifies this mount of reads by other clients; call
   // this when such notices may have been lost.
   void doubtAccesses();
-  // Marks the cached data of all files without a lease as stale. Call when another client's session
-  // has expired: that client may have changed data without a commit.
+  // Marks cached data as stale, for each file on which this mount has no lease. Call when another
+  // client's session has expired. That client may have changed data on the OSDs without telling the
+  // MDS.
   void doubtData();
   // Call when this mount's session has ended. Drops the unflushed data of all files. `written`
   // lists the files on which the session had write leases. For these files, the changes made
@@ -68,7 +71,7 @@ class FileTable {
   // Flushes and commits everything. Returns the first error not yet reported to an application.
   Task<Result<void>> flushAll();
 
-  // Background loops. Both run until stop().
+  // Background loops. Both run until stop() is called.
   Task<void> flushAging();
   Task<void> sendReleases();
   // Call after setting `core.stop`.

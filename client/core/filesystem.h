@@ -1,19 +1,22 @@
-// A mounted Cairn filesystem as a library, the base of client/fuse and the views (a C API is
+// A mounted Cairn filesystem as a library. client/fuse and client/views are built on it (a C API is
 // planned). One reactor thread; every operation is a coroutine and many run at once. Metadata goes
-// to the MDS, data to the placement group's primary OSD. Transient failures of daemons are retried.
-// The application sees them only if Options::requestTimeout is set and runs out.
+// to the MDS, data to the placement group's primary OSD. After a transient failure of a daemon, the
+// request is retried. The application gets an error only if Options::requestTimeout is set and runs
+// out.
 //
 // Durability
 //   - Namespace operations are durable when they complete.
-//   - write() into the write-behind buffer is not durable. After fsync(), the data is on every
-//     in-sync copy, and size and times are in the MDS log.
+//   - A write() that only puts its data into the write-behind buffer is not durable. After fsync(),
+//     the data is on every in-sync copy, and size and times are in the MDS log.
 //   - If storing buffered data in the background fails, that data is lost, but never silently.
 //     fsync() reports the error once on each open handle of the inode (like errseq_t in Linux).
-//     Before that fsync(), the handle's next write() and each of its flush() calls report it too.
-// Coherence: exact, except for access times. Once a mount has written, created, renamed or changed
-// something, every other mount sees it. All caches are under leases (common/schema/LEASES.md).
-// Audit: each change names its Caller. A change of data is attributed to the caller that opened the
-// file.
+//     Until fsync() has reported the error on a handle, the next write() and every flush() on that
+//     handle report it too.
+// Coherence: once a mount has written, created, renamed or changed something, every other mount
+// sees the change. Access times are the only exception. All caches are under leases
+// (common/schema/LEASES.md).
+// Audit: the audit trail attributes each change to a Caller. A change of data is attributed to the
+// Caller that opened the file.
 #pragma once
 
 #include <sys/stat.h>
@@ -54,7 +57,7 @@ struct DirEntry {
   InodeId ino;
   uint8_t type = 0;
   uint64_t cookie = 0;
-  // Set by readdir() with `plus`, unless another mount is writing the file.
+  // Set only if readdir() was called with `plus`. Empty if another mount is writing the file.
   std::optional<Attr> attr;
 };
 
@@ -71,7 +74,7 @@ struct LockRequest {
 };
 
 // Lets the caller interrupt a lock request. An interrupted unlock is still carried out, before any
-// later request of its owner. One reactor thread.
+// later request of the same lock owner. One reactor thread.
 class LockWait {
  public:
   // `patient`: the request waits for conflicting locks to be released.
@@ -83,7 +86,8 @@ class LockWait {
 
  private:
   friend class FileLocks;
-  // Set when the request is interrupted, is granted or must be repeated, or when the mount ends.
+  // Set when the request is interrupted, when it is granted, when it must be repeated, and when the
+  // mount ends.
   Event changed_;
   const bool patient_;
   bool interrupted_ = false;
@@ -95,7 +99,7 @@ class Handle;
 
 class KernelCache;
 
-// What setattr changes; unset fields stay.
+// The changes for setattr(). An attribute whose field is unset keeps its value.
 struct AttrChange {
   std::optional<uint32_t> mode, uid, gid;
   std::optional<uint64_t> size;
@@ -125,7 +129,8 @@ struct MountInfo {
   uint32_t pid = 0;
 };
 
-// Which reads change the time of last access: mount(8)'s noatime, relatime, strictatime.
+// Selects which reads update the atime. The values of `When` stand for the mount(8) options
+// noatime, relatime and strictatime, in that order.
 struct AccessPolicy {
   enum class When : uint8_t { kNever, kRelative, kAlways };
   When when = When::kRelative;
@@ -138,8 +143,8 @@ struct Options {
   uint64_t cacheBytes = 256 * kMiB;  // clean data read ahead or just read
   // Limit on the dirty data of all files. Writers wait when it is reached.
   uint64_t writeBufferBytes = 128 * kMiB;
-  // Dirty data is flushed when it reaches this age. A file that has had no write for a sixth of
-  // this time is flushed too.
+  // Dirty data is flushed when it reaches this age. A file is also flushed if it has not been
+  // written for a sixth of this time (0.5 s by default).
   Duration flushAge = 3s;
   uint64_t readaheadBytes = 16 * kMiB;  // per sequential reader
   // A request to a dead daemon fails with kIo after this time; 0 = never.
@@ -147,8 +152,8 @@ struct Options {
   AccessPolicy access{};
   // If false, two operations may return before they are durable (cairn-posix(7)):
   //   - flush() of a small file only starts to store the data.
-  //   - A change of mode, owner or times of a file with buffered data is held back. It is sent to
-  //     the MDS after that data is stored.
+  //   - If a file has buffered data, a change of its mode, owner or times is held back. The change
+  //     is sent to the MDS after that data is stored.
   bool closeWaits = true;
   Duration connectTimeout = 10s;
   // If true, mount() succeeds even if no MDS answers within connectTimeout. Operations then wait
@@ -174,11 +179,11 @@ struct Reading {
 // The origin and side effects of a write.
 struct Writing {
   bool fromMapping = false;     // write-back of mapped pages: ignores O_APPEND
-  bool intoPages = false;       // the bytes are also in the page cache, locked until the reply
+  bool intoPages = false;       // the bytes are also in kernel pages, locked until the reply
   bool clearSuid = false;       // clear S_ISUID and S_ISGID if set
   bool dropCapability = false;  // remove security.capability if present
-  // The open(2) flags for this write. fcntl(2) may have changed them since the open, and
-  // pwritev2(2) adds to them.
+  // The open(2) flags for this write. They can differ from the handle's flags: fcntl(2) may have
+  // changed them since the open, and pwritev2(2) can add flags for a single write.
   std::optional<int> flags = {};
   std::shared_ptr<Handle> lock = {};  // see Filesystem::link
   // A write that would end past this offset fails with kTooBig and writes nothing.
@@ -197,13 +202,14 @@ class Filesystem {
   virtual Task<void> abandon() = 0;
 
   virtual Task<Result<Attr>> lookup(InodeId parent, std::string name) = 0;
-  // Includes this client's unflushed size and mtime. Set `toRead` if the kernel may next serve a
-  // read from its page cache. If the file may have writable mappings, getattr() then acquires the
-  // write lease first. With such mappings, a local write(2) may put its bytes into the cached page
-  // at any moment. A reader must not see those bytes unless this client holds the write lease.
+  // The result includes this client's unflushed size and mtime.
+  // Set `toRead` if the kernel may next serve a read from its page cache. The flag matters only if
+  // the file may have writable mappings: getattr() then acquires the write lease first. The reason
+  // is that a local write(2) may put its bytes into a cached page of such a file at any moment. A
+  // reader may see those bytes only while this client holds the write lease.
   virtual Task<Result<Attr>> getattr(InodeId ino, bool toRead = false) = 0;
-  // The size that this open file sees, if that differs from the inode's size. For example, a draft
-  // (an unsaved version of a file in client/views) has its own size.
+  // The file's size as seen through the handle `h`, if the handle does not use the inode's size.
+  // For example, a draft (an unsaved version of a file in client/views) has its own size.
   [[nodiscard]] virtual std::optional<uint64_t> ownSize(const std::shared_ptr<Handle>& h) const {
     return std::nullopt;
   }
@@ -215,8 +221,9 @@ class Filesystem {
                                    Maker maker) = 0;
   virtual Task<Result<Attr>> symlink(InodeId parent, std::string name, std::string target,
                                      Maker maker) = 0;
-  // `lock` (also in unlink, rename and write) is optional: a handle through which the caller holds
-  // a file lock. The change is then made only if the session that took the lock has not expired.
+  // `lock` is optional, here and in unlink(), rename() and Writing. It is a handle through which
+  // the caller holds a file lock. If `lock` is given, the change is made only while the session
+  // that took the lock is alive.
   // If the lock is lost, the call fails with kLeaseLost or kIo. After kIo, the change may or may
   // not have been made.
   virtual Task<Result<Attr>> link(InodeId ino, InodeId newParent, std::string newName,
@@ -232,23 +239,26 @@ class Filesystem {
                                         bool quiet = false) = 0;
   virtual Task<Result<std::string>> getxattr(InodeId ino, std::string name) = 0;
   virtual Task<Result<std::vector<std::string>>> listxattr(InodeId ino) = 0;
-  // `dropSgid` clears S_ISGID. Set it if the attribute is an access ACL and the caller is not in
-  // the file's group.
+  // `dropSgid` clears S_ISGID. Set `dropSgid` if the attribute is an access ACL and the caller is
+  // not in the file's group.
   virtual Task<Result<void>> setxattr(InodeId ino, std::string name, std::string value,
                                       uint32_t flags, bool dropSgid, Caller caller = {}) = 0;
   virtual Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) = 0;
   virtual Task<Result<Capacity>> statfs() = 0;
-  // Makes all earlier writes durable, including stores into mapped memory. Fails with the first
-  // write-back error that no flush(), fsync() or sync() has reported yet.
+  // Makes all earlier writes durable, including stores into mapped memory. Fails if a file has a
+  // write-back error that is not reported yet, and returns the first such error. An error counts as
+  // reported once flush() or fsync() has returned it. For a file that is not open, an earlier
+  // sync() counts too.
   virtual Task<Result<void>> sync() = 0;
 
-  // Adds an audit record for an operation that the MDS does not see. The operation is on `path` in
-  // the view `ino`; if `path` is empty, it is on `ino` itself. The record is durable when the call
-  // completes.
+  // Adds an audit record for an operation that the MDS does not see. The record names `path` inside
+  // the view `ino`, or the inode `ino` itself if `path` is empty. The record is durable when the
+  // call completes.
   enum class Audited : uint8_t { kRead, kUnlinked };
   virtual Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) = 0;
-  // Fills in the process details of a Caller that has only a thread id. The hook is costly, so an
-  // open for reading calls it only if the open will be audited (Attr::watched). May be empty.
+  // A hook that fills in the process details of a Caller whose `pid` holds just a thread id. The
+  // hook is costly, so an open for reading calls it only if that open will be audited
+  // (Attr::watched). The hook may be empty.
   std::function<Caller(Caller)> describeCaller;
 
   struct Opened {
@@ -271,7 +281,8 @@ class Filesystem {
   //     and permissions.
   virtual Task<Result<Opened>> create(InodeId parent, std::string name, uint32_t mode, Maker maker,
                                       int flags) = 0;
-  // O_TMPFILE: a file without a name, gone when it is released; link() gives it one.
+  // Creates a file without a name (O_TMPFILE). The file is removed when it is released, unless
+  // link() has given it a name.
   virtual Task<Result<Opened>> tmpfile(InodeId parent, uint32_t mode, Maker maker, int flags) = 0;
   // Returns `length` bytes, or fewer at the end of the file. The buffers are in file order. Holes
   // read as zeros.
@@ -287,7 +298,8 @@ class Filesystem {
   // Like fsync(), but the times may be committed later. This saves a round trip if the MDS already
   // has the file's size.
   virtual Task<Result<void>> fdatasync(std::shared_ptr<Handle> h) { return fsync(std::move(h)); }
-  // Makes the inode's writes durable. Accepts directories, whose operations are durable already.
+  // Makes the inode's writes durable. For a directory there is nothing to do, because its changes
+  // are durable already.
   virtual Task<Result<void>> fsyncInode(InodeId ino) = 0;
   virtual Task<void> release(std::shared_ptr<Handle> h) = 0;
   // fallocate(2): mode 0, KEEP_SIZE, PUNCH_HOLE|KEEP_SIZE, ZERO_RANGE (with or without KEEP_SIZE).
@@ -316,38 +328,41 @@ class Filesystem {
                                               uint64_t length) {
     co_return fail(Errc::kNotSupported);
   }
-  // copy_file_range(2). Returns the bytes copied, which may be fewer than `length` even before the
-  // end of the source. Shares blocks where possible (client/core/file_copy.h). As durable as
-  // write().
+  // copy_file_range(2). Returns the number of bytes copied. That may be less than `length`, even if
+  // the source has more bytes. Shares blocks where possible (client/core/file_copy.h). The copied
+  // bytes become durable in the same way as those of write().
   virtual Task<Result<uint64_t>> copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
                                            std::shared_ptr<Handle> out, uint64_t outOffset,
                                            uint64_t length, bool clearSuid = false) = 0;
 
   // Sets the atime policy. Access times reach the MDS about a second after the read, and are lost
-  // if this client dies first. They are the only attribute that is not exact between mounts.
+  // if this client dies first. The atime is the only attribute for which two mounts may show
+  // different values.
   virtual void recordAccesses(AccessPolicy policy) = 0;
 
   // ---- File locks, with the same guarantees as on one machine (common/schema/LOCKS.md) ----
-  // If locks are lost with the session, the handles that took them fail with kIo from then on.
+  // If the session expires and its locks are lost, operations on the handles that took those locks
+  // fail with kIo from then on.
 
-  // Locks or unlocks. On a conflict, waits if `wait` is given and was constructed with `patient`;
-  // otherwise fails with kWouldBlock. Other errors: kDeadlock if waiting would deadlock,
-  // kInterrupted if interrupted before the grant, kNoLocks if there are too many locks.
+  // Locks or unlocks. If `wait` is given and is patient (see LockWait), the call waits until
+  // conflicting locks are released. Otherwise a conflict makes the call fail with kWouldBlock.
+  // Other errors: kDeadlock if waiting would deadlock, kInterrupted if interrupted before the
+  // grant, kNoLocks if there are too many locks.
   virtual Task<Result<void>> lock(std::shared_ptr<Handle> h, LockRequest what,
                                   std::shared_ptr<LockWait> wait) = 0;
-  // Returns a conflicting lock, or type kNone. The lock's pid is known only if its holder uses this
-  // mount.
+  // Returns a lock that conflicts with `what`. If there is no such lock, the result has the type
+  // kNone. The lock's pid is known only if its holder uses this mount.
   virtual Task<Result<LockPiece>> testLock(std::shared_ptr<Handle> h, LockRequest what) = 0;
   // For close(2): unlocks this owner's ranges on the inode. Locks that other owners took through
   // `h` stay until release(h).
   virtual Task<void> unlockRanges(std::shared_ptr<Handle> h, uint64_t owner) = 0;
 
-  // Called when the session has expired. Its leases and file locks are lost, and other clients may
-  // already hold them. The hook runs on the reactor's thread, before a new session is opened, and
-  // must not wait. May be empty.
+  // Called when the session has expired. The session's leases and file locks are lost, and other
+  // clients may already hold them. The hook runs on the reactor's thread, before a new session is
+  // opened, and must not wait. May be empty.
   std::function<void()> onSessionLost;
 
-  // Only for the FUSE edge and for layers that wrap this filesystem: see kernel_cache.h.
+  // Only for client/fuse and for layers that wrap this filesystem. See kernel_cache.h.
   virtual KernelCache& kernelCache() = 0;
 };
 
