@@ -1,5 +1,5 @@
-// A set of integers (chunk indices, byte offsets, request numbers) as disjoint half-open intervals.
-// Does no I/O.
+// A set of integers (chunk indices, byte offsets, request numbers), stored as disjoint half-open
+// intervals [from, to). Does no I/O.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,6 @@
-// Expected failures are values. A `Result<T>` holds a T or an `Error`: a code that a caller can act
-// on and a human-readable message. Broken invariants stop the process instead (see assert.h).
+// Expected failures are returned as values. A `Result<T>` holds a T or an `Error`. An Error has a
+// code on which the caller can act, and a message for people. A broken invariant is not returned:
+// it stops the process (see assert.h).
 #pragma once
 
 #include <cstdint>
@@ -10,9 +11,9 @@
 
 namespace cairn {
 
-// The numbers are sent in `RpcHeader.status`, so add new codes but never renumber old ones. Codes
-// from kNotFound to kTooManyFiles map to one errno each in the FUSE layer
-// (client/fuse/errno_map.cc); the rest control Cairn's own error handling.
+// The numbers are sent in `RpcHeader.status`, so an existing code must never be renumbered. New
+// codes may be added. The FUSE layer (client/fuse/errno_map.cc) maps each code from kNotFound to
+// kTooManyFiles to one errno. The other codes control Cairn's own error handling.
 enum class Errc : uint16_t {
   kOk = 0,
   // Namespace errors.
@@ -69,7 +70,7 @@ struct Error {
 
   Error() = default;
   explicit Error(Errc c, std::string m = {}) : code(c), message(std::move(m)) {}
-  // "message (code)", or the code's name alone.
+  // Returns "message (code)". If the message is empty, returns only the code's name.
   [[nodiscard]] std::string text() const;
   // True if a retry may succeed.
   [[nodiscard]] bool retryable() const {
@@ -87,7 +88,8 @@ inline std::unexpected<Error> fail(Error error) {
   return std::unexpected<Error>(std::move(error));
 }
 
-// An error for a failed system call: picks the code from `err` and appends strerror to `what`.
+// Returns the Error for a failed system call. The code is derived from the errno value `err`. The
+// message is `what`, followed by strerror(err).
 Error errnoError(int err, std::string_view what);
 
 }  // namespace cairn
@@ -95,7 +97,7 @@ Error errnoError(int err, std::string_view what);
 // Early returns:
 //   TRY(expr)     evaluates a Result; on failure returns its Error from the enclosing function.
 //   CO_TRY(expr)  the same in a coroutine.
-// To bind the value: `auto r = expr; TRY(r);` then `*r`.
+// To use the value, write `auto r = expr; TRY(r);` and then `*r`.
 #define TRY(expr)                                              \
   do {                                                         \
     if (auto&& try_result_ = (expr); !try_result_.has_value()) \

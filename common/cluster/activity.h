@@ -1,5 +1,6 @@
-// The statistics that a daemon or a mount sends with every heartbeat: its version, and counters
-// since its start. Rates are computed from the counters of two heartbeats.
+// The statistics that a daemon or a mount sends with every heartbeat: the version of the sender's
+// program, and totals since the sender started. Rates are computed from the difference between the
+// totals of two heartbeats.
 #pragma once
 
 #include <cstdint>

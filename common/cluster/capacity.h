@@ -9,7 +9,8 @@ struct Capacity {
   uint64_t bytesTotal = 0, bytesFree = 0;
 };
 
-// Converts the raw bytes that OSDs store for the pool to bytes of user data.
+// Converts raw bytes on the pool's OSDs to bytes of user data. For example, 6 raw bytes hold 2
+// bytes of user data in a pool with 3 copies, and 4 bytes in a 4+2 pool.
 uint64_t dataBytes(uint64_t raw, const Pool& pool);
 
 // The bytes that are free for new data on the OSD.
@@ -18,10 +19,11 @@ uint64_t roomOn(const OsdEntry& osd);
 // (ENOSPC).
 bool isFull(const OsdEntry& osd);
 
-// `bytesFree` is the user data that the pool can take before any of its OSDs is full. Chunks go to
-// groups at random, so an OSD may get more than its share; `bytesFree` is reduced to allow for it.
-// `bytesTotal` is bytesFree + dataBytes(used), where `used` is the raw space in use on all OSDs on
-// which the pool may store data.
+// `bytesFree` is the amount of user data that the pool can still take before one of its OSDs is
+// full. Chunks go to placement groups at random, so an OSD may get more than its average share and
+// fill up early. `bytesFree` is reduced by a safety margin for this effect.
+// `bytesTotal` is bytesFree + dataBytes(used). Here `used` is the raw space in use, summed over all
+// OSDs that the pool may use for its data.
 Capacity capacity(const ClusterMap& map, const Pool& pool);
 
 }  // namespace cairn

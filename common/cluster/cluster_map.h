@@ -1,5 +1,6 @@
-// The in-memory cluster map: a value, read from and written to schema::ClusterMap. Only the MDS
-// creates epochs; other daemons and clients replace their map with a newer one.
+// The cluster map in memory. ClusterMap is a plain value that converts from and to
+// schema::ClusterMap. Only the MDS creates new epochs of the map. Other daemons and clients only
+// replace their map with a newer one.
 #pragma once
 
 #include <map>
@@ -25,15 +26,15 @@ struct OsdEntry {
   schema::DeviceClass deviceClass = schema::DeviceClass::SSD;
   uint32_t weight = 0;  // 65536 = 1 TiB
   bool up = false, in = false;
-  // The values in the OSD's latest report. A change of these values creates no new epoch.
+  // Both values come from the OSD's latest report. A change of these values creates no new epoch.
   uint64_t bytesUsed = 0, bytesTotal = 0;
-  // The part of bytesTotal that new data cannot use. It comes from the OSD's latest report, and the
-  // MDS does not store it on disk.
+  // The part of bytesTotal that new data cannot use. The value comes from the OSD's latest report.
+  // The MDS keeps this value only in memory.
   uint64_t bytesReserved = 0;
   uint32_t pid = 0;
   uint64_t incarnation = 0;
-  // True if the OSD was marked out because it was down for a long time. Such an OSD is marked in
-  // when it is up again.
+  // True if the OSD was marked out automatically, after being down for a long time. Such an OSD is
+  // marked in automatically when it is up again.
   bool autoOut = false;
   // True if an administrator set `weight`. Otherwise the weight is derived from the OSD's size.
   bool fixedWeight = false;
@@ -43,16 +44,17 @@ struct PlacementGroup {
   MapEpoch epoch;              // the epoch in which `osds` or `joining` last changed
   std::vector<OsdId> osds;     // in sync: each holds every acknowledged write; first = primary
   std::vector<OsdId> joining;  // up, and being brought up to date; disjoint from `osds`
-  // OSDs that went down and left `osds`, but have missed no acknowledged write. Ever since they
-  // left, the group has had fewer than Pool::minSize members in sync, and so has acknowledged no
-  // write.
+  // OSDs that went down and left `osds`, but have missed no acknowledged write. They have missed
+  // none because the group has acknowledged no write since they left: for all that time, it has had
+  // fewer than Pool::minSize members in sync.
   std::vector<OsdId> complete;
-  // Erasure-coded pools: the shard of each member. Also lists the non-members that the MDS knows to
-  // hold a shard, so that a returning OSD can reuse its data. Empty in a replicated pool, whose
-  // members all hold shard 0.
+  // In an erasure-coded pool, maps each member to the shard that it holds. If the MDS knows that an
+  // OSD outside the group holds a shard, that OSD is listed too, so that it can reuse its data when
+  // it returns. Empty in a replicated pool, where every member counts as holding shard 0.
   std::map<OsdId, uint8_t> shards = {};
-  // The epoch in which the group's data was declared lost and the group restarted empty; 0: never.
-  // Data written in earlier epochs does not belong to the group.
+  // The epoch in which the group's data was declared lost, and in which the group started again
+  // with no data; 0 if that never happened. Data written in earlier epochs does not belong to the
+  // group.
   MapEpoch emptied = {};
 
   [[nodiscard]] uint8_t shardOf(OsdId id) const;
@@ -75,7 +77,7 @@ struct Pool {
   uint16_t minSize = 1;  // a group with fewer in-sync members accepts no mutations
   std::vector<PlacementGroup> pgs;
 
-  // Copies (or shards) that a placement group has.
+  // The number of copies (or shards) that each placement group should have.
   [[nodiscard]] size_t width() const {
     return replicas != 0 ? replicas : size_t{ecData} + ecParity;
   }
@@ -85,7 +87,7 @@ struct Pool {
   // The default minSize:
   //  - Replicated: half of the copies, rounded up.
   //  - Two or more parity shards: ecData + 1, so that acknowledged data survives one more loss.
-  //  - One parity shard: ecData, because the first failure would otherwise stop all writes.
+  //  - One parity shard: ecData. With ecData + 1, a single failed OSD would stop a group's writes.
   [[nodiscard]] uint16_t usualMinSize() const;
   // "3x" or "4+2".
   [[nodiscard]] std::string redundancy() const;
@@ -94,8 +96,9 @@ struct Pool {
   [[nodiscard]] PgIndex pgOf(ChunkId chunk) const;
 };
 
-// OSDs refuse a client session if its id is less than `below` and is not in `alive`. Session ids
-// grow and are never reused, so this covers all ended sessions without listing them.
+// OSDs refuse a client session if its id is less than `below` and is not in `alive`. For example,
+// `below` = 5 and `alive` = {2} refuses the sessions 1, 3 and 4. Session ids grow and are never
+// reused, so these two fields can cover all ended sessions without listing each one.
 struct Fence {
   SessionId below;
   std::set<SessionId> alive;  // only ids that are less than `below`
@@ -111,8 +114,8 @@ struct ClusterMap {
   bool rebalancePaused = false;  // if true, data moves only to restore missing copies or shards
   PoolId poolsEnd;               // greater than every pool id ever used
 
-  // True if data requests of this session are refused. Always false for session 0 (daemons and
-  // tools).
+  // True if OSDs refuse the data requests of this session. Always false for session 0, which
+  // daemons and tools use.
   [[nodiscard]] bool fenced(SessionId session) const;
 
   [[nodiscard]] const OsdEntry* osd(OsdId id) const;

@@ -6,10 +6,11 @@
 
 namespace cairn {
 
-// True if the pool may store data on the OSD: the OSD is marked in, and its device class fits.
+// True if the pool may store data on the OSD: the OSD is marked in, and the pool accepts the OSD's
+// device class.
 bool serves(const OsdEntry& osd, const Pool& pool);
 
-// Ordered from good to bad. A group has the worst state that applies.
+// Ordered from good to bad. If several states apply to a group, the group has the worst of them.
 enum class PgState : uint8_t {
   kClean,       // all copies (or shards) are in sync, and no OSD is joining
   kRecovering,  // all copies are in sync, and data is moving to joining OSDs

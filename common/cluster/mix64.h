@@ -1,7 +1,7 @@
-// The 64-bit hash that maps chunks to groups: splitmix64 (Steele, Lea, Flood, "Fast splittable
-// pseudorandom number generators", OOPSLA 2014). Its values determine where each chunk is stored,
-// so the function must never change. The MDS also draws pseudorandom numbers from it when it
-// chooses the OSDs of a group.
+// The 64-bit hash that maps chunks to placement groups: splitmix64 (Steele, Lea, Flood, "Fast
+// splittable pseudorandom number generators", OOPSLA 2014). The hash values determine where each
+// chunk is stored, so the function must never change. The MDS also uses the function as a source of
+// pseudorandom numbers when choosing the OSDs of a group.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 // The settings of a daemon. A table gives the description, unit, bounds and default of each
-// setting. The values come from a TOML file and from flags. The table also produces the man page
-// cairn.conf(5).
+// setting. The man page cairn.conf(5) is generated from the table. The values of the settings come
+// from a TOML file and from command-line flags.
 //
 // main() loads the Config once, before the reactor runs, because reading the file blocks. A Config
 // never changes afterwards, so any thread may read it.
@@ -44,15 +44,15 @@ struct Setting {
 
 class Config {
  public:
-  // Reads `file` (if given) and then `overrides` ("section.key" -> text). A key with an empty value
-  // becomes unset, even if it has a default. One file may serve several programs: keys that belong
-  // to another program are validated and then ignored.
+  // Reads `file` (if given), and then applies `overrides`, which maps "section.key" to a value. A
+  // key with an empty value becomes unset, even if it has a default. Several programs may share one
+  // file, so keys that belong to another program are validated and then ignored.
   // Errors: kInvalid for an unknown key, a bad unit, a value out of bounds or a TOML error. The
   // message gives the file, line, key, reason and allowed values.
   static Result<Config> load(std::span<const Setting> table, std::optional<std::string> file,
                              const std::map<std::string, std::string>& overrides = {});
 
-  // Requires (asserted): `name` is in the table that was passed to load().
+  // All getters below assert that `name` is in the table that was passed to load().
   [[nodiscard]] int64_t integer(std::string_view name) const;  // kCount
   [[nodiscard]] uint64_t bytes(std::string_view name) const;
   [[nodiscard]] Duration duration(std::string_view name) const;
@@ -80,7 +80,7 @@ Result<uint64_t> parseBytes(std::string_view text);
 Result<Duration> parseDuration(std::string_view text);
 std::string formatBytes(uint64_t bytes);           // "1.5 GiB"
 std::string formatDuration(Duration duration);     // "250ms", exact
-std::string formatBounds(const Setting& setting);  // "1 to 7", "ssd, hdd"; "" if unbounded
+std::string formatBounds(const Setting& setting);  // "1 to 7", "0 or more", "ssd, hdd" or ""
 
 // Each program's table of settings. The tables are defined in common/config/tables.cc.
 std::span<const Setting> mdsSettings();

@@ -12,12 +12,13 @@ namespace cairn {
 uint32_t crc32c(Bytes bytes);
 // Given `crc` = crc32c(a), returns the CRC of the bytes `a` followed by the bytes `b`.
 uint32_t crc32cExtend(uint32_t crc, Bytes b);
-// The CRC of one block of zeros.
+// The CRC of one 4 KiB block of zeros.
 uint32_t crc32cZeroBlock();
 
-// One CRC for each 4 KiB block that the chunk range [offset, offset + bytes.size()) touches. The
-// CRC of a partial block covers only the given bytes. Messages carry checksums in this form
-// (osd.capnp).
+// `bytes` lies at `offset` in a chunk. Returns one CRC for each 4 KiB block of the chunk that
+// `bytes` touches. If `bytes` covers only a part of a block, the CRC covers only that part. For
+// example, 200 bytes at offset 4000 give two CRCs: of the first 96 bytes, and of the other 104.
+// Messages carry checksums in this form (osd.capnp).
 std::vector<uint32_t> blockCrcs(uint64_t offset, Bytes bytes);
 // True if `crcs` (little-endian, as on the wire) equal blockCrcs(offset, bytes).
 bool blockCrcsMatch(uint64_t offset, Bytes bytes, Bytes crcs);

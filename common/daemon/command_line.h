@@ -18,7 +18,7 @@ struct CommandLine {
 };
 
 // Returns the parsed command line, or an exit code: 0 after --help or --version, 2 after a usage
-// error. With an exit code, the text for the user has already been printed.
+// error. If the function returns an exit code, it has already printed the text for the user.
 std::variant<CommandLine, int> parseCommandLine(int argc, char** argv, const DaemonSpec& spec);
 
 }  // namespace cairn

@@ -7,16 +7,18 @@
 //   --ready-fd N             where to write the readiness line (default: standard output)
 // DaemonSpec::addOptions may add more options.
 //
-// Ready: when the daemon starts serving, it writes and flushes one line "ready HOST:PORT", and
-// sends sd_notify(3)'s READY=1 to NOTIFY_SOCKET. The parent process can wait for either.
+// Ready: when the daemon starts serving, it writes and flushes one line "ready HOST:PORT". It also
+// sends READY=1 to NOTIFY_SOCKET (see sd_notify(3)). The parent process can wait for the line or
+// for the notification.
 //
-// Signals: SIGTERM and SIGINT set `stopping()`; the daemon's main task then closes what it opened
-// and returns. If another such signal arrives at least one second later, the process ends at once.
-// SIGPIPE is ignored.
+// Signals: SIGTERM and SIGINT set the event Daemon::stopping(). The daemon's main task then closes
+// everything that it opened, and returns. If a second SIGTERM or SIGINT arrives at least one second
+// after the first, the process ends at once. SIGPIPE is ignored.
 //
-// Exit code: the main task's return value, or 2 after a usage error. Any other failure prints
-// "PROGRAM: SUBJECT: REASON; REMEDY" on standard error and exits with 1. Under a service manager,
-// the exit code is 78 instead of 1 if only an administrator can fix the error.
+// Exit code: the main task's return value, or 2 after a usage error. After any other failure, the
+// daemon prints "PROGRAM: SUBJECT: REASON; REMEDY" on standard error and exits with 1. Under a
+// service manager, an error that only an administrator can fix gives 78 instead of 1, so that the
+// daemon is not restarted.
 //
 // Thread: the reactor runs on the thread that calls runDaemon().
 #pragma once
@@ -44,14 +46,15 @@ struct DaemonSpec {
   // holds `log_level` and `metrics_listen`.
   std::string section;
   std::span<const Setting> settings;
-  // Optional. Adds the command-line options that only this daemon has. The variables that they set
-  // must outlive runDaemon().
+  // Optional. Adds the command-line options that only this daemon has. The variables that receive
+  // the values of these options must outlive runDaemon().
   std::function<void(CLI::App&)> addOptions;
-  // Optional; called after the command line is parsed. Returns true if the process is to do a
-  // one-off job instead of serving. In that case no metrics port is opened.
+  // Optional; called after the command line is parsed. Returns true if the command line asks for a
+  // one-off job instead of a running service. In that case no metrics port is opened.
   std::function<bool()> isErrand;
-  // How much of the buffer pool's memory to register with io_uring, if that memory can be locked.
-  // For daemons that move data between disk and network.
+  // How much of the buffer pool's memory to register with io_uring. Registration succeeds only if
+  // the process may lock that much memory. Useful for daemons that move data between disk and
+  // network.
   size_t registeredBytes = 0;
 };
 
@@ -64,18 +67,19 @@ class Daemon {
 
   [[nodiscard]] Env& env() { return env_; }
   [[nodiscard]] const Config& config() const { return config_; }
-  // Set by SIGTERM or SIGINT. The main task must then close what it opened and return.
+  // Set by SIGTERM or SIGINT. The main task must then close everything that it opened, and return.
   [[nodiscard]] Event& stopping() { return stopping_; }
-  // Announces, once, that the daemon serves at `endpoint` ("HOST:PORT").
+  // Announces that the daemon serves at `endpoint` ("HOST:PORT"). Later calls do nothing.
   void ready(const std::string& endpoint);
   // Sets the check that answers /healthz. Without a check, the answer is "ok". `health` must stay
   // callable until it is replaced.
   void setHealth(std::function<Result<void>()> health) { health_ = std::move(health); }
   [[nodiscard]] Result<void> health() const { return health_ ? health_() : Result<void>{}; }
 
-  // The address at which peers reach this daemon. Returns SECTION.advertise if that is set.
-  // Otherwise returns the host of SECTION.listen with `port`; a wildcard address is replaced by the
-  // host name.
+  // The address at which peers reach this daemon. SECTION below stands for DaemonSpec::section.
+  //   - If the setting SECTION.advertise is set, returns its value.
+  //   - Otherwise returns the host of SECTION.listen, combined with `port`. If that host is a
+  //     wildcard such as 0.0.0.0, hostName() is used instead.
   [[nodiscard]] Result<Endpoint> advertised(uint16_t port) const;
 
   [[nodiscard]] static std::string hostName();

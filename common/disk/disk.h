@@ -22,9 +22,9 @@ class File {
   // The operation keeps its Buffers alive until it ends. A device error is kIo.
   // A read past the end of the file fails with kInvalid.
   virtual Task<Result<void>> read(Buffer into, uint64_t offset) = 0;
-  // The data is readable when the write completes. With `durable` (RWF_DSYNC) it is then also
-  // durable; otherwise only after sync(). A power loss may keep all, none or any subset of the
-  // 4 KiB blocks of an unsynced write.
+  // The data is readable when the write completes. If `durable` is set (RWF_DSYNC), the data is
+  // also durable at that point. Otherwise the data is durable only after sync(). A power loss may
+  // keep all, none or any subset of the 4 KiB blocks of an unsynced write.
   virtual Task<Result<void>> write(std::vector<Buffer> parts, uint64_t offset, bool durable) = 0;
   // Makes durable every write that completed before this call.
   virtual Task<Result<void>> sync() = 0;
@@ -34,8 +34,9 @@ class File {
 struct OpenOptions {
   // Create the file with this size and reserve its space. Fails with kExists if the file exists.
   std::optional<uint64_t> createBytes = {};
-  // With createBytes: also zero this many bytes at the start, so that later writes there do not
-  // change the file's extent metadata.
+  // If createBytes is set, open() also writes this many zero bytes at the start of the file. The
+  // first write to any reserved space changes the file's extent metadata. The zeros are that first
+  // write, so later writes to the zeroed range do not change this metadata.
   uint64_t zeroBytes = 0;
   bool writable = true;
   // If true, the file is opened exclusively (flock on files, O_EXCL on block devices). open() then
@@ -47,11 +48,11 @@ class Disk {
  public:
   virtual ~Disk() = default;
   // Fails with kNotSupported if the file system refuses O_DIRECT. The message names the file system
-  // and says what to use instead.
+  // and suggests alternatives.
   virtual Task<Result<std::unique_ptr<File>>> open(std::string path, OpenOptions options) = 0;
-  // Creates a directory that only its owner may enter, and any missing parents. Returns false if
-  // the directory already existed. A simulated disk lets open() create a file even if the file's
-  // directory does not exist.
+  // Creates a directory that only its owner may enter. Also creates any missing parents. Returns
+  // false if the directory already existed. A simulated disk needs no directories: its open()
+  // creates a file even if the file's directory does not exist.
   virtual Task<Result<bool>> makeDirectory(std::string /*path*/) { co_return false; }
   // Removes an empty directory, or a file that is not open. Errors: kNotFound, kNotEmpty.
   virtual Task<Result<void>> remove(std::string path) {

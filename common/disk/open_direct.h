@@ -16,8 +16,8 @@ struct DirectFile {
 };
 
 // As Disk::open. If the call creates the file, it writes `options.zeroBytes` zero bytes at the
-// file's start. These zeros, the file's name and its size are durable on return. If the call fails,
-// it removes any file that it created.
+// file's start. These zeros, the file's name and the file's size are durable on return. If the call
+// fails after creating the file, it removes the file again.
 Result<DirectFile> openDirect(const std::string& path, const OpenOptions& options);
 
 // As Disk::makeDirectory and Disk::remove; durable when they return.

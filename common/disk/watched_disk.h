@@ -3,11 +3,12 @@
 // Latency alone is a poor measure: even on a good disk, the last of many operations waits for all
 // the others. Instead, this class measures *lost time*:
 //   - While the oldest operation in flight is older than kSlow, lost time grows by 1 s per second.
-//     Otherwise it shrinks by 0.2 s per second.
-//   - Each completed operation reduces lost time. The amount is the operation's duration on a slow
-//     hard disk: about 15 ms for a small read.
-// So a burst of large writes leaves no lost time. But if a disk takes a second per operation, much
-// of the elapsed time counts as lost.
+//     Otherwise lost time shrinks by 0.2 s per second.
+//   - Each completed operation reduces lost time by the time that a slow hard disk would need for
+//     that operation: about 15 ms for a small read.
+// During a burst of large writes, a good disk completes enough work to cancel the growth, so no
+// lost time remains. But if a disk takes a second per operation, much of the elapsed time counts as
+// lost.
 //
 // Opening and removing are not watched. One reactor thread.
 #pragma once
@@ -38,11 +39,11 @@ class WatchedDisk final : public Disk {
     return disk_.freeBytes(std::move(path));
   }
 
-  // Updates and returns the lost time. Call this several times a second: the time between two
-  // updates counts as at most 0.3 s, because a longer gap may be a stall of the process, not of the
-  // disk.
+  // Updates and returns the lost time. Call this several times a second, because the time between
+  // two updates counts as at most 0.3 s. The reason for this cap is that a longer gap may be a
+  // stall of the process, not of the disk.
   [[nodiscard]] Duration lost();
-  // When an operation was last seen to be slow.
+  // The last time at which an operation in flight was seen to be older than kSlow.
   [[nodiscard]] TimePoint slowAt() {
     look();
     return slowAt_;
@@ -53,8 +54,8 @@ class WatchedDisk final : public Disk {
   [[nodiscard]] Duration oldest() const {
     return began_.empty() ? Duration::zero() : clock_.now() - began_.front();
   }
-  // Tests an idle disk: reads from the largest open file into `into`, at a position derived from
-  // `where`, and syncs that file.
+  // Tests an idle disk: reads from the largest open file into `into`, and syncs that file. `where`
+  // may be any number; it selects the position of the read.
   Task<void> probe(Buffer into, uint64_t where);
 
  private:

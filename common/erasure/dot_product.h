@@ -1,7 +1,9 @@
-// Sums of products in GF(2^8) over whole buffers, by ISA-L: the basis of encoding, rebuilding and
-// updating. into[r][i] = sum over s of coefficients[r][s] * from[s][i].
+// Computes sums of products in GF(2^8) over whole buffers, using ISA-L. Encoding, rebuilding of
+// shards and updating of parity all use this operation. For each row r and each byte position i:
+// into[r][i] = the sum, over all sources s, of coefficients[r][s] * from[s][i].
 //
-// Thread: any; const after construction. Buffers: any alignment, distinct, at most INT_MAX bytes.
+// An object does not change after construction, so any thread may use it. Buffers may have any
+// alignment, must be distinct, and may hold at most INT_MAX bytes.
 #pragma once
 
 #include <array>
@@ -20,13 +22,14 @@ class DotProduct {
 
   // For each row r, overwrites into[r] with that row's sum over all buffers in `from`.
   void compute(const uint8_t* const* from, uint8_t* const* into, size_t length) const;
-  // Adds the term of one source to every row's sum in `into`.
+  // For each row r, adds coefficients[r][source] * from[i] to every byte into[r][i].
   void addTerm(unsigned source, const uint8_t* from, uint8_t* const* into, size_t length) const;
 
  private:
   unsigned sources_;
   unsigned rows_;
-  // Opaque: the layout depends on ISA-L's version and the processor. Always pass the tables whole.
+  // The layout of these tables depends on ISA-L's version and on the processor. Treat the array as
+  // opaque, and always pass the whole array to ISA-L.
   alignas(64) std::array<uint8_t, size_t{32} * kMaxSources * kMaxRows> tables_{};
 };
 

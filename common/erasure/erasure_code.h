@@ -34,7 +34,8 @@ class ErasureCode {
   static constexpr bool supports(unsigned k, unsigned m) {
     return k >= kMinData && k <= kMaxData && m >= kMinParity && m <= kMaxParity;
   }
-  // Requires: `supports(k, m)`. Keep one object per pool, because it caches decoders.
+  // Requires: `supports(k, m)`. Keep one object per pool, because the object caches *decoders*. A
+  // decoder holds the coefficients that rebuild one set of shards from another set.
   ErasureCode(unsigned k, unsigned m);
   ErasureCode(const ErasureCode&) = delete;
   ErasureCode& operator=(const ErasureCode&) = delete;
@@ -47,11 +48,12 @@ class ErasureCode {
   void encode(std::span<const uint8_t* const> data, std::span<uint8_t* const> parity,
               size_t length) const;
 
-  // Rebuilds the `wanted` shards (data or parity) from the `present` ones. Shard i goes to into[i].
-  // `from` and `into` are indexed by shard number and may be the same array. If a shard is neither
-  // wanted nor present, its pointers are ignored. `wanted` and `present` are disjoint. If more than
-  // k shards are present, the k shards with the lowest numbers are read. Allocates no memory if a
-  // recent call had the same source shards and the same `wanted`.
+  // Rebuilds the `wanted` shards (data or parity) from the `present` ones. A present shard i is
+  // read from from[i], and a wanted shard i is written to into[i]. All other entries are ignored.
+  // `from` and `into` may be the same array. If more than k shards are present, only the k with the
+  // lowest numbers are read. The call allocates no memory if a recent call read the same k shards
+  // and had the same `wanted`.
+  // Requires: `wanted` and `present` are disjoint.
   // Errors: kUnavailable if fewer than k shards are present; nothing is written then.
   Result<> reconstruct(std::span<const uint8_t* const> from, ShardSet present,
                        std::span<uint8_t* const> into, ShardSet wanted, size_t length) const;
@@ -82,7 +84,7 @@ class ErasureCode {
   const std::vector<uint8_t> generator_;
   const DotProduct encoder_;
 
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // guards the members below
   mutable std::map<Pattern, Cached> decoders_;
   mutable uint64_t uses_ = 0;
 };

@@ -1,9 +1,10 @@
-// Opens a database without changing a byte of it. LevelDB writes whenever it opens a database: it
-// converts the log to a table, starts a new log and MANIFEST, and removes old files. Here all of
-// that happens in an in-memory overlay of the existing files.
+// Lets LevelDB open a database without changing a byte on disk. LevelDB writes whenever it opens a
+// database: it converts the log to a table, starts a new log and MANIFEST, and removes old files.
+// FrozenEnv keeps all these changes in memory, in an *overlay* over the existing files.
 //
-// After freeze() no file can be created: background compactions fail, and reads continue. The
-// overlay's memory use is therefore bounded by the size of the log. Thread-safe.
+// After freeze() no file can be created. Reads continue to work, but background compactions fail,
+// and so cannot copy the database's tables into the overlay. The overlay's memory use is therefore
+// bounded by the size of the log. Thread-safe.
 #pragma once
 
 #include <map>
@@ -52,7 +53,7 @@ class FrozenEnv final : public leveldb::EnvWrapper {
   // True if the overlay hides this file of the base environment.
   [[nodiscard]] bool isHidden(const std::string& name);
 
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::map<std::string, std::shared_ptr<Bytes>> files_;
   std::set<std::string> removed_;  // hidden files of the base environment
   bool frozen_ = false;

@@ -46,7 +46,8 @@ class KvIterator {
   [[nodiscard]] virtual bool valid() const = 0;
   [[nodiscard]] virtual std::string_view key() const = 0;  // valid until the iterator moves
   [[nodiscard]] virtual std::string_view value() const = 0;
-  // Why the iteration stopped: ok at the end, kCorrupt or kIo otherwise.
+  // Tells why the iteration stopped. Succeeds if the iterator reached the end of the keys. Fails
+  // with kCorrupt or kIo if a read failed.
   [[nodiscard]] virtual Result<void> status() const = 0;
 };
 
@@ -55,10 +56,12 @@ class Kv {
   virtual ~Kv() = default;
   // kNotFound, kCorrupt or kIo on failure.
   virtual Result<std::string> get(std::string_view key) = 0;
-  // Writes the batch atomically. The batch survives a crash of this process. It is sure to survive
-  // a power loss only after sync(), or if `durable` is set; `durable` blocks this thread until the
-  // disk has the data. If a batch survives a power loss, so do all earlier batches. After a failed
-  // write or sync, all later writes and syncs fail until the database is reopened.
+  // Writes the batch atomically.
+  //   - Once the call has returned, the batch survives a crash of this process.
+  //   - The batch is sure to survive a power loss only after sync(). With `durable`, no sync() is
+  //     needed, but the call blocks this thread until the disk has the data.
+  //   - If a batch survives a power loss, all earlier batches survive too.
+  // After a failed write or sync, all later writes and syncs fail until the database is reopened.
   virtual Result<void> write(KvBatch& batch, bool durable = false) = 0;
   // Iterates over a consistent snapshot, which does not show later writes.
   virtual std::unique_ptr<KvIterator> iterate() = 0;
@@ -72,8 +75,9 @@ struct KvOptions {
   size_t cacheBytes = 64u << 20;
   bool createIfMissing = true;
   bool errorIfExists = false;
-  // If true, no file is changed or created. Batches can still be written, but they last only as
-  // long as the Kv. The caller must ensure that no other process has the database open.
+  // If true, no file is changed or created. Batches can still be written, but they stay in memory
+  // and are lost when the Kv is destroyed. The caller must ensure that no other process has the
+  // database open.
   bool readOnly = false;
 };
 
@@ -84,10 +88,11 @@ class KvFactory {
   virtual ~KvFactory() = default;
   virtual Result<std::unique_ptr<Kv>> open(Reactor& reactor, const std::string& path,
                                            KvOptions options) = 0;
-  // Removes a database that is not open, with everything in it. Fails with kBusy if the database is
-  // open anywhere. Succeeds if it does not exist.
+  // Removes a database with all its contents. Fails with kBusy if any process has the database
+  // open. Succeeds if the database does not exist.
   virtual Result<void> destroy(const std::string& path) = 0;
-  // The file system of the databases, for other files stored next to them (record_file.h).
+  // The file system that holds the databases. Use it for other files that are stored next to the
+  // databases (record_file.h).
   virtual leveldb::Env& files() = 0;
 };
 

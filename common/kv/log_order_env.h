@@ -1,21 +1,26 @@
-// A LevelDB environment that makes logs durable in order, for a store that syncs rarely.
+// A LevelDB environment that makes LevelDB's write-ahead logs durable in the order in which they
+// were written. It is meant for a store that syncs rarely.
 //
-// LevelDB appends to one log until the memtable is full, then starts another. With sync=false it
-// never syncs the old log. A later synced write then makes the new log durable, but not the tail of
-// the old log. If power fails before the old memtable is written as a table, writes in the *middle*
-// of the history are lost. This wrapper keeps three invariants:
+// LevelDB appends to one log until the memtable is full, then starts another log. With sync=false
+// it never syncs the old log. A later synced write then makes the new log durable, but not the tail
+// of the old log. If power fails before the old memtable is written as a table, that tail is lost
+// while newer writes survive: the history has a hole in the *middle*. This wrapper keeps three
+// invariants:
 //
-//   1. A log is fully durable before the next one accepts its first record. So a power loss always
-//      leaves a prefix of the writes, synced or not. If a batch with an "applied up to here" mark
-//      survives, all earlier batches survive too.
-//   2. Each open of the database starts a new log. The older logs are durably retired before the
-//      new one takes its first write. LevelDB retires them during the open: it replaces the file
-//      CURRENT by a rename, so that CURRENT names a new MANIFEST. LevelDB does not sync the rename;
-//      this wrapper does. Otherwise a power loss could undo it, and LevelDB would replay the old
-//      logs and then the new one. That is unsafe: an earlier crash may have torn the old logs.
-//   3. After a log fails once (append, flush or sync), neither it nor a later log accepts writes
-//      until the database is reopened. After a failed append the log may end in half a record, and
-//      after a failed fsync the kernel may have dropped the pages.
+//   1. A log is fully durable before the next log accepts its first record. So the writes that
+//      survive a power loss are always a prefix of all writes, whether or not they were synced. For
+//      example, if a batch with the caller's "applied up to here" mark survives, all earlier
+//      batches survive too.
+//   2. Each time the database is opened, LevelDB starts a new log and *retires* the older logs, so
+//      that it will not replay them again. The retirement is durable before the new log takes its
+//      first write. To retire the logs, LevelDB writes a new MANIFEST. It then replaces the file
+//      CURRENT, which holds the MANIFEST's name, by a rename. LevelDB does not sync the rename, so
+//      this wrapper syncs it. Otherwise a power loss could undo the rename, and LevelDB would
+//      replay the old logs and then the new log. That replay is unsafe, because an earlier crash
+//      may have torn the old logs.
+//   3. After an append, flush or sync of a log has failed, no log accepts writes until the database
+//      is reopened. The reason is that after a failed append the log may end in half a record, and
+//      after a failed fsync the kernel may have dropped the unwritten pages.
 //
 // The wrapper also lets syncLog() run on another thread while appends continue. (LevelDB's own
 // synced write blocks every writer during the fsync.)
@@ -34,8 +39,8 @@
 
 namespace cairn {
 
-// The current log file. One thread at a time may call append and flush. Any thread may call sync at
-// any time; it makes all previously flushed data durable.
+// The current log file. One thread at a time may call append() and flush(). Any thread may call
+// sync() at any time. sync() makes all previously flushed data durable.
 class LogSink {
  public:
   virtual ~LogSink() = default;
@@ -44,7 +49,8 @@ class LogSink {
   virtual leveldb::Status sync() = 0;
 };
 
-// One for each open database. `base` is not owned; if it is null, the host's file system is used.
+// Each open database needs its own LogOrderEnv. `base` is not owned. If `base` is null, the host's
+// file system is used.
 class LogOrderEnv final : public leveldb::EnvWrapper {
  public:
   explicit LogOrderEnv(leveldb::Env* base);
@@ -53,7 +59,7 @@ class LogOrderEnv final : public leveldb::EnvWrapper {
   // Returns the sink of the newest log. Call this on the writing thread; any thread may then sync
   // the sink. Null before the database is open.
   [[nodiscard]] std::shared_ptr<LogSink> currentLog();
-  // Calls sink.sync(), and enforces invariant 3 if it fails. Any thread.
+  // Calls sink.sync(). If the sync fails, all later writes fail too (invariant 3). Any thread.
   leveldb::Status syncLog(LogSink& sink);
   // True if LockFile failed because the lock is already held.
   [[nodiscard]] bool lockRefused() const { return lockRefused_; }
@@ -72,7 +78,7 @@ class LogOrderEnv final : public leveldb::EnvWrapper {
   const bool onHost_;
   bool lockRefused_ = false;
   std::atomic<bool> failed_{false};
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   leveldb::Status firstFailure_;
   std::shared_ptr<LogSink> current_;
 };

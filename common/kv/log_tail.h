@@ -1,9 +1,11 @@
-// Finds the end of a LevelDB log (or MANIFEST) whose tail a power loss left zero-filled.
+// A power loss can leave zeros at the end of a LevelDB log (or MANIFEST). These functions find
+// where the valid records of such a log end.
 //
 // Log format (LevelDB doc/log_format.md): a log consists of 32 KiB blocks. Each record has a crc (4
 // bytes, the masked CRC32C of type and payload), a length (2 bytes), a type (1 byte) and a payload.
-// A record never crosses a block boundary. A logical record is either one FULL record or the
-// sequence FIRST MIDDLE* LAST.
+// A record never crosses a block boundary. A *logical record* is the data of one write. It is
+// stored either as one FULL record, or in fragments: a FIRST record, any number of MIDDLE records,
+// and a LAST record.
 #pragma once
 
 #include <cstddef>
@@ -21,12 +23,14 @@ struct LogPart {
   std::string_view payload;
   bool whole = false;  // true if the length and the type are valid and the checksum matches
 };
-// The next part at or after `pos`; nullopt if the log ends before or within that part.
+// Returns the first LogPart that starts at or after `pos`. Returns nullopt if the rest of the log
+// is too short to hold the whole part.
 std::optional<LogPart> nextLogPart(std::string_view log, size_t pos);
 
-// Returns the offset at which to cut `log`: the start of the first logical record that is torn by
-// the zero-filled tail. Returns nullopt if there is nothing to cut. Also returns nullopt if the
-// first bad record ends before the zeros begin: that is real damage, which LevelDB must report.
+// Returns the offset at which to cut `log`: the start of the first logical record that the zeros at
+// the log's end have damaged. Returns nullopt if there is nothing to cut. Also returns nullopt if
+// the first bad record ends before the zeros begin. The zeros cannot explain such a record, so it
+// is real damage, which LevelDB must report.
 std::optional<size_t> tornLogTail(std::string_view log);
 
 }  // namespace cairn

@@ -13,8 +13,8 @@ struct Manifest {
   uint64_t log = 0;           // number of the oldest write-ahead log still needed; 0: none yet
 };
 
-// Returns nullopt if the MANIFEST is damaged or empty. A torn end is not damage: it is ignored, as
-// LevelDB ignores it.
+// Returns nullopt if the MANIFEST is damaged or empty. A partly written record at the end does not
+// count as damage. Like LevelDB, this function ignores such a record.
 std::optional<Manifest> readManifest(std::string_view bytes);
 
 }  // namespace cairn

@@ -1,6 +1,6 @@
-// A file of records, ascending by key: one LevelDB table, compressed and with a checksum for each
-// block. It is created atomically. Any thread may use an object, but only one thread at a time.
-// Calls are blocking.
+// A file of records, sorted by key. The file is one LevelDB table, compressed and with a checksum
+// for each block. The file is created atomically. Any thread may use a reader or a writer, but only
+// one thread at a time. All calls block.
 #pragma once
 
 #include <memory>
@@ -32,7 +32,8 @@ class RecordFile {
   // Errors: kNotFound; kCorrupt if the file is damaged, truncated or not a record file.
   static Result<std::unique_ptr<RecordFile>> open(leveldb::Env& files, const std::string& path);
   virtual ~RecordFile() = default;
-  // The iterator verifies each block's checksum (see status()). It must not outlive the file.
+  // The iterator verifies each block's checksum, and reports a mismatch through
+  // KvIterator::status(). The iterator must not outlive the RecordFile.
   virtual std::unique_ptr<KvIterator> iterate() = 0;
 };
 

@@ -1,5 +1,5 @@
-// One owner's read and write locks on byte ranges of one file. Implements the range arithmetic of
-// POSIX record locks for the MDS and clients. Pure; any thread.
+// The read locks and write locks that one owner holds on byte ranges of one file. Splits and merges
+// the ranges as POSIX record locks require. Used by the MDS and by clients. Pure; any thread.
 #pragma once
 
 #include <compare>
@@ -13,7 +13,8 @@ namespace cairn {
 
 // Ordered by strength: each type includes the rights of the earlier ones.
 enum class LockType : uint8_t { kNone, kRead, kWrite };
-// Locks of flock(2), or byte-range locks. Locks in different spaces never conflict (LOCKS.md).
+// The two kinds of lock: flock(2) locks and byte-range locks. A lock of one kind never conflicts
+// with a lock of the other kind (LOCKS.md).
 enum class LockSpace : uint8_t { kFlock, kRange };
 
 inline constexpr uint64_t kLastLockByte = INT64_MAX;
@@ -28,16 +29,17 @@ struct LockPiece {
 
 class LockRanges {
  public:
-  // Replaces the locks in the range of `piece`; type kNone unlocks the range. Adjacent pieces of
-  // the same type are merged with `piece`, and the merged piece has `piece.pid`.
+  // Replaces the locks in the range of `piece` with `piece`. If `piece.type` is kNone, the range is
+  // unlocked. Adjacent pieces of the same type are merged with `piece`, and the merged piece gets
+  // `piece.pid`.
   void set(const LockPiece& piece);
   // The pieces in the range, clipped to it.
   [[nodiscard]] std::vector<LockPiece> within(uint64_t start, uint64_t end) const;
-  // The first piece that would conflict if another owner locked the range with `type`. The piece is
-  // not clipped to the range.
+  // Returns the first piece that conflicts with another owner's request to lock [start, end] with
+  // `type`. The piece is not clipped to that range.
   [[nodiscard]] std::optional<LockPiece> excluding(uint64_t start, uint64_t end,
                                                    LockType type) const;
-  // True if setting the piece would release or downgrade a lock.
+  // True if set(piece) would release a lock, or would turn a write lock into a read lock.
   [[nodiscard]] bool lessened(const LockPiece& piece) const;
   [[nodiscard]] std::vector<LockPiece> all() const { return within(0, kLastLockByte); }
   [[nodiscard]] bool empty() const { return pieces_.empty(); }

@@ -18,8 +18,8 @@ enum class LogLevel : uint8_t { kDebug, kInfo, kWarning, kError };
 // Accepts "debug", "info", "warning" and "error". Returns false for any other text.
 bool parseLogLevel(std::string_view text, LogLevel& level);
 
-// One key (lower case, no blanks) and its value, as text. Values with blanks, quotes or bytes that
-// are not text are quoted and escaped when written. Long values are truncated.
+// One key (lower case, no blanks) and its value, as text. In the log, a value is quoted and escaped
+// if it contains blanks, quotes or unprintable bytes. Long values are truncated.
 struct LogField {
   std::string_view key;
   std::string value;
@@ -39,7 +39,8 @@ std::string formatUtc(WallNs wallNs);
 // is dropped.
 class Log {
  public:
-  // `fd` is not owned; -1 drops everything. `component` names the daemon ("mds", "osd.3").
+  // `fd` is not owned. If `fd` is -1, nothing is written. `component` names the daemon ("mds",
+  // "osd.3").
   Log(Clock& clock, int fd, std::string component, LogLevel level = LogLevel::kInfo);
   virtual ~Log() = default;
   void debug(std::string_view event, std::initializer_list<LogField> fields = {}) {

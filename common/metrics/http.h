@@ -1,9 +1,9 @@
 // An HTTP server for browsers, curl and Prometheus: GET /metrics (Prometheus text format 0.0.4) and
 // GET /healthz ("ok", or 503 and the reason). HTTP/1.1, one request per connection.
 //
-// Owned by a daemon; all calls on the reactor's thread. Peers are not trusted. A request is limited
-// to 8 KiB and ten seconds. If 64 connections are open and another arrives, the server closes the
-// oldest. A malformed request gets status 400, and its connection is closed.
+// A daemon owns the server, and makes all calls on the reactor's thread. Peers are not trusted. A
+// request is limited to 8 KiB and ten seconds. If 64 connections are open and another arrives, the
+// server closes the oldest. A malformed request gets status 400, and its connection is closed.
 #pragma once
 
 #include <functional>
@@ -19,13 +19,14 @@ namespace cairn {
 
 inline constexpr size_t kMaxHttpRequestBytes = 8 * kKiB;
 
-// The first line of a request, which alone determines the response.
+// The first line of a request. The response does not depend on the rest of the request.
 struct HttpRequest {
   std::string_view method;
   std::string_view path;  // without the query
 };
-// `head` is everything up to the blank line. Pure, so that it can be fuzzed. A syntax error gives
-// kInvalid with a description. The result points into `head`.
+// `head` is the text of a request up to the blank line that ends the headers. The function is pure,
+// so that it can be fuzzed. A syntax error gives kInvalid with a description. The result points
+// into `head`.
 Result<HttpRequest> parseHttpRequest(std::string_view head);
 
 class MetricsServer {
@@ -41,7 +42,8 @@ class MetricsServer {
   void setHealth(std::function<Result<void>()> health) { health_ = std::move(health); }
   // Starts to listen and serve. Fails with kBusy if the port is in use; the message names the port.
   Result<void> start();
-  // Ends all connections and waits for them. May be called more than once.
+  // Closes all connections, and waits until the tasks that serve them have ended. May be called
+  // more than once.
   Task<void> close();
   // The listening port. If port 0 was requested, this is the port that start() picked.
   [[nodiscard]] uint16_t port() const;

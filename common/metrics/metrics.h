@@ -1,7 +1,7 @@
-// Counters, gauges and latency histograms, shown in Prometheus text format (version 0.0.4). One
-// registry per daemon; updates and rendering on the reactor's thread. Components keep references to
-// their metrics, so that metric names do not appear in their logic. See common/metrics/http.h for
-// the server that shows them.
+// Counters, gauges and latency histograms, shown in Prometheus text format (version 0.0.4). Each
+// daemon has one registry. Update and render the metrics only on the reactor's thread. A component
+// registers each metric once and keeps a reference to it, so metric names do not appear in the
+// component's logic. See common/metrics/http.h for the server that shows the metrics.
 #pragma once
 
 #include <array>
@@ -20,7 +20,8 @@
 namespace cairn {
 
 // Counts durations in exponential buckets from 1 us to 113 s. There are four buckets per power of
-// two, so quantiles are accurate to within 19 %. Durations above 113 s count in the last bucket.
+// two, so each bucket's bound is 19 % above the previous bound. Quantiles are therefore accurate to
+// within 19 %. Durations above 113 s count in the last bucket.
 class LatencyHistogram {
  public:
   void record(Duration d);
@@ -56,14 +57,16 @@ class MetricsRegistry {
   // Returns the counter `cairn_<name>_total`. `labels` must already be formatted (`op="read"`).
   // References stay valid for the registry's life; the same name and labels give the same counter.
   uint64_t& counter(std::string name, std::string help, std::string labels = {});
-  // Registers `cairn_<name>`. render() calls `sample`, so `sample` must stay callable until the
-  // registry is destroyed or a gauge with the same name and labels replaces this one.
+  // Registers the gauge `cairn_<name>`. render() calls `sample` to get the gauge's value. `sample`
+  // must stay callable until the registry is destroyed, or until another gauge() call with the same
+  // name and labels replaces it.
   void gauge(std::string name, std::string help, std::function<double()> sample,
              std::string labels = {});
   // Registers these metrics with the label op="<name>": cairn_op_total, cairn_op_errors_total,
   // cairn_op_in_flight, cairn_op_seconds{quantile=…} and cairn_op_latency_seconds. The quantiles
-  // cover the time since the start. cairn_op_latency_seconds is a histogram, so Prometheus can sum
-  // it over daemons and compute rates from it. References stay valid for the registry's life.
+  // cover the whole time since the daemon started. cairn_op_latency_seconds is a histogram, so
+  // Prometheus can sum it over daemons and compute rates from it. The returned reference stays
+  // valid for the registry's life.
   OpMetrics& op(const std::string& name);
   struct Sum {
     uint64_t count = 0;
@@ -82,7 +85,8 @@ class MetricsRegistry {
     std::string labels;
     std::function<double()> sample;
   };
-  // Prometheus wants all samples of one name together. Deques keep references valid.
+  // All metrics that have the same name. Prometheus requires their samples to be listed together.
+  // `samples` is a deque, so that references to its elements stay valid when it grows.
   template <class Sample>
   struct Family {
     std::string help;
@@ -93,8 +97,9 @@ class MetricsRegistry {
   std::map<std::string, OpMetrics> ops_;
 };
 
-// Counts one operation from construction to destruction. The operation counts as failed unless ok()
-// was called or done() got a successful result.
+// Measures one operation, which lasts from the OpTimer's construction to its destruction. By
+// default the operation counts as failed. To count it as successful, call ok(), or call done() with
+// a successful result.
 class OpTimer {
  public:
   OpTimer(OpMetrics& op, Clock& clock) : op_(op), clock_(clock), start_(clock.now()) {
