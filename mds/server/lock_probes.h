@@ -3,12 +3,12 @@
 // application may have released a lock by closing its file, and the MDS may not know that yet. One
 // reactor thread.
 //
-// At most one probe per session and inode is in flight, however many requests need one. A probe's
-// reply counts only for the requests that arrived before the probe was sent. Later requests need
-// the next probe, which is sent as soon as that reply arrives.
+// At most one probe per session and inode is in flight, however many requests need one. The reply
+// to a probe counts only for the requests that arrived before the probe was sent. A later request
+// needs another probe, which is sent as soon as the first probe is answered.
 //
-// If a probe times out, lock requests for that inode stop waiting for that session. The session
-// gets no new probe for the inode until its late reply arrives.
+// If a probe times out, lock requests for the probe's inode stop waiting for the probed session.
+// The session gets no new probe for that inode until it answers the old probe.
 #pragma once
 
 #include <functional>
@@ -35,11 +35,13 @@ class LockProbes {
   using Push = std::function<void(const LockProbe&)>;
   LockProbes(Reactor& reactor, Push push) : reactor_(reactor), push_(std::move(push)) {}
 
-  // Returns the probe to wait for. It is sent at once or, if another probe is in flight, after the
-  // reply to that one. If the probe in flight has timed out, no new probe is sent, and settled() is
-  // true at once for the returned probe.
+  // Returns the probe to wait for. There are three cases for this session and inode:
+  //   - No probe is in flight. The returned probe is sent at once.
+  //   - An earlier probe is in flight. The returned probe is sent when the earlier one is answered.
+  //   - An earlier probe has timed out. Nothing is sent, and the returned probe is settled() at
+  //     once.
   LockProbe ask(SessionId session, InodeId ino);
-  // True if the probe was answered or timed out, or the session is gone.
+  // True if the probe was answered or has timed out, or if the session is gone.
   [[nodiscard]] bool settled(const LockProbe& probe) const;
   // While a Waiter exists, its `wait` is woken whenever any probe may have become settled.
   class Waiter {
@@ -64,8 +66,8 @@ class LockProbes {
   void drop(SessionId session);
   // True if the session has an unanswered probe that has not timed out.
   [[nodiscard]] bool awaits(SessionId session) const;
-  // Marks the probes that were sent before `sentBefore` as timed out. Skips the probes of the
-  // sessions in `ending`, which are about to be expired.
+  // Marks the probes that were sent before `sentBefore` as timed out. Skips the probes to the
+  // sessions in `ending`; those sessions are about to be expired.
   void giveUp(TimePoint sentBefore, const std::vector<SessionId>& ending);
   // Call after the MDS was paused for `gap`. That time does not count towards a probe's timeout.
   void forgive(Duration gap);

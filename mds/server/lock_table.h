@@ -1,16 +1,16 @@
 // Records the file locks that are held, and the requests that wait for one
-// (common/schema/LOCKS.md). It grants locks as Linux does on one machine. This is a plain data
-// structure whose calls never block; locks.h does the waiting. Kept in memory only: sessions
-// reclaim their locks after a restart of the MDS. One reactor thread.
+// (common/schema/LOCKS.md). The table grants locks as Linux does on one machine. This is a plain
+// data structure whose calls never block; locks.h does the waiting. Kept in memory only: after a
+// restart of the MDS, sessions reclaim (list again) their locks. One reactor thread.
 //
 // Each inode has two independent LockSpaces: one for flock(2) locks, and one for byte-range locks.
 // Invariant: if an owner has a write lock on a byte, no other owner locks that byte in the same
 // LockSpace.
 //
-// Costs: one owner's locked ranges (pieces) are found in logarithmic time. A request is compared
-// with the locks of every other owner in the same LockSpace of the inode. A request for a read lock
-// skips this comparison if no write lock is held there. Dropping a session or an inode takes time
-// proportional to its locks.
+// Costs: a *piece* is one locked range. A search among one owner's pieces takes logarithmic time. A
+// request is compared with the locks of every other owner in the same LockSpace of the inode. A
+// request for a read lock skips this comparison if that LockSpace holds no write lock. Dropping a
+// session or an inode takes time proportional to the number of its locks.
 #pragma once
 
 #include <list>
@@ -55,12 +55,13 @@ class LockTable {
   LockTable(const LockTable&) = delete;
   LockTable& operator=(const LockTable&) = delete;
 
-  // Locks or unlocks. On a conflict, if `wait` is given, queues the request under that id and
-  // returns kWaiting. The id must be unique among the session's waiting requests. kTooMany means
-  // that one of the kMax limits below is reached. A refused request has no effect, with one
-  // exception: a request that changes the type of a flock always releases the old lock first.
+  // Locks or unlocks. If the request conflicts with a lock and `wait` is set, queues the request
+  // and returns kWaiting. The value of `wait` becomes the request's id, and must be unique among
+  // the session's waiting requests. kTooMany means that one of the kMax limits below is reached. A
+  // refused request has no effect, with one exception. A request that converts a flock(2) lock
+  // between read and write releases the old lock first, even if the request is then refused.
   LockOutcome set(const FileLock& lock, std::optional<uint64_t> wait, TimePoint now = {});
-  // The conflicting lock with the lowest offset.
+  // Of the held locks that conflict with `lock`, returns the one with the lowest offset.
   [[nodiscard]] std::optional<FileLock> test(const FileLock& lock) const;
   // The sessions that hold conflicting locks.
   [[nodiscard]] std::set<SessionId> inTheWay(const FileLock& lock) const;
@@ -68,21 +69,22 @@ class LockTable {
   bool cancel(SessionId session, uint64_t wait);
   [[nodiscard]] bool waits(SessionId session, uint64_t wait) const;
 
-  // Replaces all locks of the session with `locks`, and cancels its waits. An entry of `locks` that
-  // conflicts with a held lock is skipped. Returns false if any was skipped.
+  // Replaces all locks of the session with `locks`, and cancels its waiting requests. An entry of
+  // `locks` that conflicts with a held lock is skipped. Returns false if any entry was skipped.
   bool replace(SessionId session, const std::vector<FileLock>& locks);
   void dropSession(SessionId session) { replace(session, {}); }
   // Drops the locks of a deleted inode. Each waiting request is granted (see takeGrants()), so that
   // its wait ends. The locks granted in this way are dropped at once.
   void dropInode(InodeId ino);
 
-  // The grants to waiters since the last call, in order.
+  // Returns, in order, the waiting requests that were granted since the last call.
   std::vector<LockGrant> takeGrants() { return std::exchange(grants_, {}); }
-  // Grows with each lock or unlock. Each reply and grant carries this number, so that clients can
-  // apply them in order.
+  // A number that grows with each lock or unlock. Each reply and each grant carries the number, so
+  // that a client can apply replies and grants in the right order.
   [[nodiscard]] uint64_t serial() const { return serial_; }
 
-  // A process whose locks block waiting requests. `since` is when the oldest such request arrived.
+  // A process whose locks block waiting requests. `since` is when the oldest of those requests
+  // arrived.
   struct Blocker {
     SessionId session;
     uint32_t pid = 0;
@@ -129,11 +131,11 @@ class LockTable {
   [[nodiscard]] bool blocked(const File& file, const FileLock& lock) const;
   [[nodiscard]] bool wouldDeadlock(const File& file, const FileLock& lock) const;
   [[nodiscard]] bool tooMany(const File& file, const FileLock& lock) const;
-  // True if it released or downgraded any range.
+  // Records the lock or unlock. True if any range was released or downgraded.
   bool apply(File& file, const FileLock& lock);
   void enqueue(File& file, const Wait& wait);
   void dequeue(File& file, Waits::iterator wait);
-  // Grants the waits that have no conflict left.
+  // Grants the waiting requests that have no conflict left.
   void wake(const Key& key);
   void tidy(const Key& key);
   void tidy(SessionId session);

@@ -1,14 +1,14 @@
-// The server's side of file locks (common/schema/LOCKS.md): requests against the lock table, grants
-// to waiters, the grace period after a restart, and the choice of sessions to expire. One reactor
-// thread.
+// The server's side of file locks (common/schema/LOCKS.md). It applies requests to the lock table,
+// sends grants to waiting clients, handles the grace period after a restart, and chooses sessions
+// to expire. One reactor thread.
 //
-// A request does not block on a conflicting lock: the reply says that it is queued, and the grant
-// is pushed later. A reply is delayed in only two cases:
+// A request does not block on a conflicting lock: the reply says that the request is queued, and
+// the MDS pushes the grant to the client later. A reply is delayed in only two cases:
 //   - After a restart, a request waits for other sessions to *reclaim* (list again) their locks.
 //   - Before a request is refused, each session with a conflicting lock gets a *probe*, which asks
 //     whether the lock is still held (lock_probes.h). The request waits for the answers.
-// Both waits are short, because overdue() limits the wait for a silent session. Both end early if
-// the request's connection closes.
+// Both waits are short, because a session that stays silent is expired (overdue()). Both waits end
+// early if the request's connection closes.
 #pragma once
 
 #include <functional>
@@ -28,8 +28,9 @@ namespace cairn::mds {
 class Locks {
  public:
   // `push` sends a grant if the session is connected. If a request of session A frees a lock that
-  // session B waits for, B's grant may be sent before A's reply. But B always gets its own
-  // "waiting" reply before its grant. `reactor` and `sessions` must outlive this object.
+  // session B waits for, B's grant may be sent before A's reply. But B's grant never overtakes the
+  // reply which tells B that its request is queued. `reactor` and `sessions` must outlive this
+  // object.
   using Push = std::function<void(const LockGrant&)>;
   Locks(Reactor& reactor, const Sessions& sessions, Push push, LockProbes::Push probe)
       : reactor_(reactor),
@@ -37,8 +38,8 @@ class Locks {
         push_(std::move(push)),
         probes_(reactor, std::move(probe)) {}
 
-  // Begins the grace period. The server does not know the locks of a session from before the
-  // restart until that session reclaims. So it must assume that the session could hold any lock.
+  // Begins the grace period, in which the sessions from before the restart reclaim their locks.
+  // Until such a session has reclaimed, the server must assume that it could hold any lock.
   void start(TimePoint now) { started_ = now; }
 
   struct Done {
@@ -48,21 +49,21 @@ class Locks {
   // Locks or unlocks. If the request conflicts with a lock and `wait` is set, the request is
   // queued, with the value of `wait` as its id. Without `wait`, a conflicting request is refused.
   // Errors: kUnavailable, kBusyTryLater (see Caller); kInvalid if the session has not reclaimed, or
-  // already has a queued request with that id.
+  // if it already has a queued request with the id `wait`.
   Task<Result<Done>> set(Caller& caller, FileLock lock, std::optional<uint64_t> wait);
-  // Refuses all requests of `lock.owner` on `lock.ino` that have no reply yet. Call it when that
-  // owner is gone. Otherwise such a request could still be granted, and the ownerless lock would
-  // block later requests.
+  // Refuses all requests of `lock.owner` on `lock.ino` that have no reply yet. Call abandon() when
+  // that owner is gone. Otherwise such a request could still be granted, and the ownerless lock
+  // would block later requests.
   void abandon(const FileLock& lock);
   Task<Result<std::optional<FileLock>>> test(Caller& caller, FileLock lock);
   void cancel(SessionId session, uint64_t wait) { table_.cancel(session, wait); }
-  // Handles the reply to a probe. A close(2) releases locks, but the MDS may learn of that late.
-  // So a session first reports such unlocks, and then replies to the probe. These reports cover
-  // every close(2) of the inode that finished before the probe was sent.
+  // Handles the reply to a probe. A close(2) releases locks, but the MDS may learn of these unlocks
+  // late. So a probed session first reports the unlocks, and then replies to the probe. The reports
+  // cover every close(2) of the inode that finished before the probe was sent.
   void probed(const LockProbe& probe) { probes_.answered(probe); }
 
-  // Replaces all locks of the session and cancels its waits. False if the session claims a lock
-  // that another session holds, which a correct client never does.
+  // Replaces all locks of the session and cancels its queued requests. False if one of `locks`
+  // conflicts with another session's lock. A correct client never lists a conflicting lock.
   bool reclaimed(SessionId session, const std::vector<FileLock>& locks);
   // Call after the reply to the session's reclaim.
   void resendProbes(SessionId session) { probes_.resend(session); }
@@ -72,11 +73,11 @@ class Locks {
 
   // Returns the sessions to expire: those that have been silent for `silence` and block another
   // session. Session A blocks session B if:
-  //   - B waits for A's lock, reclaim or probe reply, or
+  //   - B waits for A to release a lock, to reclaim, or to answer a probe; or
   //   - A's lock has just caused a request of B to be refused.
   // The call also times out each probe that has been unanswered for longer than `silence`, so that
-  // lock requests stop waiting for it. It does not time out probes to the sessions that it returns:
-  // requests wait for those probes until drop() is called for the session.
+  // lock requests stop waiting for that probe. Probes to the returned sessions are an exception:
+  // requests keep waiting for such a probe until drop() is called for its session.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence);
   // The server was paused for `gap`; that time does not count towards timeouts.
   void forgive(Duration gap) {
@@ -101,8 +102,8 @@ class Locks {
   // Waits until every other session has reclaimed, or the request is abandoned.
   Task<Result<void>> settled(Caller& caller, const Asking& asking);
   void wakeUnsettled();
-  // Probes each session that holds a conflicting lock. Waits until each of them has answered, timed
-  // out or ended. Returns early if the request is abandoned.
+  // Probes each session that holds a conflicting lock. Waits until each of these sessions has
+  // answered or ended, or its probe has timed out. Returns early if the request is abandoned.
   Task<Result<void>> askHolders(Caller& caller, const Asking& asking);
   void pushGrants();
 

@@ -1,15 +1,17 @@
 // The search for the newest cluster map, after the metadata was restored from a dump. The restored
-// map has stale in-sync lists: an OSD that left a group after the dump could become that group's
-// primary and serve old data. Each OSD stores the newest cluster map that it has acted on. The
-// search asks all OSDs for their maps and adopts the newest. One reactor thread.
+// map may list an OSD as in sync although the OSD left its group after the dump. That OSD could
+// become the group's primary and serve old data. Each OSD stores the newest cluster map that it has
+// used. The search asks all OSDs for their maps and adopts the newest. One reactor thread.
 //
 // During the search (StateMachine::mapLost()):
 //   - no OSD holds a lease, so nothing is read or written, and requests wait;
 //   - registrations and heartbeats of OSDs change nothing; each OSD keeps its id.
-// The search waits for an answer from every OSD that has sent a heartbeat, and from every OSD that
-// is up in the newest map found so far. An OSD that is down in that map and has sent no heartbeat
-// need not answer: it has held no lease since it went down, and so has acted on no newer map. An
-// administrator can end the wait for an OSD by marking it out (skip()).
+// The search waits for an answer from two kinds of OSD:
+//   - every OSD that has sent a heartbeat during the search;
+//   - every OSD that is up in the newest map found so far.
+// The remaining OSDs of that map are down and need not answer. Such an OSD has held no lease since
+// it went down, so it cannot have used a newer map. An administrator can end the wait for an OSD by
+// marking it out (skip()).
 //
 // An OSD of an older release stores no map. Such an OSD counts as having answered.
 #pragma once
@@ -31,13 +33,15 @@ class MapSearch {
       : env_(env), state_(state), proposer_(proposer) {}
 
   [[nodiscard]] bool lasts() const { return state_.mapLost(); }
-  // The id for an OSD that registers. Returns `known`, the id in the OSD's hello, if that is set.
-  // Otherwise looks up `store`, the UUID of the OSD's store, in the newest map so far. Errors:
-  // kUnavailable if that map lacks `store`; the OSD must retry later.
+  // The id for an OSD that registers. `known` is the id that the OSD sent when it connected, and
+  // `store` is the UUID of its store. Returns `known` if it is set. Otherwise looks up `store` in
+  // the newest map found so far. Errors: kUnavailable if that map lacks `store`; the OSD must retry
+  // later.
   Task<Result<OsdId>> idFor(OsdId known, Uuid store);
-  // Handles a heartbeat and fills in `reply`. When it completes, the search may be over.
+  // Handles a heartbeat and fills in `reply`. The call ends the search if no more answers are
+  // missing.
   Task<Result<void>> heartbeat(schema::Heartbeat::Reader beat, schema::MapReply::Builder reply);
-  // Stops waiting for this OSD, until the next start of this server.
+  // Stops waiting for this OSD. Not durable: after a restart, the MDS waits for the OSD again.
   void skip(OsdId id) { told_.insert(id); }
   // The OSDs whose maps are still missing.
   [[nodiscard]] std::set<OsdId> missing() const;

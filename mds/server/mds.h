@@ -30,25 +30,25 @@ struct MdsOptions {
   // Enough connections for all sessions, plus OSDs and tools.
   RpcLimits limits{.maxConnections = Sessions::kMaxSessions + 8192};
   ServerOptions server;  // Mds itself sets `cluster`, `directory`, `advertise` and `onFatal`
-  // Returns the address to advertise for the bound port. If this function is not set, the address
-  // is the host of `listen` with that port.
+  // Given the port on which the server listens, returns the address to advertise. If this function
+  // is not set, the server advertises the host of `listen` with that port.
   std::function<Result<Endpoint>(uint16_t port)> addr;
-  // Optional; meant for use with `create`. start() calls it after it has created or opened the
-  // database and the log, and before the server listens.
+  // Optional; meant for use with `create`. start() calls this function after creating or opening
+  // the database and the log, and before the server listens.
   std::function<Result<void>()> onMade;
 };
 
 class Mds {
  public:
-  // Opens or makes the database and the log, replays, then listens. A failure leaves nothing
-  // running. `env` must outlive the server.
+  // Opens or creates the database and the log, replays the log, and then listens for requests. A
+  // failure leaves nothing running. `env` must outlive the server.
   static Task<Result<std::unique_ptr<Mds>>> start(Env& env, MdsOptions options);
   ~Mds();  // requires: stop() has completed
   Mds(const Mds&) = delete;
   Mds& operator=(const Mds&) = delete;
 
-  // Refuses new requests, ends running ones, and closes the log. Call it once. The destructor
-  // closes the database.
+  // Refuses new requests, ends the running requests, and closes the log. Call stop() only once. The
+  // destructor closes the database.
   Task<void> stop();
 
   // Set when the log or the database has failed; the metadata then cannot be changed any more.

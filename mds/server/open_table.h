@@ -1,5 +1,5 @@
-// Records which session has which inode open. Volatile: sessions reclaim their open files after a
-// restart. One reactor thread.
+// Records which session has which inode open. Kept in memory only: after a restart of the MDS,
+// sessions reclaim (list again) their open files. One reactor thread.
 #pragma once
 
 #include <cstddef>

@@ -1,13 +1,14 @@
 // Frees (*purges*) orphans, in steps. An *orphan* is an inode of one or both of these kinds:
-//  - It is unlinked. It is purged once it has no *holders*: sessions that may have it open.
+//  - It is unlinked. It is purged once it has no *holders*. A holder is a session that may have the
+//    inode open.
 //  - It has *condemned* chunks, which a truncation has cut off but not freed. These chunks are
 //    purged even while the inode is linked or has holders.
 // One reactor thread.
 //
-// The keeper does not track individual closes. Instead, each pass over the orphans compares their
-// holders (Orphan::holders) with the inodes that the sessions have open (Sessions), and removes the
-// holders that have closed the orphan. So the next pass finds any close that was missed, or lost in
-// a crash.
+// The keeper does not track individual closes. Instead, it makes passes over all orphans. For each
+// recorded holder (Orphan::holders), a pass checks whether that session still has the orphan open
+// (Sessions). If not, the pass removes the holder. So even if a close was missed or was lost in a
+// crash, the next pass finds that the orphan is closed.
 #pragma once
 
 #include "common/base/env.h"

@@ -1,22 +1,24 @@
 // Tracks the liveness of OSDs: heartbeats, leases, and the commands that mark an OSD down, up or
-// lost. Heartbeat data is kept in memory only, except for the progress of stores. One reactor
-// thread.
+// lost. Heartbeat data is kept in memory only. The exception is each OSD's *progress*, a count of
+// the durable writes of its store (see recordProgress()). One reactor thread.
 //
-// Why marking an OSD down is safe: the OSD's lease starts when it sends a heartbeat. Our timeout
-// starts when that heartbeat arrives, and is longer than the lease. So the lease has ended when we
-// decide to mark the OSD down. From then on, we hold back the replies to its heartbeats until the
-// command that marks it down is applied. So the OSD gets no new lease on the old map, in which it
-// is still up. As a result, an OSD that is down in the map holds no lease.
+// Why marking an OSD down is safe: the OSD's lease starts when it sends a heartbeat. The MDS's
+// timeout starts later, when that heartbeat arrives, and is longer than the lease. So the lease has
+// ended when the MDS decides to mark the OSD down. From then on, the MDS holds back its replies to
+// the OSD's heartbeats, until the command that marks the OSD down is applied. So the OSD gets no
+// new lease on the old map, in which it is still up. As a result, an OSD that is down in the map
+// holds no lease.
 //
-// Why adopted() exists: an OSD that replaces another in a group must not serve while the old one
-// may still serve. An OSD serves only under a lease, and only by its current map: it *acts on* that
-// map. An OSD process never goes back to an older map, and a new process has no lease before its
-// first heartbeat reply. For each OSD, `actsOn` is the epoch of the oldest map that it may act on:
+// Why adopted() exists: an OSD that replaces another in a group must not serve while the replaced
+// OSD may still serve. An OSD serves only while it holds a lease. It then follows the cluster map
+// that it has: it *acts on* that map. An OSD process never goes back to an older map, and a new
+// process has no lease before its first heartbeat reply. For each OSD, `actsOn` is the epoch of the
+// oldest map that the OSD may act on:
 //   - If the OSD was up when this server started, `actsOn` is 0 (any map) until the OSD reports an
 //     epoch.
-//   - When the OSD is marked down, or registers after a restart, `actsOn` is unset (no map). The
-//     next heartbeat reply sets it to the epoch of the current map.
-//   - While it is set, `actsOn` rises with the epochs that the OSD reports in its heartbeats.
+//   - When the OSD is marked down, or when a new process of the OSD registers, `actsOn` is unset
+//     (no map). The next heartbeat reply sets `actsOn` to the epoch of the current map.
+//   - While `actsOn` is set, it rises with the epochs that the OSD reports in its heartbeats.
 // adopted() is the minimum of all `actsOn` that are set: no OSD acts on an older map, now or later.
 #pragma once
 
@@ -38,8 +40,8 @@ struct RecoveryProgress {
   uint64_t chunksLeft = 0, bytesLeft = 0, bytesPerSec = 0;
 };
 
-// Totals over all OSDs. `oldestNs` is when the least recently scrubbed group was scrubbed (Unix
-// time; 0: never).
+// Totals over all OSDs. `oldestNs` is the oldest of the groups' last scrub times (Unix time). It is
+// 0 if no OSD has reported such a time.
 struct ScrubProgress {
   uint64_t groupsLeft = 0, errorsFound = 0, errorsRepaired = 0, unrepairable = 0;
   WallNs oldestNs = 0;
@@ -65,27 +67,28 @@ class OsdMonitor {
   // Call after the OSD's registration has been applied.
   void registered(OsdId id);
   // Records a heartbeat, and marks the OSD up if it is down in the map. The caller must then reply
-  // with the map and a lease, without suspending between this call's end and the reply. Errors:
-  // kNotFound if the OSD must register (again).
+  // with the map and a lease. It must not suspend between the end of this call and the reply.
+  // Errors: kNotFound if the OSD must register (again).
   Task<Result<void>> heartbeat(schema::Heartbeat::Reader beat);
   // Call when an OSD has given up its lease and stopped serving because its disk stalls (the disk
   // is *unfit*, see unfit_osds.h). The next check() marks the OSD down.
   void resigned(OsdId id);
-  // Marks an OSD down if it has been silent for too long. Marks it lost (puts it out, so that its
-  // data is rebuilt on other OSDs) if it has been down for too long.
+  // Marks an OSD down if it has been silent for too long. Marks an OSD *lost* if it has been down
+  // for too long. A lost OSD is marked out, so that its data is rebuilt on other OSDs.
   Task<void> check();
-  // Makes the progress that the OSDs have reported durable (mds/ops/osd_progress.cc). Proposes one
-  // command for all OSDs, or none if no store has changed.
+  // Durably records the progress that the OSDs have reported (mds/ops/osd_progress.cc). Proposes
+  // one command for all OSDs. Does nothing if no OSD has reported new progress.
   Task<void> recordProgress();
-  // Logs a warning if the store has lost changes. Call before the registration is proposed.
+  // Logs a warning if `registration` shows that the OSD's store has lost changes. Call before the
+  // registration is proposed.
   void warnIfSetBack(schema::OsdRegister::Reader registration) const;
   // The server was paused for `gap`, ending at `now`. That time does not count as silence.
   void forgive(Duration gap, TimePoint now);
 
   [[nodiscard]] Duration lease() const { return options_.lease; }
   // Every OSD that may serve has a map of this epoch or a newer one. The result is 0 while the
-  // epoch of such an OSD is unknown: the OSD was up when this server started, and has not reported
-  // an epoch since.
+  // epoch of any such OSD is unknown. An OSD's epoch is unknown if the OSD was up when this server
+  // started, and has not reported an epoch since.
   [[nodiscard]] MapEpoch adopted() const;
   // The number of the OSD's heartbeats since this server started. If the number grows by two after
   // a moment T, the OSD was alive after T. The first of the two heartbeats may have been sent
@@ -95,15 +98,15 @@ class OsdMonitor {
   [[nodiscard]] ClusterMap currentMap() const;
   // The pools that use a nearly full OSD, in ascending order.
   [[nodiscard]] std::vector<PoolId> nearlyFull() const;
-  // If too many OSDs are down at once, check() marks none of them lost. Returns a message that
-  // explains this and says what to do. The message is empty if few enough OSDs are down, or if no
-  // OSD is due to be marked lost (Options::outAfter).
+  // If too many OSDs are down at once, check() marks none of them lost. whyNotOut() then returns a
+  // message that explains this and says what to do. There is a message only once an OSD has been
+  // down for Options::outAfter. In all other cases the result is empty.
   [[nodiscard]] std::string whyNotOut() const;
   // How long the OSD has been down. Time before this server started does not count.
   [[nodiscard]] Duration downFor(OsdId id) const;
   [[nodiscard]] size_t upCount() const;
-  // The time since which every check() has found all groups writable. It is never before start().
-  // Groups without any in-sync member are ignored.
+  // Every check() after the returned time has found all groups writable. The time is never earlier
+  // than the call of start(). Groups without any in-sync member are ignored.
   [[nodiscard]] TimePoint writableSince() const { return writableSince_; }
   // The activity reported by the OSDs that are up.
   [[nodiscard]] std::map<OsdId, Activity> activities() const;
@@ -112,8 +115,8 @@ class OsdMonitor {
   [[nodiscard]] ScrubProgress scrub() const;
   // The disks for which bad blocks were reported.
   [[nodiscard]] std::map<OsdId, DiskDamage> damagedDisks() const;
-  // Groups in which some block has no intact copy on an OSD that is up. Errors: kBusy if an OSD
-  // that is up has not reported yet.
+  // damaged() returns the groups that have a block with no intact copy. Only copies on OSDs that
+  // are up count. Errors: kBusy if an OSD is up but has not sent a heartbeat yet.
   using GroupKey = std::pair<PoolId, PgIndex>;
   [[nodiscard]] Result<std::set<GroupKey>> damaged() const;
 
@@ -124,7 +127,7 @@ class OsdMonitor {
     std::optional<MapEpoch> actsOn;
     bool judged = false;  // true while a command that marks the OSD down is in flight
     uint64_t beats = 0;
-    uint64_t progress = 0;  // the greatest that `incarnation` has reported
+    uint64_t progress = 0;  // the greatest progress that `incarnation` has reported
     uint64_t bytesUsed = 0, bytesTotal = 0, bytesReserved = 0;
     bool nearlyFull = false;
     bool told = false;  // set once the OSD's current process (`incarnation`) has sent a heartbeat

@@ -1,11 +1,11 @@
-// The path of a change: command -> log -> state machine -> reply. Stamps commands with the leader's
-// time and a random number, and returns each reply to the caller that proposed the command. One
-// reactor thread.
+// The path of a change: command -> log -> state machine -> reply. The Proposer stamps each command
+// with this server's time and a random number. It returns each reply to the caller that proposed
+// the command. One reactor thread.
 //
-// The random number matches an applied command to the propose() that waits for it. The log index
-// cannot do that, because propose() learns the index only after the command is applied. The order
-// of the commands cannot do it either: with a replicated log, a server also applies commands that
-// another server proposed, and no local propose() waits for those.
+// When a command is applied, its random number identifies the propose() call that waits for it. The
+// log index cannot serve this purpose, because propose() learns the index only after the command is
+// applied. The order of the commands does not help either. With a replicated log, a server also
+// applies commands that another server proposed, and no local propose() waits for those commands.
 #pragma once
 
 #include <functional>
@@ -35,7 +35,7 @@ class Draft {
 class Proposer {
  public:
   // Called for every applied command, in order, before the command's propose() returns. Also called
-  // for the commands that are replayed at the start.
+  // for the commands that are replayed when the MDS starts.
   using Observer = std::function<void(schema::Command::Reader, const Applied&)>;
   // Called at the end of onCommitted(), after all commands of that call were applied.
   using AfterGroup = std::function<void()>;
@@ -48,8 +48,9 @@ class Proposer {
   // Called by CommandLog with committed commands. Applies them to the state machine.
   Result<void> onCommitted(LogIndex first, std::span<const Bytes> commands);
 
-  // Returns the state machine's serialized MdsReply (see Applied), or its Error. Durable when it
-  // completes. If an error stops the log, onFatal is called before propose() returns.
+  // Logs and applies the command. Returns the state machine's serialized MdsReply (see Applied), or
+  // the command's Error. The command is durable when the call completes. If an error stops the log,
+  // onFatal is called before propose() returns.
   Task<Result<std::string>> propose(Draft draft);
 
   // Called once when the log or the database has failed: no further change is possible.

@@ -1,7 +1,8 @@
 // Builds the replies to queries from the current state: lookup, getattr, readdir, readlink,
-// extended attributes, chunks, resolve. Leases are granted through `grants`, as part of the reply.
-// One reactor thread. Nothing here waits. If another session may be writing a file
-// (Leases::behind), the caller must first wait for that session's write lease to be returned.
+// extended attributes, chunks, resolve. A method with a `grants` parameter also grants leases, as
+// part of the reply. One reactor thread. Nothing here waits. If another session may be writing a
+// file (Leases::behind), the caller must wait until that session has returned its write lease, and
+// only then build the reply.
 #pragma once
 
 #include "mds/server/leases.h"
@@ -14,14 +15,15 @@ class Queries {
   Queries(StateMachine& state, const Leases& leases) : state_(state), leases_(leases) {}
 
   using Grants = Leases::Grants;
-  // `found` is the result of state.lookup(). `leases` is true if the session takes leases. For a
-  // missing name, such a session gets the reply `none`, which it can cache under a lease on the
-  // directory. Any other session gets the error kNotFound.
+  // `found` is the result of state.lookup(). `leases` is true if the session can hold leases. If
+  // the name does not exist, such a session gets the reply `none`, which it can cache under a lease
+  // on the directory. A session that cannot hold leases gets the error kNotFound instead.
   Result<OutMessage> lookup(InodeId parent, const Result<Inode>& found, bool leases,
                             Grants& grants);
   OutMessage attr(const Inode& inode, Grants& grants);
-  // Returns a page of entries from StateMachine::readdir, within the limits of admission.h. For a
-  // session that takes leases, omits the attributes of files that another session may be writing.
+  // Returns a page of entries from StateMachine::readdir, within the limits of admission.h. If
+  // `leases` is true (see lookup()), omits the attributes of files that another session may be
+  // writing.
   Result<OutMessage> readdir(schema::Readdir::Reader args, SessionId session, bool leases,
                              Grants& grants);
   Result<OutMessage> readlink(const Inode& inode);
@@ -34,7 +36,7 @@ class Queries {
   // The reply to an open or lease request: the attributes and the start of the chunk map.
   Result<OutMessage> entry(const Inode& inode, Grants& grants, LeaseMode wanted = LeaseMode::kRead,
                            const Leases::Claim* claim = nullptr);
-  // The same, written into an existing reply.
+  // Like entry(), but writes into an existing reply.
   Result<void> writeEntry(schema::Entry::Builder entry, const Inode& inode, Grants& grants,
                           LeaseMode wanted, const Leases::Claim* claim = nullptr);
 

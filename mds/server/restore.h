@@ -14,7 +14,8 @@ struct RestoreOptions {
   std::string dump;
   uint64_t logBytes = 0;
   // The directory into which the restored server writes its dumps. Any *.moves files that lie
-  // beside `dump` are copied there. These files record the chunks that were moved between pools.
+  // beside `dump` are copied into this directory. These files record the chunks that were moved
+  // between pools.
   std::string backups;
 };
 
@@ -23,10 +24,10 @@ struct Restored {
   std::string replaced;  // where the earlier metadata was moved; empty: there was none
 };
 
-// Durable when it completes. Builds the new metadata beside the old, and then exchanges the two by
-// several renames. An error or a crash before the renames leaves the old metadata in place. After
-// an error or a crash between the renames, the daemon refuses to start until the restore is
-// repeated.
+// Durable when it completes. Builds the new metadata in a subdirectory, and then replaces the old
+// metadata with it. The replacement takes several renames. An error or a crash before the renames
+// leaves the old metadata in place. After an error or a crash between the renames, the daemon
+// refuses to start until the restore is repeated.
 // Errors: kBusy (a daemon uses the directory), kWrongCluster, kCorrupt (the dump is damaged), any
 // file system error.
 Task<Result<Restored>> restoreMetadata(Env& env, RestoreOptions options);

@@ -1,8 +1,8 @@
 // Decides which scheduled snapshots are kept. A retention such as "24h7d4w" consists of parts. The
-// part "24h" keeps one snapshot, the newest, from each of the last 24 clock hours; hours without a
-// snapshot do not count towards the 24. "7d" and "4w" do the same for days and weeks. A snapshot
-// stays if any part keeps it. Units: m minutes, h hours, d days, w weeks (from Monday), M months, y
-// years, all in UTC. Pure functions.
+// part "24h" selects the 24 latest clock hours that have a snapshot, and keeps the newest snapshot
+// of each such hour. "7d" and "4w" do the same for days and weeks. A snapshot stays if any part
+// keeps it. Units: m minutes, h hours, d days, w weeks (from Monday), M months, y years, all in
+// UTC. Pure functions.
 #pragma once
 
 #include <string_view>
@@ -14,7 +14,7 @@
 
 namespace cairn::mds {
 
-using Retention = std::vector<std::pair<uint32_t, char>>;  // how many, of which unit
+using Retention = std::vector<std::pair<uint32_t, char>>;  // (count, unit) for each part
 
 Result<Retention> parseRetention(std::string_view text);
 // Returns the snapshots to remove. `all` is in time order.

@@ -3,8 +3,8 @@
 // for its concepts. One reactor thread.
 //
 // A change is durable when it is acknowledged. If a change carries a session and a sequence number,
-// the state machine applies it exactly once, however often it is sent. Reads see every change
-// acknowledged before them.
+// the state machine applies it exactly once, however often it is sent. A read sees every change
+// that was acknowledged before the read began.
 #pragma once
 
 #include <functional>
@@ -52,7 +52,7 @@ struct ServerOptions {
   Duration clientLease = 5s;
   Duration osdOutAfter = 10min;
   Duration sessionTimeout = 60s;
-  Duration recallTimeout = 60s;  // time a live session has to answer a recall
+  Duration recallTimeout = 60s;  // time limit for a live session to answer a recall
   Duration gcInterval = 1s;
   std::string directory;          // holds the metadata; empty: free space is not watched
   uint64_t reserve = 128 * kMiB;  // with fewer bytes free in `directory`, nothing new is created
@@ -82,8 +82,9 @@ class Server final : public RpcHandler {
   // sessions, and starts the background work. `log` must live until close() completes. Errors:
   // kWrongCluster if the database belongs to another cluster.
   Task<Result<void>> start(CommandLog& log);
-  // Cancels a running dump (a backup of the database, backups.h). Call it before closing the
-  // RpcServer: some requests wait for the dump, which may take minutes.
+  // Cancels a running dump (a backup of the database, backups.h). Call endDump() before closing the
+  // RpcServer. Closing waits for all requests, and a request may be waiting for the dump, which can
+  // take minutes.
   void endDump() { backups_.stop(); }
   // Call after the RpcServer is closed. Ends the background work and makes a last checkpoint.
   Task<void> close();
@@ -109,7 +110,8 @@ class Server final : public RpcHandler {
     OsdId osd;  // set if the peer is an OSD and has been given an id
     Caller caller;
     // After it reconnects, a client *reclaims*: it lists its open files, leases and locks again,
-    // perhaps in several requests. The next two fields carry state from one request to the next.
+    // perhaps in several requests. `reclaimSerial` and `locks` carry state from one of these
+    // requests to the next.
     uint64_t reclaimSerial = 0;   // from Leases::reclaim(); 0 if no reclaim is in progress
     std::vector<FileLock> locks;  // locks that this reclaim has listed so far
   };
@@ -137,9 +139,10 @@ class Server final : public RpcHandler {
   void pushAccessed(SessionId session, const std::vector<InodeId>& inodes);
   void addTimes(Answer& answer, InodeId ino);
   // requests.cc: queries. If another session may have pending writes to the inode, a query first
-  // calls settle(), which waits for those writes. settle() also sets `claim`, the query's place in
-  // the queue for the inode's leases. While the claim exists, no later request of another session
-  // gets a lease on the inode. The query must keep the claim until its reply is built.
+  // calls settle(), which waits until those writes are committed. settle() also fills in `claim`.
+  // The claim is the query's place in the inode's queue of requests (claims.h). While the claim
+  // exists, no later request of another session gets a lease on the inode. The query must keep the
+  // claim until its reply is built.
   using MaybeClaim = std::optional<Leases::Claim>;
   Task<Answer> lookup(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> queryInode(schema::MdsRequest::Reader request, InodeId ino, RpcPeer& peer);
@@ -168,7 +171,8 @@ class Server final : public RpcHandler {
     std::string file = {};  // not empty: only this file of `dir`
   };
   Result<InodeId> checkSnapshot(const Wanted& wanted, bool repeated);
-  // Pass `request` if a client asked for the snapshot, so that a retry is recognized.
+  // Pass `request` if a client asked for the snapshot, so that a retry of that request is
+  // recognized.
   Task<Result<uint64_t>> takeSnapshot(Wanted wanted, Caller& caller,
                                       schema::MdsRequest::Reader request = {});
   Answer schedules();
@@ -186,7 +190,7 @@ class Server final : public RpcHandler {
   Answer status();
   [[nodiscard]] Activity activity() const;
   void writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder reply);
-  // Fills in the list of nearly full pools, whether space is being freed, and the current time.
+  // Sets three fields: the nearly full pools, whether space is being freed, and the current time.
   void writeSpace(schema::MapReply::Builder reply);
   // lock_requests.cc
   Task<Answer> lock(schema::MdsRequest::Reader request, RpcPeer& peer);
@@ -230,8 +234,8 @@ class Server final : public RpcHandler {
   Backups backups_;
   MapSearch search_;
   std::unique_ptr<Auditor> auditor_;
-  // The map epoch in our metadata when this server started. If an OSD's first heartbeat reports a
-  // higher epoch, our metadata is an old copy (map_search.h).
+  // The map epoch that the metadata had when this server started. If an OSD's first heartbeat
+  // reports a higher epoch, this server's metadata is an old copy (map_search.h).
   MapEpoch before_;
   std::set<OsdId> met_;
   CommandLog* log_ = nullptr;
@@ -245,7 +249,7 @@ class Server final : public RpcHandler {
   MapEpoch pushed_;                                           // the last epoch announced to peers
   std::set<PoolId> placed_;  // pools in which every group has at least one in-sync member
   bool serving_ = false;
-  // Lets gauges detect that this Server is destroyed.
+  // Lets the metrics gauges, which outlive this Server, detect that it has been destroyed.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   Event stopped_, snapshotRemoved_;
   Caller scheduler_;

@@ -2,15 +2,15 @@
 // whether it has *reclaimed* (listed its open files and leases) since this server started. One
 // reactor thread.
 //
-// An *orphan* is an inode that has lost its last name. It is kept while a live session *holds* it,
-// that is, may have it open. After a restart the MDS knows no open files or leases. So until a
-// session has reclaimed, it counts as a holder of every inode, and requests that could conflict
-// with that session's leases wait (leases.h).
+// An *orphan* is an inode that has lost its last name. A session *holds* an inode if it may have
+// the inode open. An orphan is kept while a live session holds it. After a restart the MDS knows no
+// open files or leases. So until a session has reclaimed, it counts as a holder of every inode.
+// Until then, a request also waits if it could conflict with a lease of that session (leases.h).
 //
 // A session that has reclaimed holds the inodes that it has open. It may also hold a file that its
 // reclaim did not list. Suppose that a request created and opened a file, and the reply was lost in
-// the restart. The client does not know that file yet, so it cannot list it. The session holds such
-// a file until the client has retried the request and acknowledged the reply.
+// the restart. The client does not know that file yet, so the reclaim cannot list the file. The
+// session holds such a file until the client has retried the request and acknowledged the reply.
 #pragma once
 
 #include <map>
@@ -66,8 +66,8 @@ class Sessions {
     const State* s = find(id);
     return s != nullptr && s->snapshots;
   }
-  // Refuses all further requests of a session that is about to be ended. `heard` then stops
-  // advancing, so the client's leases are no longer extended.
+  // Refuses all further requests of a session that is about to be ended. The refused requests do
+  // not advance State::heard, and do not extend the client's leases.
   void refuse(SessionId id);
   // Refused sessions that have been silent for more than `longerThan`.
   [[nodiscard]] std::vector<SessionId> refused(TimePoint now, Duration longerThan) const;
@@ -80,17 +80,19 @@ class Sessions {
   // Call when this server was paused for the last `gap`. That time does not count as silence.
   void forgive(Duration gap, TimePoint now);
 
-  // Records one batch of a reclaim: the session has `inodes` open. If `leases` is true, sets
-  // State::leases. `last` is true for the batch that completes the reclaim.
+  // Records one batch of a reclaim. `inodes` lists inodes that the session has open. If `leases` is
+  // true, sets State::leases. `last` is true for the batch that completes the reclaim.
   void reclaim(SessionId id, const std::vector<InodeId>& inodes, bool leases, bool last);
   // Call after a restart if the session's mutation `seq` created and opened `ino`, and the client
-  // may have missed the reply. The session holds `ino` until heardAnswers() covers `seq`.
+  // may have missed the reply. The session holds `ino` until heardAnswers() is called with a range
+  // that includes `seq`.
   void noteMade(SessionId id, uint64_t seq, InodeId ino) { made_[{id, seq}] = ino; }
   // Call when the session acknowledges the replies to its mutations with `seq` in [from, to).
-  // Returns true if noteMade() had recorded one of them; an orphan may then have lost its last
-  // holder.
+  // Returns true if noteMade() had recorded one of these mutations. An orphan may then have lost
+  // its last holder.
   bool heardAnswers(SessionId id, uint64_t from, uint64_t to);
-  // Errors: kTooManyFiles if the session is at its limit and does not have this inode open already.
+  // Errors: kTooManyFiles if opening the inode would take the session above kMaxOpensPerSession. An
+  // inode that the session already has open is always allowed.
   [[nodiscard]] Result<void> mayOpen(SessionId id, InodeId ino) const;
   void noteOpen(SessionId id, InodeId ino);
   void release(SessionId id, InodeId ino) { opens_.remove(id, ino); }
@@ -104,7 +106,7 @@ class Sessions {
   [[nodiscard]] size_t unreclaimed() const { return unreclaimed_.size(); }
   [[nodiscard]] bool isUnreclaimed(SessionId id) const { return unreclaimed_.contains(id); }
   [[nodiscard]] const std::set<SessionId>& unreclaimedSessions() const { return unreclaimed_; }
-  // True if any other session has not reclaimed yet.
+  // True if a session other than `id` has not reclaimed yet.
   [[nodiscard]] bool awaitsOthers(SessionId id) const {
     return unreclaimed_.size() > (unreclaimed_.contains(id) ? 1 : 0);
   }

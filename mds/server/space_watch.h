@@ -1,6 +1,7 @@
-// Keeps some space free on the local file system that holds the MDS's database. Below this reserve,
-// the MDS refuses to create names, xattrs, chunks and pools. So removals and database compactions
-// still have the room that they need. One reactor thread.
+// Keeps some space free on the local file system that holds the MDS's database. While less than
+// `reserve` bytes are free, the MDS refuses to create names, xattrs, chunks and pools. The
+// remaining space is left for removals and database compactions, which also need room. One reactor
+// thread.
 #pragma once
 
 #include <string>

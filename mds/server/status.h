@@ -20,12 +20,13 @@ struct Health {
 Health judge(const ClusterMap& map, const std::function<Duration(OsdId)>& downFor,
              uint64_t garbageChunks, const std::map<OsdId, UnfitOsds::Unfit>& unfit = {});
 
-// A sentence for each disk that was found damaged during the last day.
+// Returns one sentence for each disk on which damage was found in the last 24 hours.
 std::vector<std::string> judgeDisks(const ClusterMap& map, const std::map<OsdId, DiskDamage>& disks,
                                     WallNs now);
 
-// Estimates the bytes of data in each pool, without redundancy. OSDs report only their total use,
-// so this function divides that among the pools, by their chunk counts and redundancy.
+// Estimates the bytes of data in each pool, without redundancy. An OSD reports only its total of
+// used bytes. This function divides the sum of these totals among the pools, in proportion to each
+// pool's number of chunks and its redundancy.
 std::map<PoolId, uint64_t> poolBytes(const ClusterMap& map,
                                      const std::map<PoolId, uint64_t>& chunks);
 

@@ -1,12 +1,12 @@
-// Tracks OSDs that report their disk as unfit, and decides which may *rest* (stop serving). An OSD
-// may rest if each of its groups can accept writes without it. Otherwise it keeps serving, because
-// slow service is better than none.
+// Tracks OSDs that report their disk as *unfit*, which means that the disk stalls. Decides which of
+// these OSDs may *rest* (stop serving). An OSD may rest if each of its groups can accept writes
+// without it. Otherwise the OSD keeps serving, because slow service is better than none.
 //
 // An OSD that should rest gets no new lease. Once it reports that it holds no lease, it is marked
-// down (OsdMonitor::resigned). It keeps sending heartbeats. When its disk is fit again, or a group
-// needs it, a heartbeat reply grants it a lease and it serves again.
+// down (OsdMonitor::resigned). A resting OSD keeps sending heartbeats. When its disk is fit again,
+// or when a group needs the OSD, a heartbeat reply grants a lease. The OSD then serves again.
 //
-// In memory only, because heartbeats repeat the reports. One reactor thread.
+// The reports are kept in memory only, because every heartbeat repeats them. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -26,13 +26,13 @@ class UnfitOsds {
     std::string why;
     bool rests = false;
     TimePoint last;  // latest report
-    // The inputs of `rests`: the map epoch, and the other resting OSDs. `rests` is recomputed only
-    // if they change, because the computation scans all groups of the OSD and heartbeats are
-    // frequent.
+    // `rests` was computed for the map of `epoch`, while the OSDs in `beside` were resting. It is
+    // recomputed only if the epoch or the set of other resting OSDs changes. The computation scans
+    // all groups of the OSD, which is too costly for every heartbeat.
     MapEpoch epoch;
     std::vector<OsdId> beside;
   };
-  // StateMachine::groupsOf.
+  // Returns the placement groups of an OSD (StateMachine::groupsOf).
   using GroupsOf = std::function<std::vector<std::pair<PoolId, PgIndex>>(OsdId)>;
   explicit UnfitOsds(GroupsOf groupsOf) : groupsOf_(std::move(groupsOf)) {}
 
@@ -40,8 +40,8 @@ class UnfitOsds {
   // True if the OSD should rest.
   bool heard(const ClusterMap& map, OsdId id, std::string why, TimePoint now);
 
-  // The unfit OSDs whose latest report came at or after `then`. This leaves out dead OSDs, which
-  // stop reporting.
+  // The unfit OSDs whose latest report came at or after `then`. Dead OSDs stop reporting, so a
+  // recent `then` leaves them out.
   [[nodiscard]] std::map<OsdId, Unfit> since(TimePoint then) const;
 
  private:

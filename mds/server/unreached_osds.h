@@ -1,6 +1,6 @@
-// OSDs that are up in the cluster map but that clients cannot reach, for example because of a
-// firewall or a name that one machine cannot resolve. Clients report these OSDs in their
-// keepalives. The reports are repeated, so they are kept in memory only. One reactor thread.
+// Tracks OSDs that are up in the cluster map but that clients cannot reach. The cause may be a
+// firewall, or a host name that a client's machine cannot resolve. Clients report these OSDs again
+// and again in their keepalives, so the MDS keeps the reports in memory only. One reactor thread.
 #pragma once
 
 #include <map>

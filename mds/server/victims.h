@@ -1,20 +1,23 @@
 // Locks for remove and rename. The *victim* of such a command is the inode that loses its name. The
 // victim's *holders* are the sessions that may have it open. Until the command is applied, the name
-// must refer to the same victim, and the victim must gain no holder. One reactor thread.
+// must keep referring to the same inode, and that inode must gain no new holder. One reactor
+// thread.
 //
 // A remove or rename command lists the victim's holders when it is proposed, and is applied a
 // little later. In between:
-//   - NameLocks keeps the name bound to the same inode. It serializes the commands that bind or
-//     unbind one name.
+//   - NameLocks keeps the name bound to the same inode. It serializes the commands that add,
+//     replace or remove the same name.
 //   - RemovalGate keeps new sessions from becoming holders. It blocks opens of the victim.
 // Requests for other names and inodes do not wait.
 //
-// A move between pools also uses the RemovalGate, while it switches a file's chunks. This keeps a
-// concurrent open from returning the old chunk ids (mds/tiering/moves.cc).
+// A move between pools also uses the RemovalGate, while the move replaces a file's old chunks with
+// the new ones. The gate keeps a concurrent open from returning the old chunk ids
+// (mds/tiering/moves.cc).
 //
 // A name lock may be held for a long time, because the request that has the lock waits for other
-// clients to return leases. So a wait for a name lock ends if the caller's connection closes. A
-// RemovalGate::Guard is held only briefly: its owner waits only for the command log.
+// clients to return leases. So a request that waits for a name lock gives up if its connection
+// closes (caller.h). A RemovalGate::Guard is held only briefly: its owner waits only for the
+// command log.
 #pragma once
 
 #include <deque>

@@ -20,14 +20,14 @@ struct DumpInfo {
 };
 
 struct DumpLimits {
-  // Another thread may set it to end the dump with kCanceled.
+  // If another thread sets `*stop`, the dump ends with kCanceled.
   const std::atomic<bool>* stop = nullptr;
   uint64_t bytes = UINT64_MAX;  // the dump fails with kNoSpace if its file would be larger
 };
 
 // Writes `records` to `path`. Also decodes each record, to detect damage. An error leaves no new
-// file. Errors: kCorrupt, whose message describes the first damage and counts the rest; kCanceled
-// or kNoSpace (see DumpLimits); any file system error.
+// file. Errors: kCorrupt (the message describes the first damaged record and counts the others);
+// kCanceled or kNoSpace (see DumpLimits); any file system error.
 Result<DumpInfo> writeDump(leveldb::Env& files, const std::string& path, KvIterator& records,
                            WallNs now, DumpLimits limits);
 
@@ -39,8 +39,9 @@ Result<DumpInfo> readDumpInfo(leveldb::Env& files, const std::string& path);
 // the dump first.
 //
 // The state of OSDs and mounts may be newer than the dump. So sessions and their stored replies are
-// not restored: mounts open new sessions with empty caches. Also, the counter of inode numbers is
-// advanced past all numbers that may have been allocated between the dump and `now`.
+// not restored: mounts open new sessions with empty caches. Also, inode numbers may have been
+// allocated between the dump and `now`. To avoid reusing them, the inode counter is advanced by an
+// estimate: 10,000 for each second, but at most 2^26.
 Result<DumpInfo> readDump(leveldb::Env& files, const std::string& path, Kv& into, WallNs now);
 
 }  // namespace cairn::mds
