@@ -1,6 +1,7 @@
-// Changes to a file's mode, owner and times that are not yet sent to the MDS. The mount holds the
-// file's write lease, and stat(2) on this mount shows the changes at once. The mount sends them in
-// order, after the file's buffered data is durable. This class does no I/O.
+// A queue of *held* changes: changes to a file's mode, owner and times that the mount has not yet
+// sent to the MDS. The mount can hold them back because it has the file's write lease. stat(2) on
+// this mount shows the changes at once. The mount sends them in order, after the file's buffered
+// data is durable. This class does no I/O.
 #pragma once
 
 #include <algorithm>
@@ -39,10 +40,11 @@ class HeldChanges {
   void written() {
     for (Held& h : held_) h.change.mtime.reset();
   }
-  // Returns the Held::number of the latest change. From here on, add() merges nothing into that
-  // change or an earlier one.
+  // Returns the Held::number of the latest change. add() normally merges a new change into the
+  // latest one if it can. After this call, add() merges nothing into the changes that are already
+  // queued.
   uint64_t seal() { return sealed_ = last_; }
-  // The oldest change, if its number is at most `upTo`.
+  // The oldest change, if its number is at most `upTo`; otherwise null.
   [[nodiscard]] const Held* next(uint64_t upTo) const {
     return held_.empty() || held_.front().number > upTo ? nullptr : &held_.front();
   }
@@ -50,8 +52,8 @@ class HeldChanges {
     while (next(upTo) != nullptr) held_.pop_front();
   }
 
-  // Applies the changes in the same way as mds/ops/setattr.cc. Applying a change twice does no
-  // harm.
+  // Applies the held changes to `attr`, in the same way as the MDS will (mds/ops/setattr.cc).
+  // Applying a change twice does no harm.
   void applyTo(Attr& attr) const {
     for (const auto& [change, atNs, number] : held_) {
       if (change.mode) attr.mode = (attr.mode & S_IFMT) | (*change.mode & 07777);
@@ -65,8 +67,9 @@ class HeldChanges {
 
  private:
   static constexpr size_t kMaxHeld = 8;
-  // Whether the two changes may be merged into one command. The audit trail must see every caller
-  // and every value, so both changes must have the same caller and set different fields.
+  // Whether the two changes may be merged into one request to the MDS. The audit trail must see
+  // every caller and every value, but a merged change keeps only one caller, and one value for each
+  // field. So both changes must have the same caller, and must set different fields.
   [[nodiscard]] bool joins(const Held& older, const AttrChange& b) const {
     const AttrChange& a = older.change;
     return older.number > sealed_ && a.caller == b.caller && !(a.mode && b.mode) &&

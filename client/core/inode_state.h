@@ -1,11 +1,12 @@
 // The attributes of one inode as this client sees them: the MDS's latest reply, plus the effect of
-// this client's uncommitted writes. Pure. One reactor thread.
+// this client's uncommitted writes. Does no I/O. One reactor thread.
 //
-// Size and times are committed to the MDS after the data, so every byte below the MDS's size is
-// durable.
+// This client first stores data on the OSDs. Only then does it *commit* the new size and times,
+// that is, report them to the MDS. So every byte below the file size that the MDS knows is durable.
 //
-// While this client holds a lease, no other client changes the data. To detect changes between two
-// leases, takeOver() compares the MDS's version of the data with the cached one (dataVersion_).
+// While this client holds a lease, no other client changes the data. But another client may change
+// it between two leases. To detect such a change, takeOver() compares the MDS's version number of
+// the data with the cached number (dataVersion_).
 #pragma once
 
 #include <algorithm>
@@ -21,13 +22,14 @@ class InodeState {
   // Stores the attributes from a reply of the MDS, unless they are older than the stored ones.
   void learn(const ServerAttr& a);
   // Like learn(), for the reply to a data change that this client made under its write lease. The
-  // new version of the data does not count as another client's change.
+  // reply has a new data version, which this client must not mistake for another client's change.
   void learnOwn(const ServerAttr& a);
   // Like learn(), for the first reply under a new lease. Returns true if another client may have
   // changed the data since the previous lease.
   bool takeOver(const ServerAttr& a);
-  // Records that the data may have changed although its version at the MDS has not, for example
-  // through writes of an expired client. knows() is then false until the next takeOver().
+  // Records that the data may have changed although its version at the MDS is the same. For
+  // example, a client whose session has expired may have written data without committing it.
+  // knows() is then false until the next takeOver().
   void doubtData() { doubted_ = true; }
   // Whether `a` describes the same data that this client last saw.
   [[nodiscard]] bool knows(const ServerAttr& a) const {
@@ -37,10 +39,10 @@ class InodeState {
   [[nodiscard]] bool loaded() const { return loaded_; }
   [[nodiscard]] const ServerAttr& server() const { return server_; }
 
-  // The MDS has stored this atime.
+  // Call when the MDS has stored this atime.
   void accessed(int64_t atNs) { server_.atimeNs = std::max(server_.atimeNs, atNs); }
 
-  // A write was accepted at `nowNs`.
+  // Call when a write was accepted. `nowNs` becomes the file's mtime.
   void wrote(int64_t nowNs);
   // Call when written bytes are durable on the OSDs. `end` is the file offset just past them. Pass
   // 0 if the bytes must not extend the file, for example after a write that failed partway.
@@ -61,7 +63,7 @@ class InodeState {
   };
   // Whether durable changes are not yet committed at the MDS.
   [[nodiscard]] bool uncommitted() const { return uncommitted_ || grown(); }
-  // Whether durable data extends past the MDS's size.
+  // Whether durable data extends past the file size that the MDS knows.
   [[nodiscard]] bool grown() const { return storedEnd_ > server_.size; }
   Commit beginCommit();
   void committed(const Commit& commit);
@@ -69,7 +71,9 @@ class InodeState {
   // Discards the changes that could not be committed.
   void abandonCommit();
 
-  // `dirtyEnd`: the file offset just past the last unflushed byte, or 0 if all is flushed.
+  // size() and merged() return the size and the attributes, including this client's pending
+  // changes. `dirtyEnd` is the file offset just past the last unflushed byte, or 0 if all is
+  // flushed.
   [[nodiscard]] uint64_t size(uint64_t dirtyEnd) const;
   [[nodiscard]] Attr merged(uint64_t dirtyEnd) const;
 
@@ -78,7 +82,7 @@ class InodeState {
   HeldChanges held_;
   bool loaded_ = false, doubted_ = false;
   uint64_t dataVersion_ = 0;
-  uint64_t storedEnd_ = 0;          // end offset of flushed data; may exceed the MDS's size
+  uint64_t storedEnd_ = 0;          // end offset of flushed data; may exceed server_.size
   std::optional<int64_t> mtimeNs_;  // time of the last write, until it is committed
   uint64_t writes_ = 0;
   bool uncommitted_ = false;

@@ -1,9 +1,10 @@
-// Keeps the kernel's caches of a mount exact: attributes, names and pages. The FUSE edge gets the
-// KernelCache from Filesystem::kernelCache() and consults it before each reply. The edge also sets
-// the hooks that invalidate the caches. Other users of a Filesystem do not need this header.
+// Keeps the kernel from serving stale attributes, names and pages of a mount. The *edge*
+// (client/fuse) is the code that answers the kernel's FUSE requests. It gets the KernelCache from
+// Filesystem::kernelCache(), and consults that object before each reply. The edge also sets the
+// hooks that invalidate the caches. Other users of a Filesystem do not need this header.
 //
 // The Filesystem owns its KernelCache and KernelFiles. One reactor thread, which also calls the
-// hooks. Each hook may be empty. A hook that does not return a Task must not wait.
+// hooks. Each hook may be empty. Only a hook that returns a Task may wait.
 #pragma once
 
 #include <functional>
@@ -18,12 +19,14 @@ namespace cairn::client {
 
 // The kernel's state of regular files: cached pages, cached sizes, and closes that the kernel has
 // not yet reported to the mount. A mount has only one KernelFiles, even if a layer (client/views)
-// wraps its Filesystem. Such a layer needs none of its own: its files bypass the page cache.
+// wraps its Filesystem. Such a layer needs no KernelFiles of its own, because the files that it
+// adds bypass the page cache.
 class KernelFiles {
  public:
-  // The kernel reads only up to its cached file size, and ignores the size in a reply while a write
-  // is in progress. So it might not see another client's appends. If sizeDoubt() returns a nonzero
-  // `growth`, raise the kernel's cached size to `size` before replying with attributes.
+  // The kernel reads only up to its cached file size. While a local write is in progress, the
+  // kernel ignores the size in a reply. So its cached size can stay too small, and readers would
+  // miss another client's appends. If sizeDoubt() returns a nonzero `growth`, raise the kernel's
+  // cached size to `size` before replying with attributes.
   struct SizeDoubt {
     uint64_t growth = 0;  // a counter, not bytes; 0: the kernel's size is not in doubt
     uint64_t size = 0;
@@ -35,7 +38,8 @@ class KernelFiles {
   // The byte range of a read or write request whose reply may take long. The kernel keeps the pages
   // of that range locked until the reply. A request counts as a PageWait in two cases:
   //  - It is waiting for a lease.
-  //  - Since the request began, the mount has failed to renew its leases in time.
+  //  - The mount's leases have run out at some time since the request began, because the MDS did
+  //    not renew them in time.
   struct PageWait {
     uint64_t from = 0, to = 0;
     bool write = false;
@@ -45,51 +49,59 @@ class KernelFiles {
   std::function<void(InodeId)> onPageWait;
 
   // While a write waits for its lease, its data is already in the page cache, but must stay
-  // invisible. The kernel serves cached pages only while it has valid attributes of the file. So:
-  //  - onWriteWait must invalidate the cached attributes.
+  // invisible. The kernel serves cached pages only while it has valid attributes of the file. So
+  // the kernel must have no valid attributes during the wait:
+  //  - onWriteWait is called when the wait begins. The hook must invalidate the cached attributes.
   //  - The edge must await writesAdmitted() before it sends a reply that contains attributes.
-  //    writesAdmitted() completes when no write of the file is waiting for its lease.
+  //    writesAdmitted() completes when no write of the file is waiting for its lease, that is, when
+  //    writeWaits() is false.
   virtual Task<void> writesAdmitted(InodeId ino) = 0;
   [[nodiscard]] virtual bool writeWaits(InodeId ino) const = 0;
   std::function<void(InodeId)> onWriteWait;
   // Called when a write or a truncating open has cleared set-id bits. The reply to that request has
-  // no attributes, so the hook must invalidate the cached ones.
+  // no attributes, so the kernel would keep the old mode. The hook must invalidate the cached
+  // attributes.
   std::function<void(InodeId)> onModeChanged;
   // Called before the reply to a write that had to wait for its lease. The write's pages may have
-  // been dropped meanwhile and refilled with old data. The hook must drop them again. Any reply
-  // that contains the file's attributes waits for that drop.
+  // been dropped meanwhile and refilled with old data. The hook must drop those pages again. Any
+  // reply that contains the file's attributes waits for that drop.
+  // Also called if the kernel has cached the write's data at a wrong offset
+  // (PageRequest::misplaced).
   std::function<void(InodeId, PageWait)> onLateWrite;
 
-  // Called when the file's cached pages have become stale. That happens when the mount finds
-  // another client's change while it serves a request for the inode, or when written data is lost.
+  // Called when the file's cached pages have become stale. That happens in two cases:
+  //   - While serving a request for the inode, the mount finds that another client has changed it.
+  //   - Written data is lost.
   // Replies with the file's attributes wait until the pages are dropped.
   std::function<void(InodeId)> onDataChanged;
 
   // close(2) may return before the kernel has sent the file's FUSE RELEASE request. This hook waits
   // until Filesystem::release() has been called for each close(2) of the file that has already
-  // returned. The hook must not wait for anything that could wait for a file lock.
+  // returned. The hook must not wait for a file lock, not even indirectly.
   std::function<Task<void>(InodeId)> onHearCloses;
 
  protected:
   ~KernelFiles() = default;
 };
 
-// The kernel's inodes, with their attributes and names. A wrapping layer that adds inodes
-// (client/views) has its own KernelCache, and sets the hooks of the wrapped Filesystem's
-// KernelCache.
+// The kernel's inodes, with their attributes and names. If a layer wraps a Filesystem and adds
+// inodes (client/views), there are two KernelCache objects. The edge sets the hooks of the layer's
+// object, and the layer sets the hooks of the wrapped Filesystem's object.
 class KernelCache {
  public:
   virtual KernelFiles& files() = 0;
 
-  // Returns whether the kernel references the inode. For example, a process may be inside a
-  // directory, or wait at a FIFO. If this client unlinks an inode for which the hook returns true,
-  // the inode stays usable until forgotten() is called. (Regular files live while they are open.)
+  // Returns whether the kernel references the inode. For example, the inode may be a process's
+  // working directory, or a FIFO on which a process waits. If this client unlinks an inode for
+  // which the hook returns true, the inode stays usable until forgotten() is called. This does not
+  // apply to regular files, which stay usable as long as they are open.
   std::function<bool(InodeId)> hasInode;
   // Call when the kernel has dropped its last reference to the inode.
   virtual void forgotten(InodeId ino) = 0;
 
-  // Detects that a reply about an inode has become stale. The reply is valid as long as the inode
-  // is under a lease and its stamp() is unchanged; stillTrue() checks both.
+  // A Stamp lets the caller detect that a result about an inode has become stale. Take stamp() when
+  // the result arrives. The result is valid as long as the inode is under a lease and its stamp()
+  // is unchanged; stillTrue() checks both conditions.
   struct Stamp {
     uint64_t lease = 0;  // LeaseTable::stamp(); 0 without a lease
     uint64_t names = 0;  // Core::nameChanges: grows if this client removes names or changes xattrs
@@ -100,14 +112,15 @@ class KernelCache {
     return then.lease != 0 && then == stamp(ino);
   }
 
-  // How long the kernel may cache the attributes just returned, unless onForget() is called first.
-  // Zero: not at all. Call it right before replying, with no wait in between.
+  // Returns how long the kernel may cache the attributes that the Filesystem has just returned;
+  // zero forbids caching. An onForget() call ends that time early. Call mayCache() right before
+  // replying to the kernel, with no wait in between.
   virtual Duration mayCache(InodeId ino) = 0;
   // mayCacheName() returns how long the kernel may cache the entry `name` of `dir`. It returns zero
   // if the entry refers to an inode other than `ino`; pass 0 for `ino` to accept any inode. An
   // onForget() call for `dir` ends the caching time early: when the hook completes, the kernel must
   // not have the name cached.
-  // The exception is the result kPermanentName, for a name that exists as long as `dir` does.
+  // For a name that exists as long as `dir` exists, the result is kPermanentName. As an exception,
   // onForget() may leave such a name cached. So after a view is removed, its permanent names can
   // stay visible until they time out in the kernel (0.1 s).
   static constexpr Duration kPermanentName = Duration::max();
@@ -116,13 +129,14 @@ class KernelCache {
   // What the kernel may have cached of an inode:
   //   - kAttributes: attributes, but no pages that need to be dropped.
   //   - kPages: attributes and pages of an open file.
-  //   - kUntold: nothing new. An earlier call has begun to drop the pages of this open file, and
-  //     there has been no read, write or cacheable reply since. If that drop is still in progress,
-  //     onForget() acts as for kPages. Otherwise it has nothing to do.
+  //   - kUntold: the file is open, but the kernel has received no data and no cacheable attributes
+  //     since those caches were last invalidated. If a drop of the file's pages is still in
+  //     progress, onForget() acts as for kPages. Otherwise onForget() has nothing to do.
   enum class Cached : uint8_t { kAttributes, kPages, kUntold };
   // Invalidates the kernel's cached attributes of the inode. With kPages, the inode's pages are
   // also dropped before the task completes; dirty mapped pages are written back first
-  // (Writing::fromMapping). The hook must not wait for requests that wait for a lease.
+  // (Writing::fromMapping). The hook must not wait for a request that is itself waiting for a
+  // lease.
   std::function<Task<void>(InodeId, Cached)> onForget;
 
  protected:

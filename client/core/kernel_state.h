@@ -31,10 +31,12 @@ class KernelState {
   // reply is sent. If the mount invalidates the attributes in between, the kernel ignores the reply
   // and keeps its old file size.
   //
-  // The recall of a lease causes such an invalidation, but only if the kernel has cached the
-  // attributes. So under each new lease, keepsAttrs() returns false for 1 s (kTakenUp). That second
-  // begins when the mount first sends attributes to the kernel under the lease. Each change by
-  // another client ends the lease, and the next lease has the same delay.
+  // The recall of a lease causes such an invalidation only if the kernel may have attributes or
+  // pages cached (told()). So under each new lease, keepsAttrs() returns false for 1 s (kTakenUp).
+  // The process then has time to run before cached attributes can lead to an invalidation. That
+  // second begins when the mount first sends attributes to the kernel under the lease. Another
+  // client can change the size only after this lease has ended, and the next lease has the same
+  // delay.
   bool keepsAttrs();
   void attrsKept() { attrsKept_ = true; }
   // Call when the kernel's cached attributes have become stale.
@@ -43,10 +45,11 @@ class KernelState {
   // ---- Size: see KernelFiles::SizeDoubt ----
   // Call when the file is opened for writing on this mount. From then on the kernel's size can be
   // in doubt, because the kernel ignores the size in a reply if a local write ran at the same time.
-  // This stays so after the file is closed, because such a reply may still be pending.
+  // The size can be in doubt even after the file is closed, because such a reply may still be
+  // pending.
   void openedToWrite() { writable_ = true; }
-  // Call when the file has grown and the kernel may not know the new size. There is no need to call
-  // it if the kernel has computed that size from its own write.
+  // Call when the file has grown and the kernel may not know the new size. The call is unnecessary
+  // if a local write(2) made the file grow and the kernel has computed the new size itself.
   void grewUnseen() { ++foreignGrowth_; }
   [[nodiscard]] KernelFiles::SizeDoubt sizeDoubt(uint64_t size) const {
     return {writable_ && sizeRaised_ != foreignGrowth_ ? foreignGrowth_ : 0, size};
@@ -69,13 +72,13 @@ class KernelState {
   // pagesDropped() when the kernel has dropped them.
   uint64_t forgetPages();
   void pagesDropped(uint64_t losses);
-  // Call when the write lease is lost. Changes made through memory mappings are then lost too,
-  // unless they were already written back.
+  // Call when the write lease is lost. Changes in mapped pages that the kernel has not yet written
+  // back are then lost too.
   void losePages() { ++losses_; }
   [[nodiscard]] uint64_t losses() const { return losses_; }
-  // Call when the kernel writes back mapped pages. True if they may hold changes made under a lost
-  // write lease; the write-back must then be rejected. `before` is the value of losses() when the
-  // write-back began.
+  // Call when the kernel writes back mapped pages. Returns true if the pages may hold changes that
+  // were made under a write lease that has since been lost; the write-back must then be rejected.
+  // `before` is the value of losses() when the write-back began.
   [[nodiscard]] bool mayBeLost(uint64_t before) const {
     return losses_ != before || losses_ != lossesDropped_;
   }
@@ -106,7 +109,7 @@ class KernelState {
   uint64_t lossesDropped_ = 0;  // losses_ at the start of the last drop that removed all pages
 
   std::list<PageRequest*> pageRequests_;
-  Pulse admitted_;  // a page request has stopped waiting
+  Pulse admitted_;  // fires when a PageRequest stops waiting for its lease
 };
 
 }  // namespace cairn::client

@@ -2,15 +2,16 @@
 // common/schema/LEASES.md. One reactor thread; the constructor's arguments outlive this object. Set
 // `stop` and join the scope before destruction.
 //
-// Operations that rely on a lease run inside a Use. A recalled lease is returned once the last Use
-// has ended, buffered changes are written back, and the kernel's cache is invalidated. Between the
-// recall and the return, a new Use may begin only for an operation that the kernel's invalidation
-// waits for (see Urgency).
+// An operation that relies on a lease holds a Use object while it runs. When the MDS recalls a
+// lease, the mount *gives it up*: it waits for the last Use to end, writes back buffered changes,
+// invalidates the kernel's cache, and then returns the lease. Meanwhile no new Use may begin. The
+// exception is an operation that must finish before the kernel can complete the invalidation (see
+// Urgency).
 //
 // Giving up a lease never waits for another client. It may wait for OSDs, and for two kinds of MDS
 // requests: chunk lookups, and requests that only the lease holder may send. The MDS answers both
-// without waiting for another client. So a lease is always given up in the end, even if other
-// requests are waiting at the MDS.
+// kinds without waiting for another client. So giving up a lease always completes, even if other
+// requests of this mount are waiting at the MDS.
 #pragma once
 
 #include <functional>
@@ -31,16 +32,18 @@ enum class LeaseMode : uint8_t { kNone, kRead, kWrite };  // kWrite includes kRe
 
 // Before a recalled write lease is returned, the kernel must drop the file's mapped pages. That
 // drop cannot finish until certain operations have finished. To avoid a deadlock, those operations
-// may still begin a Use during the drop. Every value except kCanWait names such an operation.
+// may still begin a Use during the drop. The three values after kCanWait name those operations. All
+// other operations use kCanWait.
 enum class Urgency : uint8_t {
   kCanWait,
-  // A write whose pages the kernel keeps locked until the reply. It may add pages to a range that
-  // was already dropped, so the drop is repeated. After four rounds of dropping, such writes must
-  // wait.
+  // A write whose pages the kernel keeps locked until the reply. The write may add pages to a range
+  // that was already dropped, so the drop is then repeated. Such writes are admitted during the
+  // first four rounds of dropping. In the fifth and last round they must wait.
   kLocksPages,
-  // A truncation, which blocks the write-back of mapped pages until it is done.
+  // A truncation. The kernel does not write back mapped pages until the truncation is done.
   kHoldsPages,
-  // The write-back of mapped pages. Also admitted while the MDS is unreachable, see Hooks::lapsed.
+  // The write-back of mapped pages. It may also begin a Use after the leases have lapsed, see
+  // Hooks::lapsed.
   kFromMapping,
 };
 
@@ -66,17 +69,17 @@ class LeaseTable {
     // Whether to keep the lease even if it is unused. True if the inode is open or has buffered
     // changes.
     std::function<bool(InodeId)> keep;
-    // Called when the MDS has not replied for half a lease period. Returns true if the kernel's
-    // pages would take so long to drop that the drop must start at once. The table then calls the
-    // hook `lapsed` (below) right away. If the whole period passes without a reply, the table calls
-    // `lapsed` a second time.
+    // Called when the MDS has not replied for half a lease period. Return true if the kernel needs
+    // so long to drop its pages that it must start before the leases lapse. The table then calls
+    // the hook `lapsed` (below) right away. If the whole period passes without a reply, the table
+    // calls `lapsed` a second time.
     std::function<bool()> lapsesEarly;
     // Called when the leases lapse: the MDS has not replied for a whole lease period. Nothing
-    // cached may be served until the leases are valid again. The MDS's next reply makes them valid,
-    // unless the session has expired.
-    // The kernel's attributes and names time out by themselves, but mapped pages do not. So the
-    // hook must start dropping these pages, and return at once. The kernel then writes the dirty
-    // pages into this mount's write buffer (Urgency::kFromMapping).
+    // cached may be served until the leases are valid again. The MDS's next reply makes the leases
+    // valid, unless the session has expired.
+    // The kernel's attributes and names time out by themselves, but mapped pages never time out. So
+    // the hook must start dropping the mapped pages, and must return without waiting. The kernel
+    // then writes the dirty pages into this mount's write buffer (Urgency::kFromMapping).
     std::function<void()> lapsed;
     // Called when the inode's lease has left the table. May be empty.
     std::function<void(InodeId)> dropped = {};
@@ -108,25 +111,29 @@ class LeaseTable {
   };
 
   // ---- Messages from the MDS ----
-  // Call these in message order, right after reading a message and before any other task runs.
+  // Call the functions of this section in the order of the MDS's messages. Call each right after
+  // reading its message, before any other task runs.
   void granted(InodeId ino, LeaseMode mode, uint64_t serial);
   void learnBare(InodeId ino, bool bare);  // see bare()
   // `toRead`: this mount may keep a read lease.
   void recalled(InodeId ino, uint64_t serial, bool toRead);
   // Call when the MDS has accepted the *reclaim*: the request that lists this mount's leases after
-  // a reconnect (session.h). All held leases then have this serial.
+  // a reconnect (session.h). All held leases then have the serial `serial` (see lastSerial()).
   void reclaimed(uint64_t serial);
-  // The highest lease serial seen. Serials order the MDS's grants and recalls.
+  // The highest serial that this mount has seen. A *serial* is a sequence number with which the MDS
+  // orders its grants and recalls of leases.
   [[nodiscard]] uint64_t lastSerial() const { return lastSerial_; }
-  // A request sent at `sentAt` got its reply, so all leases are valid until `sentAt + lease`.
+  // Call when the MDS has answered a request that was sent at `sentAt`. Each reply renews all
+  // leases, so they are then valid until `sentAt + lease`.
   void renewed(TimePoint sentAt, Duration lease);
-  // The session has ended: nothing is held any more.
+  // Call when the session has ended. All leases are then lost.
   void sessionLost();
 
   // ---- For operations ----
   // The mode currently held; kNone if the session was not renewed in time.
   [[nodiscard]] LeaseMode held(InodeId ino) const;
-  // A number that changes each time the inode goes from no lease to a lease; 0 without a lease.
+  // A number that identifies the current lease on the inode; 0 without a lease. The number changes
+  // whenever the mount gets a lease after having had none, but not when only the mode changes.
   // Cached state stays valid while the number is unchanged.
   [[nodiscard]] uint64_t since(InodeId ino) const;
   // Like since(), but the number also changes with each call of changed().
@@ -135,25 +142,29 @@ class LeaseTable {
   void changed(InodeId ino);
   // Whether the inode is known to have no extended attributes and no ACL. Call inside a Use.
   // Changes of the data or of stat(2) attributes do not affect the result. The kernel asks for an
-  // extended attribute before every write(2), so this saves one MDS request for each write.
+  // extended attribute before every write(2). If bare() is true, the mount can answer without a
+  // request to the MDS.
   [[nodiscard]] bool bare(InodeId ino) const;
   // Grows when a session is lost with all its leases.
   [[nodiscard]] uint64_t session() const { return session_; }
-  // A counter. It grows when the session is lost, and just before Hooks::lapsed is called.
-  // If the count changes while file data is being read, discard the data and read again.
+  // A counter that grows when the session is lost, and also just before each call of Hooks::lapsed.
+  // If the counter changes while file data is being read, discard the data and read again.
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
   // Whether leases are valid: the session is alive and was renewed in time.
   [[nodiscard]] bool standing() const { return valid(); }
-  // Begins a Use if a lease of at least `mode` is valid and not being given up, or if `urgency`
-  // allows an exception (see Urgency). Otherwise returns an empty Use.
+  // Begins a Use, or returns an empty Use if that is not allowed. The mount must hold a lease of at
+  // least `mode`. In addition, one of these must be true:
+  //   - The lease is valid, and is not being given up.
+  //   - `urgency` allows an exception (see Urgency).
   [[nodiscard]] Use tryUse(InodeId ino, LeaseMode mode, Urgency urgency = Urgency::kCanWait);
   [[nodiscard]] bool givingUp(InodeId ino) const;
   // Waits while the inode's lease is being given up. Returns earlier if an operation of this
   // urgency may begin.
   Task<void> settled(InodeId ino, Urgency urgency = Urgency::kCanWait);
   // Call after giving the kernel a page that a process is about to touch through a mapping. The
-  // write lease is then kept for a moment. Otherwise two mounts could take the page from each other
-  // forever, each losing it before its process has woken up and touched it.
+  // write lease is then kept for a moment. Without that delay, two mounts could take the page from
+  // each other forever: each mount would lose the page before its process has woken up and touched
+  // it.
   void pageShown(InodeId ino);
   // Call when replying to the kernel about the inode. Returns how long the kernel may cache that
   // reply. Zero without a lease.
@@ -165,7 +176,8 @@ class LeaseTable {
 
   // Gives back leases that have been unused for a while. Runs until `stop`.
   Task<void> returnUnused();
-  // Calls Hooks::lapsed when the leases have lapsed, or are about to. Runs until `stop`.
+  // Calls Hooks::lapsed when the leases have lapsed, and also earlier if Hooks::lapsesEarly returns
+  // true. Runs until `stop`.
   Task<void> watchTime();
   // Call after setting `stop`.
   void wake() { changed_.fire(); }
@@ -214,7 +226,7 @@ class LeaseTable {
   TimePoint validUntil_{};
   Duration lease_{};
   // Set when watchTime() calls Hooks::lapsed at `validUntil_`, and when the session is lost.
-  // Cleared by a renewal. While it is set, watchTime() does not call the hook.
+  // Cleared by a renewal. While this flag is set, watchTime() does not call the hook.
   bool lapsed_ = true;
   uint64_t session_ = 0, lapses_ = 0;
   uint64_t lastSince_ = 0, lastSerial_ = 0;

@@ -1,6 +1,6 @@
-// This client's copy of the cluster map, and the keepalives of its session. A stale map does no
-// harm: every data request carries the placement group's epoch, and an OSD with a newer epoch
-// refuses the request. One reactor thread; `session` and `stop` outlive this object.
+// Holds this client's copy of the cluster map, and sends the keepalives of the client's session. A
+// stale map does no harm: every data request carries the placement group's epoch, and an OSD with a
+// newer epoch refuses the request. One reactor thread; `session` and `stop` outlive this object.
 #pragma once
 
 #include <functional>
@@ -31,19 +31,21 @@ class MapCache {
   Task<Result<void>> refresh();
   // Starts refresh() in the background.
   void poke();
-  // The MDS has announced a map with this epoch.
+  // Call when the MDS has announced a map with this epoch. Fetches that map in the background if it
+  // is newer than map().
   void announced(MapEpoch epoch);
   // Fires when the map has changed, and when the client stops.
   [[nodiscard]] Pulse& news() { return news_; }
   // The lease period; zero until the MDS has reported it. Each reply of the MDS renews this
   // client's leases for one period, counted from when the request was sent.
   [[nodiscard]] Duration lease() const { return lease_; }
-  // Whether the pool is low on space, according to the MDS's latest reply.
+  // Whether the pool is low on space, according to the *latest reply*: the MDS's last reply to a
+  // keepalive or to refresh().
   [[nodiscard]] bool nearlyFull(PoolId pool) const { return nearlyFull_.contains(pool); }
-  // Whether the space of deleted files is still being freed, according to the MDS's latest reply.
+  // Whether the space of deleted files is still being freed, according to the latest reply.
   [[nodiscard]] bool freeing() const { return freeing_; }
-  // An estimate of the current time on the MDS's wall clock. It lags by the transit time of the
-  // MDS's latest reply. 0 if the MDS does not send its time.
+  // An estimate of the current time on the MDS's wall clock. The estimate lags by the time that the
+  // latest reply spent in transit. Returns 0 if the MDS does not send its time.
   [[nodiscard]] int64_t mdsTimeNs() const {
     return clockNs_ == 0 ? 0 : clockNs_ + (reactor_.now() - clockAt_) / 1ns;
   }

@@ -1,5 +1,5 @@
-// Converts between MDS messages and the client's types. The read functions may throw kj::Exception:
-// call them inside decode() (decode.h).
+// Converts between MDS messages and the client's types. The functions named read...() may throw
+// kj::Exception, so call them inside decode() (decode.h).
 #pragma once
 
 #include "client/core/mds_ops.h"

@@ -1,5 +1,6 @@
-// The MDS's operations as functions on plain values. The session retries transient failures.
-// Mutations are executed exactly once and are durable when they complete. One reactor thread.
+// The MDS's operations as functions on plain values. After a transient failure, the Session sends
+// the request again. Mutations are executed exactly once and are durable when they complete. One
+// reactor thread.
 #pragma once
 
 #include <string>
@@ -43,7 +44,7 @@ struct MakeRequest {
 
 struct CommitRequest {
   InodeId ino;
-  uint64_t size = 0;  // the file grows to this size if it is smaller
+  uint64_t size = 0;  // if the file is shorter, it grows to this size
   std::optional<int64_t> mtimeNs = {};
   // Chunks that have received data, at most kMaxChunksPerCall (mds.capnp, CommitWrite).
   std::vector<std::pair<uint32_t, ChunkId>> written = {};
@@ -80,7 +81,7 @@ struct LinkTarget {
 
 class MdsOps {
  public:
-  // Leases that come with answers are entered into `leases` before an operation returns.
+  // If a reply grants a lease, the operation records that lease in `leases` before it returns.
   MdsOps(Session& session, LeaseTable& leases)
       : session_(session), leases_(leases), names_(leases) {}
   NameCache& names() { return names_; }
@@ -92,15 +93,17 @@ class MdsOps {
   // under its write lease (held_changes.h).
   //   - `heldNs`: for a deferred change, the time at which the application made it; otherwise 0.
   //   - `holder`: the session that had the write lease when the operation began. Required for a
-  //     change of size and for a deferred change; these are sent in no other session.
+  //     change of size and for a deferred change. Both kinds of change are sent only in that
+  //     session.
   Task<Result<ServerAttr>> setattr(InodeId ino, AttrChange change, SessionId holder = {},
                                    int64_t heldNs = 0);
   Task<Result<ServerEntry>> make(MakeRequest what);
   // If `only` is set, the request is sent in that session and no other; see Session::mutate.
   Task<Result<ServerAttr>> link(InodeId ino, InodeId parent, std::string name, Caller caller,
                                 std::optional<SessionId> only = {});
-  // With `keep`, remove() and rename() return the inode that lost its last name, if any. The MDS
-  // keeps that inode until release() is called.
+  // remove() and rename() may take the last name from an inode. If `keep` is set and that inode is
+  // not a regular file, the MDS keeps the inode until release() is called. The result is the kept
+  // inode, or 0 if there is none.
   Task<Result<InodeId>> remove(InodeId parent, std::string name, bool directory, bool keep,
                                Caller caller, std::optional<SessionId> only = {});
   Task<Result<InodeId>> rename(InodeId parent, std::string name, InodeId newParent,
@@ -131,18 +134,22 @@ class MdsOps {
   //  - `givenUp`, `early`: see Session::query.
   Task<Result<LockAnswer>> lock(HeldLock what, bool gone, std::function<uint64_t()> begin,
                                 std::function<bool()> givenUp, Event* early);
-  // Returns a conflicting lock, or type kNone.
+  // Returns a lock that conflicts with `what`. If there is no such lock, the result has the type
+  // kNone.
   Task<Result<LockPiece>> testLock(HeldLock what);
-  // Retried until the MDS replies, unless `once`.
+  // Cancels the waiting lock request `id`. If `once` is set, makes a single attempt; otherwise
+  // retries until the MDS replies.
   Task<Result<void>> cancelLock(uint64_t id, bool once);
-  // Answers a probe (Session::Hooks::onLockProbe). The answer tells the MDS that no unlock of the
-  // inode from before the probe is outstanding (common/schema/LOCKS.md).
+  // Answers a *probe* (Session::Hooks::onLockProbe). The MDS sends a probe to a lock's holder
+  // before it reports a conflict with that lock, because the holder may already have closed the
+  // file. The answer says that the MDS has received all unlocks of the inode that began before the
+  // probe (common/schema/LOCKS.md).
   Task<Result<void>> lockProbed(InodeId ino, uint64_t serial);
   // Requires: `count` is at most kMaxChunksPerCall.
   Task<Result<ChunkList>> chunks(InodeId ino, uint32_t first, uint32_t count);
   // In the next four functions, `holder` is the session that had the write lease when the operation
-  // began. The request is valid only under that lease, so it is sent in no other session; see
-  // Session::mutate.
+  // began. The request is valid only under that lease, so it is sent only in the session `holder`;
+  // see Session::mutate.
   Task<Result<ServerAttr>> removeChunks(InodeId ino, uint32_t first, uint32_t count,
                                         SessionId holder);
   Task<Result<ServerAttr>> commitWrite(CommitRequest what, SessionId holder);
@@ -152,9 +159,9 @@ class MdsOps {
   // `own`, each frozen chunk gets a spare (ChunkList::spares).
   Task<Result<ChunkList>> allocChunks(InodeId ino, uint32_t first, uint32_t count, SessionId holder,
                                       std::vector<ChunkId> near = {}, bool own = false);
-  // Reports access times. The MDS updates an atime as relatime requires or, with `always`, as
-  // strictatime does. Returns, in ascending order, the inodes whose atime at the MDS differs from
-  // the one sent.
+  // Reports access times. The MDS applies the rule of strictatime if `always` is set, and otherwise
+  // the rule of relatime. Returns, in ascending order, the inodes whose atime at the MDS then
+  // differs from the reported time.
   Task<Result<std::vector<InodeId>>> accessed(const std::vector<AccessTime>& accesses, bool always);
 
  private:

@@ -1,5 +1,6 @@
-// The Filesystem of one mount: connects the parts, admits operations, and ends the running
-// operations at unmount. One reactor thread.
+// Implements Filesystem for one mount. Owns the client's components (session, leases, caches,
+// files) and connects them to each other. At unmount, refuses new operations and ends the running
+// ones. One reactor thread.
 #pragma once
 
 #include "client/core/access_times.h"
@@ -84,8 +85,8 @@ class Mount final : public Filesystem {
   Task<void> shutDown();
   [[nodiscard]] Result<void> unflushed() const;
   [[nodiscard]] Activity activity() const;
-  // Passes attributes from an MDS reply to the FileTable. Returns them merged with this mount's
-  // pending changes, including atime.
+  // Passes attributes from an MDS reply to the FileTable. Returns those attributes merged with this
+  // mount's pending changes, including a pending atime.
   Attr see(const ServerAttr& a) { return access_.shown(files_.see(a)); }
   Task<Result<Attr>> make(MakeRequest what);
   bool hasNoXattrs(InodeId ino);
@@ -95,9 +96,9 @@ class Mount final : public Filesystem {
   Task<Result<void>> sendHeld(InodeId ino);
   Task<Result<void>> storeReplacement(InodeId parent, std::string name, InodeId newParent,
                                       std::string newName);
-  // Runs `change`, and makes the attributes in every File object count as stale (File::current()).
-  // It does so by incrementing Core::nameChanges before and after the change. Use it if the MDS's
-  // reply does not list all inodes that the change affects.
+  // Runs `change`, and increments Core::nameChanges before and after it. The attributes in every
+  // File object then count as stale (File::current()). Use this function if the MDS's reply does
+  // not list all inodes that the change affects.
   Task<Result<void>> changeNames(Task<Result<void>> change);
   Task<Result<void>> dropName(Task<Result<InodeId>> change);
   Task<void> noteAccesses(std::vector<InodeId> inodes);

@@ -9,7 +9,8 @@ namespace cairn::client {
 
 class MountKernel final : public KernelCache, private KernelFiles {
  public:
-  // Only stores the references, so `core` and `table` may be constructed after this object.
+  // The constructor only stores the references, so `core` and `table` may be constructed after this
+  // object.
   MountKernel(Core& core, FileTable& table) : core_(core), table_(table) {}
   MountKernel(const MountKernel&) = delete;
   MountKernel& operator=(const MountKernel&) = delete;

@@ -3,8 +3,9 @@
 // cache.
 //
 // Before another mount changes an inode, the MDS recalls this mount's lease, and the inode leaves
-// the cache (drop()). This mount's own mutations cause no recall, so each needs a Change object.
-// Until that Change ends, the cache treats the affected inodes as unknown.
+// the cache (drop()). This mount's own mutations cause no recall. So the caller must announce each
+// mutation to the cache by creating a Change object. Until that Change ends, the cache treats the
+// affected inodes as unknown.
 #pragma once
 
 #include <optional>
@@ -23,12 +24,12 @@ class NameCache {
   explicit NameCache(LeaseTable& leases, size_t limitBytes = kLimitBytes)
       : leases_(leases), limitBytes_(limitBytes) {}
 
-  // Null if unknown. Valid until the next call.
+  // Null if unknown. The pointer is valid until the next call of a method of this cache.
   [[nodiscard]] const ServerAttr* attr(InodeId ino);
   // The inode that the name refers to: 0 if the name is known to be absent, nullopt if unknown.
   [[nodiscard]] std::optional<InodeId> name(InodeId dir, const std::string& name);
-  // All entries of the directory, in the order of their cookies. Null if unknown. Valid until the
-  // cache is changed.
+  // All entries of the directory, in the order of their readdir cookies. Null if unknown. The
+  // pointer is valid until the cache is changed.
   [[nodiscard]] const std::vector<DirEntry>* listing(InodeId dir);
 
   // The learn functions cache a part of an MDS reply. Requires: the leases that this reply grants
@@ -36,7 +37,7 @@ class NameCache {
   void learn(const ServerAttr& attr);
   void learn(InodeId dir, const std::string& name, InodeId ino);
   void learnListing(InodeId dir, const std::vector<DirEntry>& entries);
-  // Call when the MDS has stored the atime `atNs`. Advances the cached atime to it.
+  // Call when the MDS has stored the atime `atNs`. Updates the cached atime if `atNs` is later.
   void accessed(InodeId ino, int64_t atNs);
   // Marks the inode's cached attributes as stale, and also its listing if it is a directory.
   void doubtAttr(InodeId ino);
@@ -47,7 +48,8 @@ class NameCache {
 
   // Create a Change before sending a mutation, and keep it until the reply is read. The Change ends
   // with done() or with its destructor. The cache then forgets the attributes of the affected
-  // inodes. It also forgets the affected names, unless done() says which inodes they refer to.
+  // inodes. The cache also forgets the affected names, unless the call of done() gives the inode
+  // that each name refers to afterwards.
   class Change {
    public:
     struct Name {
@@ -64,9 +66,10 @@ class NameCache {
 
     // The inode that `names[i]` referred to when the mutation began, if that is known.
     [[nodiscard]] std::optional<InodeId> before(size_t i) const { return before_[i].ino; }
-    // Call when the mutation has succeeded, and before passing the attributes of the reply to
-    // learn(). `after[i]` is the inode that `names[i]` refers to after the mutation: 0 if the name
-    // is absent, nullopt if the inode is unknown.
+    // Call when the mutation has succeeded. Call it before passing the attributes of the reply to
+    // learn(), because done() marks the cached attributes as stale. `after[i]` is the inode that
+    // `names[i]` refers to after the mutation: 0 if the name is absent, nullopt if the inode is
+    // unknown.
     void done(std::vector<std::optional<InodeId>> after = {}) { end(after); }
 
    private:
@@ -96,8 +99,8 @@ class NameCache {
   };
   struct Busy {
     uint32_t changes = 0;
-    // True once two Changes of the inode have run at the same time. Their replies may arrive in
-    // another order than the MDS executed them.
+    // True once two Changes of the inode have run at the same time. The order of their replies may
+    // differ from the order in which the MDS executed the mutations.
     bool overlapped = false;
   };
   Entry* usable(InodeId ino);

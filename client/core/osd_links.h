@@ -1,5 +1,5 @@
-// One connection to each OSD in use, at its address in the map. One reactor thread; close() before
-// destruction.
+// Keeps one connection to each OSD that this client uses. The OSD's address comes from the cluster
+// map. One reactor thread; call close() before destruction.
 #pragma once
 
 #include <map>
@@ -24,13 +24,14 @@ class OsdLinks {
   void identify(Uuid cluster, uint64_t session);
   // Errors: kUnavailable if the entry's address is invalid.
   Result<std::shared_ptr<RpcClient>> to(const OsdEntry& osd);
-  // Records the outcome of a call. Logs a warning once the OSD has been unreachable for 10 s.
+  // Records the outcome of a request to the OSD. Logs a warning once the OSD has been unreachable
+  // for 10 s.
   void note(const OsdEntry& osd, const Result<InMessage>& outcome);
   // The OSDs that have been unreachable for at least 10 s, each with the reason. Omits an OSD if
-  // its last failed call was a minute or more ago.
+  // the last failed request to it was a minute or more ago.
   [[nodiscard]] std::map<OsdId, std::string> unreached() const;
-  // Disconnects from OSDs that the map marks as down, so that waiting requests look for the new
-  // primary.
+  // Disconnects from OSDs that the map marks as down. Requests that wait for those OSDs then fail,
+  // and are retried at the new primary.
   void follow(const ClusterMap& map);
   Task<void> close();
 

@@ -1,21 +1,22 @@
 // Tracks a read or write for which the kernel keeps pages locked until the reply. A *drop* removes
 // a file's pages from the kernel's cache, and normally waits for locked pages. In two cases the
-// reply may take long, so a drop skips this request's pages and does not wait for them:
+// reply to the request may take long, so a drop skips the request's pages instead:
 //   - The request is waiting for a lease.
 //   - The mount's leases have *lapsed* since the request began: the MDS has not renewed them in
 //     time (LeaseTable::lapses()).
 // Skipped pages could end up with stale data. So after a lapse, a read fetches its data again
-// before it replies, and a write starts a drop of the file's pages when it ends.
+// before it replies. For the same reason, when a write ends after a lapse, it starts a new drop of
+// the file's pages.
 //
 // The kernel copies a write's data into its page cache before it sends the request. Local readers
 // must not see that data while the write waits for its lease, because another mount may still serve
 // the old data (see KernelFiles::writesAdmitted).
 //
-// If a write had to wait for its lease, its pages are dropped when it ends, because they may hold
-// old data by then. This can happen in three steps:
-//   1. The kernel unlocks some of the write's pages before it sends the request.
+// If a write had to wait for its lease, the write's pages are dropped when the write ends, because
+// they may hold old data by then. The old data gets there in three steps:
+//   1. The kernel unlocks some of the write's pages before it sends the write request.
 //   2. A drop begins before the write starts to wait for its lease. So the drop does not skip the
-//      write's pages, and removes the unlocked ones.
+//      write's pages, and removes those that are unlocked.
 //   3. A read fills the removed pages again, with the data from before the write.
 #pragma once
 
@@ -25,7 +26,7 @@ namespace cairn::client {
 
 class PageRequest {
  public:
-  // Does nothing if the range is empty.
+  // If the range `pages` is empty, the object tracks nothing.
   PageRequest(KernelState& file, KernelFiles::PageWait pages)
       : file_(file), pages_(pages), lapses_(file.core_.leases.lapses()) {
     if (any()) at_ = file.pageRequests_.insert(file.pageRequests_.end(), this);
@@ -50,11 +51,13 @@ class PageRequest {
   // Whether the leases have lapsed since the request began, or since the last beginAnew().
   [[nodiscard]] bool lapsed() const { return any() && lapses_ != file_.core_.leases.lapses(); }
   // Call if the kernel has cached a write's data at the wrong offset. Example: an append goes to
-  // the true end of the file, but the kernel has put the data at an older end.
+  // the true end of the file, but the kernel has put the data at the outdated file size that it had
+  // cached.
   void misplaced() { misplaced_ = true; }
   void beginAnew() { lapses_ = file_.core_.leases.lapses(); }
 
-  // Marks the request as waiting for a lease. `request` may be null.
+  // While a Waiting object exists, the request counts as waiting for a lease. `request` may be
+  // null.
   class Waiting {
    public:
     explicit Waiting(PageRequest* request)

@@ -1,5 +1,5 @@
-// Detects the read pattern of one handle and plans read-ahead. Does no I/O. Reads of a sequential
-// reader may arrive somewhat out of order: the kernel sends several at once.
+// Detects the read pattern of one handle and plans read-ahead. Does no I/O. The requests of a
+// sequential reader may arrive somewhat out of order, because the kernel sends several at once.
 #pragma once
 
 #include <cstdint>
@@ -10,14 +10,15 @@ namespace cairn::client {
 
 class ReadPattern {
  public:
-  // A file of up to this size is read whole at its first read.
+  // If a file has at most this size, the first read fetches the whole file.
   static constexpr uint64_t kSmallFile = 256 * kKiB;
   struct Plan {
     bool wholePieces = false;  // fetch and cache the whole 1 MiB pieces that the read touches
     uint64_t aheadTo = 0;      // read ahead up to this file offset
-    // In a long sequential run, the reader has finished with the bytes [spentFrom, spentTo) of the
-    // file. They are dropped from the cache and their memory is reused for the next pieces. So the
-    // run causes no page faults for new memory, and does not evict other files' data.
+    // The bytes [spentFrom, spentTo) of the file, which the reader has already passed. Set only
+    // during a long series of sequential reads. The caller drops these bytes from the cache, and
+    // their memory is reused for the next pieces. So the reader avoids the page faults of newly
+    // allocated memory, and does not evict other files' data.
     uint64_t spentFrom = 0, spentTo = 0;
   };
   // Takes note of a read of `length` bytes at `offset` in a file of `size` bytes. `maxAhead` limits

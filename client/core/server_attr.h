@@ -18,8 +18,8 @@ struct ServerAttr : Attr {
   bool bare = false;  // no extended attributes, no access control list
   // True if the file may have holes inside its chunks, or space reserved past its end.
   bool sparse = false;
-  // For a sparse file, the number of stored 4 KiB blocks. Empty if they have not been counted since
-  // the file's last change.
+  // For a sparse file, the number of stored 4 KiB blocks. Empty if the blocks have not been counted
+  // since the file's last change.
   std::optional<uint64_t> blocks;
 };
 
