@@ -17,34 +17,35 @@ namespace tiering {
 
 inline constexpr size_t kMaxStages = 16;
 inline constexpr uint32_t kChunksPerMove = 16;
-// When the MDS lists a directory for tiering, the entry of a file (schema::TierEntry) names only
-// the chunks with an index below this number.
+// When the MDS lists a directory for tiering, each file's entry (schema::TierEntry) includes only
+// the chunks whose index is below this number.
 inline constexpr uint32_t kChunksPerEntry = 16;
 inline constexpr Duration kLongestAge = 100 * 366 * 24h;
 // A move between pools never fills an OSD above this percentage.
 inline constexpr unsigned kFullPercent = 90;
-// To find hot files, reads are counted over this many periods of Rule::heatPeriod.
+// To find hot files, reads are counted over this many periods. Each period lasts Rule::heatPeriod.
 inline constexpr unsigned kHeatPeriods = 64;
 
-// The bytes that the OSD holds when it is filled to `percent`.
+// Returns `percent` percent of the OSD's capacity, in bytes. OsdEntry::bytesReserved does not count
+// as capacity.
 uint64_t bytesAtMark(const OsdEntry& osd, unsigned percent);
 
 struct Stage {
   PoolId pool;
   Duration after{};          // files of at least this age belong in this stage
-  bool byMtime = false;      // if true, age counts from the mtime, so reads do not reset it
+  bool byMtime = false;      // if true, age counts from the mtime, so reads do not reset the age
   uint64_t largerBytes = 0;  // only files above this size move to this stage
   bool operator==(const Stage&) const = default;
 };
 
 struct Rule {
-  std::vector<Stage> stages;  // the fastest first; empty: no rule
+  std::vector<Stage> stages;  // the fastest stage first; empty if there is no rule
   // If a pool is fuller than `highPercent` (the high mark), files move to a later stage until the
   // pool is down to `lowPercent` (the low mark).
   uint8_t highPercent = 80, lowPercent = 70;
   bool overflow = false;  // if true, new chunks go to a later stage while the file's pool is full
   // A file is hot if one of its chunks was read in at least this many of the last kHeatPeriods
-  // periods. 0: no file is hot.
+  // periods. If this is 0, no file is hot.
   uint8_t heatReads = 3;
   Duration heatPeriod = 10min;
 
@@ -62,8 +63,8 @@ struct Rule {
 struct Pin {
   PoolId pool;         // the pool that keeps the files; unset: no pin
   WallNs untilNs = 0;  // when the pin expires; 0: never
-  // True if cairn-tierd pinned the file because it is hot. Such a pin gives way if its pool is
-  // above the high mark: the file may then move to a later stage.
+  // True for a *heat pin*: cairn-tierd pinned the file because the file is hot. If the pin's pool
+  // is above the high mark, the file may move to a later stage despite a heat pin.
   bool byHeat = false;
 
   bool operator==(const Pin&) const = default;
@@ -73,8 +74,8 @@ struct Pin {
   void write(schema::TierPin::Builder out) const;
 };
 
-// A rule and a pin. An inode's *own* policy is the one set on the inode itself. Its *effective*
-// policy also includes what it inherits from the directories above it.
+// A rule and a pin. An inode's *own* policy is the policy set on the inode itself. The inode's
+// *effective* policy also includes the rule and the pin inherited from the directories above it.
 struct Policy {
   InodeId ino;
   Rule rule;
@@ -83,18 +84,19 @@ struct Policy {
   bool operator==(const Policy&) const = default;
   explicit operator bool() const { return rule || pin.pool; }
   // Call this on a directory's effective policy. Returns the effective policy of an inode in that
-  // directory, given the inode's `own` policy. A rule in `own` overrides both the inherited rule
-  // and the inherited pin. A pin in `own` overrides only the inherited pin, and only until it
-  // expires. A heat pin (Pin::byHeat) is weaker. It counts only if no inherited pin is in force,
-  // and if it names the pool of the effective rule's first stage.
+  // directory, given the inode's `own` policy:
+  //   - A rule in `own` replaces the inherited rule, and removes the inherited pin.
+  //   - A pin in `own` that has not expired replaces the inherited pin. The rule stays.
+  //   - A heat pin (Pin::byHeat) in `own` is weaker. It is ignored if an inherited pin is in force.
+  //     It is also ignored unless it names the pool of the effective rule's first stage.
   [[nodiscard]] Policy refinedBy(const Policy& own, WallNs now) const;
 
   static Policy read(schema::TierPolicy::Reader in);
   void write(schema::TierPolicy::Builder out) const;
 };
 
-// Returns the effective policy of the last inode of a path. `path` lists the policies that are set
-// along the path, the outermost first.
+// Returns the effective policy of the last inode of a path. `path` lists the own policies of the
+// inodes along the path, starting nearest to the root.
 Policy effective(std::span<const Policy> path, WallNs now);
 
 }  // namespace tiering

@@ -1,5 +1,6 @@
-// The on-disk format of a ring log (FORMAT.md): checkpoint slots and batch headers. ring_reader.h
-// reads them, and ring_log.cc writes them.
+// The on-disk format of a ring log (FORMAT.md). The log's region holds two checkpoint slots,
+// followed by a ring of blocks. Records are written to the ring in *batches*, each with a header.
+// ring_reader.h reads the slots and batches, and ring_log.cc writes them.
 #pragma once
 
 #include <bit>
@@ -22,17 +23,17 @@ inline constexpr uint64_t kSlots = 2;
 inline constexpr uint64_t kMinRegionBytes = kMiB;
 inline constexpr uint64_t kLengthBytes = 4;  // size of the length field in front of each record
 
-// A checkpoint slot: where replay starts. The rest of its block is zero.
+// A checkpoint slot says where replay starts. It has a block to itself, padded with zeros.
 struct Slot {
   uint64_t magic = kSlotMagic;
   uint32_t version = kRingVersion;
   uint32_t reserved = 0;
   Uuid identity;
   uint64_t salt = 0;        // chosen at random by format(); invalidates older logs in the region
-  uint64_t sequence = 0;    // of two valid slots, the one with the higher number is current
+  uint64_t sequence = 0;    // if both slots are valid, the higher number marks the current slot
   uint64_t ringBlocks = 0;  // checked against the region given to open()
   // Position (see BatchHeader) of the oldest batch that may still be needed. If no batch is needed,
-  // it is the position of the next batch to be written (the head).
+  // this field holds the position of the next batch to be written (the head).
   uint64_t tailPosition = 0;
   uint64_t tailBatchLsn = 0;  // first Lsn of the batch at `tailPosition`
   uint64_t trimmedLsn = 0;    // records up to this Lsn are not needed
@@ -43,7 +44,8 @@ struct Slot {
 static_assert(sizeof(Slot) == 96);
 
 // The header at the start of a batch. The *position* of a block is the number of blocks ever
-// written to the ring before it. The block lies at index `position % ringBlocks` of the ring.
+// written to the ring before that block.
+// The block lies at index `position % ringBlocks` of the ring.
 struct BatchHeader {
   uint64_t magic = kBatchMagic;
   uint32_t version = kRingVersion;
@@ -74,7 +76,7 @@ struct RingGeometry {
   [[nodiscard]] uint64_t blockOffset(uint64_t position) const {
     return offset + (kSlots + position % ringBlocks) * kBlockSize;
   }
-  // For a range of `blocks` blocks that starts at `position`: how many lie before the ring wraps.
+  // Of the `blocks` blocks that start at `position`, returns how many lie before the ring wraps.
   [[nodiscard]] uint64_t blocksBeforeWrap(uint64_t position, uint64_t blocks) const {
     uint64_t left = ringBlocks - position % ringBlocks;
     return blocks < left ? blocks : left;
@@ -87,16 +89,16 @@ struct RingGeometry {
 
 Result<void> checkRegion(RingLog::Region region);
 
-// Fills in the CRC.
+// Writes `slot` to `block`, filling in the CRC.
 void encodeSlot(Slot slot, MutBytes block);
-// nullopt unless magic and CRC are valid. The caller checks version and identity.
+// Returns nullopt if the magic or the CRC is wrong. The caller must check version and identity.
 std::optional<Slot> decodeSlot(Bytes block);
 
 // Writes `header` to the start of `batch`, filling in `blocks` and both CRCs. Requires: `batch` is
 // the whole batch, and its records are already in place after the header.
 void sealBatch(BatchHeader header, MutBytes batch);
-// Returns the header if its magic, CRC and id show that this log wrote it. Does not check the
-// header's position.
+// Returns the header at the start of `block` if the log `id` wrote it: the magic and the CRC must
+// be valid, and the identity and the salt must match `id`. Does not check BatchHeader::position.
 std::optional<BatchHeader> decodeBatchHeader(Bytes block, const RingId& id);
 bool bodyIntact(const BatchHeader& header, Bytes batch);
 

@@ -1,14 +1,15 @@
-// A write-ahead log in a fixed region of a File: group commit, detection of a torn last write,
-// trimming. The OSD store uses it for its WAL, and the MDS for its command log. Format:
-// common/wal/FORMAT.md.
+// A write-ahead log in a fixed region of a File. It commits records in groups, detects a torn last
+// write, and can be trimmed. The OSD store uses it for its WAL, and the MDS uses it for its command
+// log. Format: common/wal/FORMAT.md.
 //
 // Invariants
 //   - append() completes only when the record, and every record with a smaller Lsn, is durable.
 //   - After a crash, open() replays exactly the durable records that follow the last durable trim,
 //     in order.
-//   - Records are written in batches. open() drops a damaged batch at the end of the log as an
-//     unfinished write. It fails with kCorrupt if a damaged batch comes before a valid one, or if a
-//     checkpoint has recorded the damaged batch as durable.
+//   - Records are written in batches. open() treats a damaged batch at the end of the log as an
+//     unfinished write, and drops it. But open() fails with kCorrupt if the damaged batch is known
+//     to have been durable: either a valid batch follows it, or a checkpoint says so. (A
+//     *checkpoint* is a block that stores the latest trim and the last durable Lsn.)
 //   - A record is overwritten only after a trim() has covered it and that trim is durable.
 //
 // One reactor thread. The Env and the File must outlive the log.
@@ -31,15 +32,15 @@ class RingLog {
  public:
   struct Region {
     uint64_t offset = 0;  // in bytes; a multiple of kBlockSize
-    // In bytes; a multiple of kBlockSize, and at least 1 MiB. The initial contents do not matter,
-    // but zeroing the region first is best (OpenOptions::zeroBytes): appends then leave the file's
-    // extent metadata unchanged.
+    // In bytes; a multiple of kBlockSize, and at least 1 MiB. The region's initial contents do not
+    // matter for correctness. But it is best to zero the region first (OpenOptions::zeroBytes), so
+    // that appends need not change the file's extent metadata.
     uint64_t length = 0;
   };
   using Replay = std::function<Result<void>(Lsn, Bytes)>;
 
-  // Writes an empty log; durable when it completes. `identity` ensures that records left in the
-  // region by another log are never read.
+  // Writes an empty log; durable when it completes. Each batch carries the log's `identity`, so
+  // records that another log has left in the region are never read.
   static Task<Result<void>> format(Env& env, File& file, Region region, Uuid identity);
   // Calls `replay` for each record, and makes the log ready for append(). An error from `replay`
   // aborts the open. Errors: kCorrupt if the log is damaged; the message gives the offset and tells
@@ -49,13 +50,14 @@ class RingLog {
   // Requires: close() was called.
   virtual ~RingLog() = default;
 
-  // Queues the concatenation of `parts` as one record, and completes when it is durable. A record
-  // may take at most a quarter of the region. If `assigned` is not null, it receives the record's
-  // Lsn at once. If the log is full, waits for a trim(). After an I/O error, this append and all
-  // later ones fail, and the log's owner must stop.
+  // Queues the concatenation of `parts` as one record, and completes when the record is durable. A
+  // record may take at most a quarter of the region. If `assigned` is not null, the record's Lsn is
+  // stored there at once, before the record is written. If the log is full, append() waits for a
+  // trim(). After an I/O error, this append and all later appends fail, and the log's owner must
+  // stop.
   virtual Task<Result<Lsn>> append(std::vector<Buffer> parts, Lsn* assigned = nullptr) = 0;
-  // Records up to and including `lsn` are not needed any more. The trim becomes durable with the
-  // next batch or checkpoint().
+  // Declares that the records up to and including `lsn` are not needed any more. The trim becomes
+  // durable when the next batch is written, or with checkpoint().
   virtual void trim(Lsn lsn) = 0;
   // Makes the latest trim durable now.
   virtual Task<Result<void>> checkpoint() = 0;

@@ -1,7 +1,8 @@
-// Reads a ring log without changing it. Walks the batches from the tail (the oldest batch that may
-// still be needed) to the head (the position of the next batch to be written). Distinguishes a torn
-// last batch from corruption, and passes the records to a callback. Used by RingLog::open() and by
-// offline checkers. One reactor thread.
+// Reads a ring log (ring_log.h) without changing it. The log holds its records in *batches*. The
+// reader walks the batches from the tail (the oldest batch that may still be needed) to the head
+// (the position of the next batch to be written). It distinguishes a torn last batch from
+// corruption, and passes the records to a callback. Used by RingLog::open() and by offline
+// checkers. One reactor thread.
 #pragma once
 
 #include <deque>
@@ -22,7 +23,7 @@ struct RingState {
   RingId id;
   // Slot::sequence of the current *checkpoint slot*, the block that says where replay starts.
   uint64_t slotSequence = 0;
-  // That slot's tailPosition. No block from there to the head may be overwritten.
+  // Slot::tailPosition of the same slot. No block from this position to `head` may be overwritten.
   uint64_t slotTailPosition = 0;
   std::deque<BatchPlace> batches;  // the batches from `slotTailPosition` to `head`
   uint64_t head = 0;               // position of the next batch
@@ -30,11 +31,12 @@ struct RingState {
   Lsn trimmedLsn = 0;
 };
 
-// Calls `replay` for each record, in order. Skips the records that RingLog::trim() has discarded,
-// if that trim is durable. An error from `replay` aborts the read.
-// Errors: kCorrupt if there is damage before a valid batch, or if the log lacks records that the
-// checkpoint slot declares durable (Slot::durableLsn); kWrongCluster if the log has another
-// identity; kVersion if its format is newer.
+// Calls `replay` for each record, in order. Skips the records that a durable RingLog::trim() has
+// discarded. An error from `replay` aborts the read. Errors:
+//   - kCorrupt if there is damage before a valid batch, or if the log lacks records that are
+//     durable according to the checkpoint slot (Slot::durableLsn);
+//   - kWrongCluster if the log's identity differs from `identity`;
+//   - kVersion if the log's format is newer than this program's.
 Task<Result<RingState>> readRing(Env& env, File& file, RingLog::Region region, Uuid identity,
                                  RingLog::Replay replay);
 

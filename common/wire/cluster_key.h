@@ -1,11 +1,11 @@
-// The secret key of a cluster, and how both ends of a connection prove that they have it. The
+// The secret key of a cluster, and how both ends of a connection prove that they have the key. The
 // messages are in PROTOCOL.md. Each process has one ClusterKeys object, used on the reactor's
-// thread. It must outlive every RpcClient and RpcServer of its Env.
+// thread. The object must outlive every RpcClient and RpcServer that uses it (through Env::keys).
 //
 // A key file is text and holds one or two keys. Each key is one line: "cairn1:" followed by 64
-// hexadecimal digits. Lines that begin with "#" are comments. If there are two keys, a peer needs
-// only one of them, so a key can be replaced machine by machine. The file is read again when it has
-// changed.
+// hexadecimal digits. Lines that begin with "#" are comments. If the file has two keys, a peer
+// needs only one of them. So an old and a new key can both be valid while the key is replaced,
+// machine by machine. The file is read again when it has changed.
 #pragma once
 
 #include <array>
@@ -24,7 +24,8 @@ namespace cairn {
 inline constexpr size_t kSecretBytes = 32;
 using Secret = std::array<uint8_t, kSecretBytes>;
 
-// The fields that the proofs of one connection cover.
+// One end of a connection proves that it has the cluster's key by sending a *proof*: an HMAC over
+// these fields, computed with the key.
 struct Handshake {
   Identity client, server;
   Secret clientRandom{}, serverRandom{};
@@ -37,16 +38,18 @@ struct Handshake {
 class ClusterKeys {
  public:
   struct Options {
-    // The path of the key file. If it is empty, a client reads the local file whose path the server
-    // sends in the handshake (adopt()).
+    // The path of the key file. If the path is empty, a client takes a path from the server's
+    // handshake, and reads that file on its own machine (adopt()).
     std::string file;
     bool required = true;              // if true and `file` is set, refuse peers without a key
     std::string machine;               // identifies this machine and its network namespace
     std::function<uint64_t()> random;  // must be unpredictable, like systemRandom64()
   };
   enum class Side : uint8_t { kClient, kServer };
-  // Counts of accepted connections, for `cairn status`. `open`: no key was proved. `proven`: the
-  // key was proved, without TLS. `encrypted`: the connection uses TLS.
+  // Counts of accepted connections, for `cairn status`:
+  //   - `open`: the peer has not proved the key.
+  //   - `proven`: the peer has proved the key, and the connection does not use TLS.
+  //   - `encrypted`: the connection uses TLS.
   struct Connections {
     uint32_t open = 0, proven = 0, encrypted = 0;
   };
@@ -57,28 +60,30 @@ class ClusterKeys {
 
   // Reads Options::file, if there is one. The error names the file, the reason and the remedy.
   Result<void> load();
-  // Reads the local key file whose path a server has sent in its hello. Does nothing if a key is
-  // already loaded. The file must belong to root or to this process's user.
+  // Reads `file` on this machine. A server has sent this path in the handshake. Does nothing if a
+  // key is already loaded. The file must belong to root or to this process's user.
   Result<void> adopt(const std::string& file);
 
   [[nodiscard]] bool known();
   // True if this process refuses peers that do not prove they have the key.
   [[nodiscard]] bool required();
   // Records that a server has proved the key. `required` is true if that server refuses peers
-  // without a key. This process then refuses such peers too.
+  // without a key. In that case this process refuses such peers too, from then on.
   void met(bool required) {
     met_ = true;
     demanded_ |= required;
   }
   // True once any server has proved the key. After that, a server that gives no proof counts as an
-  // impostor. The client may still retry, because the real server may come back at that address.
+  // impostor. The client may still retry, because the real server may come back at the address that
+  // the impostor uses.
   [[nodiscard]] bool hasMet() const { return met_; }
   [[nodiscard]] const std::string& file() const { return file_; }
 
   [[nodiscard]] Secret random() const;
-  // Returns one proof for each key, concatenated.
+  // Returns the proofs that `side` sends: one for each loaded key, concatenated.
   [[nodiscard]] std::vector<uint8_t> prove(Side side, const Handshake& handshake);
-  // If one of `proofs` matches one of the keys, returns that key's TLS secret.
+  // Checks the `proofs` that `side` has sent. If a proof was made with one of the loaded keys,
+  // returns that key's TLS secret.
   [[nodiscard]] std::optional<TlsSecret> accepts(Side side, const Handshake& handshake,
                                                  Bytes proofs);
   // The TLS secret of each key.
@@ -108,7 +113,7 @@ class ClusterKeys {
 bool onOneMachine(const std::string& local, const std::string& peer);
 
 // Writes a new key into `file`, which must not exist. The file is readable by its owner. If this
-// process runs as root and the group `cairn` exists, that group can read it too.
+// process runs as root and the group `cairn` exists, that group can read the file too.
 Result<void> makeKeyFile(const std::string& file);
 
 }  // namespace cairn

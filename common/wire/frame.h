@@ -1,5 +1,5 @@
-// Frames on a byte stream: 16-byte preamble, Cap'n Proto header, raw payload. PROTOCOL.md describes
-// the format.
+// Sends and receives messages on a byte stream. Each message is one *frame*: a 16-byte preamble, a
+// Cap'n Proto header and a raw payload. PROTOCOL.md describes the format.
 #pragma once
 
 #include <array>
@@ -20,8 +20,8 @@ struct FrameLimits {
   size_t maxPayloadBytes;
 };
 
-// Reads frames; the payload is received straight into a page-aligned Buffer. The stream and the
-// pool must outlive the reader.
+// Reads frames. The payload is received straight into a page-aligned Buffer. The stream and the
+// BufferPool must outlive the reader.
 class FrameReader {
  public:
   FrameReader(Stream& stream, BufferPool& buffers, FrameLimits limits);

@@ -18,15 +18,15 @@
 
 namespace cairn {
 
-// An outgoing message. Build the body with `body<schema::OsdRequest>()`; append payload parts (any
-// sizes, any alignment).
+// An outgoing message. Build the body with, for example, `body<schema::OsdRequest>()`. Append the
+// payload with addPayload(); its parts may have any size and alignment.
 class OutMessage {
  public:
   OutMessage();
   OutMessage(OutMessage&&) noexcept = default;
   OutMessage& operator=(OutMessage&&) noexcept = default;
 
-  // Returns the body's root, which the first call creates. All calls must use the same type T.
+  // Returns a builder for the body. The first call creates the body. All calls must use the same T.
   template <class T>
   typename T::Builder body() {
     if (!hasBody_) {
@@ -40,7 +40,8 @@ class OutMessage {
   [[nodiscard]] schema::RpcHeader::Builder header() { return header_; }
   [[nodiscard]] const std::vector<Buffer>& payload() const { return payload_; }
 
-  // The header's single segment, valid until this message is changed or destroyed.
+  // Returns the header's bytes as a single Cap'n Proto segment. They are valid until this message
+  // is changed or destroyed.
   [[nodiscard]] Bytes flatHeader();
 
  private:
@@ -51,14 +52,14 @@ class OutMessage {
   bool hasBody_ = false;
 };
 
-// A received message. It owns the header's memory, so readers stay valid while it lives. The
-// contents are untrusted: accessors may throw kj::Exception, which RpcServer and RpcClient turn
-// into a broken connection.
+// A received message. It owns the header's memory, so Cap'n Proto readers stay valid while the
+// message lives. The contents are untrusted, and the readers' accessors may throw kj::Exception. If
+// such an exception reaches RpcServer or RpcClient, the connection is closed.
 class InMessage {
  public:
   InMessage() = default;
-  // `header` is one Cap'n Proto segment, 8-byte aligned. kBadMessage if it is not a readable
-  // RpcHeader.
+  // `header` is one Cap'n Proto segment, 8-byte aligned. Errors: kBadMessage if `header` is not a
+  // readable RpcHeader.
   static Result<InMessage> parse(Buffer header, Buffer payload);
 
   [[nodiscard]] schema::RpcHeader::Reader header() const { return header_; }

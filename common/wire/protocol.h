@@ -1,6 +1,6 @@
-// The version of the protocol that both ends must speak. Increase it when a message changes in a
-// way that an older peer would misinterpret. A new field that an older peer may ignore needs no new
-// version.
+// The version of the protocol that both ends must speak. Increase the version when a message
+// changes in a way that an older peer would misinterpret. Adding a field needs no new version if an
+// older peer can safely ignore the field.
 #pragma once
 
 #include <cstdint>

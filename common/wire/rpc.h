@@ -1,5 +1,7 @@
-// Requests and replies, sent as frames. Both sides pipeline: any number of requests share one
-// connection, and the replies may come in any order. One reactor thread. See PROTOCOL.md.
+// Requests and replies, sent as frames (frame.h). Any number of requests may be in flight on one
+// connection, and the replies may come in any order. A connection begins with a handshake, in which
+// the client sends *hello* messages and the server answers them. One reactor thread. See
+// PROTOCOL.md.
 #pragma once
 
 #include <functional>
@@ -20,7 +22,7 @@ namespace cairn {
 
 struct TlsSecret;
 
-// The identity that one end claims.
+// The identity that one end of a connection claims to have.
 struct Identity {
   schema::Hello::Role role = schema::Hello::Role::ADMIN;
   Uuid cluster;       // zero: not known yet
@@ -38,37 +40,41 @@ struct RpcLimits {
   Duration helloTimeout = 10s;  // a connection that does not say hello in time is closed
 
   [[nodiscard]] FrameLimits frame() const { return {maxHeaderBytes, maxPayloadBytes}; }
-  // The limits until the handshake is complete.
+  // The frame limits that apply until the handshake is complete.
   static constexpr FrameLimits kHello{4096, 0};
 };
 
-// One connection to one peer, opened on demand and reopened after a failure. The RpcClient must
-// outlive its calls.
+// One connection to one peer, opened on demand and reopened after a failure. The RpcClient must not
+// be destroyed while a call() is running.
 class RpcClient {
  public:
   struct Options {
     Endpoint to;
     Identity self;
     Duration connectTimeout = 3s;
-    // If the peer is silent for this long while calls wait, it is considered dead: the connection
-    // is closed and its calls fail.
+    // If the peer sends nothing for this long while calls are waiting for replies, the peer is
+    // considered dead. The connection is then closed, and the waiting calls fail.
     Duration silenceTimeout = 5s;
     RpcLimits limits;
     std::function<void(const InMessage&)> onPush;  // may be empty
-    // Called for every new connection, after the hello is answered and before waiting calls are
-    // sent. If it fails, the connection is dropped.
-    std::function<Task<Result<void>>(RpcClient&)> onConnect;  // may be empty; uses callNow()
+    // Called for every new connection, after the handshake and before the waiting calls are sent.
+    // If onConnect fails, the connection is dropped. To send a request, onConnect must use
+    // callNow().
+    std::function<Task<Result<void>>(RpcClient&)> onConnect;  // may be empty
   };
   RpcClient(Env& env, Options options);
   ~RpcClient();  // requires: close() has completed
   RpcClient(const RpcClient&) = delete;
   RpcClient& operator=(const RpcClient&) = delete;
 
-  // Sends `message` and waits for the reply. Never retries. Errors: the peer's Error; kUnavailable
-  // if connecting failed or the connection broke (a request that was sent may have been executed);
-  // kTimeout after `timeout`; kInvalid for a message beyond the limits.
+  // Sends `message` and waits for the reply. Never retries. Errors:
+  //   - the Error that the peer replied with;
+  //   - kUnavailable if connecting failed or the connection broke. If the request was already sent,
+  //     the peer may have executed it;
+  //   - kTimeout after `timeout`;
+  //   - kInvalid if the message exceeds Options::limits.
   Task<Result<InMessage>> call(OutMessage message, Duration timeout);
-  // For onConnect only: uses the connection that is being set up.
+  // Like call(), but uses the connection that is being set up. Only onConnect may call this.
   Task<Result<InMessage>> callNow(OutMessage message, Duration timeout);
   // Fails every waiting call with kCanceled, closes the connection and waits until the client's own
   // tasks have ended.
@@ -91,12 +97,12 @@ class RpcClient {
   Task<void> establish();
   Task<Result<void>> tryEstablish();
   // Connects and does the handshake, inside TLS if `secret` is set. Returns the peer's reply to the
-  // last hello of the handshake. If the peer asks for TLS, sets `secret`; the caller must then call
-  // reach() again.
+  // last hello of the handshake. If the peer asks for TLS, reach() sets `secret`, and the caller
+  // must call reach() again.
   Task<Result<InMessage>> reach(std::optional<TlsSecret>& secret);
   Task<Result<InMessage>> greet(std::shared_ptr<Connection> conn, std::optional<TlsSecret>& secret);
-  // Returns the error to report when the server fails to prove that it has the cluster's key.
-  // Normally that is kPermission. It is the retryable kUnavailable if both of these are true:
+  // Returns the error to report when the server fails to prove that it has the cluster's key. The
+  // error is normally kPermission. It is the retryable kUnavailable if both of these are true:
   //  - This RpcClient belongs to a session or a daemon (options_.self.peer is not 0).
   //  - Some server has proved the key to this process before.
   // A retry can help, because the real server may come back at that address.
@@ -140,9 +146,9 @@ class RpcHandler {
   virtual ~RpcHandler() = default;
   // This daemon's identity; called for every hello.
   virtual Identity identity() = 0;
-  // Called after the peer's cluster and protocol have been checked. An error refuses the peer. The
-  // task may also wait, which delays the handshake. For example, a new OSD waits here until the MDS
-  // has assigned the id that identity() must return.
+  // Called after the peer's cluster and protocol have been checked. Return an error to refuse the
+  // peer. onHello() may also wait, which delays the handshake. For example, a new OSD waits here
+  // until the MDS has assigned the OSD's id, because identity() must return that id.
   virtual Task<Result<void>> onHello(const Identity& peer) {
     (void)peer;
     co_return Result<void>{};
@@ -151,9 +157,10 @@ class RpcHandler {
   // reply.
   virtual Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) = 0;
   virtual void onConnected(RpcPeer& peer) { (void)peer; }
-  // Called when the connection is gone. Some of its requests may still be running; their replies
-  // will be dropped. The peer cannot complete a new handshake until they have ended. So if such a
-  // request is waiting for another peer, the handler should end the request at once.
+  // Called when the connection is gone. Some of its requests may still be running, and their
+  // replies will be dropped. The same peer cannot complete a new handshake until these requests
+  // have ended. So if one of these requests is waiting for another peer, the handler should end
+  // that request at once.
   virtual void onClosing(RpcPeer& peer) { (void)peer; }
   virtual void onDisconnected(RpcPeer& peer) { (void)peer; }  // last call for this peer
 };
@@ -175,7 +182,8 @@ class RpcServer {
   Task<void> serve(std::unique_ptr<Stream> stream);
   Task<void> writeLoop(std::shared_ptr<Conn> conn);
   Task<void> handleOne(std::shared_ptr<Conn> conn, InMessage request);
-  // False: the peer was asked to prove the cluster key, and will send another hello.
+  // Answers `hello`. Returns false if the handshake is not complete yet: the peer was asked to
+  // prove the cluster key, and will send another hello.
   Task<Result<bool>> welcome(std::shared_ptr<Conn> conn, const InMessage& hello);
   Result<bool> checkKey(Conn& conn, const InMessage& hello, const Identity& peer);
   void count(const Conn& conn, int change) const;

@@ -1,13 +1,14 @@
-// The directory that holds the files of the audit trail. Every call blocks. Any thread may call,
-// but only one at a time.
+// The directory that holds the files of the audit trail. Every call blocks the calling thread. Any
+// thread may call, but only one thread at a time.
 //
-// Records are first stored in the MDS's database, and later appended to these files in blocks. A
-// record is *archived* once the database has noted that the files hold it. A *run* is a sequence of
-// encoded records (common/audit/record.h).
+// Records are first stored in the MDS's database, and later appended to these files. A *run* is a
+// sequence of encoded records (common/audit/record.h). Each append writes one run as a *block* of a
+// file. A record is *archived* once the database has noted that the files hold the record.
 //
-// Invariant: cutting off the end of a file loses no record. Either the database still has those
-// records, or the bytes are first copied to NAME.damaged. Archived records stay in place even if
-// they are damaged, so that `cairn audit verify` can report them.
+// Invariant: when the archive cuts a torn or unsynced end off a file, no record is lost. Either the
+// database still has the removed records, or the removed bytes are first copied to the file
+// NAME.damaged. Archived records are never cut off, even if they are damaged. They stay so that
+// `cairn audit verify` can report the damage.
 #pragma once
 
 #include <map>
@@ -37,19 +38,20 @@ struct AuditSearch {
 
 class AuditArchive {
  public:
-  // A new file is started when the current one reaches `fileBytes` or spans a day.
+  // A new file is started when the current file reaches `fileBytes`, or its records span a day.
   AuditArchive(leveldb::Env& files, std::string directory, uint64_t fileBytes)
       : files_(files), directory_(std::move(directory)), fileBytes_(fileBytes) {}
 
-  // Opens the archive. `archived` is the number of the last archived record, and `last` that of the
-  // newest record. Requires: the database holds the records from `archived` + 1 to `last`.
-  // If all records of the final block are in that range, open() discards the block: even if it
-  // looks intact, it may not be synced. Returns the summary of the newest block that remains.
+  // Opens the archive. `archived` is the number of the last archived record. `last` is the number
+  // of the newest record. Requires: the database holds the records from `archived` + 1 to `last`.
+  // If the database holds all records of the final block, open() discards that block: it may be
+  // unsynced even if it looks intact. Returns the summary of the newest block that remains.
   Result<audit::Summary> open(uint64_t archived, uint64_t last);
-  // Appends `run` as one block. `before` is the head of the trail's hash chain before the run's
-  // first record. Durable when it returns. After an error the same run may be appended again.
+  // Appends `run` as one block; durable when it returns. The trail's records form a hash chain, and
+  // `before` is the chain's hash just before the run's first record. After an error the same run
+  // may be appended again.
   Result<void> append(const audit::Digest& before, std::string_view run);
-  // Continues the search through one file: the one that holds the record `search.next`. `last` is
+  // Continues the search, but only through the file that holds the record `search.next`. `last` is
   // the number of the last archived record; the caller must get later records from the database.
   void search(AuditSearch& search, uint64_t last);
   Result<std::string> read(uint64_t file, uint64_t offset, uint64_t length);
@@ -61,9 +63,10 @@ class AuditArchive {
   };
   // Reads the directory again.
   Result<Listing> list();
-  // Returns the number of the first record to keep, or 0 if all files stay. Files expire oldest
-  // first, until the rest total at most `bytes`. A file also expires if its newest record is from
-  // before the time `oldestUs`. The newest file always stays.
+  // Finds the files that have expired. Returns the number of the first record to keep, or 0 if no
+  // file has expired. Files expire oldest first, until the remaining files total at most `bytes`. A
+  // file also expires if its newest record is older than the time `oldestUs`. The newest file never
+  // expires.
   uint64_t firstToKeep(uint64_t bytes, int64_t oldestUs);
   Result<void> removeBefore(uint64_t first);
 
@@ -75,7 +78,7 @@ class AuditArchive {
   };
   [[nodiscard]] std::string pathOf(uint64_t file) const;
   [[nodiscard]] audit::ReadAt readerOf(uint64_t file);
-  // Also records the file's oldest and newest time.
+  // As a side effect, stores the times of the file's oldest and newest record in `all_`.
   Result<audit::FileLayout> layoutOf(uint64_t file);
   const TrailFile& dated(uint64_t file);
   Result<void> searchFile(uint64_t file, AuditSearch& search);

@@ -26,15 +26,18 @@ class Auditor {
   Task<Result<void>> sealAll();
   // Continues a search for a bounded time. True if the search has reached the end of the trail.
   Task<Result<bool>> search(AuditSearch& search);
-  // The newest seal that is durable in the files, for OSDs to keep. May be empty.
+  // The newest seal that is durable in the files. OSDs keep a copy of this seal. May be empty.
   [[nodiscard]] const std::string& publishedSeal() const { return published_; }
 
   // ---- Defined in requests.cc ----
   Task<Result<OutMessage>> answer(schema::AuditRequest::Reader request);
   // Checks whether `change` may run. With AuditOptions::refuseWhenFull, a full trail does not drop
-  // old records. Instead, admits() returns kNoSpace for changes of names, attributes or xattrs, and
-  // for audited reads. A setattr that the client held back (Setattr.heldNs) is never refused,
-  // because the application has already seen its effect.
+  // old records. Instead, admits() returns kNoSpace for:
+  //   - changes of names, attributes or xattrs;
+  //   - commands that record a read in the trail.
+  // Exception: a client with a write lease may apply a setattr locally and send it later
+  // (Setattr.heldNs). Such a setattr is never refused, because the application has already seen its
+  // effect.
   [[nodiscard]] Result<void> admits(schema::Mutation::Reader change) const;
   // The problems that `cairn status` shows.
   [[nodiscard]] std::vector<std::string> problems() const;
@@ -83,7 +86,7 @@ class Auditor {
   std::string published_;
   std::string problem_;  // why the last write of the files failed
   std::string fillProblem_;
-  uint64_t expiredBefore_ = 0;  // the first record to keep; the next seal states this number
+  uint64_t expiredBefore_ = 0;  // number of the first record to keep; goes into the next seal
   bool started_ = false;
   Event stopped_;
   TaskScope scope_;

@@ -1,5 +1,6 @@
-// Builds the detail texts of audit records. These texts are hashed, and replaying a log must
-// produce the same bytes. So the text for an existing command must never change. Pure functions.
+// Builds the detail texts of audit records. These texts are hashed, and replaying the MDS's log
+// must produce the same hashes, even with a later release. So the text for an existing kind of
+// command must never change. Pure functions.
 #pragma once
 
 #include <string>
@@ -9,7 +10,7 @@
 
 namespace cairn::mds {
 
-// A command as text, with the names that its Cap'n Proto schema gives to the operation and fields.
+// A command as text. The names of the operation and its fields come from the Cap'n Proto schema.
 struct CommandFields {
   std::string op;      // poolCreate becomes "pool-create"
   std::string detail;  // "name=cold replicas=2": the fields that do not have their default value
@@ -17,7 +18,8 @@ struct CommandFields {
 };
 CommandFields fieldsOf(schema::Mutation::Reader mutation);
 
-// The value of system.posix_acl_* in the short form of acl(5); "none" if it has no entries.
+// Converts `value`, the contents of an xattr system.posix_acl_*, to the short text form of acl(5).
+// Returns "none" if the ACL has no entries.
 std::string aclText(std::string_view value);
 
 }  // namespace cairn::mds

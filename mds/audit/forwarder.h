@@ -1,6 +1,7 @@
-// Sends every audit record, in order, to the receiver that the setting mds.audit_forward names.
-// The records are read back from the audit trail, so a slow or unreachable receiver does not delay
-// changes to the filesystem. Records may be sent twice. One reactor thread.
+// Sends every audit record, in order, to the receiver given in the setting mds.audit_forward. The
+// forwarder reads the records back from the stored audit trail. So changes to the filesystem never
+// wait for the receiver, even if it is slow or unreachable. Records may be sent twice. One reactor
+// thread.
 #pragma once
 
 #include <deque>
@@ -29,7 +30,7 @@ class AuditForwarder {
  private:
   // Sends the next records. Returns true if none are left to send.
   Task<Result<bool>> step();
-  // Assumes that records sent at least `age` ago have arrived, and updates the position file.
+  // Assumes that a record has arrived if it was sent at least `age` ago. Updates the position file.
   Task<Result<void>> confirm(Duration age);
 
   Env& env_;
@@ -38,7 +39,8 @@ class AuditForwarder {
   const std::string positionFile_;
   const Search search_;
   uint64_t arrived_ = 0, sent_ = 0;
-  // One entry for each send that is not yet confirmed: its time, and `sent_` after it.
+  // One entry for each send that is not yet confirmed: the time of the send, and the value of
+  // `sent_` after the send.
   std::deque<std::pair<TimePoint, uint64_t>> underWay_;
   std::string problem_;
   Event stopped_;

@@ -7,7 +7,7 @@ namespace cairn::mds::keys {
 
 inline constexpr char kAudit = 'A';
 inline constexpr const char *kAuditHeader = "Ah", *kAuditFill = "Af";
-// Prefixes, for numbered().
+// Key prefixes. numbered() appends a number to a prefix.
 inline constexpr const char *kAuditRecord = "Ar", *kAuditNames = "An", *kAuditWatch = "Aw";
 
 inline std::string numbered(std::string prefix, uint64_t number) {

@@ -1,9 +1,9 @@
 // Maps an inode to its path. Part of the state machine: every answer depends only on the database,
 // not on what is cached. One thread.
 //
-// The index is updated only while the audit trail is on. After the trail is turned on, fill()
-// brings the index up to date in steps. Until complete() is true, the index may have stale names; a
-// query then checks each name against its directory, and skips the stale ones.
+// The index is updated only while the audit trail is on, so it becomes stale while the trail is
+// off. After the trail is turned on, fill() brings the index up to date in steps. Until complete()
+// is true, a query checks each indexed name against its directory, and skips the stale names.
 #pragma once
 
 #include <optional>
@@ -30,8 +30,8 @@ class NameIndex {
   explicit NameIndex(State& state) : state_(state) {}
   Result<void> load();
 
-  // During both calls, `child.nlink` must include the link `name`. So increment `nlink` before
-  // add(), and decrement it after remove().
+  // When add() or remove() is called, `child.nlink` must count the link `name`. So increment
+  // `nlink` before add(), and decrement it after remove().
   Result<void> add(const Inode& child, Name name);
   Result<void> remove(const Inode& child, const Name& name);
 
@@ -41,11 +41,12 @@ class NameIndex {
   // Requires: not complete().
   [[nodiscard]] const std::string& cursor() const { return *cursor_; }
 
-  // Returns at most eight names, the oldest first.
+  // Returns the inode's names (hard links), the oldest first. The index keeps at most eight.
   Result<std::vector<Name>> namesOf(InodeId ino);
-  // If an ancestor is unknown or the path is too long, the result starts at an inode number instead
-  // of the root, as in "#123/dir/file". Results are cached, so do not call this while a command of
-  // the state machine is partly executed.
+  // Returns the path of `ino`, or of `name` in `directory`. If an ancestor is unknown or the path
+  // is too long, the path starts at an inode number instead of the root, as in "#123/dir/file". Do
+  // not call pathOf() while a command of the state machine is partly executed: results are cached,
+  // and the cache is not rolled back if the command fails.
   Result<std::string> pathOf(InodeId ino);
   Result<std::string> pathOf(InodeId directory, std::string_view name);
 
@@ -55,7 +56,7 @@ class NameIndex {
   Result<std::string> walkUp(InodeId directory);
 
   State& state_;
-  std::optional<std::string> cursor_;  // the key at which fill() goes on
+  std::optional<std::string> cursor_;  // the database key at which fill() continues
   std::unordered_map<InodeId, std::string> directories_;
 };
 

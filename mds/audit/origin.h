@@ -1,5 +1,5 @@
-// Where a request comes from: the calling process, and the address of the connection's peer.
-// write() copies both into the command, for the audit trail.
+// Where a request comes from: the calling process, and the address of the connection's peer. For
+// the audit trail, write() copies both into the command that the MDS logs for the request.
 #pragma once
 
 #include <string>
@@ -9,10 +9,11 @@
 
 namespace cairn::mds {
 
-// Points into the request, so it is valid only while the request exists. A default-constructed
-// Origin means that the MDS (the leader) issued the command itself.
+// `caller` points into the request, so an Origin is valid only while the request exists. A
+// default-constructed Origin means that the leading MDS issued the command itself.
 struct Origin {
-  // The room that write() needs in a Draft (mds/server/proposer.h), in 8-byte words.
+  // The room that write() needs in a command under construction (Draft in mds/server/proposer.h),
+  // in 8-byte words.
   static constexpr size_t kWords = 72;
 
   schema::Caller::Reader caller = {};

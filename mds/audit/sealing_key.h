@@ -8,11 +8,12 @@
 
 namespace cairn::mds {
 
-// Returns the secret key for the seal after `previous`. When it returns, the file durably holds
-// this key and no other. The result is:
-//   - the file's key, if `previous` announces the matching public key (Seal::nextKey);
-//   - a key derived from the file's key, if the file's key signed `previous`;
-//   - `fresh` otherwise, also if the file is missing or there is no previous seal.
+// Returns the secret key for the seal that follows the seal `previous`. When the function returns,
+// the file at `path` durably holds this key and no other. Each seal contains the public key of the
+// next seal (Seal::nextKey). The result depends on the key that was in the file:
+//   - If the file's key matches `previous->nextKey`, the result is the file's key.
+//   - If the file's key signed `previous`, the result is a key derived from the file's key.
+//   - Otherwise the result is `fresh`, also if the file is missing or there is no previous seal.
 // Fails if the file exists but cannot be read.
 Result<audit::Digest> advanceSealingKey(leveldb::Env& files, const std::string& path,
                                         const std::optional<audit::Seal>& previous,

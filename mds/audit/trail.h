@@ -1,8 +1,8 @@
 // The part of the audit trail that belongs to the state machine:
 //   - the *head*: the latest hash in the chain of hashes over all records;
-//   - the records that are not archived yet;
-//   - the newest *seal*, a signature over the head as it was at some time (common/audit/seal.h);
-//   - the *watched* directories. Below these, the trail records reads as well as changes.
+//   - the records that are not *archived* yet, that is, not yet moved from the database to files;
+//   - the newest *seal*, a signature over the head at the time of sealing (common/audit/seal.h);
+//   - the *watched* directories. Inside them, the trail records reads as well as changes.
 // This state changes only while StateMachine::apply() executes commands, and in the same database
 // transaction as those commands. One thread.
 #pragma once
@@ -39,7 +39,8 @@ class AuditTrail {
   [[nodiscard]] const std::string& seal() const { return seal_; }
   [[nodiscard]] NameIndex& names() { return names_; }
   [[nodiscard]] const std::set<InodeId>& watches() const { return watches_; }
-  // True if reads of the inode are recorded. Also true if that cannot be determined.
+  // True if the trail records reads of the inode. Also returns true if the answer cannot be
+  // determined, for example after a database error.
   bool watched(const Inode& inode);
 
   struct Run {
@@ -47,8 +48,8 @@ class AuditTrail {
     uint64_t last = 0;
     std::string bytes;
   };
-  // Reads the records numbered `first` to `last`. Stops early once it has read at least `bytes`
-  // bytes. Run::last is the number of the last record read.
+  // Reads the records numbered `first` to `last`. Stops early once it has collected at least
+  // `bytes` bytes. Run::last is the number of the last record read.
   // Requires: archived() < first <= last <= last().
   Result<Run> read(uint64_t first, uint64_t last, size_t bytes);
 

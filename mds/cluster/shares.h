@@ -9,16 +9,18 @@ namespace cairn::mds {
 
 struct Claim {
   uint64_t weight = 0;
-  uint32_t has = 0;  // the units that it holds before the division
+  uint32_t has = 0;  // the units that this claim holds before the division
   uint64_t tie = 0;  // breaks ties; unique per claim
 };
 
 // Divides `total` units among the claims in proportion to their weights, and returns each claim's
-// share. Each share is capped at `most`, and the excess goes to the other claims by weight.
-// Distributes all of `total` unless every share reaches the cap. Requires: all weights are above 0.
-// Fractional shares are first rounded down. The units that are left over then go to claims that had
-// a fraction, at most one to each. Claims that already hold more than their rounded-down share are
-// served first, so that no unit moves needlessly.
+// share. Each share is capped at `most`, and the excess goes to the other claims by weight. Units
+// stay undistributed only if every share reaches the cap. Requires: all weights are above 0.
+//
+// Shares are first rounded down. Each unit that is left over then rounds one fractional share up.
+// Claims that already hold more than their rounded-down share come first, so that no unit moves
+// needlessly. For example, 7 units for two equal weights give 3 + 3, and one unit is left over. If
+// only one claim already holds 4, that claim gets the extra unit.
 std::vector<uint32_t> divide(uint64_t total, uint32_t most, const std::vector<Claim>& claims);
 
 }  // namespace cairn::mds

@@ -1,7 +1,8 @@
-// The interface of the command log. A *member* is a metadata server that keeps the log. The
-// interface allows several members that replicate the log by Raft consensus (C-Raft). The only
-// implementation has a single member, and stores the log as a ring in one file (mds/log/FORMAT.md).
-// One reactor thread.
+// The interface of the command log, which holds the commands that the MDS's state machine applies
+// to its database. A *member* is a metadata server that keeps the log. The interface is designed so
+// that several members could replicate the log by Raft consensus (C-Raft). The only implementation
+// has a single member, and stores the log as a ring in one file (mds/log/FORMAT.md). One reactor
+// thread.
 #pragma once
 
 #include <functional>
@@ -17,34 +18,37 @@
 
 namespace cairn::mds {
 
-// The location of a single member's log, and the cluster and database that it must match.
+// Where a single member's log is stored, and which cluster and database the log must match.
 struct SingleLogOptions {
   std::string path;     // one file
   uint64_t bytes = 0;   // size at creation; a multiple of kBlockSize, at least 1 MiB
   Uuid identity;        // the cluster's UUID; another cluster's log is refused
-  LogIndex applied;     // the database holds the effects of every command up to here
+  LogIndex applied;     // the database holds the effects of every command up to this index
   bool create = false;  // create the file if it is missing and `applied` is zero
 };
 
 class CommandLog {
  public:
-  // Called from the event loop with committed commands, also during recovery. Each index is passed
-  // once, in log order. Commands that became durable together are passed in one call. An error
-  // stops the log.
+  // Called from the event loop with committed commands, including the commands that are replayed
+  // during recovery. Each command is passed once, in log order. Commands that became durable
+  // together are passed in one call. If the callback returns an error, the log stops.
   using OnCommitted = std::function<Result<void>(LogIndex first, std::span<const Bytes> commands)>;
 
   virtual ~CommandLog() = default;  // requires: close() was called
-  // Appends a command. Completes after it is committed (durable on a quorum) AND OnCommitted has
-  // returned for it. Commands commit in call order. Errors: kNotLeader (ask another member);
-  // kUnavailable, kTimeout (the outcome is unknown); kTooBig (nothing was appended). Any other
-  // error stops the log permanently: the daemon must exit, and recovery determines the outcome.
+  // Appends a command. Completes after the command is committed (durable on a quorum) AND
+  // OnCommitted has returned for it. Commands commit in call order. Errors:
+  //   - kNotLeader: ask another member.
+  //   - kUnavailable, kTimeout: it is unknown whether the command commits.
+  //   - kTooBig: nothing was appended.
+  //   - Any other error stops the log permanently, and the daemon must exit. The next recovery
+  //     determines whether the command was committed.
   virtual Task<Result<LogIndex>> append(Buffer command) = 0;
   [[nodiscard]] virtual bool isLeader() const = 0;
   // Lets the log drop the commands up to `upTo`. Requires: their effects are durable in the state
   // machine's database.
   virtual void trim(LogIndex upTo) = 0;
-  // Used fraction of the capacity: 0 empty .. 1 full. While the log is full, append() waits for a
-  // trim.
+  // The fraction of the capacity that is in use, from 0 (empty) to 1 (full). While the log is full,
+  // append() waits for a trim.
   [[nodiscard]] virtual double fullness() const = 0;
   // Waits for pending appends; later appends fail with kCanceled.
   virtual Task<void> close() = 0;
@@ -52,10 +56,12 @@ class CommandLog {
   // Creates an empty log for an existing database; ignores `applied` and `create`. Durable when it
   // completes. Errors: kExists.
   static Task<Result<void>> makeSingle(Env& env, SingleLogOptions options);
-  // Opens a single member's log file, and first replays the commands after `applied` through
-  // `onCommitted`. Errors: kBusy (another process has it open), kWrongCluster, kNotFound (missing
-  // although the database has commands), kCorrupt (damaged, or the log does not continue from
-  // `applied`).
+  // Opens a single member's log file. Before it completes, it replays each command whose index is
+  // above `applied` through `onCommitted`. Errors:
+  //   - kBusy: another process has the file open.
+  //   - kWrongCluster: the log belongs to another cluster.
+  //   - kNotFound: the file is missing, although commands have been applied to the database.
+  //   - kCorrupt: the log is damaged, or does not continue from `applied`.
   static Task<Result<std::unique_ptr<CommandLog>>> openSingle(Env& env, SingleLogOptions options,
                                                               OnCommitted onCommitted);
 };

@@ -1,11 +1,12 @@
-// POSIX access control lists, acl(5), as Linux implements POSIX 1003.1e draft 17. They are stored
-// in the extended attributes system.posix_acl_access and system.posix_acl_default, in Linux's
-// format: u32 version 2, then for each entry u16 tag, u16 permissions, u32 id, all little-endian.
-// Each mount's kernel enforces them; the MDS keeps them consistent with the mode.
+// POSIX access control lists, acl(5). They follow Linux's implementation of POSIX 1003.1e draft 17.
+// The lists are stored in the extended attributes system.posix_acl_access (the *access list*) and
+// system.posix_acl_default. The format is Linux's: u32 version 2, then for each entry u16 tag, u16
+// permissions, u32 id, all little-endian. Each mount's kernel enforces the lists; the MDS keeps
+// them consistent with the inode's mode.
 //
-// USER_OBJ, GROUP_OBJ and OTHER of an access list mirror the mode. If the list has a MASK, the
-// mode's group bits mirror the MASK instead of GROUP_OBJ. A list with only USER_OBJ, GROUP_OBJ and
-// OTHER is equivalent to the mode and is not stored.
+// The entries USER_OBJ, GROUP_OBJ and OTHER of an access list equal the mode's owner, group and
+// other bits. If the list has a MASK entry, the mode's group bits equal MASK instead of GROUP_OBJ.
+// A list with only USER_OBJ, GROUP_OBJ and OTHER is equivalent to the mode and is not stored.
 #pragma once
 
 #include <optional>
@@ -22,7 +23,8 @@ inline constexpr std::string_view kDefaultAcl = "system.posix_acl_default";
 
 class Acl {
  public:
-  // kInvalid: not a list that acl_valid(3) accepts; kNotSupported: another version.
+  // Errors: kInvalid if `bytes` is not a valid list (see acl_valid(3)); kNotSupported if the
+  // format's version is not 2.
   static Result<Acl> parse(std::string_view bytes);
   [[nodiscard]] std::string encode() const;
 
@@ -34,7 +36,8 @@ class Acl {
   [[nodiscard]] uint32_t mode() const;
   // chmod(2): copies the mode's bits into the list.
   void setMode(uint32_t mode);
-  // For the access list of an inode created with `mode`: removes permissions that `mode` lacks.
+  // Removes the permissions that `mode` lacks. Call this on the access list of a new inode that is
+  // created with `mode`.
   void limit(uint32_t mode);
 
  private:

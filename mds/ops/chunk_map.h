@@ -1,39 +1,45 @@
-// The life of chunks: from a file's chunk map to the garbage queue. Used by the operations.
+// Helpers for the MDS's operations: they add chunks to a file's chunk map, and move chunks from the
+// map to the *garbage queue*, the list of chunks that are to be deleted from the OSDs.
 #pragma once
 
 #include "mds/ops/context.h"
 
 namespace cairn::mds::ops {
 
-// Maximum number of chunks that one command frees. A larger truncation *condemns* the remaining
-// chunks: they are hidden at once, and later `purge` commands free them.
+// Maximum number of chunks that one command frees. A *large truncation* cuts off more chunks than
+// this limit. The truncation *condemns* the excess chunks: they are hidden at once, and are freed
+// afterwards by `purge` commands.
 inline constexpr size_t kMaxDiscards = 4096;
 // The command that unlinks an inode also frees it, if the inode has at most this many chunks and at
 // most this many xattrs.
 inline constexpr uint32_t kMaxFreedAtOnce = 64;
-// Maximum number of chunks that one allocChunks or removeChunks may name.
+// Maximum number of chunks in one allocChunks or removeChunks command.
 inline constexpr uint32_t kMaxChunksPerCommand = 1024;
-// Maximum number of large truncations of one file that may wait for purge at the same time.
+// Maximum number of large truncations per file whose condemned chunks are not all freed yet.
 inline constexpr size_t kMaxCondemned = 16;
 
 // Maximum number of `near` ids in one allocChunks command (see allocate()).
 inline constexpr uint32_t kMaxNear = 64;
 
 // Allocates a chunk at `index`. Requires: the file has no chunk there.
-//  - Pool: the file's pool. If that is full, the command names another one (`overflowPool`).
-//  - Group: the one to which the chunk id `near` hashes, so that the two chunks can share blocks.
-//    If `near` is unset or its group accepts no writes: any group, preferably one that does.
+//   - The chunk goes to the file's pool, or to the command's `overflowPool` if that is set. The MDS
+//     sets `overflowPool` when the file's pool is full.
+//   - The chunk goes to the same placement group as the chunk `near`, so that the two chunks can
+//     share blocks. If `near` is unset, or if its group accepts no writes, any group is used,
+//     preferably a group that accepts writes.
 Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near = {});
 // Allocates a chunk in a group with full redundancy, without adding it to a chunk map. Returns no
 // id if no such group is found.
 ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool);
-// True if `chunk` is in the file's pool, and in the group to which `near` hashes. If that group
-// accepts no writes, being in the pool is enough. Also true if the file's pool does not exist.
+// True if `chunk` is in the file's pool, and in the same placement group as `near`. If the group of
+// `near` accepts no writes, only the pool is compared. Always true if the file's pool does not
+// exist.
 bool isNear(OpContext& ctx, const Inode& file, const Chunk& chunk, ChunkId near);
 // Records that the chunk holds data. Does nothing if `chunk` is not the file's chunk at `index`.
 Result<void> markWritten(OpContext& ctx, const Inode& file, uint32_t index, ChunkId chunk);
 // Allocates a *spare*: an empty chunk into which a client copies the frozen `chunk`. Uses the group
-// of `chunk` if that group accepts writes. The chunk's previous spare becomes garbage.
+// of `chunk` if that group accepts writes. If `chunk` already has a spare, the old spare becomes
+// garbage.
 ChunkId allocateSpare(OpContext& ctx, const Inode& file, const Chunk& chunk);
 // Replaces the chunk at `index` with `spare`, its copy. Does nothing if `spare` is not the chunk's
 // current spare.
@@ -41,12 +47,14 @@ Result<void> replaceBySpare(OpContext& ctx, Inode& file, uint32_t index, ChunkId
                             bool written);
 // Adds a chunk to the garbage queue. Requires: no chunk map references it.
 void discardChunk(OpContext& ctx, ChunkId id, PoolId pool);
-// Moves a chunk from the chunk map to the garbage queue, or to the snapshot that holds it.
+// Removes a chunk from the chunk map. If a snapshot holds the chunk, the snapshot keeps it.
+// Otherwise the chunk goes to the garbage queue.
 void discard(OpContext& ctx, Inode& file, const Chunk& chunk);
-// Discards the first kMaxDiscards chunks at or after `from` and condemns the rest. Errors:
-// kBusyTryLater if too many truncations of this file wait for purge (kMaxCondemned).
+// Removes the chunks at index `from` and above: discards the first kMaxDiscards, and condemns the
+// rest. Errors: kBusyTryLater if the file would exceed kMaxCondemned large truncations.
 Result<void> discardFrom(OpContext& ctx, Inode& file, uint32_t from);
-// Discards up to `budget` condemned chunks, and updates `file.condemned` and `budget`.
+// Discards up to `budget` condemned chunks, and updates `file.condemned`. Reduces `budget` by the
+// number of chunks examined.
 Result<void> discardCondemned(OpContext& ctx, Inode& file, size_t& budget);
 
 // Errors: kInvalid if `count` is 0 or above kMaxChunksPerCommand; kTooBig if the range exceeds the
