@@ -1,5 +1,5 @@
-// Decides whether the OSD's disk is fit to serve, from its behaviour over the last seconds. An
-// unfit disk must work well for some time before it counts as fit again. That time grows if the
+// Decides whether the OSD's disk is fit to serve, from the disk's behaviour over the last seconds.
+// An unfit disk must work well for some time before it counts as fit again. That time grows if the
 // disk fails repeatedly. One reactor thread.
 #pragma once
 
@@ -12,14 +12,14 @@
 namespace cairn::osd {
 
 struct DiskHealthOptions {
-  // The disk is unfit if its *lost time* (WatchedDisk::lost) exceeds this. Lost time grows with the
-  // clock while an operation has been in flight for more than 0.5 s. Otherwise it shrinks slowly.
-  // Each completed operation also reduces it a little.
+  // The disk is unfit if its *lost time* (WatchedDisk::lost) exceeds this. While some operation has
+  // been in flight for more than 0.5 s, the lost time grows by one second per second. Otherwise the
+  // lost time shrinks slowly. Each completed operation also reduces the lost time a little.
   Duration mostLost = 1500ms;
-  // An unfit disk becomes fit after a trial period without a slow operation. The period normally
-  // lasts `proof`. If the disk then stays fit for less than ten times that period, the next period
-  // is twice as long, up to `longestProof`. For example, a disk passes a trial of 10 s and becomes
-  // unfit again within 100 s: its next trial lasts 20 s.
+  // An unfit disk becomes fit after a *trial*: a period without a slow operation. A trial normally
+  // lasts `proof`. If the disk becomes unfit again within ten times the length of its last trial,
+  // the next trial is twice as long as the last, but at most `longestProof`. For example, a disk
+  // passes a trial of 10 s and becomes unfit again within 100 s: its next trial lasts 20 s.
   Duration proof = 10s, longestProof = 10min;
 };
 

@@ -1,11 +1,14 @@
-// Makes another member's copy of a chunk equal to ours. Used for catching up, rebuilding, a new
-// primary's reconciliation, and the rollback of failed mutations.
+// Runs on the primary, and makes another member's copy of a chunk equal to ours (the primary's).
+// The primary uses it:
+//   - to bring a joining member up to date, or to rebuild a lost copy;
+//   - to make all members equal when it has just become the primary;
+//   - to roll back a failed mutation.
 //
 // Blocks are compared by hash, and those that differ are sent as ordinary mutations. A chunk is
-// compared in stretches of 1 MiB. Each stretch is under a shared lock while it is compared, so
-// reads of it continue and writes to it wait. Writes to other stretches do not wait. The primary
-// either replicates such a write to the member, or adds its blocks to the member's *backlog*. The
-// backlog lists the blocks that recovery must still compare (backlog.h).
+// compared in stretches of 1 MiB. The stretch that is being compared is under a shared lock, so
+// reads of that stretch continue and writes to it wait. A write to another stretch does not wait.
+// The primary either replicates that write to the member, or adds the written blocks to the
+// member's *backlog*. The backlog lists the blocks that recovery must still compare (backlog.h).
 //
 // If one of our own blocks is damaged, it is repaired first. If it cannot be repaired, lose()
 // handles the block, and the call may fail with kCorrupt.
@@ -32,29 +35,29 @@ class Equalizer {
             Healer& healer)
       : env_(env), store_(store), chunks_(chunks), map_(map), members_(members), healer_(healer) {}
 
-  // Makes the whole chunk equal. If we lack the chunk, removes it on the member. With a throttle,
-  // each stretch waits for a Throttle::Turn. Returns the bytes sent.
+  // Makes the whole chunk equal. If we lack the chunk, removes it on the member. If `throttle` is
+  // not null, waits for a Throttle::Turn before each stretch. Returns the bytes sent.
   Task<Result<uint64_t>> chunk(GroupRef group, ChunkId chunk, OsdId member, Throttle* throttle);
   // Like chunk(), but compares only `blocks` and the chunk's version. Requires: all other blocks
   // are already equal.
   Task<Result<uint64_t>> blocks(GroupRef group, ChunkId chunk, OsdId member, BlockSet blocks,
                                 Throttle* throttle);
-  // Like chunk(), for a range that the caller has locked exclusively.
+  // Like chunk(), but compares only `range`. Requires: the caller has locked `range` exclusively.
   Task<Result<uint64_t>> range(GroupRef group, ChunkId chunk, OsdId member, BlockRange range);
 
   // Copies the chunk from the member to our store if the member's version is later than ours. If we
-  // have removed the chunk, our version is that of the removal. A later version on the member means
-  // that our store has lost acknowledged changes: it was reverted, or a disk dropped writes.
-  // Returns the bytes replaced.
+  // have removed the chunk, the number of the removal counts as our version. A later version on the
+  // member means that our store has lost acknowledged changes: it was reverted, or a disk dropped
+  // writes. Returns the bytes replaced.
   Task<Result<uint64_t>> takeNewer(GroupRef group, ChunkId chunk, OsdId member, Throttle& throttle);
-  // Restores a chunk that is missing or incomplete in our store, from the first of `members` that
-  // has it. Returns whether we have the chunk afterwards.
+  // Restores a chunk that is missing or incomplete in our store. Copies the chunk from the first
+  // OSD in `members` that has the chunk. Returns whether we have the chunk afterwards.
   Task<Result<bool>> recall(GroupRef group, ChunkId chunk, std::vector<OsdId> members,
                             Throttle& throttle);
 
   struct Progress {
     uint64_t sent = 0;          // bytes sent to the member
-    bool changed = false;       // true if we sent a mutation, and with it our chunk version
+    bool changed = false;       // true if we sent a mutation; each one carries our chunk version
     uint32_t theirEnd = 0;      // end of the member's last stored block, in bytes
     ChunkVersion theirVersion;  // the member's version before the call; 0 if it lacked the chunk
 
@@ -66,24 +69,27 @@ class Equalizer {
       return *this;
     }
   };
-  // Makes a locked stretch of the member's chunk equal to `ours`.
+  // Makes `range` of the member's chunk equal to the data in `ours`. Requires: `range` is locked.
   Task<Result<Progress>> level(const GroupRef& group, ChunkId chunk, Holder member,
                                BlockRange range, const ReadData& ours, ChunkVersion version);
   // Marks a locked block as lost on `member`: stores an unreadable block there, so that reads fail
-  // instead of returning zeros. Call it if no in-sync member has a valid copy; `why` is the read
-  // error. In three cases, checked in this order, the call leaves the member's block unchanged:
-  //   - The block is already unreadable. The call succeeds.
+  // instead of returning zeros. Call lose() if no in-sync member has a valid copy of the block.
+  // `why` is the error from reading the block. In three cases, checked in this order, the call
+  // leaves the member's block unchanged:
+  //   - The member's block is already unreadable. The call succeeds.
   //   - The member has every acknowledged write (it is in PlacementGroup::complete). The call
   //     succeeds.
-  //   - The block holds nonzero data. That data may be stale, but it may also be the last valid
-  //     copy. The call fails with `why`.
+  //   - The member's block holds nonzero data. That data may be stale, but it may also be the last
+  //     valid copy. The call fails with `why`.
   Task<Result<Progress>> lose(const GroupRef& group, ChunkId chunk, Holder member, uint32_t block,
                               ChunkVersion version, Error why);
-  // Sets the version of the member's chunk to `version`, without changing data. `hole`: block 0 of
-  // the chunk is a hole. `exists`: the member has the chunk. Requires: block 0 is locked.
+  // Sets the version of the member's chunk to `version`, without changing data. Pass `hole` = true
+  // if block 0 of the chunk is a hole, and `exists` = true if the member has the chunk. Requires:
+  // block 0 is locked.
   Task<Result<void>> touch(const GroupRef& group, ChunkId chunk, Holder member, bool hole,
                            bool exists, ChunkVersion version);
-  // Sends one mutation. Requires: its blocks are locked. Returns the bytes sent.
+  // Sends one mutation. Requires: the blocks that the mutation changes are locked. Returns the
+  // bytes sent.
   Task<Result<uint64_t>> send(const GroupRef& group, Holder member, Mutation mutation,
                               ChunkVersion version);
 
@@ -93,7 +99,8 @@ class Equalizer {
     Progress progress;
     bool told = false;  // true if the member has our version of the chunk, or a later one
   };
-  // Locks one stretch and makes it equal. nullopt if we lack the chunk.
+  // Locks one stretch and makes the member's copy of it equal to ours. Returns nullopt if we lack
+  // the chunk.
   Task<Result<std::optional<Compared>>> stretch(GroupRef group, ChunkId chunk, OsdId member,
                                                 BlockRange blocks);
   Task<Result<Progress>> differences(const GroupRef& group, ChunkId chunk, Holder member,
@@ -121,8 +128,8 @@ class Equalizer {
 
 // The byte offset at which the chunk's last stored block ends.
 Result<uint32_t> endOf(Store& store, ChunkId chunk);
-// True if the store has the chunk, and the chunk has a version. A missing chunk that is being
-// restored from another member gets its version only when the copy is complete.
+// True if the store has the chunk, and the chunk has a version. While a missing chunk is being
+// restored from another member, it has no version. It gets its version when the copy is complete.
 Result<bool> isWhole(Store& store, ChunkId chunk);
 // Hashes each block of a read result that covers `blocks` blocks.
 std::vector<BlockHash> hashesOf(const ReadData& data, uint32_t blocks);

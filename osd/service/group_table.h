@@ -1,15 +1,16 @@
-// The placement groups that this OSD leads: whether they are active, the numbering of their
-// mutations, and the progress of their joiners.
+// The placement groups that this OSD *leads* (is the primary of). For each group, the table records
+// whether the group is active, how its mutations are numbered, and how far its joining members
+// (*joiners*) have come.
 //
 // One Group object is one primaryship: one term of this OSD as the primary of one group. The term
-// begins when a cluster map makes this OSD the primary, and ends when a later map does not. It also
-// ends when this OSD's lease on the map expires, because another OSD may then become primary
-// without our knowledge. A task that works for a group holds a GroupRef, and checks Group::over
-// after every wait.
+// begins when a cluster map makes this OSD the primary, and ends when this OSD is not the primary
+// in a later map. The term also ends when this OSD gets a new lease on the map after the old lease
+// has expired. During such a gap, another OSD may have been primary without our knowledge. A task
+// that works for a group holds a GroupRef, and checks Group::over after every wait.
 //
-// The primary numbers the group's mutations. The *committed number* says how far they are settled:
-// each mutation up to that number is durable on all in-sync members, or has failed on all of them.
-// The primary sends this number to the members with its mutations (Group::told).
+// The primary numbers the group's mutations. The *committed number* says how far the mutations are
+// *settled*: each mutation up to that number is durable on all in-sync members, or has failed on
+// all of them. The primary sends this number to the members with its mutations (Group::told).
 //
 // One reactor thread; nothing here suspends.
 #pragma once
@@ -35,8 +36,9 @@ constexpr ChunkVersion firstNumber(MapEpoch epoch) {
   return ChunkVersion{epoch.value << 32};
 }
 
-// True if the store's data of the group was declared lost (PlacementGroup::emptied). Such data must
-// not be used, and Recovery removes it. `stored` is the group's id in the store.
+// True if the group's data was declared lost (PlacementGroup::emptied), and the store still has
+// data from before that declaration. Such data must not be used, and Recovery removes it. `stored`
+// is the group's id in the store.
 Result<bool> isGivenUp(Store& store, const PlacementGroup& group, GroupId stored);
 
 class PoolKind;
@@ -47,25 +49,29 @@ struct Joiner {
   OsdId id;
   uint8_t shard = 0;  // its assigned shard; if that changes, recovery restarts
   uint64_t incarnation = 0;  // the run of its daemon that the fields below describe
-  // Once `tracked` is set, every mutation either reaches the joiner or adds its chunk to `behind`.
+  // Once `tracked` is set, every mutation either reaches the joiner or adds the changed chunk to
+  // `behind`.
   bool tracked = false;
   bool following = false;  // true while new mutations are sent to the joiner
-  bool listed = false;     // set once the initial backlog has been added to `behind`
-  // The blocks in which the joiner may differ from the primary. Complete once `listed` is set.
+  bool listed = false;     // set once the differences from before `tracked` are in `behind`
+  // The blocks in which the joiner may differ from the primary. This list is complete once `listed`
+  // is set.
   Backlog behind;
   std::multiset<ChunkId> working;  // chunks taken from `behind` and being recovered
   std::set<ChunkId> cloned;        // the source chunk of each clone that the joiner missed
   std::shared_ptr<Sharing> sharing;
-  // A *fill* is a write of whole stripes into a hole. A store keeps each fill in a list until it
-  // learns that the fill is committed. As long as a joiner is sent 0 as the committed number
-  // (Group::lacksCommitted), its list only grows. `fills` counts the fills sent with
-  // 0. When the count reaches a limit, the primary stops using fills, which keeps the list short.
+  // A *fill* is a write of whole stripes into a hole. A store keeps each fill in a list until the
+  // store learns that the fill is committed. A joiner that is not up to date gets 0 as the
+  // committed number (Group::lacksCommitted), so the joiner's list only grows. `fills` counts the
+  // fills that were sent to the joiner with that 0. When the count reaches a limit, the primary
+  // stops using fills, so that the joiner's list stays short.
   size_t fills = 0;
   // While `following` is set, mutations from this number on are sent to the joiner. A mutation with
   // a lower number can still be in flight without having been sent to the joiner.
   ChunkVersion followsFrom;
-  // True if the MDS may already count the joiner as in sync. A mutation is then acknowledged only
-  // if it is durable on the joiner, or if the MDS has confirmed the joiner's exclusion.
+  // Set when the primary decides to report the joiner to the MDS as in sync. From then on, the MDS
+  // may count the joiner as in sync. So before a mutation is acknowledged, it must be durable on
+  // the joiner, or else the MDS must have confirmed that the joiner is excluded.
   bool announced = false;
   TimePoint failedAt{};  // when its recovery last failed
   bool over = false;     // set once the joiner leaves or is in sync, or the primaryship ends
@@ -109,61 +115,71 @@ class Group {
   bool active = false;
   // Set once the active group has enough in-sync members (PoolKind::commits). From then on, the
   // data that all in-sync members held at activation counts as committed. Clients are not served
-  // before that. If this OSD is the only in-sync member, they could read an unacknowledged change
-  // that exists nowhere else. A failure of this OSD would then lose that change.
+  // until `committable` is set. Otherwise, with this OSD as the only in-sync member, a client could
+  // read an unacknowledged change that exists nowhere else. If this OSD then failed, data that the
+  // client has read would be lost.
   bool committable = false;
-  // True if both of these hold: `committable` is set, and no absent OSD can become in sync again
-  // without going through recovery (PoolKind::mayReturn is empty).
+  // True if both of these hold:
+  //   - `committable` is set.
+  //   - Every absent OSD must go through recovery before it is in sync again (PoolKind::mayReturn
+  //     is empty).
   bool alone = false;
   bool over = false;
   // The members whose data was made equal to the primary's, at activation or by a later recovery.
   std::vector<OsdId> inSync;
   std::map<OsdId, std::shared_ptr<Joiner>> joiners;
   const std::shared_ptr<UnderWay> mutations;
-  // A store records each removal of a chunk, and later forgets (trims) that record. An in-sync
-  // member may have forgotten the removals with numbers up to `trimmed`, which is the greatest
-  // GroupState::trimmed of these members.
+  // A store records each removal of a chunk, and later forgets (trims) that record. `trimmed` is
+  // the greatest GroupState::trimmed of the in-sync members. So some in-sync member may have
+  // forgotten the removals with numbers up to `trimmed`.
   ChunkVersion trimmed;
   Pulse changed;  // fires when a field above, the map or the committed number changes
 
   // ---- Numbers of mutations ----
-  // Sets the first number of this primaryship. No number may be used twice in a group, not even one
-  // that an earlier primary took but never stored. So the first number is at least
-  // firstNumber(epoch), and also well above `last`, the greatest known number. That gap matters if
-  // a primary restarts within one epoch: its last mutations before the restart may be stored only
-  // on other members.
+  // Sets the first number of this primaryship. A group must never use a number twice. This includes
+  // numbers that an earlier primary took but never stored. So the first number has two lower
+  // bounds:
+  //   - It is at least firstNumber(epoch), and thus above the numbers of earlier epochs.
+  //   - It is well above `last`, the greatest known number. This gap matters if a primary restarts
+  //     within one epoch. Its last mutations before the restart may have numbers above `last`, and
+  //     may be stored only on other members.
   void begin(ChunkVersion last, MapEpoch epoch) {
     constexpr uint64_t kMostUnderWay = 1 << 20;
     next_ = first_ = std::max(last.value + kMostUnderWay, firstNumber(epoch).value);
   }
   // No mutation of this primaryship has a smaller number.
   [[nodiscard]] ChunkVersion first() const { return ChunkVersion{first_}; }
-  // Takes `count` consecutive numbers and returns the first. Each stays open until settle().
+  // Takes `count` consecutive numbers and returns the first. committed() stays below these numbers
+  // until settle() is called for them.
   ChunkVersion take(uint64_t count);
   // Call when the mutation is durable on all in-sync members, or on none.
   void settle(ChunkVersion first, uint64_t count);
   // Each mutation up to this number is settled: it is durable on all in-sync members, or on none.
   [[nodiscard]] ChunkVersion committed() const;
-  // The committed number to send to members: committed() if `alone` is set, otherwise 0. Changes up
-  // to the number sent are never compared between members again. That is unsafe while `alone` is
-  // false: an absent OSD with extra or missing changes could return as an in-sync member.
+  // The committed number to send to members: committed() if `alone` is set, otherwise 0. Once a
+  // number is sent, changes up to that number are never compared between members again. While
+  // `alone` is false, an absent OSD with extra or missing changes could return as an in-sync
+  // member. That OSD's changes would have to be compared, so the primary sends 0.
   [[nodiscard]] ChunkVersion told() const { return alone ? committed() : ChunkVersion{}; }
 
   // True if `member` may lack committed changes, as a joiner may. Mutations for such a member must
   // carry 0 as the committed number.
-  // Mutations for all other members must carry told(). Erasure-coded pools depend on this.
-  // There, a member first stores each change in a *slot* (erasure/staged_slots.h), which a later
-  // mutation may overwrite or remove. The committed number in that mutation shows that the slot's
-  // change is committed. With neither the slot nor that number, the member would look to a new
-  // primary as if it had never received the change.
+  // Mutations for all other members must carry told(). Erasure-coded pools depend on this second
+  // rule. In such a pool, a member first stores each change in a *slot* (erasure/staged_slots.h),
+  // which a later mutation may overwrite or remove. The committed number in that mutation shows
+  // that the slot's change is committed. If a member had neither the slot nor that number, a new
+  // primary would conclude that the member had never received the change.
   [[nodiscard]] bool lacksCommitted(OsdId member) const;
-  // Call before relying on `member`'s copy of a chunk, while that chunk is locked. kUnavailable if
-  // `member` is not in sync: its copy may then lack acknowledged writes, whatever its version.
+  // Call before relying on `member`'s copy of a chunk, while that chunk is locked. Returns
+  // kUnavailable if `member` is not in sync. The copy may then lack acknowledged writes, even if
+  // the copy's version looks current.
   [[nodiscard]] Result<void> counts(OsdId member) const;
   // Starts sending mutations to `joiner`: every mutation that begins after this call.
   void follow(Joiner& joiner) const;
-  // True if the joiner is `following`, its `behind` and `working` are empty, and all mutations that
-  // began before follow() are settled.
+  // True if all of these hold:
+  //   - Joiner::following is set.
+  //   - Joiner::behind and Joiner::working are empty.
+  //   - All mutations that began before follow() are settled.
   [[nodiscard]] bool lacksNothing(const Joiner& joiner) const;
 
  private:
@@ -175,8 +191,8 @@ using GroupRef = std::shared_ptr<Group>;
 
 class GroupTable {
  public:
-  // `map` must outlive this object. `onNew` is called when a primaryship begins. It must start the
-  // work that leads to activate().
+  // `map` must outlive this object. `onNew` is called when a primaryship begins. That callback must
+  // start the work that leads to activate().
   GroupTable(Reactor& reactor, const MapState& map, std::function<void(GroupRef)> onNew)
       : reactor_(reactor), map_(map), onNew_(std::move(onNew)) {}
 
@@ -207,8 +223,8 @@ class GroupTable {
   // refuse the group.
   [[nodiscard]] PoolKind& kind(GroupId id) const;
   // True if enough members are in sync to read all of the group's data. If an active group becomes
-  // unreadable, follow() ends the primaryship and begins a new one, because the MDS may then put
-  // former members back on the in-sync list.
+  // unreadable, the MDS may put former members back on the in-sync list. This primaryship has not
+  // checked their data, so follow() ends the primaryship and begins a new one.
   [[nodiscard]] bool readable(GroupId id) const;
   [[nodiscard]] bool readableWithout(GroupId id, OsdId member) const;
 
@@ -224,7 +240,7 @@ class GroupTable {
   const MapState& map_;
   std::function<void(GroupRef)> onNew_;
   std::map<GroupId, GroupRef> groups_;
-  // Includes groups that we have stopped leading, while they have mutations in flight.
+  // Also includes groups that we have stopped leading, as long as they have mutations in flight.
   std::map<GroupId, std::weak_ptr<UnderWay>> underWay_;
   PoolKind* replicated_ = nullptr;
   PoolKind* erasure_ = nullptr;

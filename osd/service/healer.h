@@ -14,7 +14,7 @@ namespace cairn::osd {
 class Healer {
  public:
   // The references must outlive the Healer. `onStoreError` is called when the store stops accepting
-  // mutations. `onLost` is called for each block of which no member has a valid copy.
+  // mutations. `onLost` is called for a block if no member has a valid copy of that block.
   using OnLost = std::function<void(GroupId, ChunkId, BlockRange)>;
   Healer(Env& env, Store& store, const GroupTable& groups, MemberCalls& members, Probe& probe,
          std::function<void(const Error&)> onStoreError, OnLost onLost)
@@ -29,11 +29,12 @@ class Healer {
   // Requires: the range is locked exclusively. Durable when it completes; returns the number of
   // blocks written. Errors:
   //  - kCorrupt: no member has a valid copy of some block. The other blocks are repaired.
-  //  - kBusyTryLater: a member did not reply. It will eventually reply or leave the group.
+  //  - kBusyTryLater: a member did not reply. That member will eventually reply or leave the group.
   //  - kUnavailable: the store has failed, and another OSD must take over.
   Task<Result<uint64_t>> heal(GroupRef group, ChunkId chunk, BlockRange range);
-  // Replaces this OSD's copy of the block, damaged or not, with the copy on `member`. Locking and
-  // durability as for heal(). Errors: kCorrupt or kIo if `member` cannot read its copy.
+  // Replaces this OSD's copy of the block, damaged or not, with the copy on `member`. Requires: the
+  // block is locked exclusively. Durable when it completes. Errors: kCorrupt or kIo if `member`
+  // cannot read its copy.
   Task<Result<void>> take(GroupRef group, ChunkId chunk, uint32_t block, OsdId member);
 
  private:

@@ -1,6 +1,7 @@
-// The newest cluster map that this OSD has acted on, kept in its store. After a metadata restore,
-// the MDS takes the groups' members from the newest map that any OSD has kept. Each run of the
-// daemon has an id, its *incarnation*, which the map lists too. One reactor thread.
+// Keeps, in the OSD's store, the newest cluster map that this OSD has acted on. After a metadata
+// restore, the MDS takes the groups' members from the newest map that any OSD has kept. Each run of
+// the daemon has an id, its *incarnation*. The cluster map lists the incarnation of each OSD. One
+// reactor thread.
 #pragma once
 
 #include <optional>
@@ -22,11 +23,12 @@ class HeldMap {
   [[nodiscard]] MapEpoch epoch();
   // Durable when it completes. Does nothing unless `map` is newer than the kept map.
   Task<Result<void>> keep(const ClusterMap& map);
-  // Copies the kept map into `out`. Does nothing if no map is kept.
+  // Copies the kept map into `out`. If no map is kept, writes an empty map.
   Result<void> write(schema::ClusterMap::Builder out);
   // Durably records the present run of the daemon, whose id is `incarnation`. Call before
-  // registering. Returns the ids for OsdRegister.runs: first the run that stored the kept map, then
-  // every later run. The list is empty if no map is kept.
+  // registering. Returns the incarnations to send in OsdRegister.runs: first the incarnation that
+  // the kept map lists for this OSD, then the later ones. If no map is kept, records nothing and
+  // returns an empty list.
   Task<Result<std::vector<uint64_t>>> recordRun(uint64_t incarnation);
 
  private:

@@ -1,13 +1,14 @@
 // This OSD's copy of the cluster map, and the lease that lets it act on the map.
 //
 // Invariant: no data request is served past the lease's end. This OSD counts the lease from when it
-// SENT its request to the MDS. The MDS counts it from when the request arrived, which is later. So
-// the MDS promotes another OSD only after this OSD has stopped serving, even if the two clocks show
-// different times. This OSD leaves the last 5% of the lease unused, so the invariant holds even if
-// its clock runs 5% slow.
+// SENT its request to the MDS. The MDS counts the lease from when the request arrived, which is
+// later. So the lease ends here before it ends at the MDS. The MDS therefore makes another OSD
+// primary only after this OSD has stopped serving, even if the two clocks show different times.
+// This OSD leaves the last 5% of the lease unused, so the invariant holds even if its clock runs 5%
+// slow.
 //
-// One reactor thread. The map is immutable and shared: a coroutine that keeps a Placement keeps the
-// map that it came from.
+// One reactor thread. The map is immutable and shared: a Placement keeps alive the map that it
+// points into, even after a newer map has arrived.
 #pragma once
 
 #include <algorithm>
@@ -45,14 +46,14 @@ class MapState {
   // Switches to `map` if it is newer than the current map.
   void adopt(ClusterMap map);
   // Extends the lease. Call when the MDS has confirmed `epoch` in its reply to a request sent at
-  // `sentAt`. Does nothing unless our map has that epoch. `adopted` comes from the same reply
-  // (MapReply.adopted); see adopted().
+  // `sentAt`. Does nothing unless our map has that epoch. The argument `adopted` comes from the
+  // same reply (MapReply.adopted); the method adopted() explains it.
   void renew(MapEpoch epoch, TimePoint sentAt, Duration lease, MapEpoch adopted);
   // Gives the lease up.
   void surrender() { leaseUntil_ = std::min(leaseUntil_, clock_.now()); }
   void setSelf(OsdId self) { self_ = self; }
-  // The listener runs after each adopt() or renew() that changed something, unless the only change
-  // was to extend a running lease.
+  // The listener runs when adopt() switches to a newer map. It also runs when renew() starts a new
+  // lease or raises adopted(). It does not run when renew() only extends a running lease.
   void onChange(std::function<void()> listener) { onChange_ = std::move(listener); }
 
   [[nodiscard]] OsdId self() const { return self_; }
@@ -61,8 +62,9 @@ class MapState {
   [[nodiscard]] bool leased() const { return map_ && clock_.now() < leaseUntil_; }
   [[nodiscard]] Duration leaseLeft() const;
   // How often this OSD has gone from having no lease to having one; the first lease counts too.
-  // While this OSD has no lease, another OSD can become primary of one of its groups unnoticed. If
-  // the count is unchanged and this OSD has a lease, it has missed no change of primary.
+  // While this OSD has no lease, another OSD can take over a group as primary without this OSD
+  // noticing. If this OSD has a lease and the count is the same as at some earlier time, this OSD
+  // has missed no change of primary since that time.
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
   // According to the MDS, every OSD that may serve requests has a map of this epoch or a newer one.
   [[nodiscard]] MapEpoch adopted() const { return adopted_; }
@@ -74,9 +76,11 @@ class MapState {
 
   // Checks that we may serve the request. If `target.epoch` is newer than epoch(), the caller must
   // refresh the map first.
-  // Errors: kUnavailable without a lease. kStaleEpoch if our map lacks the group, has another epoch
-  // for it than `target.epoch`, or does not give us the role `need`. The message of kStaleEpoch
-  // names our map's epoch.
+  // Returns kUnavailable if we have no lease. Returns kStaleEpoch, with a message that names our
+  // map's epoch, in these cases:
+  //   - Our map lacks the group.
+  //   - The group's epoch in our map differs from `target.epoch`.
+  //   - Our map does not give us the role `need` in the group.
   [[nodiscard]] Result<Placement> check(const Target& target, Need need) const;
   // kInvalid unless `chunk` lives in the target's group.
   static Result<void> checkChunk(const Placement& at, const Target& target, ChunkId chunk);

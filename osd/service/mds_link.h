@@ -1,9 +1,9 @@
-// The OSD's side of the cluster map: registers the store, sends heartbeats, adopts new maps and
+// The OSD's connection to the MDS. It registers the store, sends heartbeats, adopts new maps and
 // renews the map lease. One reactor thread.
 //
 // Heartbeats are sent every fifth of the lease time (between 20 ms and 1 s), so the lease survives
-// a few lost ones. An OSD that gets no reply keeps asking the metadata servers in turn. It serves
-// until its lease expires.
+// the loss of a few heartbeats. An OSD that gets no reply keeps asking the metadata servers in
+// turn. Meanwhile the OSD serves clients until its lease expires.
 #pragma once
 
 #include <functional>
@@ -36,7 +36,8 @@ struct GroupReport {
   bool synced = false;  // true: the member is now in sync; false: it failed
 };
 
-// The work that is left to bring joining members up to date, in the groups that this OSD leads.
+// The work that is left to bring joining members up to date, in the groups that this OSD *leads*
+// (is the primary of).
 struct RecoveryProgress {
   uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0;
 };
@@ -57,15 +58,16 @@ class MapSource {
  public:
   virtual ~MapSource() = default;
   // Fetches the map, unless ours has at least epoch `atLeast`. Only one fetch runs at a time, so
-  // this call may have to wait. Of several waiting calls, only the first fetches. The others return
-  // success, even if that fetch has failed. So after success the map may still be older than
-  // `atLeast`.
+  // this call may have to wait. If another fetch begins while this call waits, this call does not
+  // fetch. It returns success even if that other fetch has failed. So after success the map may
+  // still be older than `atLeast`.
   virtual Task<Result<void>> refresh(MapEpoch atLeast) = 0;
   // Sends a heartbeat at once. Its reply updates MapState::adopted(), the epoch that all serving
   // OSDs have reached.
   virtual void poke() = 0;
-  // On success the reports are durable at the MDS, and our map shows their effect. On failure the
-  // outcome is unknown.
+  // Sends the reports, then calls refresh() to get a map that shows their effect. On success the
+  // reports are durable at the MDS, but our map may still be the old one (see refresh()). On
+  // failure the outcome is unknown.
   virtual Task<Result<void>> report(std::vector<GroupReport> changes) = 0;
 };
 
@@ -79,9 +81,10 @@ struct MdsLinkOptions {
   Duration retryEvery = 200ms;     // while no MDS replies
   Duration refusalPatience = 15s;  // how long to retry while the MDS refuses the registration
   // Called once, when this OSD is registered and ready: normally when it gets its first lease.
-  // After a metadata restore, the MDS grants no lease until other OSDs have started too. If the
-  // OSDs are started one by one, the next one waits until this one is ready. To avoid that
-  // deadlock, the OSD then counts as ready once it has sent its stored map to the MDS.
+  // After a metadata restore, waiting for a lease could deadlock. The MDS then grants no lease
+  // until other OSDs have started too. But if the OSDs are started one by one, the next OSD starts
+  // only when this OSD is ready. So after a restore, this OSD counts as ready once it has sent its
+  // stored map to the MDS.
   std::function<void()> onJoined;
   // Called before each heartbeat; returns an error if the disk is unfit. That error is reported to
   // the MDS, which may then tell this OSD to give up its lease, so that other OSDs take over.
@@ -96,13 +99,14 @@ class MdsLink final : public MapSource {
   MdsLink& operator=(const MdsLink&) = delete;
 
   // Sets our candidate addresses, as HOST:PORT, the likeliest first. Call before run(). The first
-  // address that the MDS can reach is registered. A new OSD is not registered if the MDS can reach
-  // none of its addresses.
+  // address that the MDS can reach is registered. If the MDS can reach none of the addresses, a new
+  // OSD is not registered. An OSD that has registered before uses the first address in that case.
   void setAddresses(std::vector<std::string> addrs) { candidates_ = std::move(addrs); }
   // The registered address; empty before registration.
   [[nodiscard]] const std::string& address() const { return addr_; }
-  // Registers and sends heartbeats until close() or a permanent error: wrong cluster, wrong
-  // protocol, wrong OSD id, or an address that the MDS keeps refusing.
+  // Registers this OSD, then sends heartbeats. Runs until close() is called or a permanent error
+  // occurs. Examples of permanent errors are a wrong cluster, protocol or OSD id, and an address
+  // that the MDS keeps refusing.
   Task<Result<void>> run();
   Task<Result<void>> refresh(MapEpoch atLeast) override;
   void poke() override;
@@ -155,7 +159,7 @@ class MdsLink final : public MapSource {
 };
 
 // Asks the metadata servers in turn for the cluster map, until one replies. Returns kCanceled if
-// `stop` is set, and the last error if `patience` runs out.
+// `stop` is set. If `patience` runs out, returns kUnavailable with the message of the last error.
 Task<Result<ClusterMap>> askMap(Env& env, std::vector<Endpoint> mds, Duration patience,
                                 Event& stop);
 

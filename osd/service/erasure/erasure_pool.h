@@ -54,8 +54,9 @@ class ErasurePool final : public PoolKind {
   Task<Result<std::shared_ptr<RowLock>>> lockRows(const Context& ctx, ChunkId chunk,
                                                   BlockRange blocks, bool exclusive,
                                                   Served& served);
-  // Like lockRows(), but locks exclusively, for a change. kStale: the chunk was removed, or is
-  // lost.
+  // Like lockRows(), but locks exclusively, for a change. Returns kStale if the chunk was removed.
+  // Also returns kStale if the request says that the chunk was written, but no shard of the chunk
+  // exists.
   Task<Result<std::shared_ptr<RowLock>>> lockRowsToChange(const Context& ctx, ChunkId chunk,
                                                           BlockRange blocks, Served& served);
   // Call for a chunk that is known to have been written. kStale if no shard of it exists.

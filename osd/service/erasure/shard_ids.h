@@ -2,12 +2,13 @@
 //
 // On the wire a shard has the id of its chunk; the cluster map says which shard the receiver holds.
 // In the store, the shard number is part of both the chunk id and the group id. Example: an OSD
-// held shard 1 of a group and is later given shard 3. The store keeps the old data as a separate
-// group, so it is never mistaken for shard 3.
+// held shard 1 of a group and is later given shard 3. The store keeps the data of shard 1 under a
+// different group id, so that data is never mistaken for shard 3.
 //
-// Each chunk may have a staged chunk (staged_op.h) in the same group. The staged chunk holds the
-// slots of the chunk's changes, and has the chunk's id with the top bit set. Replicated pools have
-// only shard 0 and no staged chunks, so their ids are the same on the wire and in the store.
+// Each chunk may have a companion in the same group, its *staged chunk* (staged_op.h). The staged
+// chunk holds the slots in which changes of the original chunk are staged. Its id is the id of the
+// original chunk with the top bit set. Replicated pools have only shard 0 and no staged chunks, so
+// their ids are the same on the wire and in the store.
 #pragma once
 
 #include "common/base/ids.h"

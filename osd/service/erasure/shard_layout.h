@@ -53,13 +53,15 @@ struct ShardLayout {
   }
   // The rows of one data shard that hold blocks of the range; perhaps none.
   [[nodiscard]] BlockRange rowsOf(BlockRange blocks, uint8_t shard) const;
-  // The smallest row range that covers `blocks` on all shards. Requires: `blocks` is not empty.
+  // The smallest row range that contains rowsOf(blocks, shard) for every data shard. Requires:
+  // `blocks` is not empty.
   [[nodiscard]] BlockRange rowsOf(BlockRange blocks) const;
   // The data shards that hold blocks of the range.
   [[nodiscard]] ShardSet shardsOf(BlockRange blocks) const;
 
-  // Cuts the range into pieces. A partially covered stripe is a piece of its own. Each other piece
-  // consists of whole stripes: as many as fit into `most` blocks, but at least one stripe.
+  // Cuts the range into pieces. If the range covers only a part of some stripe, that part is a
+  // piece of its own. Each other piece consists of whole stripes: as many as fit into `most`
+  // blocks, but at least one stripe.
   [[nodiscard]] std::vector<BlockRange> pieces(BlockRange blocks, uint32_t most) const;
   [[nodiscard]] bool wholeStripes(BlockRange blocks) const;
 };

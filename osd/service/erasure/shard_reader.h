@@ -1,6 +1,6 @@
 // Reads rows of a chunk's shards. Row r is block r of each shard (shard_layout.h). Each shard is
 // read from its *holder*: the in-sync member that stores it. If the holder is missing or cannot
-// supply the rows, they are decoded from other shards. All reads verify checksums.
+// supply the rows, the rows are decoded from other shards. All reads verify checksums.
 //
 // Runs on the primary. One reactor thread. Requires: the caller holds a shared or exclusive lock on
 // the rows, and one call asks for at most 4 MiB of each shard.
@@ -35,15 +35,15 @@ class ShardReader {
     ShardSet read = 0;     // shards that were read, not decoded
     ShardSet damaged = 0;  // shards that their holder could not read
   };
-  // Does not read the shards in `avoid`. kCorrupt: too few shards are intact. kUnavailable: too few
-  // are reachable.
+  // Returns `rows` of the shards in `wanted`, read or decoded. Does not read the shards in `avoid`.
+  // Errors: kCorrupt if too few shards are intact; kUnavailable if too few shards are reachable.
   Task<Result<Decoded>> rows(GroupRef group, ChunkId chunk, ShardSet wanted, BlockRange rows,
                              ShardSet avoid = 0);
 
   // The shards that in-sync members hold.
   [[nodiscard]] ShardSet held(const GroupRef& group) const;
   [[nodiscard]] const ErasureCode& code(const ShardLayout& layout);
-  // The group's pool in the current map. Null if it is gone or is not erasure-coded.
+  // The group's pool in the current map. Null if the pool is gone or is not erasure-coded.
   [[nodiscard]] const Pool* pool(const GroupId& group) const;
 
  private:
@@ -58,7 +58,7 @@ class ShardReader {
   std::map<std::pair<uint32_t, uint32_t>, std::unique_ptr<ErasureCode>> codes_;
 };
 
-// The bytes of `data`, or `zeros` if it is a hole.
+// The bytes of `data`, or the bytes of `zeros` if `data` is a hole.
 const uint8_t* bytesOrZeros(const ReadData& data, const Buffer& zeros);
 
 }  // namespace cairn::osd

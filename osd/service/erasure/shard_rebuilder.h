@@ -1,9 +1,11 @@
-// Rebuilds one member's shard of a chunk from the other shards, as Equalizer does for copies. Used
-// to bring a member up to date, to replace a lost shard, and to move a shard. Also repairs damage
-// on in-sync members. A *row* is a block position within a shard: row r is block r of each shard.
+// Rebuilds one member's shard of a chunk from the other shards. (In replicated pools, Equalizer has
+// this role.) Used to bring a member up to date, to replace a lost shard, and to move a shard. Also
+// repairs damage on in-sync members. A *row* is a block position within a shard: row r is block r
+// of each shard.
 //
 // One reactor thread. Errors: kCorrupt if too much of a stripe is damaged; kUnavailable if too few
-// shards can be read; kStaleEpoch if this OSD has ceased to be the primary; any of MemberCalls.
+// shards can be read; kStaleEpoch if this OSD has ceased to be the primary; any error of
+// MemberCalls.
 #pragma once
 
 #include "osd/service/chunk_table.h"
@@ -32,20 +34,22 @@ class ShardRebuilder {
         reader_(reader),
         probe_(probe) {}
 
-  // Updates the shard on `member`: its blocks in `rows`, and its chunk version. If no in-sync
-  // member has the chunk, removes the chunk on `member`. Waits for `throttle` before each batch of
-  // rows. Returns the bytes sent.
+  // Brings the shard on `member` up to date: the shard's blocks in `rows`, and the shard's chunk
+  // version. If no in-sync member has the chunk, removes the chunk on `member`. Waits for
+  // `throttle` before each batch of rows. Returns the bytes sent.
   // Requires: `member` is another OSD, and the shard's other blocks are already up to date.
   Task<Result<uint64_t>> rows(GroupRef group, ChunkId chunk, Holder member, BlockSet rows,
                               Throttle& throttle);
   // True if any in-sync member has the chunk.
   Task<Result<bool>> exists(GroupRef group, ChunkId chunk);
   // Rewrites the blocks that in-sync members cannot read, and returns their count. Requires: the
-  // rows are locked exclusively. kCorrupt if some cannot be rebuilt; the rest are still repaired.
+  // rows are locked exclusively. Returns kCorrupt if some blocks cannot be rebuilt; the other
+  // blocks are still repaired.
   Task<Result<uint64_t>> heal(GroupRef group, ChunkId chunk, BlockRange rows);
-  // Reads all shards of the chunk, repairs damage, and checks parity against data. The two may
-  // disagree although all checksums are valid. scrub() then rebuilds the wrong shard, but only if
-  // it is certain which one that is. Returns the number of blocks written. Errors: as heal().
+  // Reads all shards of the chunk, repairs damage, and checks parity against data. Parity and data
+  // may disagree although all checksums are valid. If scrub() can then tell for certain which shard
+  // is wrong, it rebuilds that shard. If it cannot tell, it returns kCorrupt. Returns the number of
+  // blocks written. Other errors: as heal().
   Task<Result<uint64_t>> scrub(GroupRef group, ChunkId chunk, Throttle& throttle);
   // The blocks that can be neither read nor decoded. These are the chunk's block numbers, not rows.
   Task<Result<std::vector<BlockRange>>> lost(GroupRef group, ChunkId chunk, Throttle& throttle);

@@ -1,6 +1,6 @@
 // Frees the slots of idle chunks. Runs on the primary. The slots of a data chunk are kept in a
-// second chunk, its *staged chunk* (staged_slots.h). When the data chunk has not changed for one
-// second, the sweeper removes the staged chunk from every member.
+// second chunk, called the *staged chunk* (staged_slots.h). When the data chunk has not changed for
+// one second, the sweeper removes the staged chunk from every member.
 //
 // One reactor thread.
 #pragma once
@@ -24,11 +24,11 @@ class SlotSweeper {
         stop_(env.reactor),
         scope_(env.reactor) {}
 
-  // Call when a change has finished with its slot (StagedSlots::leave). Starts the periodic sweeps,
-  // unless they are running. They run once a second until no slots remain.
+  // Call when a change has finished with its slot (StagedSlots::leave). Starts the periodic sweeps
+  // if they are not running yet. A sweep then runs once a second until no slots remain.
   void begin();
-  // Waits for these chunks' changes in flight, then removes their slots. After an error a member
-  // may still have the slots, and the sweep is retried later.
+  // Waits until no change of `chunks` is in flight, then removes the slots of these chunks. After
+  // an error a member may still have the slots, and the sweep is retried later.
   Task<Result<void>> sweep(GroupRef group, std::vector<ChunkId> chunks);
 
   // Stops the periodic sweeps and waits for the running one. Requires: no change is in flight, and

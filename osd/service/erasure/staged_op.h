@@ -6,33 +6,37 @@
 //    shard_layout.h) in a *slot*: a head block that describes the change (an encoded StagedOp),
 //    followed by the rows. Slots lie in the *staged chunk*, a companion of the chunk (shard_ids.h).
 //    Once every affected in-sync member has its slot, the change is *decided*: it will be applied
-//    even after a crash. The primary acknowledges it at that point.
+//    even after a crash. The primary acknowledges the change at that point.
 //  - Apply. Each member clones the rows from the slot into the chunk.
 //
 // Whole stripes written into holes need no slot. Each shard is written directly, as a *fill* that
-// can be rolled back (Store::fill). A fill is decided when every member has it, and needs no second
-// step to apply it.
+// can be rolled back (Store::fill). A fill is decided when every member has stored it. A fill has
+// no Apply step.
 //
-// A change is *committed* when its outcome is final: either all affected in-sync members have
-// applied it, or it has failed and none has. Each member stores a *committed number*; all changes
-// up to that number are committed. Slots stay until they are overwritten or removed
-// (staged_slots.h). Fills are remembered until they are committed.
+// A change is *committed* when its outcome is final. Either all affected in-sync members have
+// applied the change, or the change has failed and no member has applied it. The primary numbers
+// the changes of a group. Each member stores a *committed number*; all changes up to that number
+// are committed. Slots stay until they are overwritten or removed (staged_slots.h). A member keeps
+// a record of each fill until the fill is committed.
 //
 // A new primary resolves the slots and fills that it finds by these rules:
-//  1. A change is ignored if the committed number of any in-sync member covers it.
+//  1. A change is ignored if its number is at or below the committed number of some in-sync member.
 //  2. A change B depends on an older change A if B reads or writes rows that A writes, or if B
 //     writes rows that A clones from (StagedOp::source). B begins only after A is applied
-//     everywhere. So if any member has B, A is not applied again.
-//  3. The remaining changes do not overlap. If every affected in-sync member has the slot or fill
-//     of such a change, the change counts as decided and is applied, perhaps for the second time.
-//     Otherwise the slot is ignored, or the fill is rolled back.
+//     everywhere. So if any member has the slot or fill of B, then A is complete, and the new
+//     primary does not apply A again.
+//  3. The remaining changes do not overlap. Such a change counts as decided if every affected
+//     in-sync member has the change's slot or fill. The slot is then applied, perhaps for the
+//     second time, or the fill is kept. If the change is not decided, its slot is ignored or its
+//     fill is rolled back.
 // Before the group serves, all members are told that the resolved changes are committed.
 //
 // Invariants for a decided change:
-//  - An in-sync member keeps the change's slot until it stores a committed number that covers the
-//    change. When the member removes the slot, the same atomic write stores that number.
-//  - Before a joining member becomes in-sync, it gets a committed number that covers all changes
-//    that it missed.
+//  - An in-sync member keeps the change's slot until the member stores a committed number that is
+//    at least the change's number. When the member removes the slot, the same atomic write stores
+//    such a committed number.
+//  - Before a joining member becomes in-sync, it gets a committed number that is at least the
+//    number of every change that it missed.
 #pragma once
 
 #include <vector>
@@ -52,8 +56,8 @@ struct StagedOp {
   bool zero = false;  // if true, the rows become holes, and the slot holds no rows
   uint32_t slot = 0;  // the slot's first block in the staged chunk
   // If set, each member clones the rows from the chunk `source` of the same group, and the slot
-  // holds no rows. The source stays locked until the change is applied, so a new primary that
-  // applies the change gets the same rows.
+  // holds no rows. The source stays locked, and therefore unchanged, until the change is applied.
+  // So if a new primary has to apply the change, it still finds the same rows in the source.
   ChunkId source = {};
   bool fill = false;    // true for a fill: the rows were holes, so there is no slot
   bool unread = false;  // true if the slot's head is damaged; only `slot` is then known
@@ -64,7 +68,7 @@ struct StagedOp {
 
 // Encodes the slot's head into `block`, which has kBlockSize bytes.
 void encodeStaged(const StagedOp& op, ChunkId chunk, MutBytes block);
-// kCorrupt unless `block` is a valid head for this chunk and `slot`.
+// Returns kCorrupt unless `block` is a valid head that was encoded for this `chunk` and `slot`.
 Result<StagedOp> decodeStaged(Bytes block, ChunkId chunk, uint32_t slot);
 
 // Lists the changes of `chunk` in a store that holds `shard`:

@@ -3,17 +3,22 @@
 // change, followed by the new data (its rows). A *primaryship* is one term of this OSD as a group's
 // primary.
 //
-// If a short change reuses the slot of a longer one, some old rows remain in the slot. They cannot
-// be mistaken for a head block: slots have fixed sizes and positions, so a block that held rows
-// never becomes a head block.
+// If a short change reuses the slot of a longer one, some old rows remain in the slot. These rows
+// cannot be mistaken for a head block: slots have fixed sizes and positions, so a block that held
+// rows never becomes a head block.
 //
 // A slot stays on disk after its change is applied everywhere. Usually a later change overwrites
 // the slot, which saves a separate removal. A member that overwrites or removes a slot also records
-// that the slot's change is *committed*: its outcome is final, and no new primary needs to check
-// it. A new primary relies on this when it finds a change that no member has recorded as committed.
-// Since there is no such record, no member has overwritten or removed the slot of this change. So
-// if a member that the change affects lacks the slot, it never had the slot, and the change was
-// never acknowledged.
+// that the slot's change is *committed*. This means that the change's outcome is final, and that no
+// new primary needs to check the change.
+//
+// Suppose that a new primary finds a change that no member has recorded as committed. The primary
+// can then reason as follows:
+//   - No member has overwritten or removed the slot of this change, or there would be such a
+//     record.
+//   - So an affected member that lacks the slot has never had the slot.
+//   - A change is acknowledged only after all affected in-sync members have its slot. So if one of
+//     these members lacks the slot, the change was never acknowledged.
 //
 // One reactor thread; nothing here suspends.
 #pragma once
@@ -35,22 +40,23 @@ std::optional<SlotPlace> slotPlaceAt(uint32_t block);
 
 class StagedSlots {
  public:
-  // Allocates a slot for `blocks` blocks and returns its first block. Returns nullopt while all
-  // suitable slots are taken or the staged chunk is being removed. A slot that an earlier
+  // Allocates a slot for `blocks` blocks and returns the slot's first block. Returns nullopt if all
+  // suitable slots are taken, or if the staged chunk is being removed. A slot that an earlier
   // primaryship used counts as free, even if members still store it.
   std::optional<uint32_t> take(const GroupRef& group, ChunkId chunk, uint32_t blocks,
                                TimePoint now);
   // Frees the slot for reuse at once. Call if the slot's change has failed.
   void free(ChunkId chunk, uint32_t slot);
   // Call when the slot's change, numbered `number`, has been applied everywhere. The slot stays on
-  // disk, and take() can reuse it once that number is committed.
+  // disk, and take() can reuse the slot once the change is committed.
   void leave(ChunkId chunk, uint32_t slot, ChunkVersion number);
 
   struct Idle {
     GroupRef group;
     std::vector<ChunkId> chunks;  // ascending
   };
-  // The chunks with no slot in use and no call of take() since `before`.
+  // The idle chunks. A chunk is idle if none of its slots is in use, and take() was last called for
+  // it earlier than `before`.
   [[nodiscard]] std::vector<Idle> idleSince(TimePoint before) const;
   // Forgets the slots of ended primaryships. The next primaryship removes those slots from the
   // members.

@@ -1,6 +1,6 @@
 // Resolves a former primary's unfinished stripe changes before the new primary serves. Each change
-// is applied on all members or on none (rules: staged_op.h). A chunk that only some members have
-// removed is removed on the others too.
+// is applied on all members or on none (rules: staged_op.h). If only some members have removed a
+// chunk, the resolver removes the chunk on the other members too.
 //
 // One reactor thread.
 #pragma once
@@ -29,22 +29,26 @@ class StripeResolver {
         atOnce_(env.reactor, 16) {}
 
   // The combined replies of all in-sync members. A group numbers its changes. Each member stores a
-  // *committed number*: each change up to it is applied on all affected in-sync members, or on
-  // none.
+  // *committed number*. Each change up to that number is applied on all affected in-sync members,
+  // or on none of them.
   struct Known {
-    // The greatest committed number of any member. No member lacks a successful change up to this
-    // number, except perhaps the removal of a chunk (see `changed`).
+    // The greatest committed number of any member. Every affected member has each successful change
+    // up to this number. The one exception is the removal of a chunk, which a member may have
+    // missed (see `changed`).
     ChunkVersion committed;
     ChunkVersion least;  // the smallest committed number of any member
     ChunkVersion last;   // the greatest mutation number that any member has seen
-    // The changes numbered above `least`. Those between `least` and `committed` are needed to find
-    // missed removals. The primary removes chunks even while too few members are in sync. A member
-    // that was absent then can return without recovery (PlacementGroup::complete). So an in-sync
-    // member may lack a removal whose number is below `committed`.
+    // The changes numbered above `least`. The changes between `least` and `committed` are needed
+    // only to find missed removals. A member can miss a removal as follows. While too few members
+    // are in sync, the primary refuses writes but still removes chunks. A member that is absent
+    // during that time misses no write, and can therefore return without recovery
+    // (PlacementGroup::complete). So an in-sync member may lack a removal whose number is below
+    // `committed`.
     std::vector<Changed> changed;
   };
-  // resolve() applies or rolls back unfinished changes only on the in-sync members. So if it finds
-  // any, it first calls `alone`, which must ensure that absent OSDs can return to the group only
+  // resolve() applies or rolls back unfinished changes only on the in-sync members, so an absent
+  // OSD would differ from them afterwards. If resolve() finds unfinished changes, it therefore
+  // first calls `alone`. That callback must ensure that absent OSDs can return to the group only
   // through recovery. If a member causes an error, resolve() sets `failed` to that member. It is
   // safe to retry resolve().
   using Alone = std::function<Task<Result<void>>()>;

@@ -4,21 +4,21 @@
 // Invariants
 //  - A staged change takes two rounds. In the first, every affected member stores the new rows in a
 //    slot. In the second, these members apply the change. A round ends only when its writes are
-//    durable on all of them. The change is acknowledged after the first round, because it is then
-//    certain to complete.
+//    durable on all these members. The change is acknowledged after the first round, because the
+//    change is then certain to complete.
 //  - The common case is a fill, a write of whole stripes into holes. It takes one round, in which
 //    each member stores its rows directly in the chunk.
 //  - The rows stay locked exclusively until the last round ends. So a read returns only data that
 //    every in-sync member holds, and a change builds only on applied changes.
 //  - A chunk's slots are freed once the chunk has not changed for a second (slot_sweeper.h).
-//  - A member that does not confirm a round is excluded before the next begins (Membership). If the
-//    exclusion fails, the change's outcome is unknown, and the group is not served until a primary
-//    has resolved the staged changes (StripeResolver).
-//  - A joining member also takes part in the rounds, as long as Joiner::following is set for it
-//    (group_table.h). For a change that clones from another chunk (Change::source),
-//    Joiner::announced must be set too. If a joining member takes no part in a change of its shard,
-//    or fails a round, the chunk is added to its *backlog*: the chunks that recovery has yet to
-//    bring up to date on that member.
+//  - A member that does not confirm a round is excluded from the group before the next round begins
+//    (Membership). If the exclusion fails, the change's outcome is unknown. The group then serves
+//    no requests until a primary has resolved the staged changes (StripeResolver).
+//  - A joining member also takes part in the rounds, if Joiner::following or Joiner::announced is
+//    set for it (group_table.h). For a change that clones from another chunk (Change::source), only
+//    Joiner::announced counts. If a joining member misses a change of its shard, or fails a round,
+//    the chunk is added to the member's *backlog*: the chunks that recovery has yet to bring up to
+//    date on that member.
 //
 // One reactor thread.
 #pragma once
@@ -36,7 +36,7 @@
 
 namespace cairn::osd {
 
-// Locks and other resources that must live until the last round of their changes ends.
+// Locks and other resources of a change. They must live until the change's last round ends.
 using Held = std::shared_ptr<void>;
 
 class StripeWriter {
@@ -68,11 +68,13 @@ class StripeWriter {
     ChunkId source = {};
   };
   // Requires: `change` covers either a part of one stripe, or whole stripes (see
-  // ShardLayout::pieces); `held` holds an exclusive lock on the rows.
+  // ShardLayout::pieces). `held` contains an exclusive lock on the rows.
   // The change takes the group's next mutation number when its first round begins. `allowed` is
-  // called just before that, and can refuse the change by returning an error.
-  // Errors: those of `allowed`; kNoSpace: a member is full, and nothing changed; kCorrupt: required
-  // rows are unreadable; kUnavailable, kStaleEpoch: the outcome is unknown.
+  // called just before the number is taken, and can refuse the change by returning an error.
+  // Errors, besides those of `allowed`:
+  //   - kNoSpace: a member is full, and nothing changed.
+  //   - kCorrupt: old rows that the change needs are unreadable.
+  //   - kUnavailable, kStaleEpoch: the outcome is unknown.
   Task<Result<ChunkVersion>> change(GroupRef group, ChunkId chunk, Change change,
                                     std::function<Result<void>()> allowed, Held held);
   // Reserves space for the blocks on every affected shard. Errors: as change(), but kNoSpace may
@@ -91,7 +93,7 @@ class StripeWriter {
     std::vector<uint32_t> crcs;  // one per row
     std::vector<bool> holes;     // true for each row of zeros; set when the change is staged
   };
-  // A shard's rows of a fill, as slices of existing buffers.
+  // The rows that a fill writes to one shard, as slices of existing buffers.
   struct FilledRows {
     std::vector<Buffer> parts;
     std::vector<uint32_t> crcs;
@@ -111,8 +113,8 @@ class StripeWriter {
   void fill(Op& op, const Change& change, uint8_t shard);
   void finishParity(Op& op);
 
-  // Runs the first or only round. Errors: as change(); kExists: a fill found data on some member,
-  // and nothing changed.
+  // Runs the first or only round. Errors: as change(). Also returns kExists if a fill found data on
+  // some member; nothing has changed in that case.
   Task<Result<void>> begin(OpRef op, const std::function<Result<void>()>& allowed);
   std::map<uint8_t, FilledRows> encoded(const Op& op, const Change& change);
   Task<Result<void>> fill(Op& op);
@@ -146,8 +148,8 @@ class StripeWriter {
   TaskScope scope_;
 };
 
-// The mutations that apply a staged change on a member that has its slot. `holes`, if not empty,
-// marks the rows that become holes.
+// The mutations that apply a staged change on a member that has the change's slot. `holes` is
+// either empty, or has one entry per row: true if the row becomes a hole.
 std::vector<Mutation> toMake(const StagedOp& op, ChunkId chunk, const std::vector<bool>& holes);
 
 }  // namespace cairn::osd
