@@ -1,8 +1,8 @@
-// The expected contents of one regular file. The model is exact while the client lives. After a
-// client crash, every byte must have its last durable value or a value written since. No I/O.
+// The expected contents of one regular file. The model is exact until the client crashes. After a
+// crash, every byte must have its last durable value, or a value that was written later. No I/O.
 //
-// Only bytes from `base` on are ever written (`base` may be far into the file); those below are a
-// hole.
+// Tests write only at offset `base` and above; `base` may be far into the file. The bytes below
+// `base` are a hole.
 #pragma once
 
 #include <cstdint>
@@ -33,9 +33,9 @@ class FileModel {
 
   // Whether the file could differ from the model after a crash.
   [[nodiscard]] bool uncertain() const { return !layers_.empty() || sizeLow_ != sizeHigh_; }
-  // Checks the file's `size` and contents after a crash; `found` holds the bytes from base() on. If
-  // they are allowed, makes them the model's durable state and returns an empty string. Otherwise
-  // returns a description of what is wrong.
+  // Checks the file after a crash. `size` is its real size, and `found` holds its bytes from offset
+  // base() to the end. If the model allows this size and these bytes, they become its durable
+  // state, and the result is empty. Otherwise the result describes the mismatch.
   [[nodiscard]] std::string adopt(uint64_t size, std::string found);
 
  private:

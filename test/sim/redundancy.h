@@ -8,10 +8,11 @@ namespace cairn::sim::test {
 
 // Two copies or three, on three OSDs.
 ClusterOptions fewOsds(uint64_t seed);
-// Odd seeds get three copies. Even seeds get the erasure code 4+2, 2+1 or 3+2. For half of the even
-// seeds, min-size is the number of data shards; for the other half it is one higher. With 3+2 a
-// chunk's last stripe is partial, because the chunk size is not a multiple of the stripe size.
-// `more` is the number of extra OSDs, beyond those that one group needs.
+// Odd seeds get three copies. Even seeds get the erasure code 4+2, 2+1 or 3+2. With 3+2 a chunk's
+// last stripe is partial, because the chunk size is not a multiple of the stripe size.
+// StripedPool::minSize is the number of data shards for half of the even seeds, and that number
+// plus 1 for the other half.
+// The cluster has as many OSDs as one placement group needs, plus `more`.
 ClusterOptions copiesOrShards(uint64_t seed, size_t more, Duration outAfter = 10min);
 
 // How many OSDs a scenario may kill or pause at once. With that many missing, all data stays

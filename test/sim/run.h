@@ -45,7 +45,7 @@ class Load {
   [[nodiscard]] virtual const std::string& failure() const = 0;
 };
 
-// Workers on two mounts, each in a directory of its own.
+// Simulated applications (worker.h) on two mounts. Each worker has a directory of its own.
 class Run : public Load {
  public:
   Run(uint64_t seed, ClusterOptions options);
@@ -54,8 +54,8 @@ class Run : public Load {
   void begin(uint64_t steps);
   // Compares each worker's directory with the contents that the worker expects there.
   void verify();
-  // Remounts after the mounts were killed. Also removes the directory that the workers use as a
-  // lock, in case a killed worker held it.
+  // Remounts after the mounts were killed. Also releases the workers' lock, in case a killed worker
+  // held it. (A worker takes that lock with mkdir, and releases it with rmdir.)
   void mountAgain();
   void check(Equality equality);
 
@@ -75,7 +75,7 @@ class Run : public Load {
   SimCluster cluster_;
 };
 
-// Agents on two mounts that all work on the same files.
+// Simulated applications (agents) run on two mounts, and all work on the same files.
 class SharedRun : public Load {
  public:
   SharedRun(uint64_t seed, ClusterOptions options);
@@ -91,13 +91,14 @@ class SharedRun : public Load {
   SimCluster cluster_;
 };
 
-// Agents on all mounts that work on the same blocks.
+// Agents run on all mounts, and all work on the same blocks.
 class BlocksRun : public Load {
  public:
   BlocksRun(uint64_t seed, ClusterOptions options, SharedBlocks::Options how);
 
   void begin(uint64_t steps);
-  // Kills one mount with its operations in flight, and restarts it.
+  // Kills a random mount while its operations are in flight, and mounts it again. Each of its
+  // agents then runs `steps` operations.
   void killMount(uint64_t steps);
   // Remounts after all mounts have died, and checks that all durable writes survived.
   void mountAgain();

@@ -1,4 +1,4 @@
-// Which seeds a scenario is run with, and how to run one of them again.
+// Chooses the random seeds with which a scenario runs, and lets the user repeat a single seed.
 #pragma once
 
 #include <cstdint>
@@ -10,8 +10,9 @@ namespace cairn::sim::test {
 // The number in an environment variable; nullopt if the variable is not set.
 std::optional<uint64_t> numberOf(const char* variable);
 
-// Runs `scenario` once per seed. CAIRN_SEED selects a single seed. Otherwise CAIRN_SEEDS sets the
-// number of seeds (default: `usual`). A failure prints the command that repeats the failed run.
+// Runs `scenario` once per seed. If the environment variable CAIRN_SEED is set, runs only that
+// seed. Otherwise CAIRN_SEEDS sets the number of seeds. The default number is `usual`; under ASan,
+// a `usual` above 4 is halved. A failure prints the command that repeats the failed run.
 void forSeeds(uint64_t usual, const std::function<void(uint64_t)>& scenario);
 
 }  // namespace cairn::sim::test

@@ -22,11 +22,11 @@ namespace cairn::sim::test {
 class SharedBlocks {
  public:
   struct Options {
-    // All writes use O_DIRECT, so each is durable when it returns. Contents after a crash are then
-    // checked as strictly as ordinary reads.
+    // If true, all writes use O_DIRECT, so each is durable when it returns. The contents after a
+    // crash are then checked as strictly as the results of ordinary reads.
     bool direct = false;
-    // The pool may fill up, so writes may fail with kNoSpace. Requires `direct`. The second file is
-    // then never truncated, because extending it again could fail.
+    // If true, the pool may fill up, so writes may fail with kNoSpace. The second file is then
+    // never truncated, because extending it again could fail. Requires: `direct` is true.
     bool full = false;
   };
   SharedBlocks(uint64_t seed, Options options) : random_(seed), options_(options) {}
@@ -36,7 +36,7 @@ class SharedBlocks {
   // Runs `steps` operations of one simulated application (agent). Ends early if its mount dies.
   Task<void> run(size_t agent, size_t mount, Env& env, client::Filesystem& fs, uint64_t steps);
   // Call while no agent runs. Extends the second file to its full length, and then reads all blocks
-  // of both files. `crashed`: all mounts have died since the last operation.
+  // of both files. Set `crashed` if all mounts have died after the last operation.
   Task<void> verify(Env& env, client::Filesystem& fs, bool crashed);
   // Checks all histories recorded so far.
   void judge();
@@ -79,7 +79,8 @@ class SharedBlocks {
 
   Noted note(const Agent& a, const char* what, BlockHistory::Kind kind, File file, Cells cells,
              uint64_t number = 0);
-  // Records the outcome of a change, if it is known. Returns false if the agent must stop.
+  // Records a change's outcome in the histories, unless the outcome is unknown. Returns false if
+  // the agent must stop.
   bool changed(Agent& a, const char* what, File file, const Noted& noted, const Result<void>& done,
                bool durable);
   bool fail(const std::string& what);

@@ -1,11 +1,14 @@
-// Applications on all mounts that work on the same two files at once, without closing them.
+// Simulated applications (*agents*) on all mounts work on the same two files at once, without
+// closing them.
 //
-// Each application is an *agent*. In one file all agents overwrite *slots*: fixed byte ranges, each
-// filled with copies of one number. Every write of a slot stores a higher number. Reads and writes
-// of a slot must be linearizable: a read is never torn, and returns a number that the slot held
-// during the read. That number is never lower than the result of an earlier read.
-// To the other file all agents append records. Each record must appear once, whole, and in its
-// author's order, and a reader must see all records appended before the read.
+// In the first file, all agents overwrite *slots*: fixed byte ranges, each filled with copies of
+// one number. Every write of a slot stores a higher number than the previous write. Reads and
+// writes of a slot must be linearizable: a read is never torn, and returns a number that the slot
+// held during the read. That number is never lower than the result of an earlier read.
+//
+// All agents append records to the second file, the *log*. Each record must appear once and whole.
+// The records of one agent must appear in the order in which that agent wrote them. A read must
+// see all records that were appended before it began.
 #pragma once
 
 #include <array>
@@ -39,7 +42,7 @@ class SharedFiles {
     uint64_t offset = 0;
     uint32_t length = 0;
     uint64_t begun = 0;  // the largest number whose write has begun
-    uint64_t seen = 0;   // the largest number that a finished write stored or a read returned
+    uint64_t seen = 0;   // the largest number among the finished writes and reads
     bool writing = false;
   };
   struct Agent {
@@ -62,7 +65,7 @@ class SharedFiles {
   std::string failure_;
   InodeId slotsFile_, logFile_;
   std::vector<Slot> slots_;
-  std::array<uint64_t, kAgents> appended_{};  // records of each agent that are in the log
+  std::array<uint64_t, kAgents> appended_{};  // for each agent: how many records it has appended
   size_t running_ = 0;
 };
 

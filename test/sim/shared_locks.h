@@ -1,6 +1,7 @@
 // Applications (agents) on all mounts lock the same file, with range locks and flock. Some requests
-// wait, and some are interrupted. A global table records each agent's locks. A lock counts as held
-// from the reply that grants it until the request that releases it. Three rules are checked:
+// wait, and some are interrupted. A global table records each agent's locks. The table adds a lock
+// when the grant arrives, and drops the lock when the agent asks to release it. Three rules are
+// checked:
 //   - No two agents hold conflicting locks.
 //   - After a failed request, the agent still holds the locks that the request does not touch.
 //   - Every wait ends.
@@ -26,8 +27,8 @@ class SharedLocks {
   Task<void> prepare(client::Filesystem& fs);
   // Runs `steps` operations of one agent. Agents on the same mount are separate lock owners.
   Task<void> run(size_t agent, Env& env, client::Filesystem& fs, uint64_t steps);
-  // Call when a running agent's mount is killed. Its locks count as released, and the outcome of
-  // its coroutine is ignored.
+  // Call when the mount of a running agent is killed. The agent's locks then count as released, and
+  // the outcome of its run() is ignored.
   void killed(size_t agent);
   [[nodiscard]] bool running(size_t agent) const { return runs_[agent]; }
 

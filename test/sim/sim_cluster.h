@@ -1,8 +1,8 @@
-// A whole Cairn cluster in one simulated world: one MDS, some OSDs with small stores and some
-// mounts, each on its own host. They run the production code; only their environment is simulated.
+// A whole Cairn cluster in one simulated world: one MDS, some mounts, and some OSDs with small
+// stores. Each has its own host and runs the production code; only the environment is simulated.
 //
-// Call from the test's main flow, never from a coroutine, because the functions run the simulation
-// until their work is done. A daemon that does not start or stop properly fails the test.
+// Call these functions from the body of the test, never from a coroutine, because they run the
+// simulation until their work is done. The test fails if a daemon does not start or stop properly.
 #pragma once
 
 #include <deque>
@@ -32,15 +32,15 @@ struct ClusterOptions {
   size_t clients = 2;
   Duration outAfter = 10min;                // an OSD that is down this long is marked out
   std::optional<StripedPool> striped = {};  // if set, all files are in this pool
-  uint32_t stripedGroups = 16;              // few, so that files share them
+  uint32_t stripedGroups = 16;              // groups of that pool; few, so files share groups
   uint64_t storeBytes = 128 * kMiB;         // the size of each OSD's store
   // The failure domains that OSDs report to the MDS. OSD i reports the host `i / osdsPerHost`; host
   // h is in rack `h / hostsPerRack`. Each OSD still runs on its own simulated machine, osdHost(i).
   size_t osdsPerHost = 1, hostsPerRack = 1;
   size_t ssds = SIZE_MAX;  // the first `ssds` OSDs are SSDs, the others HDDs
-  // Clock drift, in parts per million. The monotonic clocks of the MDS and of odd-numbered OSDs and
-  // mounts run this much faster than the world's clock. Those of even-numbered OSDs and mounts run
-  // this much slower.
+  // The drift of the monotonic clocks from the world's clock, in parts per million.
+  //   - Faster by this much: the MDS, odd-numbered OSDs and odd-numbered mounts.
+  //   - Slower by this much: even-numbered OSDs and even-numbered mounts.
   int64_t driftPpm = 0;
 
   // The number of members in a group.
@@ -69,7 +69,7 @@ class SimCluster {
   void endMds();  // stops it cleanly, or cleans up after a crash
   // Dumps all metadata to a file on the MDS's machine.
   void dumpMds(const std::string& path);
-  // Makes the next start restore the metadata from that dump.
+  // The next startMds() will restore the metadata from the dump at `path`.
   void restoreMds(std::string path) { restoreFrom_ = std::move(path); }
   [[nodiscard]] mds::Mds& mds() { return *mds_.daemon; }
   [[nodiscard]] SimNode& mdsNode() { return *mds_.node; }
@@ -82,7 +82,8 @@ class SimCluster {
   size_t addOsd();
   [[nodiscard]] size_t osds() const { return osds_.size(); }
   [[nodiscard]] size_t hostOf(size_t i) const { return i / options_.osdsPerHost; }
-  // Kills the OSD and discards its disk. The next start creates a new store, and so a new OSD.
+  // Kills the OSD and discards its disk. The next startOsd(i) creates a new store, which the MDS
+  // registers as a new OSD.
   void loseOsd(size_t i);
   // The pool of new files.
   [[nodiscard]] const char* poolName() const;
@@ -97,8 +98,9 @@ class SimCluster {
   uint64_t scrub();
   // Stops the OSD, flips a bit in each of its data blocks, and restarts it.
   void rot(size_t i);
-  // The faults of an OSD's disk. dataOnly() returns settings that limit faults to chunk data.
+  // The fault settings of an OSD's disk.
   DiskFaults& diskOf(size_t i) { return world.machine(osdHost(i)).disk.faults; }
+  // Returns settings for diskOf(i) that limit faults to chunk data.
   [[nodiscard]] DiskFaults dataOnly(size_t i) const;
   [[nodiscard]] osd::Osd& osd(size_t i) { return *osds_[i].daemon; }
   [[nodiscard]] SimNode& osdNode(size_t i) { return *osds_[i].node; }
@@ -124,14 +126,15 @@ class SimCluster {
   [[nodiscard]] bool whole() const;
   // True if some group lists the OSD.
   [[nodiscard]] bool uses(OsdId osd) const;
-  // The first OSD that is taking over a group: the previous primary has stopped serving, and this
-  // one is still resolving the changes that were in flight.
+  // The index of the first OSD that is taking over a group as its new primary. That is, the old
+  // primary has stopped serving, and the new primary is still resolving the changes that were in
+  // flight.
   [[nodiscard]] std::optional<size_t> takingOver() const;
-  // The first running OSD that has a stripe change staged.
+  // The index of the first running OSD that holds a staged change of a stripe.
   [[nodiscard]] std::optional<size_t> withStaged() const;
   // The number of non-empty *staged chunks* (the chunks that hold slots) on all OSDs.
   [[nodiscard]] size_t staged() const;
-  // Runs until every OSD has joined and whole() is true.
+  // Runs until every OSD is up and healthy, and whole() is true. Restarts OSDs that exit meanwhile.
   void waitForService();
 
  private:

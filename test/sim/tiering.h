@@ -1,6 +1,6 @@
-// Tiering in a simulated cluster: an administrator, and cairn-tierd. As with SimCluster, call these
-// classes from the test's body, not from a coroutine. Destroy each TierAdmin and SimTierd before
-// the cluster.
+// Tiering in a simulated cluster. TierAdmin acts as an administrator, and SimTierd as cairn-tierd.
+// Use both from the test's body, not from a coroutine. Destroy each TierAdmin and SimTierd before
+// destroying the cluster.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -10,7 +10,7 @@
 
 namespace cairn::sim::test {
 
-// Runs `task` to its end, which must be a success.
+// Runs `task` to its end and returns its value. The test fails if the task fails or hangs.
 template <class T>
 T succeeded(SimNode& node, Task<Result<T>> task) {
   auto result = node.world().await(node, std::move(task));
@@ -28,8 +28,8 @@ class TierAdmin {
   // OSDs of the device class `on`, or all OSDs if `on` is empty.
   PoolId makePool(const char* name, bool striped, std::optional<schema::DeviceClass> on = {});
   void setRule(InodeId dir, const tiering::Rule& rule);
-  // Pins the inode to `pool` for an hour. (A permanent pin would also set the inode's layout, so
-  // that new data goes to that pool.) May fail while the MDS is down.
+  // Pins the inode to `pool` for an hour. May fail while the MDS is down. Unlike a permanent pin,
+  // this pin does not set the inode's layout to `pool`, so it does not send new data there.
   Result<void> pin(InodeId ino, PoolId pool);
   // copy() begins a move of the file's first chunk, copies the data, and returns the move's id.
   // finish() completes that move.
@@ -37,7 +37,7 @@ class TierAdmin {
   Errc finish(uint64_t move);
   // How full the pool is.
   double percent(PoolId pool);
-  // The problems of all daemons, in one text.
+  // The problems that the cairn-tierd daemons report, joined into one string.
   std::string problems();
 
   SimNode& node;

@@ -3,8 +3,9 @@
 // on all mounts.
 //
 // A worker outlives its mount. When the mount is killed, run() ends, and the operation in flight
-// may or may not have taken effect. verify(), on a new mount, finds out which, and fails if the
-// directory matches neither state. Acknowledged changes must be present either way.
+// may or may not have taken effect. On a new mount, verify() then checks that the directory is in
+// the state from before that operation, or in the state from after it. In both cases, all
+// acknowledged changes must be present.
 #pragma once
 
 #include <map>
@@ -37,12 +38,12 @@ class Worker {
 
   // Creates the worker's directory. Call once, before the first run().
   Task<void> prepare(Env& env, client::Filesystem& fs);
-  // Runs `steps` operations on `fs`, and checks files through `other`: another mount of the same
-  // cluster, or `fs` itself. Leaves no file open.
+  // Runs `steps` operations on `fs`. Some operations check a file through `other`, which is another
+  // mount of the same cluster, or `fs` itself. Leaves no file open.
   Task<void> run(Env& env, client::Filesystem& fs, client::Filesystem& other, uint64_t steps);
-  // Compares the directory and its files with the model. If a crash has left several contents
-  // possible for a file, the model adopts the content that is found. The worker then writes and
-  // syncs that content again, so that no other is possible afterwards.
+  // Compares the directory and its files with the model. After a crash, the model may allow several
+  // different contents for a file. The model then adopts the content that is found. The worker
+  // writes that content again and syncs it, so that later reads cannot return any other content.
   Task<void> verify(Env& env, client::Filesystem& fs);
 
   [[nodiscard]] InodeId directory() const { return directory_; }
@@ -117,7 +118,7 @@ class Worker {
   void cancelNames() { namesOr_.reset(); }
 
   std::string anyName();
-  ObjectPtr anyFile();  // one that has a name, or was removed while open
+  ObjectPtr anyFile();  // a random file that has a name, or is removed but still open
   Task<bool> setSizeOf(ObjectPtr o, uint64_t size);
   [[nodiscard]] uint32_t links(const Object& o) const;
   [[nodiscard]] std::string bytes(uint64_t n);

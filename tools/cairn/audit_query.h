@@ -6,8 +6,8 @@
 
 namespace cairn::tools {
 
-// If `arguments.target` names no cluster and `arguments.path` lies in a Cairn mount, sets the
-// target to that mount's cluster.
+// Returns the query. If `arguments.path` lies in a Cairn mount, that mount's cluster is the default
+// target: it is stored in `arguments.target` if no cluster is named there.
 // Errors: kInvalid.
 Result<audit::Query> auditQueryOf(AuditArguments& arguments);
 

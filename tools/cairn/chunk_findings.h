@@ -2,7 +2,8 @@
 // functions; any thread.
 //
 // The daemons report at different times, so their reports can disagree while a chunk changes. A
-// finding therefore counts only if a second check gives the same result: see Finding::same.
+// *finding* (a problem found with a chunk) therefore counts only if a second check gives the same
+// result: see Finding::same.
 #pragma once
 
 #include <optional>
@@ -14,15 +15,17 @@
 
 namespace cairn::tools {
 
-// A chunk that the MDS knows. It belongs to a file or, if `ino` is 0, to the garbage queue.
+// A chunk that the MDS knows. The chunk belongs to the file `ino`. If `ino` is 0, the chunk is in
+// the *garbage queue*: it waits to be removed from the OSDs.
 struct KnownChunk {
   ChunkId id;
   InodeId ino;
   uint32_t index = 0;
   PoolId pool;
   bool written = false;  // true if data was stored in the chunk; some OSD must then have it
-  // How many of the chunk's blocks belong to the file. No data may lie past them. kOpen: no such
-  // limit is known at present, for example because the file has a writer.
+  // Only the first `blocks` blocks of the chunk belong to the file, and no data may lie past them.
+  // `blocks` is kOpen if no such limit is known at present, for example because the file has a
+  // writer.
   static constexpr uint32_t kOpen = UINT32_MAX;
   uint32_t blocks = kOpen;
 };
@@ -40,19 +43,20 @@ struct StoredChunk {
 };
 
 enum class Trouble : uint8_t {
-  kLost,    // it was written, but no in-sync member has it; reads fail with EIO
+  kLost,    // the chunk was written, but no in-sync member has it; reads fail with EIO
   kLength,  // data lies past the end of the file, and extending the file would expose it;
-            // reserved space does not count
-  kLeaked,  // in-sync members hold it, but neither a file nor the garbage queue refers to it
-  // Some in-sync members hold it and others do not. A member need not store a copy or shard that is
-  // all zeros, so there are two exceptions:
-  //  - In an erasure-coded pool, a small chunk stores only one data shard and the parity shards: 3
-  //    shards for 4+2. So a chunk with at least that many shards is not reported. A chunk is also
-  //    not reported if any shard could not be checked.
+            // space that is only reserved does not count as data
+  kLeaked,  // in-sync members hold the chunk, but neither a file nor the garbage queue refers to it
+  // Some in-sync members hold the chunk and others do not. A member need not store a copy or shard
+  // that is all zeros, so there are exceptions:
+  //  - In an erasure-coded pool, a small chunk may need only one data shard and the parity shards:
+  //    3 shards for 4+2. So a chunk with at least that many stored shards is not reported.
+  //  - An erasure-coded chunk is not reported if one of its shards could not be checked.
   //  - In any pool, findAgain() (stored_chunks.h) drops the finding if the chunk holds only zeros.
   kDiffers,
-  kStray,       // stored by an OSD outside its group, although the group is clean
-  kWrongGroup,  // stored under a placement group that does not match its id and pool
+  kStray,       // an OSD outside the chunk's group stores the chunk, although all copies or shards
+                // of the group are in sync and no OSD is joining
+  kWrongGroup,  // an OSD stores the chunk under a group that does not match the chunk's id and pool
   kDamaged,     // the last scrub found unrepairable bytes; reading them fails with EIO
   kUnclear,     // a finding that rechecks could neither confirm nor dismiss (second_look.h)
 };
@@ -82,8 +86,8 @@ struct Finding {
 // Returns what is wrong with one chunk. Does not compare the versions of the stored copies.
 // `asked`: the OSDs whose chunks were listed; other OSDs are not checked.
 // `known`: the chunk's entry in the list from the MDS, or null if the list lacks the chunk.
-// Requires, if `known` is null: `stored` is not empty, and the chunk's id was allocated before the
-// MDS made its list.
+// If `known` is null, the call has two requirements: `stored` is not empty, and the chunk's id was
+// allocated before the MDS made its list.
 std::vector<Finding> judgeChunk(const ClusterMap& map, const std::set<OsdId>& asked, ChunkId chunk,
                                 const KnownChunk* known, const std::vector<StoredChunk>& stored);
 

@@ -54,11 +54,12 @@ struct ClusterView {
   Recovery recovery;
   struct Scrub {
     uint64_t groupsLeft = 0, errorsFound = 0, errorsRepaired = 0, unrepairable = 0;
-    // When the least recently scrubbed group was scrubbed. Unix time; 0: never.
+    // The oldest of the groups' last scrub times, as Unix time; 0 if no OSD reports one. For a
+    // group that its primary has never scrubbed, the start of the first scrub interval is used.
     int64_t oldestNs = 0;
   };
   Scrub scrub;
-  // Connections to the MDS. Older releases do not report them.
+  // Counts of the connections to the MDS. An MDS of an older release does not report them.
   struct Connections {
     // Each connection counts in one of these:
     //   - `open`: the peer has not proved that it has the cluster's key.
@@ -85,7 +86,8 @@ struct ClusterView {
   [[nodiscard]] std::string versionOf(OsdId id) const;
 };
 
-// Queries the target's MDS and passes the view to `use`. An error from `use` fails the command.
+// Asks the MDS of `target` for its status, and passes the ClusterView to `use`. If `use` returns an
+// error, the command fails.
 int withClusterView(const Target& target,
                     const std::function<Result<void>(const ClusterView&)>& use);
 

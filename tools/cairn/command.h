@@ -27,14 +27,15 @@ struct Target {
   // The directory of the selected embedded cluster. The first case that applies decides:
   //   - --data is given: that directory;
   //   - --cluster or CAIRN_CLUSTER is set: empty;
-  //   - otherwise: the default data directory if it holds a cluster, or else empty.
+  //   - defaultDataDirectory() holds a cluster: that directory;
+  //   - otherwise: empty.
   [[nodiscard]] std::string embedded() const;
   // The MDS addresses, from --cluster, embedded() or findCluster().
   [[nodiscard]] Result<std::vector<Endpoint>> endpoints() const;
   std::string key;  // --key FILE: a copy of the cluster's key
-  // The file from --key, or else the key of the embedded cluster in --data. Empty if there is
-  // neither. In that case the server names a key file in the handshake, and the command reads that
-  // path on the local machine.
+  // The path of the key file: the value of --key, or else the key file in the --data directory.
+  // If there is neither, the result is empty. The command then learns a path from the server's
+  // handshake, and reads the key from that path on the local machine.
   [[nodiscard]] std::string keyFile() const;
 };
 std::string defaultDataDirectory();  // ~/.local/share/cairn
@@ -60,8 +61,8 @@ void nameThisProcess(schema::Caller::Builder caller);
 class MdsConnection {
  public:
   MdsConnection(Env& env, std::vector<Endpoint> servers);
-  // Tries the servers in turn. Fails with kUnavailable if none answers; the message then lists all
-  // servers and suggests what to check.
+  // Tries the servers in turn. Fails with kUnavailable if none answers; the error message then
+  // lists all servers and gives advice.
   Task<Result<InMessage>> ask(std::function<void(schema::MdsRequest::Builder)> fill,
                               Duration timeout = 5s);
   Task<void> close();
@@ -75,7 +76,7 @@ class MdsConnection {
 // Resolves the symbolic links in `path`, if it exists.
 std::string resolved(const std::string& path);
 
-// The inode that PATH names on a mounted Cairn filesystem, and the servers of that mount.
+// Describes a path on a mounted Cairn filesystem: the path's inode, and the mount's MDS addresses.
 struct MountedPath {
   std::string mount;  // the mount point
   InodeId ino;
@@ -84,7 +85,7 @@ struct MountedPath {
 };
 Result<MountedPath> mountedPath(const std::string& path);
 
-// The commands. Each adds its subcommand to `app`; its callback sets `exitCode`.
+// Each of these functions adds a subcommand to `app`. When the subcommand runs, it sets `exitCode`.
 void addUpCommand(CLI::App& app, int& exitCode);
 void addDownCommand(CLI::App& app, int& exitCode);
 void addMountCommand(CLI::App& app, int& exitCode);
@@ -105,7 +106,8 @@ void addSnapshotCommand(CLI::App& app, int& exitCode);
 void addKeyCommand(CLI::App& app, int& exitCode);
 void addViewCommand(CLI::App& app, int& exitCode);
 
-// `mount.cairn SOURCE DIR [-sfnv] [-o OPTIONS] [-t TYPE]`, as mount(8) calls its helpers.
+// The main function of `mount.cairn SOURCE DIR [-sfnv] [-o OPTIONS] [-t TYPE]`. This is the form
+// in which mount(8) calls a helper program.
 int mountHelperMain(int argc, char** argv);
 
 }  // namespace cairn::tools

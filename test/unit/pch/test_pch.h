@@ -1,4 +1,4 @@
-// The precompiled header: includes common to all tests.
+// The precompiled header. It includes the headers that all tests need.
 #pragma once
 
 #include <doctest/doctest.h>

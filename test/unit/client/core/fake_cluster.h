@@ -35,10 +35,11 @@ class FakeCluster {
   Buffer bytes(const std::string& data) { return env.buffers.copyOf({u8(data), data.size()}); }
   void remount();
 
-  // OSDs receive writes, but neither apply nor acknowledge them until letWrites().
+  // After holdWrites(), OSDs receive writes but wait. They apply and acknowledge the writes only
+  // after letWrites().
   void holdWrites();
   void letWrites();
-  // Starts a new epoch, in which each group's next member becomes its primary.
+  // Starts a new epoch. The second member of each placement group becomes the group's primary.
   void movePrimaries();
   [[nodiscard]] size_t indexOf(const std::string& event, size_t from = 0) const;
   [[nodiscard]] size_t count(const std::string& prefix) const;

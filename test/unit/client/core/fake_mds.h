@@ -56,13 +56,16 @@ class FakeMds final : public RpcHandler {
     leases.clear();
   }
   FakeFile& file(const std::string& name) { return files[names.at(name)]; }
-  // Pushes a recall of the lease on the file. Check `leases` to see if the client has returned it.
+  // Asks the client to return its lease on the file. The lease stays in `leases` until the client
+  // has returned it.
   void recall(const std::string& name, bool toRead = false);
 
   // Simulates a read by another client, and notifies the lease holder.
   void readByOther(const std::string& name, int64_t atNs);
 
-  // A requested or reclaimed lock. `id` is 0 if the request is non-blocking.
+  // A lock that the client has requested, or has listed in a *reclaim*: the request in which a
+  // client lists its open files, leases and locks after a reconnect. `id` is nonzero only for a
+  // blocking request.
   struct AskedLock {
     uint64_t ino = 0, owner = 0;
     schema::LockSpace space{};
@@ -73,12 +76,13 @@ class FakeMds final : public RpcHandler {
   // `asked`: all lock requests. `reclaimedLocks`: the locks that the latest reclaim listed.
   std::vector<AskedLock> asked, reclaimedLocks;
   std::vector<uint64_t> canceled;
-  // Decides lock requests. If empty, all are granted.
+  // Decides the outcome of each lock request. If `onLock` is not set, all requests are granted.
   std::function<schema::LockReply::Outcome(const AskedLock&)> onLock;
   std::function<void(uint64_t id)> onCancel;  // called before the reply
   void grantLock(uint64_t id);
-  // Pushes a lockProbe for the file. The client must answer once it has sent the unlocks for all
-  // earlier closes of the file (common/schema/LOCKS.md).
+  // Pushes a lockProbe, which asks whether the client still holds its locks on the file. Before the
+  // client answers, it must send the unlock requests that result from all earlier close() calls on
+  // the file (common/schema/LOCKS.md).
   void probeLocks(const std::string& name, uint64_t serial);
   std::vector<uint64_t> probed;  // serials of answered probes, in order
   size_t askedWhenProbed = 0;    // size of `asked` when the last probe was answered
@@ -93,14 +97,15 @@ class FakeMds final : public RpcHandler {
   bool freeing = false;              // reported as MapReply.freeing
   // If set, called for every request.
   std::function<Fault(schema::MdsRequest::Reader)> fault;
-  // If set, called before a mutation is executed. Any code but kOk becomes the mutation's reply.
+  // If set, called before a mutation is executed. If it returns an error code, the mutation is not
+  // executed, and the reply is that error.
   std::function<Errc(schema::Mutation::Reader)> refuse;
   Duration delay{};
   uint64_t barrier = 0;     // in every reply, see MdsReply.barrier
   std::set<uint64_t> open;  // the inodes that any session has open
   // There is only one client, so every lease request is granted.
   std::map<uint64_t, schema::Lease> leases;  // by inode
-  bool openBringsWrite = true;               // an open for writing grants the write lease
+  bool openBringsWrite = true;               // opening for writing grants the write lease
   size_t leaseRequests = 0, leaseReturns = 0;
   std::set<uint64_t> reclaimedRead, reclaimedWrite;  // inodes in the latest reclaim
   std::vector<std::set<uint64_t>> reclaims;

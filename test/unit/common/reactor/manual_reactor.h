@@ -1,5 +1,5 @@
-// A reactor whose clock only the test advances, for tests that depend on the order of events. It
-// handles no file descriptors; offloaded work runs at once.
+// A reactor for tests that depend on the order of events. Its clock moves only when the test
+// advances it. The reactor handles no file descriptors, and runs offloaded work at once.
 #pragma once
 
 #include <functional>
@@ -24,7 +24,7 @@ class ManualReactor final : public Reactor, private Clock {
   void start(Task<void> task) { scope_.spawn(std::move(task)); }
   [[nodiscard]] size_t running() const { return scope_.size(); }
 
-  // Runs everything that can run without time passing.
+  // Runs tasks until none is ready. Does not advance the clock.
   void settle() {
     while (!ready_.empty() || !ended_.empty()) {
       for (auto h : std::exchange(ready_, {})) h.resume();

@@ -1,4 +1,4 @@
-// A Stream whose input is a byte string handed out in pieces, and whose output is kept.
+// A Stream for tests. read() returns a given string in pieces, and write() appends to `written`.
 #pragma once
 
 #include <algorithm>

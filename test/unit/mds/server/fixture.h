@@ -1,4 +1,5 @@
-// One simulated world with a metadata server, clients and OSDs. The OSDs answer only `remove`.
+// One simulated world with a metadata server, clients and OSDs. The OSDs are fakes that answer
+// only requests to remove chunks.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -91,10 +92,10 @@ class Client : public Peer {
 
   Got openSession();
   using Slot = std::shared_ptr<std::optional<Got>>;
-  // Sends the next mutation or, with `seq`, retries an earlier one.
+  // If `seq` is 0, sends a new mutation. Otherwise retries the mutation with that sequence number.
   Got mutate(const Change& fill, uint64_t seq = 0);
   Got ask(const Fill& fill);
-  // Asynchronous forms; the slot is set when the reply arrives.
+  // Like mutate() and ask(), but without waiting. The returned Slot is set when the reply arrives.
   Slot startMutate(const Change& fill);
   Slot startAsk(const Fill& fill);
 
@@ -132,7 +133,7 @@ class FakeOsd : public Peer, public RpcHandler {
   Got report(const ClusterMap& map, const std::vector<Report>& changes);
   void keepBeating(Duration every);
   void stopBeating();
-  // Refuses `remove` while set.
+  // While this is true, the OSD refuses requests to remove chunks.
   bool refuse = false;
 
   Identity identity() override;
@@ -146,8 +147,8 @@ class FakeOsd : public Peer, public RpcHandler {
   bool takesMaps = true;
   uint64_t bytesUsed = 1 * kGiB, bytesTotal = 100 * kGiB;
   bool nearlyFull = false;
-  std::string unfit;      // the reason why its disk is unfit
-  bool unleased = false;  // true if the MDS's last reply granted no lease, as for an unfit disk
+  std::string unfit;      // why the OSD's disk is unfit to serve; empty if the disk is fit
+  bool unleased = false;  // true if the MDS's last reply granted no lease, e.g. due to `unfit`
   uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0;
   std::multiset<uint64_t> removed;
   size_t requests = 0;
@@ -182,7 +183,7 @@ class Rig {
   StateMachine& state() { return mds->state(); }
   const PlacementGroup& group(uint32_t pg = 0) { return state().map().pool(PoolId{1})->pgs[pg]; }
   FakeOsd& osd(OsdId id) { return *osds.at(id.value - 1); }
-  // The primaries of the first pool report all joining members as in sync.
+  // Makes each primary in the first pool report that its joining members are in sync.
   void syncAll();
 
   sim::SimWorld world;

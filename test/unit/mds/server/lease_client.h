@@ -1,5 +1,6 @@
-// A mount that follows the lease protocol (common/schema/LEASES.md). It records granted leases,
-// answers recalls, reclaims on every new connection, and sends keepalives.
+// A fake mount that follows the lease protocol (common/schema/LEASES.md). It records the leases
+// that it gets, answers recalls, and sends keepalives. On every new connection it sends a
+// *reclaim*: a request that lists its leases and open files.
 #pragma once
 
 #include "test/unit/mds/server/fixture.h"
@@ -13,14 +14,15 @@ class LeaseClient : public Client {
 
   Got openSession();
   bool snapshots = true;  // announces support for snapshots
-  // Goes silent: sends no keepalives or replies, and does not reconnect.
+  // Simulates a crash. The client stops sending keepalives and replies, and does not reconnect.
   void die();
 
   Got lease(InodeId ino, bool write);
   Slot startLease(InodeId ino, bool write);
   Got openFor(InodeId ino, bool write);
   Got readdirPlus(InodeId dir);
-  // Gives the lease back to the MDS, using the largest serial seen for it.
+  // Gives the lease back to the MDS. Each grant of a lease has a serial number; the request carries
+  // the largest serial that the client has seen for this lease.
   Got giveBack(InodeId ino, bool keepRead = false);
   Got giveBackAs(InodeId ino, uint64_t serial, bool keepRead = false);
 
@@ -36,7 +38,7 @@ class LeaseClient : public Client {
   struct Held {
     LeaseMode mode = LeaseMode::kNone;
     uint64_t serial = 0;
-    // Attr.changeVersion, once received under this lease.
+    // The inode's Attr.changeVersion; nullopt until attributes arrive under this lease.
     std::optional<uint64_t> version;
     // For a directory: the inode of each name that was looked up; 0 if the name is absent.
     std::map<std::string, InodeId> names;
@@ -51,10 +53,11 @@ class LeaseClient : public Client {
   TimePoint renewedAt;      // send time of the last acknowledged keepalive
   size_t reclaims = 0;
   uint64_t lastSerial = 0;            // the largest MdsReply.leaseSerial received
-  std::vector<InodeId> readByOthers;  // inodes that the MDS reported as read by other sessions
+  std::vector<InodeId> readByOthers;  // inodes that other sessions have read, as the MDS reports
 
  protected:
-  // Adds `more` to the use count of the lease on `ino`. A lease in use is not given back.
+  // Adds `more` to the use count of the lease on `ino`. The answer to a recall waits until
+  // the count is 0.
   void uses(InodeId ino, int more) { uses_[ino] += more; }
   void onRecall(schema::Recall::Reader recall) override;
   void onAccessed(capnp::List<uint64_t>::Reader inodes) override {

@@ -5,7 +5,7 @@
 
 namespace cairn::mds::test {
 
-// A file in a directory of its own, and clients that hold no leases at the start.
+// At the start, `file` is the only entry of the directory `dir`, and no client holds a lease.
 struct LeaseWorld {
   explicit LeaseWorld(uint64_t seed = 1)
       : rig(seed), a(rig.world, "a"), b(rig.world, "b"), c(rig.world, "c") {

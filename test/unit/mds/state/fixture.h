@@ -1,5 +1,6 @@
-// A state machine on an in-memory LevelDB, for tests. Builds commands, applies them one by one and
-// reads the replies. Each test ends with verify(), which checks the invariants.
+// The MDS's state machine on an in-memory LevelDB, for tests. The class Mds builds commands,
+// applies them one by one and reads the replies. Its destructor checks the invariants with
+// StateMachine::verify().
 #pragma once
 
 #include <doctest/doctest.h>
@@ -22,10 +23,11 @@ namespace cairn::mds::statetest {
 // The fields of a command other than its mutation.
 struct By {
   uint64_t session = 0, seq = 0, acked = 0;
-  // The sequence numbers above `acked` whose replies the session has received: ranges [from, to).
+  // The session has received the replies for all sequence numbers below `acked`, and also for the
+  // sequence numbers in these ranges [from, to).
   std::vector<std::pair<uint64_t, uint64_t>> answered = {};
   std::vector<uint64_t> openBy = {};
-  int64_t timeNs = 0;  // 0: advance Mds::now by one second and use that
+  int64_t timeNs = 0;  // if 0, Mds::run() advances Mds::now by 1 s and uses the new value
 };
 
 using Build = std::function<void(schema::Mutation::Builder)>;
@@ -80,11 +82,11 @@ class Mds {
   StateMachine* operator->() { return machine_.get(); }
   Kv& kv() { return *kv_; }
 
-  // As after a restart of the process.
+  // Closes the state machine and opens it again, as a restart of the process would.
   void reopen();
 
-  // Tries to open the state machine again, and returns the error or kOk. Call reopen() before using
-  // the state machine again.
+  // Closes the state machine and tests whether it can be opened. Returns the error or kOk. In both
+  // cases the state machine stays closed until reopen().
   Error tryReopen();
 
   Answer run(const Build& build, By by = {});
@@ -106,7 +108,7 @@ class Mds {
   Answer setattr(InodeId ino, const std::function<void(schema::Setattr::Builder)>& set, By by = {});
   Answer truncate(InodeId ino, uint64_t size, By by = {});
   Answer alloc(InodeId ino, uint32_t first, uint32_t count, By by = {});
-  // Allocates chunks from index `first` on, in the groups of the chunks `near`.
+  // Like alloc(), but the chunk at index `first` + n goes to the placement group of chunk near[n].
   Answer allocNear(InodeId ino, uint32_t first, uint32_t count, std::vector<uint64_t> near);
   Answer removeChunks(InodeId ino, uint32_t first, uint32_t count);
   Answer commit(InodeId ino, uint64_t size, bool tailCleaned = false, By by = {});
@@ -129,19 +131,20 @@ class Mds {
   };
   Answer report(const std::vector<Report>& changes);
 
-  // The target OSDs of a pool's groups (ClusterState.targets).
+  // For each group of the pool: the OSDs that should be its members (ClusterState.targets).
   Members targets(PoolId pool = PoolId(1));
   // The OSDs that are away from a group (ClusterState.away).
   std::vector<OsdId> away(PgIndex pg, PoolId pool = PoolId(1));
 
-  // State, as queries show it.
+  // The following functions query the state.
   Inode inode(InodeId ino);
   bool exists(InodeId ino) { return machine_->inode(ino).has_value(); }
   std::vector<std::string> names(InodeId dir);
   std::vector<Chunk> chunks(InodeId ino);
   std::vector<Garbage> garbage();
   std::vector<Orphan> orphans();
-  // All stored records except the counters, which even a failed command changes.
+  // All stored records as text. The counters are left out, because even a failed command changes
+  // them.
   std::string records();
 
   int64_t now = 1'700'000'000'000'000'000;

@@ -1,6 +1,6 @@
-// The reference model for the state machine: a POSIX namespace as plain maps, with random
-// operations. It follows POSIX and the comments in the message schema, and is independent of the
-// implementation.
+// The reference model for the MDS's state machine. The model keeps a POSIX namespace in plain maps,
+// and generates random operations. It follows POSIX and the comments in the message schema, and is
+// independent of the state machine's code.
 #pragma once
 
 #include <map>
@@ -59,12 +59,13 @@ struct Node {
   // recorded.
   uint64_t trusted = 0;
   int64_t mtimeNs = 0, ctimeNs = 0;
-  // Has a value once the node is unlinked: the sessions that still hold it open.
+  // The sessions that hold the node open after its last name was removed. nullopt while the node
+  // has a name.
   std::optional<std::set<uint64_t>> holders;
 
   [[nodiscard]] bool isDir() const { return S_ISDIR(mode); }
   [[nodiscard]] bool isFile() const { return S_ISREG(mode); }
-  // True if the node only waits to be purged and may not be used.
+  // True if the node has no name and is not open. Such a node is unusable, and waits for its purge.
   [[nodiscard]] bool dead() const { return holders && holders->empty(); }
   // Whether the session must clean the tail before it extends the file.
   [[nodiscard]] bool unclean(uint64_t session) const {
@@ -78,7 +79,7 @@ class Model {
   explicit Model(int64_t rootTimeNs, MapEpoch epoch = {});
   // Applies the operation, with `op.by.timeNs` as the current time.
   Errc apply(const Op& op);
-  // A random operation that is often valid, and often almost valid.
+  // Returns a random operation. Many are valid; many others are only slightly wrong.
   Op random(Random& random);
   // Compares the result of every state machine query with the model.
   void compare(Mds& mds) const;

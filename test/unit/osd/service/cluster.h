@@ -1,4 +1,5 @@
-// Some OSD services, an MDS that only knows the map, and a client, in one simulated world.
+// A simulated world with some OSD services, a client, and a fake MDS that keeps only the cluster
+// map.
 #pragma once
 
 #include <map>
@@ -21,8 +22,9 @@ inline constexpr PoolId kPool{1};
 inline constexpr ChunkId kChunk{42};
 inline constexpr uint32_t kB = kBlockSize;
 
-// Answers registrations, heartbeats and map requests from a map that the test sets. Updates a
-// group's members when it gets a report, but never marks an OSD down by itself.
+// Answers registrations, heartbeats and map requests. The test sets the map. FakeMds updates a
+// group's members when a primary reports a change. It does not mark an OSD down when heartbeats
+// stop; the test must call markDown().
 class FakeMds final : public RpcHandler {
  public:
   Identity identity() override { return {schema::Hello::Role::MDS, cluster, 1}; }
@@ -30,7 +32,7 @@ class FakeMds final : public RpcHandler {
 
   Uuid cluster = kCluster;
   ClusterMap map;
-  bool admitNew = false;  // assigns an id to unknown stores
+  bool admitNew = false;  // if true, an OSD with an unknown store may register and gets an id
   Duration lease = 2s;
   bool mute = false;                // refuses everything with kUnavailable
   std::map<OsdId, bool> mutedOsds;  // refuses only these OSDs' heartbeats
@@ -46,7 +48,8 @@ class FakeMds final : public RpcHandler {
   void markDown(OsdId id);
   // The OSDs that should be in the group.
   std::vector<OsdId> target;
-  // Updates the group as the real MDS does on every map change (mds/ops/groups.h).
+  // Starts a new map epoch, and updates the group's members. The real MDS makes the same update on
+  // every map change (mds/ops/groups.h).
   void newEpoch();
 
  private:
@@ -76,7 +79,8 @@ struct TestOsd {
 
 class TestCluster {
  public:
-  // `count` OSDs, one pool with one group of all of them, osd.1 its primary.
+  // Starts `count` OSDs, and creates a replicated pool with one group. All OSDs are members of the
+  // group, and osd.1 is its primary.
   explicit TestCluster(size_t count, uint64_t seed = 1);
   // Describes a cluster of `data` + `parity` OSDs, and one erasure-coded pool with one group. osd.1
   // holds shard 0, osd.2 shard 1, and so on. `unit` is the stripe unit, in blocks.
@@ -123,7 +127,7 @@ class TestCluster {
   Result<InMessage> ask(size_t to, OutMessage message,
                         schema::Hello::Role as = schema::Hello::Role::CLIENT,
                         Duration timeout = 10s, uint64_t peer = 0);
-  // The same without waiting; the Answer is set when the reply arrives.
+  // askLater() is like ask(), but does not wait. Its Answer is set when the reply arrives.
   using Answer = std::shared_ptr<std::optional<Result<InMessage>>>;
   Answer askLater(size_t to, OutMessage message, Duration timeout = 10s,
                   schema::Hello::Role as = schema::Hello::Role::CLIENT, uint64_t peer = 0);
@@ -149,7 +153,8 @@ class TestCluster {
   bool waitForCopies(size_t count, Duration limit = 30s);
   // Runs until the group's primary serves it.
   bool waitForActive(Duration limit = 30s);
-  // Like a client, sends to the primary, follows the map and retries on retryable errors.
+  // The next two functions send the request to the primary. After a retryable error they look up
+  // the primary in the current map and try again, as a client does.
   Result<uint64_t> writeUntilDone(uint64_t chunk, uint32_t offset, const std::vector<uint8_t>& data,
                                   int attempts = 200);
   Result<Got> readUntilDone(uint64_t chunk, uint32_t offset, uint32_t length, int attempts = 200);

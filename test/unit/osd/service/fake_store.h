@@ -1,5 +1,5 @@
-// A chunk store in memory that keeps the contract of osd/store.h and can be told to misbehave. Its
-// contents are kept in a FakeDisk, which survives a simulated restart of the OSD.
+// An in-memory chunk store that follows the contract of osd/store.h. Tests can inject errors and
+// delays. The store's contents are in a FakeDisk, which survives a simulated restart of the OSD.
 #pragma once
 
 #include <array>
@@ -16,7 +16,7 @@ struct FakeDisk {
   struct Block {
     std::array<uint8_t, kBlockSize> bytes;
     uint32_t crc;
-    std::shared_ptr<uint64_t> place = {};  // shared with the block's clones
+    std::shared_ptr<uint64_t> place = {};  // a fake disk address, shared with the block's clones
   };
   struct Chunk {
     GroupId group;
@@ -44,11 +44,11 @@ struct FakeDisk {
   Duration noteDelay{};   // of keepNote()
   // Counters
   uint64_t mutations = 0, reads = 0, blocksRead = 0, clones = 0, notesKept = 0;
-  // How often operations on overlapping ranges ran concurrently in a way that osd/store.h forbids.
+  // Counts violations of osd/store.h: conflicting operations that ran at once on the same bytes.
   uint64_t violations = 0;
 
   [[nodiscard]] uint64_t blocks() const;
-  // The bytes of a chunk, holes as zeros.
+  // Returns the bytes in a range of a chunk. Holes read as zeros.
   [[nodiscard]] std::vector<uint8_t> content(ChunkId chunk, uint32_t offset, uint32_t length) const;
 };
 
@@ -112,7 +112,7 @@ class FakeStore final : public Store {
  private:
   struct Busy;  // an operation in progress on a range of a chunk
   Task<void> pause();
-  // kInvalid: the chunk is, or was, of another group.
+  // Errors: kInvalid if the chunk, or the record of its removal, belongs to another group.
   Result<void> checkGroup(ChunkId chunk, GroupId group) const;
   void note(GroupId group, const Stamp& stamp);
   // Returns the chunk for a mutation: creates it if it is missing, and updates its version.

@@ -38,7 +38,7 @@ inline void rest(TestCluster& c) {
       },
       20s);
   CHECK(resting);
-  c.run(100ms);  // let the primary learn that nothing is staged
+  c.run(100ms);  // gives the primary time to learn that nothing is staged
 }
 
 // Checks that the parity shards match the data shards, and that nothing is staged.

@@ -1,4 +1,5 @@
-// A store in a simulated process, for tests: open, crash, open again.
+// An OSD's store in a simulated process. Tests can open the store, crash the process, and open the
+// store again.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -171,7 +172,7 @@ class StoreHost {
     REQUIRE(data);
     return std::move(*data);
   }
-  // The tags of the blocks; checks the checksums that come with them.
+  // Reads the blocks, verifies their checksums, and returns the tag of each (see fillBlock()).
   std::vector<uint64_t> tags(uint64_t chunk, uint32_t block, uint32_t blocks) {
     auto data = read(chunk, block, blocks);
     REQUIRE_MESSAGE(data, data.error().text());
@@ -199,7 +200,7 @@ class StoreHost {
   StoreOptions options;
   sim::SimNode* node = nullptr;
   std::unique_ptr<Store> store;
-  Error error;  // of the last create(), open() or mutation method that failed
+  Error error;  // the latest error from create(), open() or a mutation
 
  private:
   std::unique_ptr<Env> env_;  // outlives the objects opened with it
