@@ -1,11 +1,11 @@
-// An embedded cluster: all daemons of a small cluster as processes of this machine, kept in one
-// directory.
+// An *embedded* cluster is a small cluster whose daemons all run as processes on this machine. All
+// its files are in one directory, DIR:
 //
 //   DIR/embedded.json   the *plan*, made by `cairn up`: ports, number of OSDs, copies, mount point
 //   DIR/key             the cluster's secret key; clusters of older releases have none
 //   DIR/mds/ osd1/ ...  the daemons' data
 //   DIR/backup/         dumps of the metadata
-//   DIR/run/NAME.pid    process id; the file is flock(2)ed by the daemon for as long as it lives
+//   DIR/run/NAME.pid    a daemon's process id; the running daemon holds a flock(2) on this file
 //   DIR/log/NAME.log
 #pragma once
 
@@ -45,8 +45,9 @@ class Embedded {
 
   // The cluster UUID that is stored in the MDS's data; "" if there is none.
   [[nodiscard]] std::string storedCluster() const;
-  // Checks that the MDS's data exists and is this cluster's. A cluster that has never run needs
-  // none. Errors: kNotFound if the data is missing, kWrongCluster if it is another cluster's.
+  // Checks that the MDS's data exists and belongs to this cluster. A cluster that has never run
+  // passes the check without that data. Errors: kNotFound if the data is missing, kWrongCluster if
+  // it belongs to another cluster.
   [[nodiscard]] Result<void> checkMetadata() const;
 
   [[nodiscard]] Endpoint mdsEndpoint() const { return {"127.0.0.1", mdsPort}; }
@@ -57,11 +58,12 @@ class Embedded {
 
 // A command that changes an embedded cluster takes this lock before it loads the plan, and holds it
 // until it has saved the plan. So concurrent commands do not undo each other's changes. The lock is
-// on the directory itself, not on a file in it, because a new cluster's directory must be empty.
-// Daemons do not inherit the lock.
+// on the directory itself: a new cluster's directory must be empty, so it cannot hold a lock file.
+// Daemons that the command starts do not inherit the lock.
 class EmbeddedLock {
  public:
-  // If the lock is held, prints a message and waits. kNotFound: there is no such directory.
+  // If another process holds the lock, prints a message and waits. Errors: kNotFound if there is no
+  // such directory.
   static Result<EmbeddedLock> take(const std::string& directory);
   EmbeddedLock(EmbeddedLock&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
   EmbeddedLock& operator=(EmbeddedLock&&) = delete;
@@ -81,12 +83,13 @@ class DaemonProcess {
   DaemonProcess(const Embedded& cluster, std::string name);
   // The daemon's process id; nullopt if the daemon is not running.
   [[nodiscard]] std::optional<int> running() const;
-  // Starts `argv` with setsid(2), sends its output to the log, and waits for its "ready ..." line.
-  // If the process exits first, the error is the last line that it wrote.
+  // Starts `argv` with setsid(2), and sends the process's output to its log file. Waits until the
+  // process prints "ready ...". If the process exits before that, the error message is the last
+  // line of its output.
   [[nodiscard]] Result<void> start(const std::vector<std::string>& argv, int timeoutSec) const;
-  // Sends `signal` and waits for the process to exit. kTimeout if it does not.
+  // Sends `signal` and waits for the process to exit. Errors: kTimeout if it keeps running.
   [[nodiscard]] Result<void> stop(int signal, int timeoutSec) const;
-  // Waits for the exit of a process that was told to stop by other means.
+  // Like stop(), but sends no signal. Use it if the process was already told to stop.
   [[nodiscard]] Result<void> awaitEnd(int timeoutSec) const;
 
  private:

@@ -13,7 +13,8 @@ struct ErasureCode {
   bool operator==(const ErasureCode&) const = default;
 };
 
-// kInvalid if the text is not two numbers. The metadata server checks their range.
+// Errors: kInvalid if the text is not two numbers joined by "+". The range of the numbers is
+// checked later, by the metadata server.
 Result<ErasureCode> parseErasureCode(std::string_view text);
 
 }  // namespace cairn::tools

@@ -13,9 +13,11 @@ namespace cairn::tools {
 // The value of the environment variable CAIRN_CLUSTER; empty if it is not set.
 std::string clusterOfEnvironment();
 
-// Returns the metadata servers from the first source that has any: (1) CAIRN_CLUSTER; (2) the mount
-// that holds the working directory; (3) the cluster mounted on this machine (kInvalid if there are
-// several); (4) the daemons' configuration files in the directory `settings`.
+// Returns the addresses of the metadata servers. Uses the first of these sources that names any:
+//   1. CAIRN_CLUSTER.
+//   2. The Cairn mount that contains the working directory.
+//   3. The other Cairn mounts of this machine; kInvalid if they belong to several clusters.
+//   4. The daemons' configuration files in the directory `settings`.
 // Errors: kNotFound or kInvalid, with advice.
 Result<std::vector<Endpoint>> findCluster(const std::string& settings = "/etc/cairn");
 

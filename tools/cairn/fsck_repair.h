@@ -1,15 +1,16 @@
-// Repairs a finding of `cairn fsck` if the correct state is certain. The repairs are requests to
-// the responsible daemons. This program never decides to remove data: the MDS verifies that a chunk
-// is leaked, and the primary's scrub makes the members equal.
+// Repairs the *findings* of `cairn fsck`: the problems that it has found with chunks. A finding is
+// repaired only if the correct state is certain. Each repair is a request to the responsible
+// daemon. The daemon, never this program, decides whether to remove data. For example, the MDS
+// itself verifies that no file refers to a leaked chunk.
 //
-// The repair for each kind of finding:
+// The repair for each kind of finding (chunk_findings.h defines the kinds):
 //   leaked        the chunk goes to the garbage queue of the MDS, which removes it from the OSDs
-//   wrong length  the MDS marks the tail unclean, so that it is zeroed before it becomes visible
-//   differs       the primary scrubs all its groups and makes the other members equal. If the
-//                 primary lacks a replicated chunk that other members hold, a scrub would remove
-//                 their copies. Such a primary is therefore not asked to scrub
+//   wrong length  the MDS marks the tail unclean, so that the tail is zeroed before the file grows
+//   differs       the primary scrubs all its groups, which makes the other members' copies equal to
+//                 its own. If the primary lacks a replicated chunk that other members hold, a scrub
+//                 would remove their copies. Such a primary is therefore not asked to scrub
 //   stray         the OSD removes the stray copy by itself; the repair only waits for that
-//   wrong group   not repaired: reads never find the copy in that group, and its origin is unknown
+//   wrong group   not repaired: clients never read the misplaced copy, and its origin is unknown
 //   damaged       not repaired: no valid copy exists
 //   lost          not repaired: no copy exists
 #pragma once
@@ -30,8 +31,8 @@ struct Repair {
 // Waits for the repairs and returns one outcome per finding. If an OSD cannot be asked to scrub,
 // the repairs that need this scrub are not `done`. Fails if an MDS request or a query of the
 // current state fails.
-// `all`: true if `findings` is complete. Otherwise no scrub starts, because an omitted finding may
-// be a chunk that the primary lacks (see "differs" above).
+// Set `all` if `findings` is complete. If `all` is false, no scrub starts. An omitted finding could
+// be about a chunk that the primary lacks, and a scrub would remove that chunk's other copies.
 Task<Result<std::vector<Repair>>> repairAll(Env& env, MdsConnection& connection, OsdCalls& calls,
                                             const std::vector<Finding>& findings, bool all);
 

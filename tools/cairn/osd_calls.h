@@ -1,4 +1,4 @@
-// Requests to OSDs, over one connection to each. Call close() before destroying the object.
+// Sends requests to OSDs, over one connection per OSD. Call close() before destroying the object.
 #pragma once
 
 #include <map>
@@ -14,8 +14,8 @@ class OsdCalls {
  public:
   explicit OsdCalls(Env& env) : env_(env) {}
 
-  // Returns a reply or an error within `timeout`. The reference `to` is not used after the task
-  // first suspends.
+  // Returns a reply or an error within `timeout`. The caller may destroy `to` once the task has
+  // suspended for the first time.
   Task<Result<InMessage>> ask(const OsdEntry& to, OutMessage request, Duration timeout);
   Task<void> close();
 

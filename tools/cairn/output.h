@@ -11,11 +11,12 @@ namespace cairn::tools {
 // in the style of ls(1). Otherwise returns it unchanged.
 std::string shownName(const std::string& name);
 
-// For a message that may contain names: quotes each word with unprintable bytes as ls(1) would.
+// Use this for a message that may contain file names. Each word that contains unprintable bytes is
+// quoted in the style of ls(1).
 std::string quotedWords(std::string_view text);
 
-// Sets j[key] to `name`. If `name` is not valid UTF-8, U+FFFD replaces each bad byte there, and
-// j[key + "_base64"] gets the exact bytes.
+// Sets j[key] to `name`. If `name` is not valid UTF-8, j[key] gets U+FFFD in place of each bad
+// byte, and j[key + "_base64"] gets the exact bytes.
 void setName(nlohmann::json& j, const std::string& key, const std::string& name);
 // The name that setName() stored; empty if there is none.
 std::string nameIn(const nlohmann::json& j, const std::string& key);

@@ -1,5 +1,6 @@
 // Resolves a path on a mounted Cairn filesystem using only /proc and the metadata servers. No
-// system call reaches the mount, so this works while the mount hangs. It recalls no leases.
+// system call reaches the mount, so this works while the mount hangs. The requests do not make the
+// MDS recall leases.
 #pragma once
 
 #include "tools/cairn/command.h"
@@ -10,7 +11,7 @@ namespace cairn::tools {
 struct MountEntry {
   std::string point;  // the mount point
   std::vector<Endpoint> servers;
-  std::vector<std::string> rest;  // the unresolved path components below the mount point
+  std::vector<std::string> rest;  // the unresolved path components, from the filesystem's root
 };
 
 // Resolves `path`, following symbolic links, until it reaches a Cairn mount point. kInvalid if the
@@ -25,8 +26,9 @@ struct WalkedFile {
   uint64_t size = 0;
 };
 
-// The result of the walk inside the mount. If a symbolic link or ".." leads out of the filesystem,
-// `elsewhere` is set instead of `file`, and the caller starts again with that path.
+// The result of walk(), which resolves MountEntry::rest. If a symbolic link or ".." leads out of
+// the filesystem, `elsewhere` is set instead of `file`. The caller then starts again with
+// enterMount(elsewhere).
 struct Walked {
   WalkedFile file;
   std::string elsewhere;

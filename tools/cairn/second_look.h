@@ -1,7 +1,10 @@
-// Rechecks suspect chunks. The daemons are queried at different times, so on a busy cluster many
-// chunks look wrong only because they are being deleted or moved. The recheck first sleeps for 6 s,
-// which is long enough for the mutations and removals in flight to end. It confirms a finding if
-// the problem is still there, and the chunk's placement group did not change during the recheck.
+// Rechecks the *findings* of `cairn fsck`: the problems that it has found with chunks. The daemons
+// are queried at different times. So on a busy cluster, many chunks look wrong only because they
+// are being deleted or moved.
+//
+// The recheck first sleeps for 6 s, so that the mutations and removals in flight can end. A finding
+// is then confirmed if the problem is still there, and the chunk's placement group did not change
+// during the recheck.
 #pragma once
 
 #include <vector>
@@ -25,15 +28,15 @@ class SecondLook {
   // `env` and `witnesses` must outlive this object.
   SecondLook(Env& env, Witnesses& witnesses) : env_(env), witnesses_(witnesses) {}
 
-  // Queues a finding for the recheck. The queue has no limit, so call look() whenever many() is
-  // true, and after the last finding.
+  // Queues a finding for the recheck. The queue has no limit of its own; only look() empties it.
+  // Call look() whenever many() is true, and once more after the last finding.
   void suspect(Finding finding) {
     if (!more_) suspects_.push_back(std::move(finding));
   }
   [[nodiscard]] bool many() const { return suspects_.size() >= kMost; }
   // Rechecks the queued findings. Takes about 6 s, or about half a minute if placement groups keep
-  // changing or daemons do not answer. A finding that is still undecided after that time becomes
-  // kUnclear.
+  // changing or daemons do not answer. If a finding is still undecided after that time, its
+  // `trouble` becomes Trouble::kUnclear.
   Task<Result<void>> look();
 
   // The confirmed findings, and those that became kUnclear.

@@ -1,5 +1,5 @@
-// Lists all chunks that the OSDs store, or queries one chunk. An unreachable OSD is an error,
-// because its chunks would appear to be missing.
+// Lists all chunks that the OSDs store, or queries one chunk. If an OSD is up but unreachable, the
+// query fails: skipping that OSD would make its chunks appear to be missing.
 #pragma once
 
 #include <set>
@@ -14,8 +14,8 @@ namespace cairn::tools {
 
 inline constexpr Duration kListTimeout = 30s;
 
-// What an OSD can store under a chunk id: a copy (`shard` is 0), one shard, or the staged stripe
-// changes of one shard.
+// The kind of object that an OSD stores under a chunk id: a full copy (`shard` is 0), one shard, or
+// the staged stripe changes of one shard.
 struct StoredKind {
   uint8_t shard = 0;
   bool staged = false;
@@ -24,7 +24,7 @@ std::vector<StoredKind> storedKinds(const ClusterMap& map);
 
 std::set<OsdId> upOsds(const ClusterMap& map);
 
-// The chunks of one OSD and one kind, ascending by id, a page at a time.
+// Lists the chunks of one StoredKind on one OSD, by ascending id. Fetches one page at a time.
 class StoredWalk {
  public:
   StoredWalk(OsdCalls& calls, const OsdEntry& osd, StoredKind kind, ChunkId after = {},
@@ -51,7 +51,7 @@ class StoredWalk {
 Task<Result<void>> fillAll(Env& env, std::vector<StoredWalk>& walks);
 // Finds the lowest chunk id among the walks, and takes that chunk from every walk that has it. The
 // result is empty when all walks have ended. Requires: each walk has a chunk available or has
-// ended.
+// ended; fillAll() ensures this.
 std::pair<ChunkId, std::vector<StoredChunk>> takeNext(std::vector<StoredWalk>& walks);
 
 // The copies or shards of one chunk on all OSDs that are up.
@@ -69,8 +69,9 @@ Task<Result<std::vector<Finding>>> findAgain(Env& env, OsdCalls& calls, const Cl
 // True if the chunk still belongs to its file.
 Task<Result<bool>> hasChunk(MdsConnection& connection, const KnownChunk& chunk);
 
-// True if the chunk has data past the end of its file, and no write in progress explains that data:
-// the file has no writer, and the chunk is unchanged since the finding.
+// True if the chunk has data past the end of its file, and that data cannot come from a write in
+// progress. Such a write is ruled out if the file has no writer, and the chunk has not changed
+// since `finding` was made.
 Task<Result<bool>> isBehindEnd(Env& env, MdsConnection& connection, OsdCalls& calls,
                                const ClusterMap& map, const Finding& finding);
 

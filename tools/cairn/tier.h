@@ -20,19 +20,20 @@ struct Request {
   InodeId ino, directory;
 };
 
-// Requires: `link` has fetched the cluster's state.
+// The next three functions require that `link` has fetched the cluster's state.
 Task<Result<void>> list(tiering::Link& link, const Request& request);
 Task<Result<void>> status(tiering::Link& link, const Request& request);
 Task<Result<void>> run(tiering::Link& link, const Request& request);
 
-// The rule that --stage and the other options describe. kNotFound: no such pool.
+// Builds a rule from --stage and the other options. Errors: kNotFound if a stage names an unknown
+// pool.
 Result<tiering::Rule> ruleOf(const ClusterMap& map, const Request& request);
 // The inode of the directory that contains `path`. The file's inode alone does not determine that
 // directory, because a file may have several names.
 InodeId directoryOf(const std::string& path);
 
 // For `cairn layout get`: describes the rule and the pin that apply to `path`. Adds the description
-// to `json`, and as lines to `text`.
+// in two forms: as fields to `json`, and as lines to `text`.
 Task<Result<void>> describe(Env& env, MountedPath at, std::string path, nlohmann::json& json,
                             std::string& text);
 

@@ -12,15 +12,16 @@ namespace cairn::tools::volume {
 
 inline constexpr std::string_view kDirectory = ".volumes";
 
-// kInvalid unless `name` can serve as all three: a file name, an NBD export name and a service
-// name.
+// Checks that `name` is valid as a file name, as an NBD export name and as a service name.
+// Errors: kInvalid.
 Result<void> checkName(const std::string& name);
 
 void addExportCommands(CLI::App& volume, int& exitCode);
 
 // An *embedded* cluster runs all its daemons on this machine, and keeps its files in one directory,
-// DIR. Each of its NBD exports has a file DIR/nbd/NAME.conf. `cairn up` starts the exports and
-// `cairn down` stops them. startExports() returns one message for each export that failed to start.
+// DIR. Each NBD export of such a cluster has a file DIR/nbd/NAME.conf. `cairn up` calls
+// startExports(), which returns one message for each export that failed to start. `cairn down`
+// calls stopExports().
 std::vector<std::string> startExports(const Embedded& cluster);
 Result<void> stopExports(const Embedded& cluster);
 

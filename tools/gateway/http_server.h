@@ -30,7 +30,8 @@ struct HttpHead {
   // Empty if the field is absent.
   [[nodiscard]] std::string_view field(std::string_view name) const;
 };
-// `text`: everything up to the blank line. Errors: kInvalid, with the reason.
+// `text` is the request up to the blank line after its headers.
+// Errors: kInvalid, with the reason.
 Result<HttpHead> parseHttpHead(std::string_view text);
 
 struct HttpAnswer {
@@ -43,8 +44,8 @@ struct HttpAnswer {
 class HttpServer {
  public:
   struct Hooks {
-    // Called before the body is read. Return an answer with `status` 0 to admit the request. Any
-    // other answer refuses the request, and is sent to the client.
+    // Called before the body is read. To admit the request, return an answer with `status` 0. To
+    // refuse it, return any other answer; the server sends that answer to the client.
     std::function<HttpAnswer(const HttpHead&)> admit;
     std::function<Task<HttpAnswer>(HttpHead, std::string body)> answer;
   };

@@ -1,10 +1,11 @@
-// A local file that records the gateway's session. With it, a gateway that starts after a crash
-// need not wait for the old session to expire. A gateway locks the file for as long as it lives. So
-// a new gateway that gets the lock knows that the process named in the file is dead.
+// A local file that records the gateway's session and process id. The file lets a gateway that
+// starts after a crash end the old session, instead of waiting until that session expires. A
+// gateway holds a lock on the file while it runs. So if a new gateway gets the lock, the process
+// that the file names is dead.
 //
-// The lock does not cover a copy of the file, so a copy could name a process that is still alive.
-// The file therefore records its own inode number, and is ignored if that does not match. It is
-// also ignored after a reboot, so it needs no fsync.
+// A copy of the file is not locked, although the process that it names may still be alive. To
+// detect copies, the file records its own inode number. The file is ignored if the recorded number
+// differs from the real one. The file is also ignored after a reboot, so it needs no fsync.
 #pragma once
 
 #include <memory>
@@ -23,7 +24,7 @@ class LastSession {
   LastSession(const LastSession&) = delete;
   LastSession& operator=(const LastSession&) = delete;
 
-  // The previous gateway, as the file records it. Its session is 0 if the file names none.
+  // The previous gateway, as the file records it. The session is 0 if there is no valid record.
   [[nodiscard]] client::Options::Predecessor predecessor() const;
   // Writes the file. A failure is ignored: it only makes the next start slower.
   void record(SessionId session, uint32_t pid);

@@ -1,5 +1,6 @@
-// Parsing of protobuf messages from peers. A field of the wrong type throws an exception, like any
-// other malformed input, instead of failing an assertion.
+// Includes the protozero library, for parsing protobuf messages from peers. By default, protozero
+// fails an assertion if a field has the wrong type. The macro below makes it throw an exception
+// instead, as it does for any other malformed input.
 #pragma once
 
 #define protozero_assert(x) ((x) ? void() : throw ::protozero::exception())

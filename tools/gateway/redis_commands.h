@@ -10,8 +10,10 @@ struct RedisCommand {
   std::string_view name;
   size_t minWords, maxWords;
   bool writes;
-  // Errors: kInvalid and kTooBig mean that this command was refused and has changed nothing; the
-  // other commands of its transaction still run. Any other error aborts the whole transaction.
+  // Errors:
+  //   - kInvalid, kTooBig: this command was refused and has changed nothing. The other commands in
+  //     the same transaction still run.
+  //   - Any other error aborts the whole transaction.
   Task<Result<void>> (*run)(client::views::kv::Keys&, const RedisWords&, RedisReplies&);
 };
 

@@ -11,7 +11,8 @@ namespace cairn::gateway {
 
 class RedisServer {
  public:
-  // `token`: the password of AUTH. `env` and `fs` outlive the server.
+  // `token` is the password that clients must send with AUTH. `env` and `fs` must outlive the
+  // server.
   RedisServer(Env& env, client::Filesystem& fs, std::string token);
 
   // Starts to listen at `at`. `paths` names the views to serve, separated by commas (see

@@ -13,8 +13,8 @@ class RedisSession {
 
   // Removes complete requests from the front of `in`, executes them, and returns their replies. One
   // call takes a limited number of requests, so some may remain in `in`. The requests' changes are
-  // durable when the call completes. Consecutive data commands in one call (such as GET and SET)
-  // share one transaction.
+  // durable when the call completes. Within one call, consecutive commands that read or change keys
+  // (such as GET and SET) share one transaction.
   Task<std::string> answer(std::string_view& in);
 
   [[nodiscard]] bool authenticated() const { return authenticated_; }
@@ -36,8 +36,8 @@ class RedisSession {
   Task<void> runPending();
   Task<Result<void>> runCalls(std::span<const Call> calls, bool exec);
   Task<Result<void>> step(Keys& keys, std::span<const Call> calls, bool exec, RedisReplies& out);
-  // The next five functions return the text of an error for the caller to send, or "" if there is
-  // none. On success they add their own reply to `out_`; only authenticate() adds none.
+  // On failure, the next five functions return an error text, which the caller must send. On
+  // success they return "", and all except authenticate() add their reply to `out_`.
   Task<std::string> control(RedisWords words);
   Task<std::string> inMulti(RedisWords words);
   std::string authenticate(std::string_view user, const std::string& password);

@@ -16,8 +16,8 @@ class RedisViews {
   Task<Result<void>> open(std::string paths);
   [[nodiscard]] size_t size() const { return views_.size(); }
   // Runs `step` on the view of database `number`. Set `writes` if `step` may change keys. After a
-  // failure with kStale, the next call opens the view's path again, so that it finds a view that
-  // was removed and recreated.
+  // failure with kStale, the next call opens the view's path again. So a view that was removed and
+  // recreated becomes usable again.
   Task<Result<void>> run(size_t number, bool writes, client::views::kv::Database::Step step);
   Task<void> close();
 

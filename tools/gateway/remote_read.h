@@ -1,5 +1,6 @@
-// Prometheus remote read: the request is a Snappy block with a protobuf message ReadRequest, and
-// the reply holds samples. https://prometheus.io/docs/prometheus/latest/querying/remote_read_api/
+// Decodes requests and encodes replies of the Prometheus "remote read" protocol. A request is the
+// protobuf message ReadRequest, compressed in Snappy's block format. The reply holds samples.
+// https://prometheus.io/docs/prometheus/latest/querying/remote_read_api/
 #pragma once
 
 #include <string>

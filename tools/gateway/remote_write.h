@@ -13,8 +13,8 @@ namespace timeseries = client::views::timeseries;
 
 // Replaces the contents of `to` with the samples of a request. The result describes the samples
 // that were refused. This call does not check labels; Batch::name() checks them later.
-// Errors: kInvalid if the body is not a WriteRequest, or is too large when uncompressed; `to` is
-// then unchanged.
+// Errors: kInvalid if the body is not a WriteRequest, or if its uncompressed size is too large.
+// After an error, `to` is unchanged.
 Result<timeseries::Refusals> readWriteRequest(std::string_view body, timeseries::Batch& to);
 
 }  // namespace cairn::gateway

@@ -1,4 +1,4 @@
-// The wire format of Redis: requests in, replies out (RESP2 and RESP3). Pure.
+// Parses requests and encodes replies in the wire formats of Redis, RESP2 and RESP3. Pure.
 #pragma once
 
 #include <optional>
@@ -15,9 +15,11 @@ using RedisWords = std::vector<std::string>;
 
 inline constexpr size_t kMaxRedisWords = 10'001;
 
-// Removes one request from the front of `in`: an array of bulk strings, or a line of words. nullopt
-// if the request is not complete. An empty line or array gives an empty RedisWords. Errors:
-// kInvalid if the request is malformed or too large; the caller must then close the connection.
+// Removes one request from the front of `in`, and returns it. A request is an array of bulk
+// strings, or a line of words. An empty line or array gives an empty RedisWords. Returns nullopt if
+// the request is not complete.
+// Errors: kInvalid if the request is malformed or too large; the caller must then close the
+// connection.
 Result<std::optional<RedisWords>> takeRedisRequest(std::string_view& in, size_t maxBytes);
 
 // Accepts only the form that Redis prints: no plus sign, no leading zeros.

@@ -36,7 +36,7 @@ class Service {
  private:
   struct View {
     std::string path;
-    timeseries::Database* database = nullptr;  // null: to be opened
+    timeseries::Database* database = nullptr;  // null until databaseOf() opens it
   };
   Task<Result<timeseries::Database*>> databaseOf(View& view);
   Task<Result<HttpAnswer>> read(timeseries::Database& database, std::string body);
@@ -45,7 +45,8 @@ class Service {
   client::Filesystem& fs_;
   const std::string token_;
   std::map<std::string, View, std::less<>> views_;
-  // Every database that was opened. It stays after its view is removed: a request may still use it.
+  // Every database that was opened. A database stays in this list after its view is removed,
+  // because a request may still use the database.
   std::vector<std::unique_ptr<timeseries::Database>> databases_;
   AsyncMutex opening_;
   Semaphore readers_;

@@ -1,5 +1,5 @@
-// The secret token that every request must carry, so that other users of the machine cannot access
-// the gateway's views.
+// Every request must carry a secret token. The token keeps other users of the machine from
+// accessing the gateway's views.
 #pragma once
 
 #include <string>

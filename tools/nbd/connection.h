@@ -1,5 +1,6 @@
-// One client's connection: negotiation, then concurrent requests with replies in any order. One
-// reactor thread. The volume and the stream must outlive run().
+// Serves the connection of one NBD client. After the negotiation, requests run concurrently, and
+// their replies may be sent in any order. One reactor thread. The volume and the stream must
+// outlive run().
 #pragma once
 
 #include <deque>
@@ -14,15 +15,17 @@ namespace cairn::nbd {
 
 class Connection {
  public:
-  // The size in `what` is ignored; run() gets the size from the volume. `beforeServing` is awaited
-  // just before the last reply of the negotiation. The client may send requests after that reply.
+  // `what.size` is ignored; run() gets the size from the volume. run() awaits `beforeServing` just
+  // before it sends the last reply of the negotiation. That reply allows the client to send
+  // requests.
   Connection(Env& env, Volume& volume, Stream& stream, Export what,
              std::function<Task<void>(const Connection&)> beforeServing);
   ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
-  // Returns after a disconnect or shutdown(), once all started requests have finished.
+  // Serves until the client disconnects or shutdown() is called. Then waits until all started
+  // requests have finished.
   Task<void> run();
   // Closes the connection. Requests that have not started are dropped.
   void shutdown();

@@ -1,5 +1,6 @@
-// The server's half of the NBD negotiation, without the socket: bytes in, bytes out. The server
-// offers one export. A client selects it by its name, or by the empty (default) name.
+// The server's half of the NBD negotiation. It does no I/O: the caller passes in the client's
+// bytes, and sends the returned bytes. The server offers one export. A client selects the export by
+// its name, or by the empty (default) name.
 //
 //   Handshake h(export);  send(h.greeting());
 //   while (h.state() == kNegotiating) { read h.wants() bytes; send(h.take(bytes)); }

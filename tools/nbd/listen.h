@@ -1,5 +1,6 @@
-// The listening socket of cairn-nbd: one passed by the service manager, a Unix socket, or a local
-// TCP port. Use it before the reactor runs, or on the reactor's thread.
+// The listening socket of cairn-nbd. There are three kinds: a socket inherited from the service
+// manager, a Unix socket, and a local TCP port. Use this class before the reactor runs, or on the
+// reactor's thread.
 #pragma once
 
 #include <memory>
@@ -20,9 +21,8 @@ class Door {
 
   [[nodiscard]] Listener& listener() { return *listener_; }
   [[nodiscard]] const std::string& name() const { return name_; }
-  // open() creates a Unix socket under a temporary name. show() renames it to its final name,
-  // replacing any older socket. This is a separate step so that clients connect only to a daemon
-  // that is ready.
+  // Gives a Unix socket its final name, replacing any older socket. open() creates the socket under
+  // a temporary name, so that clients do not connect before the daemon is ready.
   Result<void> show();
 
  private:

@@ -7,10 +7,10 @@
 
 namespace cairn::nbd {
 
-// Locks the volume's file for this session. Without `shared`, takes a write lock on the whole file.
-// With `shared`, takes a read lock on the first byte, which other `shared` callers can hold too. If
-// the previous owner has died, its lock remains until its session expires, which takes a few
-// seconds.
+// Locks the volume's file for the session of `fs`.
+//   - `shared` is false: takes a write lock on the whole file.
+//   - `shared` is true: takes a read lock on the first byte. Several callers can hold that lock.
+// If the previous owner has died, its lock remains for a few seconds, until its session expires.
 // Errors: kBusy if another session holds the lock; the message names the holder's host and process.
 Task<Result<void>> own(Env& env, client::Filesystem& fs, const std::vector<Endpoint>& mds,
                        InodeId ino, std::shared_ptr<client::Handle> handle, bool shared);

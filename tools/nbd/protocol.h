@@ -100,7 +100,8 @@ T bigEndian(T value) {
   return std::endian::native == std::endian::little ? std::byteswap(value) : value;
 }
 
-// Reads numbers from the front. Past the end it returns zeros, and `ok` becomes false.
+// Reads numbers from the front of a byte string. A read past the end returns zero or an empty
+// result, and sets `ok` to false.
 class Reader {
  public:
   explicit Reader(Bytes bytes) : rest_(bytes) {}

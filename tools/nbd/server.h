@@ -1,6 +1,7 @@
-// Serves one volume to NBD clients from a listening socket. If the volume's session with the MDS is
-// lost, the server closes the clients' connections, and attaches the volume again (opens and locks
-// its file) in a new session. A client that connects meanwhile has to wait.
+// Serves one volume to the NBD clients that connect to a listening socket. The server first
+// *attaches* the volume: it opens and locks the volume's file. If the session with the MDS is lost,
+// the server closes the clients' connections, and attaches the volume again in a new session. A
+// client that connects meanwhile has to wait.
 // One reactor thread. All references passed to the server must outlive it.
 #pragma once
 
@@ -21,8 +22,8 @@ class Server {
   Server& operator=(const Server&) = delete;
 
   // Serves until `stopping` is set, then answers the requests in progress. Calls `onReady` when the
-  // volume is first attached. Fails if the volume cannot be attached. Always sets `stopping` before
-  // it returns.
+  // volume is first attached. Fails if the first attach fails, or if a later attach fails with an
+  // error that is not retryable. Always sets `stopping` before it returns.
   Task<Result<void>> run(std::function<void()> onReady);
 
  private:

@@ -1,13 +1,13 @@
 // Presents a file of the cluster as a disk attached to one host. A Volume has its own session and a
 // lock on the file, and translates NBD requests into file operations. One reactor thread.
 //
-// Durability: a write is on every in-sync copy when it completes. So flush() has nothing to write,
-// and a killed daemon loses no acknowledged write.
+// Durability: when write() completes, the data is on every in-sync copy. So flush() has nothing to
+// write, and no acknowledged write is lost if cairn-nbd is killed.
 //
-// Order: while a request changes data, the caller must hold a lock on its range, taken from the
-// RangeLock that order() returns. The caller must take these locks in the order in which it read
-// the requests. So if an NBD client resends a request that is still running, the resent request
-// waits until the original has ended.
+// Order: while a request changes data, the caller must hold a lock on the request's byte range.
+// order() provides these locks. The caller must take them in the order in which it received the
+// requests. So if an NBD client resends a request that is still running, the resent request waits
+// until the original has ended.
 #pragma once
 
 #include <functional>
@@ -36,8 +36,10 @@ struct Extent {
 
 class Volume {
  public:
-  // Opens the file and locks it. kBusy: it is attached elsewhere; the message names the owner.
-  // kStale: another machine was the last to attach it for writing, and `takeOver` is not set.
+  // Opens the file and locks it. Errors:
+  //   - kBusy: the volume is attached elsewhere; the message names the owner.
+  //   - kStale: another machine was the last to attach the volume for writing, and `takeOver` is
+  //     not set.
   static Task<Result<std::unique_ptr<Volume>>> attach(Env& env, VolumeOptions options);
   ~Volume();  // requires: detach() was called
   Volume(const Volume&) = delete;
@@ -47,15 +49,16 @@ class Volume {
   // Fails every running operation, leaving its outcome unknown. Afterwards lost() is true.
   Task<void> abandon();
 
-  // True once the session has ended and the file lock is lost, so that another host may have
-  // attached the volume. From then on, the caller must not reply to any request.
+  // True once the session has ended. The file lock is then lost, so another host may have attached
+  // the volume. From then on, the caller must not reply to any request.
   [[nodiscard]] bool lost() const { return lost_; }
   // Called when lost() becomes true; must not wait. May be empty.
   std::function<void()> onLost;
 
   // The file's current size.
   Task<Result<uint64_t>> size();
-  // Each connection has its own reader, so that read-ahead detects its sequential reads.
+  // Opens a *reader*: a file handle for reads. Each connection has its own reader, so that
+  // read-ahead can detect the sequential reads of each connection.
   Task<Result<std::shared_ptr<client::Handle>>> openReader();
   Task<void> closeReader(std::shared_ptr<client::Handle> reader);
 
@@ -67,8 +70,8 @@ class Volume {
   Task<Result<void>> trim(uint64_t offset, uint32_t length);
   // `keepSpace`: reserve the space for later writes to the range.
   Task<Result<void>> zero(uint64_t offset, uint32_t length, bool keepSpace);
-  // Returns at least one extent, starting at `offset`; exactly one if `one` is true. The extents
-  // may cover only the start of the range.
+  // Returns consecutive extents, of which the first starts at `offset`. There is at least one, but
+  // they need not cover the whole range. If `one` is true, returns only the first extent.
   Task<Result<std::vector<Extent>>> extents(std::shared_ptr<client::Handle> reader, uint64_t offset,
                                             uint32_t length, bool one);
 

@@ -1,9 +1,9 @@
-// Copies one chunk into an empty one, and reads the copy back to verify it. The source's stored
-// checksums are sent with the data, so the target OSD also detects data that was corrupted in the
-// memory of cairn-tierd.
+// Copies a chunk into an empty chunk, and reads the copy back to verify it. Each write carries the
+// checksums that the source OSD has stored, not newly computed checksums. So the target OSD also
+// detects data that was corrupted in the memory of cairn-tierd.
 //
-// The whole chunk is copied, even data past the end of its file, because the file may be longer in
-// a snapshot.
+// The whole chunk is copied, even data past the end of its file. A snapshot may hold a longer
+// version of the file, which needs that data.
 #pragma once
 
 #include "common/base/interval_set.h"
@@ -13,7 +13,8 @@ namespace cairn::tiering {
 
 class ChunkCopy {
  public:
-  // Called after each piece of at most `pieceBytes` is copied or read back. An error ends run().
+  // run() works in pieces of at most `pieceBytes`. It calls the Step after it has copied a piece,
+  // and after it has read a piece back. If the Step returns an error, run() ends.
   using Step = std::function<Task<Result<void>>()>;
   struct Place {
     PoolId pool;
@@ -27,8 +28,10 @@ class ChunkCopy {
 
   // Call this first. Finds where the source has data, and returns the size of that data in bytes.
   Task<Result<uint64_t>> measure();
-  // On success the copy is durable and equal to the source. kCorrupt: the source is damaged, or the
-  // copy differs. kStale: the source or the copy is gone. After any error the copy must be dropped.
+  // On success the copy is durable and equal to the source. After any error, the caller must drop
+  // the copy. Errors:
+  //   - kCorrupt: the source is damaged, or the copy differs from the source.
+  //   - kStale: the source or the copy is gone.
   Task<Result<void>> run(uint32_t pieceBytes, Step step);
   [[nodiscard]] const Place& target() const { return to_; }
 

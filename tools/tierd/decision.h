@@ -36,20 +36,20 @@ struct FileInfo {
   [[nodiscard]] uint64_t bytes() const;
 };
 
-// Why a file moves. Moves with an earlier reason in this list are made first. A move with
-// Move::urgent has the priority of kRoom.
+// Why a file moves. The reasons are listed by priority: kPin moves are made first, and kStray moves
+// last. If Move::urgent is set, the move has the priority of kRoom, whatever its reason.
 // A rule has two limits for how full a pool is. If a pool is above the *high mark*, files move to a
 // later stage until the pool is down to the *low mark*.
 enum class Reason : uint8_t {
   kPin,
   kRoom,  // the file's pool is above the high mark (Rule::highPercent)
-  kHeat,  // cairn-tierd has pinned the file because it is hot
+  kHeat,  // cairn-tierd has pinned the file because it is hot (often read)
   kAge,
   kStray,  // the file belongs in the first stage, but is in a pool that the rule does not name
 };
 
 struct Move {
-  FileInfo file;  // with only the chunks that move
+  FileInfo file;  // `file.chunks` lists only the chunks that move
   Stage to;
   Reason reason = Reason::kAge;
   uint8_t lowPercent = 0;  // the low mark of the file's rule (Rule::lowPercent)
@@ -58,9 +58,11 @@ struct Move {
 
 // The index of the last stage for which the file is old enough and large enough at `now`.
 size_t stageByAge(const Rule& rule, const FileInfo& file, WallNs now);
-// Returns the move that `policy` calls for. If the file stays where it is, the move has no chunks.
-// A chunk that is already in a later stage than stageByAge() stays there, unless the file is
-// pinned.
+// Returns the move that `policy` (a rule and a pin) requires.
+//   - A pinned file moves to the pool of its pin.
+//   - Any other file moves to the stage that stageByAge() returns. Chunks that are already in a
+//     later stage stay there.
+// If nothing has to move, the result has no chunks.
 Move decide(const Policy& policy, const FileInfo& file, WallNs now);
 // The first time after `now` at which decide() may give another answer, if the file stays the same.
 WallNs nextChange(const Policy& policy, const FileInfo& file, WallNs now);

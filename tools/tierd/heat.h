@@ -1,6 +1,7 @@
 // Finds hot (often read) files, and pins each one for a while to the first stage of its rule. The
-// daemon's next pass over the files moves it to that stage. A read counts only if it reaches an
-// OSD, because reads from a cache put no load on the slow disks. In memory only; one thread.
+// next pass of cairn-tierd then moves the pinned file to that stage. A read counts only if it
+// reaches an OSD, because reads from a cache put no load on the slow disks. The read counts are
+// kept only in memory. One thread.
 #pragma once
 
 #include <unordered_map>
@@ -9,12 +10,13 @@
 
 namespace cairn::tiering {
 
-// For each chunk, records which of the last kHeatPeriods periods had a read. Time is divided into
-// numbered *periods* of the length Rule::heatPeriod. A `period` argument is such a number. No I/O.
+// Time is divided into numbered *periods* of the length Rule::heatPeriod; a `period` argument is
+// such a number. For each chunk, this class records in which of the last kHeatPeriods periods the
+// chunk was read. No I/O.
 class ReadHistory {
  public:
-  // Records a read. Returns how many of the last kHeatPeriods periods had a read of the chunk.
-  // Does nothing and returns 0 if the chunk already has a read in `period` or in a later one.
+  // Records a read. Returns in how many of the last kHeatPeriods periods the chunk was read. If a
+  // read of the chunk is already recorded for `period` or later, does nothing and returns 0.
   unsigned note(ChunkId chunk, int64_t period);
   // Forgets the chunks that were not read in the last kHeatPeriods periods. If more than `limit`
   // chunks remain, also forgets those whose last read is oldest.

@@ -1,7 +1,7 @@
 // A mover's connections to the MDS and the OSDs, and its copy of the cluster's state. A *mover* is
-// a process that moves chunks between pools: cairn-tierd or `cairn tier run`. It has no session, so
-// clients never wait for it to return a lease. One reactor thread. Call close() before the object
-// is destroyed.
+// a process that moves chunks between pools: cairn-tierd or `cairn tier run`. A mover has no
+// session and therefore no leases, so clients never wait for a mover to return a lease. One reactor
+// thread. Call close() before the object is destroyed.
 #pragma once
 
 #include <functional>
@@ -51,7 +51,7 @@ class Link {
   [[nodiscard]] const ClusterMap& map() const { return *cluster_.map; }  // valid until a co_await
   // The current time by the clock of the MDS.
   [[nodiscard]] WallNs now() const { return clockNs_ + (env_.reactor.now() - heard_).count(); }
-  // Fetches the cluster's state and map, unless the last map was received less than `fresh` ago.
+  // Fetches the cluster's state and map. Does nothing if the last map is younger than `fresh`.
   Task<Result<void>> refresh(Duration fresh = 500ms);
   // Always fetches the cluster's state. The map is included only if `fill` asks for it. `fill` can
   // also add a tiering report to the request.
@@ -60,18 +60,19 @@ class Link {
   Task<Result<InMessage>> askMds(std::function<void(schema::MdsRequest::Builder)> fill);
   Task<Result<InMessage>> ask(Fill fill);
   Task<Result<std::vector<PlacedPolicy>>> policies(bool filePaths);
-  // The policies of the inode and of the directories above it, the outermost first. `directory` is
-  // used as the inode's parent if the MDS has no parent recorded for the inode. If `paths` is true,
-  // the MDS also looks up PlacedPolicy::path for the directories.
+  // Returns the policies of the inode and of the directories above it, the outermost first. If the
+  // MDS has no record of the inode's parent, the MDS uses `directory` as the parent. If `paths` is
+  // true, the MDS also fills in PlacedPolicy::path for the directories.
   Task<Result<std::vector<PlacedPolicy>>> inherited(InodeId ino, InodeId directory = {},
                                                     bool paths = false);
   Task<Result<void>> set(InodeId ino, std::function<void(schema::TierSet::Builder)> fill);
 
   Task<Result<InMessage>> askOsd(std::string address, OutMessage request);
   // Sends a request to the primary of the chunk's group. The request is repeated only if the OSD
-  // has refused it, never if its outcome is unknown. After any error, the caller must abandon the
-  // target chunk of its move, because a failed write may still reach the OSD later. If the target
-  // were part of the file by then, that write could overwrite a client's newer data.
+  // has refused it, never if its outcome is unknown.
+  // After any error, the caller must abandon the chunk into which it is copying. A write that was
+  // reported as failed may still reach the OSD later. If the chunk were part of the file by then,
+  // the late write could overwrite a client's newer data.
   Task<Result<InMessage>> askPrimary(PoolId pool, ChunkId chunk, FillOsd fill, Buffer payload = {});
 
  private:

@@ -1,5 +1,6 @@
-// Carries out the moves of a plan, several files at once (mds/tiering/README.md, "One move"). It
-// stores nothing: after a crash, the next plan contains the remaining moves. One reactor thread.
+// Moves files between pools according to a plan (planner.h), several files at once. See "One move"
+// in mds/tiering/README.md. The mover does not save its progress: after a crash, the next plan
+// contains the remaining moves. One reactor thread.
 #pragma once
 
 #include <deque>
@@ -14,15 +15,19 @@ class Mover {
  public:
   struct Options {
     unsigned sharePercent = 10;  // see Pacer
-    // True in cairn-tierd: the mover stops while tiering is paused, and after a temporary error it
-    // leaves the file to the next pass. False in `cairn tier run`: the mover ignores a pause, and
-    // after a temporary error it waits and retries.
+    // True in cairn-tierd, false in `cairn tier run`.
+    //   - True: the mover stops while tiering is paused. After a temporary error it skips the file,
+    //     which a later plan then includes again.
+    //   - False: the mover ignores a pause. After a temporary error it waits and retries.
     bool daemon = false;
-    // Called before each file and each batch of chunks; false stops the moves. May be empty.
+    // Called before each file and each batch of chunks. If it returns false, the moves stop. May be
+    // empty.
     std::function<bool()> wanted = {};
-    // Called with the outcome of each move that was started. Errors: kStale (the file is gone),
-    // kInterrupted (the file was used after the plan was made), kLeaseLost (it was changed during
-    // the copy), kNoSpace, kCanceled, and errors from the MDS and the OSDs.
+    // Called with the outcome of each move that was started. Possible errors:
+    //   - kStale: the file is gone.
+    //   - kInterrupted: the file was used after the plan was made.
+    //   - kLeaseLost: the file was changed during the copy.
+    //   - kNoSpace, kCanceled, or an error from the MDS or an OSD.
     std::function<void(const Move&, const Result<void>&)> done = {};
   };
 
@@ -61,8 +66,9 @@ class Mover {
   // For each OSD, the bytes reserved for this mover's copies. The cluster map may not show these
   // bytes as used yet.
   std::map<OsdId, uint64_t> reserved_;
-  // The reservations of finished batches, each with the time by which the cluster map will show its
-  // bytes as used. After that time, the bytes are subtracted from `reserved_`.
+  // One entry per finished batch: a time, and the bytes that the batch reserved on each OSD. By
+  // that time the cluster map shows those bytes as used, so they are then subtracted from
+  // `reserved_`.
   std::deque<std::pair<TimePoint, std::map<OsdId, uint64_t>>> showing_;
 };
 

@@ -1,7 +1,10 @@
-// Slows moves down so that they do not disturb clients. If the cluster is idle, moves run at full
-// speed. While clients are active, moves run only for a share of the time, and few files move at
-// once. The limit of a cairn-tierd daemon is the number of OSD hosts divided by the number of
-// daemons. It is at least 1 and at most kMaxFiles. An urgent move (Move::urgent) may start whenever
+// Slows down the moves of files between pools, so that they do not disturb clients. If the cluster
+// is idle, moves run at full speed. While clients are active, two limits apply:
+//   - Moves run only for a share of the time.
+//   - Each cairn-tierd daemon moves few files at once: the number of OSD hosts divided by the
+//     number of daemons, but at least 1 and at most kMaxFiles. For example, with 6 hosts and 2
+//     daemons, each daemon moves 3 files at once.
+// An *urgent* move (Move::urgent) frees space in a pool that is too full. It may start whenever
 // fewer than kMaxFiles files are moving.
 #pragma once
 
@@ -22,8 +25,8 @@ class Pacer {
   // How many files may be moved at once now.
   [[nodiscard]] size_t files() const;
   // Sleeps after a step of a move. `worked` is the time that the step took, and `moving` is the
-  // number of files being moved. An `urgent` move frees space for the clients, so its share of the
-  // time is at least half. Errors: kCanceled if `stop` is set.
+  // number of files being moved. An `urgent` move may work for at least half of the time, because
+  // clients need the space that it frees. Errors: kCanceled if `stop` is set.
   Task<Result<void>> rest(Duration worked, size_t moving, bool urgent);
 
  private:

@@ -1,6 +1,6 @@
-// Plans the moves of one pass of cairn-tierd, given the files that the pass finds while it walks
-// the directories. Also decides what to do in two cases (README.md):
-//   - The names of a hard-linked file fall under rules that choose different pools.
+// Plans which files move to which pools. In each *pass*, cairn-tierd walks the directories and
+// gives the files that it finds to a Planner. The planner also handles two conflicts (README.md):
+//   - A file has several names (hard links), and the rules for these names choose different pools.
 //   - There is too little free space to follow the rules.
 // A dry run and a real run use the same plan. Pure.
 #pragma once
@@ -24,7 +24,7 @@ struct Plan {
   std::vector<Move> moves;       // in the order in which they are to be made
   std::map<PoolId, Amount> due;  // files due to move, by target pool; includes those that must wait
   uint64_t files = 0;            // files examined; a file counts once for each name
-  uint64_t linkedFiles = 0;  // hard-linked files that stay because their names disagree on the pool
+  uint64_t linkedFiles = 0;  // files that stay because the rules for their hard links disagree
   uint64_t waiting = 0;      // files that are due and cannot move now
   std::set<std::string> problems;
 };
@@ -32,14 +32,14 @@ struct Plan {
 class Planner {
  public:
   // The plan has at most `limit` moves for each combination of Move::reason and target pool.
-  // Further moves are left to a later pass. Exception: the moves that free space in a pool that is
-  // too full (Reason::kRoom) share one `limit`, whatever their target.
+  // Further moves are left to a later pass. Reason::kRoom (a pool is too full) is an exception: the
+  // plan has at most `limit` such moves in total, over all target pools.
   Planner(ClusterMap map, WallNs now, size_t limit = SIZE_MAX)
       : room_(std::move(map)), now_(now), limit_(limit) {}
 
-  // Call for each name of a file. `pinnedItself`: true if the pin is set on the file, not on a
-  // directory above it; such a pin applies to all names. Returns the earliest time at which the
-  // file may have to move, assuming that the file is not changed.
+  // Call once for each name of a file. Set `pinnedItself` if `policy.pin` is set on the file
+  // itself, not on a directory above it. The file's own pin applies to all its names. Returns the
+  // earliest time at which the file may have to move, assuming that the file is not changed.
   WallNs consider(const Policy& policy, const FileInfo& file, bool pinnedItself = false);
   Plan finish() &&;
 

@@ -13,7 +13,7 @@ class Room {
 
   [[nodiscard]] const ClusterMap& map() const { return map_; }
   [[nodiscard]] double percent(PoolId pool) const;
-  // True if the pool of any stage of the rule, except the last, is fuller than Rule::highPercent.
+  // True if one of the rule's pools is fuller than Rule::highPercent. Ignores the last stage.
   [[nodiscard]] bool crowded(const Rule& rule) const;
   // True if the target pool is at most `mark` per cent full after the move. Assumes that the chunks
   // spread evenly over the pool's OSDs.
@@ -30,7 +30,8 @@ class Room {
   ClusterMap map_;
 };
 
-// How many bytes one member of a group stores for `bytes` bytes of a chunk.
+// How many bytes each member of a group stores if a chunk holds `bytes` bytes. For 4 MiB, the
+// result is 4 MiB in a replicated pool, and 1 MiB with the erasure code 4+2.
 uint64_t bytesPerMember(const Pool& pool, uint64_t bytes);
 // The message for a target pool that is too full for further moves.
 std::string fullPoolText(const Pool& pool);

@@ -1,5 +1,6 @@
-// The work of cairn-tierd: it makes passes over all files that a rule covers, and reports to the
-// MDS each second. If no rule exists, it only sends these reports. One reactor thread.
+// The main loop of cairn-tierd. In each *pass*, the daemon examines the files that a rule or a pin
+// covers, plans their moves between pools, and makes these moves. It also reports to the MDS each
+// second. If no rule or pin exists, the daemon only sends the reports. One reactor thread.
 #pragma once
 
 #include "tools/tierd/heat.h"

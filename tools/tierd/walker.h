@@ -1,8 +1,12 @@
-// Walks the directory trees that have a rule or a pin, and passes each file and its effective
-// policy to a callback. One reactor thread; one walk at a time.
+// Walks the directory trees that have a rule or a pin. Passes each file to a callback, with its
+// *effective policy*: the rule and the pin that apply to the file, including inherited ones. One
+// reactor thread; one walk at a time.
 //
-// A later walk skips the files of a directory, unless the directory has changed, it has come under
-// another rule or pin, or one of its files is due to move.
+// The walker remembers each directory that it has listed. A later walk visits the files of that
+// directory again only in these cases:
+//   - The directory has changed.
+//   - The directory has come under another rule or pin.
+//   - One of its files is due to move.
 #pragma once
 
 #include <unordered_map>
@@ -26,8 +30,9 @@ class Walker {
   // `link` and `stop` must outlive this object.
   Walker(Link& link, Event& stop) : link_(link), stop_(stop) {}
 
-  // Makes the next walk list every directory. Call it after a rule was edited, and from time to
-  // time: a change of a file's times or size does not count as a change of its directory.
+  // Makes the next walk list every directory. Call it after a rule was edited. Also call it from
+  // time to time: if only a file's times or size change, its directory counts as unchanged, so
+  // walks keep skipping the file.
   void forget() { known_.clear(); }
   // Walks the tree at `root`. Returns the minimum of the results of `visit`: the earliest time at
   // which a file may have to move. For a skipped directory, uses the results from the walk that
