@@ -42,9 +42,9 @@ class PollPolicy {
   static constexpr int kLongWaits = 3;  // polling stops after this many long waits in a row
   static constexpr Duration kOverrun = 500us, kMaxPause = 1s;
   // Each overrun adds to a *debt* of time: its lateness times kPauseFactor, capped at kMaxPause.
-  // For example, a poll that ends 1 ms late adds 50 ms. The debt shrinks by one second per second,
-  // and polling pauses while the debt exceeds kCredit. So overruns cost at most about 1/50 (2 %) of
-  // the time, and a rare, short overrun causes no pause.
+  // For example, a poll that ends 1 ms late adds 50 ms. The debt shrinks as time passes, and
+  // polling pauses while the debt exceeds kCredit. So overruns below the cap cost at most about 2 %
+  // of the time, and a rare, short overrun causes no pause.
   static constexpr int kPauseFactor = 50;
   static constexpr Duration kCredit = 500ms;
 

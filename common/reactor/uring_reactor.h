@@ -120,9 +120,9 @@ class UringReactor final : public Reactor {
   // ---- Registered memory ----
 
   // Registers `arena` (BufferPool::arena()), so that the kernel need not pin the arena's pages for
-  // each disk operation. The arena must outlive the reactor. Call this once. Returns false in two
-  // cases; disk operations then still work, but a little more slowly:
-  //   - The arena cannot be locked in memory.
+  // each disk operation. The arena must outlive the reactor. Call this once. Returns false in
+  // these cases; disk operations then still work, but a little more slowly:
+  //   - The arena is empty, or cannot be locked in memory.
   //   - The user is not root, and the arena exceeds a quarter of RLIMIT_MEMLOCK.
   bool registerArena(MutBytes arena);
   // True if all of [data, data + size) is registered. For such memory, pass 0 as the buffer index

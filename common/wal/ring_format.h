@@ -44,8 +44,7 @@ struct Slot {
 static_assert(sizeof(Slot) == 96);
 
 // The header at the start of a batch. The *position* of a block is the number of blocks ever
-// written to the ring before that block.
-// The block lies at index `position % ringBlocks` of the ring.
+// written to the ring before that block. The block lies at index `position % ringBlocks`.
 struct BatchHeader {
   uint64_t magic = kBatchMagic;
   uint32_t version = kRingVersion;

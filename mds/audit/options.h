@@ -16,11 +16,10 @@ struct AuditOptions {
   uint64_t reserveBytes = 0;  // mds.reserve; the trail leaves twice this amount free on its disk
   Duration sealInterval = 1min;
   std::string forward = {};  // where records are forwarded (audit::Destination); empty: nowhere
-  // Supplies the random numbers for a new secret key. If the function is empty, the predictable
-  // Env::random is used instead. The key signs a *seal*, a signature over the trail's records so
-  // far. A random key is needed in these cases:
-  //   - The trail has no seal yet.
-  //   - The key file is missing, or does not match the last seal.
+  // A *seal* is a signature over the trail's records so far. This function supplies the random
+  // numbers for a new signing key. Such a key is needed for the first seal, and if the key file is
+  // missing or does not match the last seal. If the function is empty, the predictable Env::random
+  // is used.
   std::function<uint64_t()> secretRandom = {};
 };
 

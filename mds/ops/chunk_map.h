@@ -23,7 +23,7 @@ inline constexpr uint32_t kMaxNear = 64;
 
 // Allocates a chunk at `index`. Requires: the file has no chunk there.
 //   - The chunk goes to the file's pool, or to the command's `overflowPool` if that is set. The MDS
-//     sets `overflowPool` when the file's pool is full.
+//     sets `overflowPool` only if the file's pool is full and its tiering rule allows overflow.
 //   - The chunk goes to the same placement group as the chunk `near`, so that the two chunks can
 //     share blocks. If `near` is unset, or if its group accepts no writes, any group is used,
 //     preferably a group that accepts writes.

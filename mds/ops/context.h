@@ -6,8 +6,8 @@
 // finish() moves them into the state. So operations may mix checks and changes in any order, and
 // return an error at any point.
 //
-// Asking twice for one inode returns the same object, which stays valid until the command ends. For
-// example, in a rename within one directory, the old and the new parent are one object.
+// Asking twice for one inode returns the same object, which stays valid until the command ends. A
+// rename within one directory relies on this: its old and new parent are one object.
 #pragma once
 
 #include <map>

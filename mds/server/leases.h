@@ -112,7 +112,7 @@ class Leases {
     // completes, all writes from before the call are committed.
     Task<Result<void>> flush();
     // Blocks new write leases on the selected files. Also blocks all new hard links and all renames
-    // between directories. First waits for the links and renames in progress. Then recalls the
+    // between directories. Then waits for the links and renames in progress. Last, recalls the
     // write leases and waits for their return. Returns false if either wait exceeds `patience`.
     Task<Result<bool>> close(Duration patience);
     // Waits until `done` returns true. Calls `done` whenever a lease is returned or look() is
@@ -189,7 +189,8 @@ class Leases {
    public:
     Grants(Leases& leases, SessionId session) : leases_(leases), session_(session) {}
     // Writes the inode's attributes into the reply, and grants the session a lease if possible. The
-    // mode of the lease is `wanted`, with two exceptions:
+    // mode of the lease is `wanted`, with these exceptions:
+    //   - Only a regular file gets a write lease.
     //   - If the session already holds a stronger lease, that mode is granted again.
     //   - If `wanted` conflicts with another session's lease or with a Freeze, a weaker mode is
     //     granted.
@@ -216,9 +217,9 @@ class Leases {
   void giveBack(SessionId session, schema::LeaseReturn::Reader back, TimePoint now);
   // Handles one part of a reclaim; a long reclaim arrives in several parts. For the first part on a
   // connection, pass `serial` 0. Returns the serial to pass with the other parts.
-  // A correct client lists no conflicting lease. Such a lease is recalled at once. A lease can
-  // conflict with a Freeze, with another session's lease, or with another session's claim. Claims
-  // are ignored in a session's first reclaim after a restart of the MDS.
+  // A listed lease is recalled at once if it conflicts with a Freeze, or with another session's
+  // lease or claim. A correct client lists no such lease. Claims are ignored in a session's first
+  // reclaim after a restart of the MDS.
   uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial);
   // Completes a reclaim and drops the leases that the session did not list. Returns the session's
   // unanswered recalls, to be resent after the reply.
