@@ -70,8 +70,7 @@ class Engine {
   // (Item::file) is called a *stored file*, and is removed by removeStored() instead.
   virtual Task<Result<void>> remove(std::string path, bool directory) = 0;
 
-  // True if removing the view would delete data. Only data in the view's hidden directory `.cairn`
-  // counts.
+  // True if the view's hidden directory `.cairn` holds data that removing the view would delete.
   virtual Task<Result<bool>> holdsData() = 0;
   // The names of the engine's own files in the view's directory, such as the settings file. These
   // files are deleted when the view is removed.

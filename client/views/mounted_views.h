@@ -135,8 +135,8 @@ class MountedViews final : public Filesystem, private KernelCache {
   static constexpr uint64_t kDerivedBit = 1ull << 63;
   static bool isDerived(InodeId ino) { return (ino.value & kDerivedBit) != 0; }
   [[nodiscard]] bool isShown(InodeId ino) const { return isDerived(ino) || places_.contains(ino); }
-  // Returns the view at `directory`, or null. This function need not load the view, because noted()
-  // loaded it when the kernel looked the directory up.
+  // Returns the view at `directory`, or null. This function never loads a view: noted() has already
+  // done that when the kernel looked the directory up.
   [[nodiscard]] ViewPtr viewAt(InodeId directory) const {
     auto at = views_.find(directory);
     return at == views_.end() ? nullptr : at->second;
@@ -166,7 +166,7 @@ class MountedViews final : public Filesystem, private KernelCache {
   [[nodiscard]] std::optional<Place> managedAt(InodeId parent, const std::string& name) const;
   [[nodiscard]] bool nests(InodeId parent, const std::string& name) const;
   // Asks the engine for `name`. Requires: inView(parent). A null result means that `name` may
-  // belong to an ordinary file. The result is null if all of these hold:
+  // belong to an ordinary file. The result is null only if all of these hold:
   //   - `parent` is the view's top directory.
   //   - The engine shows nothing under `name`.
   //   - The engine does not manage `name`.

@@ -17,7 +17,8 @@ namespace cairn::client {
 inline constexpr std::string_view kViewMark = "user.cairn.kind";
 // The filesystem's root directory has one extended attribute for each view, so that tools can find
 // the views. The attribute's name is this prefix, followed by the inode number of the view's
-// directory. A view that was created as a subdirectory of another view has no such attribute.
+// directory. A nested view, which mkdir(2) creates inside another view (Engine::nests()), has no
+// such attribute.
 inline constexpr std::string_view kViewRecord = "trusted.cairn.view.";
 
 // Wraps `below` and shows its views. Calls for ordinary files and directories are passed to

@@ -18,9 +18,9 @@ struct Verdict {
   uint64_t unsealed = 0;  // records not covered by the newest seal
   int64_t oldestUs = 0, newestUs = 0;
   std::optional<Seal> newestSeal;
-  // A seal that was given to Verifier::expect() cannot be checked if the record with its number has
-  // expired from the trail, or lies before the `from` of Verifier's constructor. This text
-  // describes the newest such seal. It is empty if there is no such seal.
+  // Describes the newest seal that was given to Verifier::expect() but could not be checked; empty
+  // if there is none. A seal cannot be checked if record Seal::number has expired from the trail,
+  // or lies before the `from` of Verifier's constructor.
   std::string expiredSeal;
 };
 

@@ -78,9 +78,10 @@ class Config {
 Result<uint64_t> parseBytes(std::string_view text);
 // Parses a text such as "250ms". An error lists the accepted forms.
 Result<Duration> parseDuration(std::string_view text);
-std::string formatBytes(uint64_t bytes);           // "1.5 GiB"
-std::string formatDuration(Duration duration);     // "250ms", exact
-std::string formatBounds(const Setting& setting);  // "1 to 7", "0 or more", "ssd, hdd" or ""
+std::string formatBytes(uint64_t bytes);        // "1.5 GiB"
+std::string formatDuration(Duration duration);  // "250ms", exact
+// "1 to 7", "0 or more" or "ssd, hdd". Returns "" if the setting's unit has no bounds, as for text.
+std::string formatBounds(const Setting& setting);
 
 // Each program's table of settings. The tables are defined in common/config/tables.cc.
 std::span<const Setting> mdsSettings();

@@ -12,7 +12,7 @@
 // for the notification.
 //
 // Signals: SIGTERM and SIGINT set the event Daemon::stopping(). The daemon's main task then closes
-// everything that it opened, and returns. If a second SIGTERM or SIGINT arrives at least one second
+// everything that it opened, and returns. If another SIGTERM or SIGINT arrives at least one second
 // after the first, the process ends at once. SIGPIPE is ignored.
 //
 // Exit code: the main task's return value, or 2 after a usage error. After any other failure, the

@@ -34,9 +34,8 @@ class File {
 struct OpenOptions {
   // Create the file with this size and reserve its space. Fails with kExists if the file exists.
   std::optional<uint64_t> createBytes = {};
-  // If createBytes is set, open() also writes this many zero bytes at the start of the file. The
-  // first write to any reserved space changes the file's extent metadata. The zeros are that first
-  // write, so later writes to the zeroed range do not change this metadata.
+  // If createBytes is set, open() also writes this many zero bytes at the start of the file, so
+  // that later writes to that range do not change the file's extent metadata.
   uint64_t zeroBytes = 0;
   bool writable = true;
   // If true, the file is opened exclusively (flock on files, O_EXCL on block devices). open() then

@@ -6,8 +6,8 @@
 //   - It appends a log record that lists the changed names. This append is the commit.
 //   - It renames the new files into place, and unlinks the removed names.
 // After a crash, the next mount that takes the view's file lock completes the changes that the
-// record lists. That mount then keeps only *notes* (see removeUnlogged()) in `.cairn/staged`, and
-// removes all other files there.
+// record lists. That mount also removes all other files from `.cairn/staged`, except *notes* (see
+// removeUnlogged()).
 //
 // One reactor thread.
 #pragma once

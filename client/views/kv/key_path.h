@@ -21,7 +21,7 @@ struct KeyPath {
   //   - kNotFound: the path does not have the form above, or the final KEY begins with a dot.
   //   - kNameTooLong: the final KEY is too long for a file name.
   //   - kInvalid: a condition or a TIME is malformed, or KEY has a needless escape sequence. For
-  //     example, "a%2Eb" is invalid, because only a leading dot is escaped (names.h).
+  //     example, "a%2Eb" is invalid, because a dot is escaped only at the start (names.h).
   static Result<KeyPath> parse(std::string_view path);
 
   // Errors: kStale if a condition does not hold; the message names the condition.

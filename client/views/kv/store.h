@@ -39,7 +39,7 @@ class Store {
   // A step must not call read() or write().
   using Step = std::function<Task<Result<void>>(Transaction&)>;
 
-  // `directory` holds the store's files. `effects` is either null or must outlive the store.
+  // `directory` holds the store's files. `effects`, if not null, must outlive the store.
   Store(Env& env, Filesystem& fs, InodeId directory, Maker owner, SideEffects* effects = nullptr,
         LogSizes sizes = {});
 

@@ -51,7 +51,7 @@ class SharedLog {
   // through which a file lock was taken. If it is given, the append succeeds only if the current
   // session still holds that lock.
   // Errors:
-  //   - kBusyTryLater: `maxLogs` sealed logs wait for compaction. Compact, then repeat the call.
+  //   - kBusyTryLater: the number of sealed logs has reached `maxLogs`. Compact, then try again.
   //   - kTooBig: `records` is larger than a whole log.
   //   - kStale: the view was removed.
   Task<Result<void>> append(std::string_view records, std::shared_ptr<Handle> lock = {});
@@ -66,7 +66,8 @@ class SharedLog {
 
   // openLog() and appendTo() are the two steps of append(). Call them separately if the contents of
   // the records depend on the log that receives the records. openLog() returns the number of the
-  // log to try. If that log is sealed meanwhile, appendTo() writes nothing and returns false.
+  // log to try. If that log is sealed or has no room left for `records`, appendTo() writes nothing
+  // and returns false.
   Task<Result<uint64_t>> openLog();
   Task<Result<bool>> appendTo(uint64_t log, std::string_view records,
                               std::shared_ptr<Handle> lock = {});

@@ -26,8 +26,8 @@ struct Job {
   Kind kind;
   Day day = 0;
   Window window = 0;
-  // The position of the oldest input of a merge; all newer runs or tables are inputs too.
-  // kMergeWindow counts in the window's list of runs, and kMergeIndex counts in Catalog::index.
+  // The position of a merge's oldest input in the window's list of runs (kMergeWindow) or in
+  // Catalog::index (kMergeIndex). All newer entries of that list are inputs too.
   size_t first = 0;
 
   bool operator==(const Job&) const = default;

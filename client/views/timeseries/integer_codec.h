@@ -1,7 +1,6 @@
 // Lossless compression of a list of 64-bit integers: timestamps, or decimal values scaled to
-// integers. The encoder predicts each integer from the previous ones, and stores only the error of
-// the prediction. For each list, it chooses how to predict and how to encode the errors. FORMAT.md
-// has the details.
+// integers. The encoder predicts each integer, and stores only the error of the prediction. It
+// chooses the predictor and the code for the errors to suit the list. FORMAT.md has the details.
 #pragma once
 
 #include <span>

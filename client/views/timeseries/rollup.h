@@ -15,7 +15,7 @@ struct Rollup {
 using Rollups = std::vector<Rollup>;
 
 // Appends one Rollup to `to` for each hour that has points. Points with the value NaN are ignored,
-// because Prometheus writes a NaN to mark the end of a series, not as a measurement.
+// because Prometheus marks the end of a series with a NaN.
 // Requires: the points are sorted by time, and no two have the same time (see normalize()).
 void rollUp(std::span<const Point> points, Rollups& to);
 
