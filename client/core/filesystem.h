@@ -1,8 +1,8 @@
 // A mounted Cairn filesystem as a library. client/fuse and client/views are built on it (a C API is
 // planned). One reactor thread; every operation is a coroutine and many run at once. Metadata goes
 // to the MDS, data to the placement group's primary OSD. After a transient failure of a daemon, the
-// request is retried. The application gets an error only if Options::requestTimeout is set and runs
-// out.
+// request is retried. The application sees such a failure only if Options::requestTimeout is set
+// and runs out.
 //
 // Durability
 //   - Namespace operations are durable when they complete.
@@ -247,8 +247,8 @@ class Filesystem {
   virtual Task<Result<Capacity>> statfs() = 0;
   // Makes all earlier writes durable, including stores into mapped memory. Fails if a file has a
   // write-back error that is not reported yet, and returns the first such error. An error counts as
-  // reported once flush() or fsync() has returned it. For a file that is not open, an earlier
-  // sync() counts too.
+  // reported once flush() or fsync() has returned it. An earlier sync() counts too, if the file was
+  // not open at that time.
   virtual Task<Result<void>> sync() = 0;
 
   // Adds an audit record for an operation that the MDS does not see. The record names `path` inside

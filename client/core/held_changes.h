@@ -40,9 +40,8 @@ class HeldChanges {
   void written() {
     for (Held& h : held_) h.change.mtime.reset();
   }
-  // Returns the Held::number of the latest change. add() normally merges a new change into the
-  // latest one if it can. After this call, add() merges nothing into the changes that are already
-  // queued.
+  // Returns the Held::number of the latest change. After this call, add() merges no new change into
+  // one that is already queued.
   uint64_t seal() { return sealed_ = last_; }
   // The oldest change, if its number is at most `upTo`; otherwise null.
   [[nodiscard]] const Held* next(uint64_t upTo) const {

@@ -38,8 +38,7 @@ class KernelFiles {
   // The byte range of a read or write request whose reply may take long. The kernel keeps the pages
   // of that range locked until the reply. A request counts as a PageWait in two cases:
   //  - It is waiting for a lease.
-  //  - The mount's leases have run out at some time since the request began, because the MDS did
-  //    not renew them in time.
+  //  - Since the request began, the mount has failed to renew its leases in time.
   struct PageWait {
     uint64_t from = 0, to = 0;
     bool write = false;
@@ -51,7 +50,8 @@ class KernelFiles {
   // While a write waits for its lease, its data is already in the page cache, but must stay
   // invisible. The kernel serves cached pages only while it has valid attributes of the file. So
   // the kernel must have no valid attributes during the wait:
-  //  - onWriteWait is called when the wait begins. The hook must invalidate the cached attributes.
+  //  - onWriteWait is called when the wait begins, if the kernel may have the attributes cached.
+  //    The hook must invalidate them.
   //  - The edge must await writesAdmitted() before it sends a reply that contains attributes.
   //    writesAdmitted() completes when no write of the file is waiting for its lease, that is, when
   //    writeWaits() is false.
@@ -129,9 +129,9 @@ class KernelCache {
   // What the kernel may have cached of an inode:
   //   - kAttributes: attributes, but no pages that need to be dropped.
   //   - kPages: attributes and pages of an open file.
-  //   - kUntold: the file is open, but the kernel has received no data and no cacheable attributes
-  //     since those caches were last invalidated. If a drop of the file's pages is still in
-  //     progress, onForget() acts as for kPages. Otherwise onForget() has nothing to do.
+  //   - kUntold: nothing new. The file is open, but has had no read, write or cacheable reply since
+  //     the last invalidation began. If a drop of the file's pages is still in progress, onForget()
+  //     acts as for kPages. Otherwise onForget() has nothing to do.
   enum class Cached : uint8_t { kAttributes, kPages, kUntold };
   // Invalidates the kernel's cached attributes of the inode. With kPages, the inode's pages are
   // also dropped before the task completes; dirty mapped pages are written back first

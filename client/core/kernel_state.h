@@ -32,11 +32,10 @@ class KernelState {
   // and keeps its old file size.
   //
   // The recall of a lease causes such an invalidation only if the kernel may have attributes or
-  // pages cached (told()). So under each new lease, keepsAttrs() returns false for 1 s (kTakenUp).
-  // The process then has time to run before cached attributes can lead to an invalidation. That
-  // second begins when the mount first sends attributes to the kernel under the lease. Another
-  // client can change the size only after this lease has ended, and the next lease has the same
-  // delay.
+  // pages cached (told()). So under each new lease, keepsAttrs() returns false for 1 s (kTakenUp),
+  // which gives the process time to run. That second begins when the mount first sends attributes
+  // to the kernel under the lease. Another client can change the size only after this lease has
+  // ended, and the next lease has the same delay.
   bool keepsAttrs();
   void attrsKept() { attrsKept_ = true; }
   // Call when the kernel's cached attributes have become stale.

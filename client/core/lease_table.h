@@ -3,10 +3,10 @@
 // `stop` and join the scope before destruction.
 //
 // An operation that relies on a lease holds a Use object while it runs. When the MDS recalls a
-// lease, the mount *gives it up*: it waits for the last Use to end, writes back buffered changes,
-// invalidates the kernel's cache, and then returns the lease. Meanwhile no new Use may begin. The
-// exception is an operation that must finish before the kernel can complete the invalidation (see
-// Urgency).
+// lease, the mount *gives it up*: it returns the lease once the last Use has ended, buffered
+// changes are written back, and the kernel's cache is invalidated. Meanwhile no new Use may begin.
+// The exception is an operation that must finish before the kernel can complete the invalidation
+// (see Urgency).
 //
 // Giving up a lease never waits for another client. It may wait for OSDs, and for two kinds of MDS
 // requests: chunk lookups, and requests that only the lease holder may send. The MDS answers both

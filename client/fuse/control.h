@@ -6,8 +6,8 @@
 
 namespace cairn::client {
 
-// Waits until all data written through the mount is durable. Errors: ENOTTY if the mount runs an
-// older version of Cairn, or is not a Cairn mount.
+// Makes everything written through the mount durable. Errors: ENOTTY if the mount runs an older
+// version of Cairn, or is not a Cairn mount.
 constexpr unsigned kSyncMount = _IO(0xCA, 1);
 
 }  // namespace cairn::client

@@ -27,7 +27,7 @@ class UnderWay {
   // Call when the reply is being written.
   void answered(uint64_t unique);
 
-  // Whether `limit` requests are unanswered. Only then does the limit hold further requests back.
+  // Whether the kernel's limit of unanswered background requests is reached.
   [[nodiscard]] bool full() const { return requests_.size() >= limit_; }
   // Waits for the next reply.
   Task<void> nextAnswer() { return answered_.wait(); }

@@ -1,6 +1,6 @@
 // One directory of JSON documents. Commits changes to the documents, and keeps the catalog
-// (catalog.h) up to date. Each commit writes a new file, and a committed file is never written
-// again. So a reader keeps seeing the version that it has opened.
+// (catalog.h) up to date. Each version of a document is a new file, and a committed file is never
+// written again. So a reader keeps seeing the version that it has opened.
 //
 // One reactor thread. Call close() before the object is destroyed.
 #pragma once
