@@ -1,6 +1,6 @@
 // Tracks the liveness of OSDs: heartbeats, leases, and the commands that mark an OSD down, up or
-// lost. Heartbeat data is kept in memory only. The exception is each OSD's *progress*, a count of
-// the durable writes of its store (see recordProgress()). One reactor thread.
+// lost. Heartbeat data is kept in memory only. The exception is each OSD's *progress*, a number
+// that grows with each durable change of its store (see recordProgress()). One reactor thread.
 //
 // Why marking an OSD down is safe: the OSD's lease starts when it sends a heartbeat. The MDS's
 // timeout starts later, when that heartbeat arrives, and is longer than the lease. So the lease has
@@ -99,8 +99,8 @@ class OsdMonitor {
   // The pools that use a nearly full OSD, in ascending order.
   [[nodiscard]] std::vector<PoolId> nearlyFull() const;
   // If too many OSDs are down at once, check() marks none of them lost. whyNotOut() then returns a
-  // message that explains this and says what to do. There is a message only once an OSD has been
-  // down for Options::outAfter. In all other cases the result is empty.
+  // message that explains this and says what to do. The message is empty if few enough OSDs are
+  // down, or if no OSD is due to be marked lost (Options::outAfter).
   [[nodiscard]] std::string whyNotOut() const;
   // How long the OSD has been down. Time before this server started does not count.
   [[nodiscard]] Duration downFor(OsdId id) const;

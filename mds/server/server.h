@@ -139,10 +139,10 @@ class Server final : public RpcHandler {
   void pushAccessed(SessionId session, const std::vector<InodeId>& inodes);
   void addTimes(Answer& answer, InodeId ino);
   // requests.cc: queries. If another session may have pending writes to the inode, a query first
-  // calls settle(), which waits until those writes are committed. settle() also fills in `claim`.
-  // The claim is the query's place in the inode's queue of requests (claims.h). While the claim
-  // exists, no later request of another session gets a lease on the inode. The query must keep the
-  // claim until its reply is built.
+  // calls settle(), which waits until that session has returned or lost its write lease. settle()
+  // also fills in `claim`, the query's place in the inode's queue of requests (claims.h). While the
+  // claim exists, no later request of another session gets a lease on the inode. The query must
+  // keep the claim until its reply is built.
   using MaybeClaim = std::optional<Leases::Claim>;
   Task<Answer> lookup(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> queryInode(schema::MdsRequest::Reader request, InodeId ino, RpcPeer& peer);
@@ -171,8 +171,7 @@ class Server final : public RpcHandler {
     std::string file = {};  // not empty: only this file of `dir`
   };
   Result<InodeId> checkSnapshot(const Wanted& wanted, bool repeated);
-  // Pass `request` if a client asked for the snapshot, so that a retry of that request is
-  // recognized.
+  // Pass `request` if a client asked for the snapshot, so that a retry is recognized.
   Task<Result<uint64_t>> takeSnapshot(Wanted wanted, Caller& caller,
                                       schema::MdsRequest::Reader request = {});
   Answer schedules();

@@ -73,7 +73,7 @@ struct FileChunk {
   InodeId ino;
   Chunk chunk;
   // If only snapshots hold the chunk, this is Snapshot::view of the newest of those snapshots
-  // (versions.h). It is 0 if the chunk is in the file's live chunk map.
+  // (versions.h). Otherwise it is 0.
   uint32_t view = 0;
 };
 

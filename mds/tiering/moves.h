@@ -87,7 +87,7 @@ class Moves {
   RemovalGate& opens_;
   MoveJournal& journal_;
   const Duration silence_;
-  Caller holder_;  // owns every Move::hold, because a hold outlives the request that took it
+  Caller holder_;  // shared by all holds (Move::hold), which outlive the requests that took them
   std::map<InodeId, Move> moves_;
   std::vector<ChunkId> unjournaled_, toRelease_;
 };

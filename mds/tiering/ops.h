@@ -11,8 +11,8 @@ Result<void> tier(OpContext& ctx, schema::TierCommand::Reader command);
 // Errors: kStale, kNotDirectory, kInvalid, kNotFound (the pool does not exist, or there is nothing
 // to remove).
 Result<void> setPolicy(OpContext& ctx, schema::TierSet::Reader args);
-// setPolicy() changes an inode's rule or pin. Returns true if setPolicy(args) may also change the
-// inode's pool. In that case, recall the leases on the inode before calling setPolicy().
+// True if setPolicy(args) may change the inode's pool as well as its rule or pin. If so, recall the
+// leases on the inode before calling setPolicy().
 bool changesLayout(schema::TierSet::Reader args);
 // Call when the inode is freed. Removes its policy (its rule and pin).
 Result<void> dropPolicy(OpContext& ctx, InodeId ino);

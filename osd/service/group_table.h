@@ -53,7 +53,7 @@ struct Joiner {
   // `behind`.
   bool tracked = false;
   bool following = false;  // true while new mutations are sent to the joiner
-  bool listed = false;     // set once the differences from before `tracked` are in `behind`
+  bool listed = false;     // set once the initial backlog has been added to `behind`
   // The blocks in which the joiner may differ from the primary. This list is complete once `listed`
   // is set.
   Backlog behind;

@@ -81,10 +81,9 @@ struct MdsLinkOptions {
   Duration retryEvery = 200ms;     // while no MDS replies
   Duration refusalPatience = 15s;  // how long to retry while the MDS refuses the registration
   // Called once, when this OSD is registered and ready: normally when it gets its first lease.
-  // After a metadata restore, waiting for a lease could deadlock. The MDS then grants no lease
-  // until other OSDs have started too. But if the OSDs are started one by one, the next OSD starts
-  // only when this OSD is ready. So after a restore, this OSD counts as ready once it has sent its
-  // stored map to the MDS.
+  // After a metadata restore, the MDS grants no lease until other OSDs have started too. But if the
+  // OSDs are started one by one, the next OSD starts only when this OSD is ready. To avoid that
+  // deadlock, this OSD counts as ready after a restore once it has sent its stored map to the MDS.
   std::function<void()> onJoined;
   // Called before each heartbeat; returns an error if the disk is unfit. That error is reported to
   // the MDS, which may then tell this OSD to give up its lease, so that other OSDs take over.

@@ -23,8 +23,8 @@
 //  1. A change is ignored if its number is at or below the committed number of some in-sync member.
 //  2. A change B depends on an older change A if B reads or writes rows that A writes, or if B
 //     writes rows that A clones from (StagedOp::source). B begins only after A is applied
-//     everywhere. So if any member has the slot or fill of B, then A is complete, and the new
-//     primary does not apply A again.
+//     everywhere. So if any member has the slot or fill of B, the new primary does not apply A
+//     again.
 //  3. The remaining changes do not overlap. Such a change counts as decided if every affected
 //     in-sync member has the change's slot or fill. The slot is then applied, perhaps for the
 //     second time, or the fill is kept. If the change is not decided, its slot is ignored or its
