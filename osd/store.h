@@ -257,9 +257,8 @@ class Store {
   // so a call may stop early. Repeat the call until GroupState::trimmed has reached `upTo` or
   // GroupState::last. Idempotent. The result is not necessarily durable when the call returns.
   virtual Result<void> trimRemovals(GroupId group, ChunkVersion upTo) = 0;
-  // Removes all chunks of the group, and the group's history. Durable when it completes. After a
-  // failure or crash, some chunks are gone, the rest are unchanged, and the group's `committed` is
-  // 0.
+  // Removes the group's chunks and its history. Durable when it completes. After a failure or
+  // crash, some chunks are gone, the rest are unchanged, and the group's `committed` is 0.
   // Requires: no other operation runs on the group.
   virtual Task<Result<void>> dropGroup(GroupId group) = 0;
 

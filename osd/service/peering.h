@@ -6,10 +6,10 @@
 // kept or undone, provided that it has the same outcome on all members. In a replicated pool, the
 // new primary's copy decides the outcome. For an erasure-coded pool, see erasure/stripe_resolver.h.
 //
-// A group numbers its mutations, and a chunk's *version* is the number of the chunk's last
-// mutation. Each member stores a *committed number*: each mutation up to that number is durable on
-// all in-sync members, or has failed on all of them. Let C be the greatest committed number of any
-// member.
+// A group numbers its mutations, and a chunk's *version* is the greatest number of any mutation of
+// that chunk. Each member stores a *committed number*: each mutation up to that number is durable
+// on all in-sync members, or has failed on all of them. Let C be the greatest committed number of
+// any member.
 //
 // To find the differences, each member, including the primary, finishes its mutations in flight and
 // then lists its changes. Two members can differ in a chunk only if the chunk's version is above C

@@ -2,8 +2,8 @@
 //
 // Invariants
 //  - A mutation succeeds only if it is durable on every member that is in sync at the time of the
-//    reply. If a member does not confirm the mutation, the primary has the MDS exclude that member
-//    (Membership) before it replies.
+//    reply. Before the primary reports success, it has the MDS exclude each member that did not
+//    confirm the mutation (Membership).
 //  - A mutation's blocks are locked exclusively before the mutation is sent. They stay locked until
 //    the mutation has the same outcome on all in-sync members. So members see the mutations of a
 //    block in the primary's order, and a read returns only data that all in-sync members hold.

@@ -1,6 +1,5 @@
-// Batches the syncs of a file. A *flush* is one call of File::sync(). Each call of
-// GroupSync::sync() waits for a flush that starts later than that call. Concurrent calls share a
-// flush. One reactor thread.
+// Batches the syncs of a file. Each caller of sync() waits for a File::sync() that starts after its
+// call; concurrent callers share that File::sync(). One reactor thread.
 #pragma once
 
 #include "common/disk/disk.h"

@@ -19,8 +19,7 @@ static_assert(std::endian::native == std::endian::little, "the format is little-
 inline constexpr uint64_t kSuperblockCopies = 2;  // at 0 and at 4 KiB
 // The size of the store's first area, which holds the superblocks and then unused zeros.
 inline constexpr uint64_t kHeadBytes = kMiB;
-// The minimum size of the write-ahead log. The largest log record must fit in a quarter of this
-// size.
+// The minimum size of the write-ahead log. The largest record must fit in a quarter of this size.
 inline constexpr uint64_t kMinWalBytes = 4 * kMiB;
 inline constexpr uint64_t kMinDataBlocks = 256;
 inline constexpr uint32_t kGroupBlocks = 64;  // blocks of a chunk described by one LevelDB entry
@@ -59,8 +58,7 @@ class Encoder {
   std::string out_;
 };
 
-// Once a read has gone past the end of the input, every further read returns zero, and ok() is
-// false.
+// After a read past the end of the input, every further value is zero and ok() is false.
 class Decoder {
  public:
   explicit Decoder(Bytes bytes) : bytes_(bytes) {}

@@ -15,8 +15,7 @@
 
 namespace cairn::osd {
 
-// Says that the blocks [first, first+count) of a chunk lie at consecutive places, starting at
-// `phys`.
+// Blocks [first, first+count) of a chunk, which lie at consecutive places starting at `phys`.
 struct Piece {
   uint32_t first = 0;
   uint32_t count = 0;

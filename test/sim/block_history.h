@@ -49,8 +49,7 @@ class BlockHistory {
   // Ends a read that returned `found`. `seen` is a bit mask of the cells that lay before the end of
   // the file. Only these cells are checked.
   void endRead(Id id, const Content& found, uint8_t seen = 0xff);
-  // The operation failed. It may have taken effect before this call, but it cannot take effect
-  // later.
+  // The operation failed. It may have taken effect before this call, but cannot do so later.
   void refuse(Id id);
   // Marks an operation as one that survives any crash. The operation must have succeeded (end()).
   void durable(Id id);

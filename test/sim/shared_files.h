@@ -42,7 +42,7 @@ class SharedFiles {
     uint64_t offset = 0;
     uint32_t length = 0;
     uint64_t begun = 0;  // the largest number whose write has begun
-    uint64_t seen = 0;   // the largest number among the finished writes and reads
+    uint64_t seen = 0;   // the largest number that a finished write stored or a read returned
     bool writing = false;
   };
   struct Agent {

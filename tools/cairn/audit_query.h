@@ -6,8 +6,8 @@
 
 namespace cairn::tools {
 
-// Returns the query. If `arguments.path` lies in a Cairn mount, that mount's cluster is the default
-// target: it is stored in `arguments.target` if no cluster is named there.
+// If `arguments.target` names no cluster and `arguments.path` lies in a Cairn mount, sets the
+// target to that mount's cluster.
 // Errors: kInvalid.
 Result<audit::Query> auditQueryOf(AuditArguments& arguments);
 

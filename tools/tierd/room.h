@@ -13,7 +13,7 @@ class Room {
 
   [[nodiscard]] const ClusterMap& map() const { return map_; }
   [[nodiscard]] double percent(PoolId pool) const;
-  // True if one of the rule's pools is fuller than Rule::highPercent. Ignores the last stage.
+  // True if the pool of any stage of the rule, except the last, is fuller than Rule::highPercent.
   [[nodiscard]] bool crowded(const Rule& rule) const;
   // True if the target pool is at most `mark` per cent full after the move. Assumes that the chunks
   // spread evenly over the pool's OSDs.

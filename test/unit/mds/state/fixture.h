@@ -143,8 +143,7 @@ class Mds {
   std::vector<Chunk> chunks(InodeId ino);
   std::vector<Garbage> garbage();
   std::vector<Orphan> orphans();
-  // All stored records as text. The counters are left out, because even a failed command changes
-  // them.
+  // All stored records as text, except the counters, which even a failed command changes.
   std::string records();
 
   int64_t now = 1'700'000'000'000'000'000;
