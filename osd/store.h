@@ -170,9 +170,9 @@ class Store {
   // How to handle an overwrite of more than 512 KiB if there is no free space.
   //  - kIfNeeded: writes in place, in several steps. After a crash, the later steps may be missing.
   //  - kNever: returns kNoSpace.
-  // Blocks that are shared with a clone cannot be overwritten in place, so they need new space.
-  // With kIfNeeded, such a large overwrite may take that space from the reserve
-  // (StoreOptions::reserveBytes). With kNever, it may not.
+  // An overwrite of more than 512 KiB may include blocks that are shared with a clone. These blocks
+  // cannot be overwritten in place, so they need new space. With kIfNeeded, that space may come
+  // from the reserve (StoreOptions::reserveBytes). With kNever, it may not.
   enum class InParts : uint8_t { kIfNeeded, kNever };
 
   // Below, a comment that begins with "Whole blocks" states a requirement: offsets and lengths,

@@ -4,8 +4,8 @@
 // weight), and to move little data. Targets that are computed from the cluster map alone, instead
 // of being stored, cannot meet both aims:
 //   - If a hash chooses the targets, an OSD gets a few percent more or fewer groups than its share.
-//   - If the hash's result is then balanced, from scratch after each change, twice as much data
-//     moves.
+//   - A balancing step after the hash can make the shares exact. But that step must start from
+//     scratch after each change, so twice as much data moves as with the hash alone.
 //
 // After a correction the following holds, and tests check it:
 //   - All members of a group are *usable* (placement.h): they are marked `in`, have a weight above

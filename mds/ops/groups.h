@@ -41,9 +41,9 @@
 // in `osds`. Without `complete`, the group would have to wait for that last OSD, even if one of the
 // other two returned first and lacked nothing.
 // Further rules for `complete`:
-//   - A read needs Pool::needed() members: one copy, or four shards of a 4+2 code. While fewer
-//     in-sync members than that are up, the group is not served, so its data cannot change. In that
-//     state, every `complete` OSD that is up returns to `osds`.
+//   - A read needs Pool::needed() in-sync members that are up: one copy, or four shards of a 4+2
+//     code. While the group has fewer such members, it is not served, so its data cannot change. In
+//     that state, every `complete` OSD that is up returns to `osds`.
 //   - If the primary reports a member as failed, that member lacks a mutation. So it leaves `osds`
 //     without entering `complete`.
 //   - In a replicated pool, returning `complete` OSDs replace the members that are down. In an

@@ -160,8 +160,8 @@ class Leases {
   // True if a session other than `session` may be writing the file. The MDS's attributes of the
   // file may then be stale.
   [[nodiscard]] bool behind(SessionId session, const Inode& inode) const;
-  // True if the OSDs must hold no data past the end of the file; `cairn fsck` checks this. The
-  // result is true when all of these hold:
+  // True if data on the OSDs past the end of the file would be an error. `cairn fsck` looks for
+  // such data. The result is true when all of these hold:
   //   - No session is writing the file.
   //   - The tail is not marked unclean.
   //   - The last writer's session is still alive.
@@ -218,8 +218,9 @@ class Leases {
   // Handles one part of a reclaim; a long reclaim arrives in several parts. For the first part on a
   // connection, pass `serial` 0. Returns the serial to pass with the other parts.
   // A listed lease is recalled at once if it conflicts with a Freeze, or with another session's
-  // lease or claim. A correct client lists no such lease. Claims are ignored in a session's first
-  // reclaim after a restart of the MDS.
+  // lease or Claim. A correct client lists no such lease. There is one exception to the recall: in
+  // a session's first reclaim after a restart of the MDS, another session's Claim (a queued
+  // request) does not count as a conflict.
   uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial);
   // Completes a reclaim and drops the leases that the session did not list. Returns the session's
   // unanswered recalls, to be resent after the reply.

@@ -93,7 +93,8 @@ std::string encodeXattr(std::string_view value, uint64_t since);
 std::string encodeSnapshot(const Snapshot& snapshot);
 std::string encodeSchedule(const Schedule& schedule);
 std::string encodeMark();  // a marker without content
-// Encodes a list of keys. Under these keys, one command has saved old versions of records for one
+// Encodes a list of database keys. Each key names a *version*: the old contents of a record, saved
+// for a snapshot (versions.h). One list covers the versions that one command saved for one
 // snapshot.
 std::string encodeKept(const std::vector<std::string>& versions);
 std::string encodeOrphan(const std::vector<SessionId>& holders);

@@ -178,8 +178,9 @@ struct State {
   // parents cannot be followed up to the root, the result may be too high: it may be the number of
   // a newer snapshot that does not contain the inode.
   Result<uint64_t> newestOf(InodeId ino);
-  // Like newestOf(), but starts from the inode as snapshot `number` sees it, and considers only
-  // snapshots that are older than snapshot `number`.
+  // The newest snapshot that is older than snapshot `number` and contains any version of the inode;
+  // 0: none. The inode and its parents are read as snapshot `number` sees them, so the inode need
+  // not be live. The result may be too high, in the same case as for newestOf().
   Result<uint64_t> newestBefore(InodeId ino, uint64_t number);
 
  private:

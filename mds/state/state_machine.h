@@ -8,7 +8,8 @@
 //     its size is the number of its entries.
 //   - Every inode but the root has a dentry or is an orphan. Every dentry refers to an inode.
 //   - Every chunk id is in at most one of three places: an inode's chunk map, the chunks kept by
-//     snapshots, or the garbage queue. An id moves only forward in this list, and is never reused.
+//     snapshots, or the garbage queue. An id never returns from the snapshots to a chunk map, and
+//     never moves from the garbage queue to another place. Ids are never reused.
 //     Lent and leaked chunks are in none of the three places. A *lent* chunk is the target of an
 //     unfinished move between pools (mds/tiering). A *leaked* chunk is stored on OSDs although no
 //     record references it. When the MDS finds such a chunk, it queues the chunk as garbage
@@ -170,10 +171,10 @@ class StateMachine {
 
   // Converts the database from format 3 to format 4; returns false if no conversion is needed.
   // Durable when it returns; after an interruption, the next call resumes.
-  // Requires: the log was replayed without an error. Before the conversion, apply() refuses every
-  // command with kVersion, because this release might compute a different result than the release
-  // that logged the command. So the replay succeeds only if it has nothing to apply, that is, if
-  // the database already contains all logged commands.
+  // Requires: the database already contains the effects of all logged commands. To check this,
+  // replay the log first: if a command is left to apply, the replay fails. It fails because apply()
+  // returns kVersion on a database of format 3. Applying the command would be unsafe: this release
+  // might compute a different result than the release that logged the command.
   virtual Result<bool> upgrade() = 0;
 
   [[nodiscard]] virtual LogIndex applied() const = 0;

@@ -21,7 +21,8 @@ std::string lent(ChunkId chunk);
 std::string switched(ChunkId copy);
 }  // namespace keys
 
-// Records that, in a move between pools, the copy of a chunk has replaced its source.
+// The record of one *switch*. A move between pools copies the chunk `from` to the new chunk `to`.
+// The switch then replaces `from` with `to` in the file `ino`.
 struct Switched {
   InodeId ino;
   ChunkId from;

@@ -8,8 +8,8 @@
 // may have changed while the request waited for the lock.
 //
 // All requests of a fenced session are refused, so that a new client can take over the data that
-// the session was writing. No mutation of the fenced session takes effect after a request of the
-// new client for the same blocks:
+// the session was writing. Once the new client has read or written a block, no late mutation of the
+// fenced session can change that block. Three facts ensure this:
 //  - The new client's requests carry the epoch of the map that fenced the session
 //    (OsdRequest.mapEpoch). They are admitted only when our map has at least that epoch.
 //  - Once we have such a map, no mutation of the fenced session *starts* (gets its sequence number

@@ -40,9 +40,9 @@ namespace cairn::osd {
 
 // The opened files of a store; see store_files.cc.
 struct StoreFiles {
-  // If the data is on a raw device, this is the file `block` in the store's directory, which then
-  // only names that device. The file is kept open in order to hold the lock on it. Null if the data
-  // is not on a raw device.
+  // Null unless the data is on a raw device. With a raw device, the file `block` in the store's
+  // directory contains only the path of that device. `record` keeps the file `block` open, in order
+  // to hold the lock on that file.
   std::unique_ptr<File> record;
   std::unique_ptr<File> file;  // superblocks and data; on a raw device, also the log
   std::unique_ptr<File> log;   // the log, when it is a file of its own

@@ -10,8 +10,8 @@ namespace cairn::sim::test {
 ClusterOptions fewOsds(uint64_t seed);
 // Odd seeds get three copies. Even seeds get the erasure code 4+2, 2+1 or 3+2. With 3+2 a chunk's
 // last stripe is partial, because the chunk size is not a multiple of the stripe size.
-// StripedPool::minSize is the number of data shards for half of the even seeds, and that number
-// plus 1 for the other half.
+// Half of the even seeds set StripedPool::minSize to the number of data shards. The other half set
+// it one higher. For example, with 4+2 it is 4 or 5.
 // The cluster has as many OSDs as one placement group needs, plus `more`.
 ClusterOptions copiesOrShards(uint64_t seed, size_t more, Duration outAfter = 10min);
 
