@@ -330,7 +330,7 @@ Task<Result<uint64_t>> Equalizer::takeNewer(GroupRef group, ChunkId chunk, OsdId
   if (!*newer) co_return uint64_t{0};
   uint64_t taken = 0;
   for (uint32_t offset = 0;; offset += static_cast<uint32_t>(kStretch * kBlockSize)) {
-    auto theirs = co_await members_.digest(member, group->id, chunk, offset, kBlockSize);
+    auto theirs = co_await members_.digest(member, group->id, chunk, 0, kBlockSize);
     CO_TRY(theirs);
     auto ourEnd = endOf(store_, chunk);
     CO_TRY(ourEnd);

@@ -106,6 +106,16 @@ TEST_CASE("a chunk that the primary has lost is taken back before it is changed"
   }
 }
 
+TEST_CASE("a lost chunk is taken back also if its last block holds data") {
+  TestCluster c(2);
+  const auto data = bytesOf(kB, 1);
+  REQUIRE(c.write(1, 42, kChunkSize - kB, data));
+  c.disk(1).chunks.erase(kChunk);
+  auto done = c.ask(1, ofWritten(std::move(changesOf(c, 42, 43)[0])));
+  REQUIRE_MESSAGE(done, done.error().text());
+  CHECK(c.everywhere(42, kChunkSize - kB, kB) == data);
+}
+
 TEST_CASE("a chunk that was written and that nobody has is not made anew") {
   TestCluster c(3);
   REQUIRE(c.write(1, 43, 0, bytesOf(kB, 2)));
