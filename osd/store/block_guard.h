@@ -16,9 +16,14 @@
 
 namespace cairn::osd {
 
-class BlockGuard {
+class BlockGuard final : private Timer {
  public:
-  BlockGuard(Reactor& reactor, Allocator& allocator) : allocator_(allocator), released_(reactor) {}
+  BlockGuard(Reactor& reactor, Allocator& allocator)
+      : Timer(reactor), clock_(reactor.clock()), allocator_(allocator), released_(reactor) {}
+
+  // Freeing a run takes microseconds, and a removed disk image can have millions. So after this
+  // many runs the reactor serves other work, and a timer continues.
+  static constexpr size_t kRunsAtOnce = 256;
 
   // Held for the duration of I/O on data blocks.
   class Ticket {
@@ -71,17 +76,23 @@ class BlockGuard {
     release();
   }
   void release() {
+    if (armed()) return;
+    size_t budget = kRunsAtOnce;
     while (!retired_.empty() &&
            (active_.empty() || retired_.front().first < active_.begin()->first)) {
-      for (const PhysRun& run : retired_.front().second) {
-        allocator_.add(run);
-        retiredBlocks_ -= run.count;
+      if (budget == 0) return arm(clock_.now() + 100us);
+      std::vector<PhysRun>& runs = retired_.front().second;
+      for (; budget > 0 && !runs.empty(); --budget, runs.pop_back()) {
+        allocator_.add(runs.back());
+        retiredBlocks_ -= runs.back().count;
       }
-      retired_.pop_front();
+      if (runs.empty()) retired_.pop_front();
       released_.set();
     }
   }
+  void fire() override { release(); }
 
+  Clock& clock_;
   Allocator& allocator_;
   Event released_;
   uint64_t epoch_ = 0;

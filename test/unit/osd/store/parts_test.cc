@@ -102,6 +102,22 @@ TEST_CASE("block guard: freed blocks wait for those who were there, not for thos
   CHECK(guard.retiredBlocks() == 0);
 }
 
+TEST_CASE("block guard: many runs are freed over several turns of the reactor") {
+  sim::SimWorld world(1);
+  auto& node = world.addNode("host");
+  Allocator allocator;
+  BlockGuard guard(node.reactor(), allocator);
+  std::vector<PhysRun> runs;
+  for (uint64_t i = 0; i < 10 * BlockGuard::kRunsAtOnce; ++i) runs.push_back({2 * i, 1});
+  guard.retire(runs);
+  (void)guard.enter();  // the end of an operation frees no more
+  CHECK(allocator.freeBlocks() == BlockGuard::kRunsAtOnce);
+  CHECK(allocator.freeBlocks() + guard.retiredBlocks() == runs.size());
+  world.run(10ms);
+  CHECK(allocator.freeBlocks() == runs.size());
+  CHECK(guard.retiredBlocks() == 0);
+}
+
 TEST_CASE("extent group: random changes against a plain array, through encoding") {
   for (uint64_t seed = 1; seed <= 100; ++seed) {
     CAPTURE(seed);
