@@ -295,9 +295,15 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
     if (!o.result && o.result.error().code == Errc::kNoSpace && (reserves || !holes->empty()))
       full = &o.result.error();
   if (full != nullptr) {
-    for (const Mutation& hole : *holes)
-      if (auto done = co_await takeBack(group, hole, joining); !done)
-        co_return unknown(done.error());
+    // A fragmented chunk has thousands of holes. One sync for each would outlast the request.
+    constexpr size_t kAtOnce = 256;
+    for (size_t next = 0; next < holes->size();) {
+      std::vector<Task<Result<void>>> batch;
+      while (next < holes->size() && batch.size() < kAtOnce)
+        batch.push_back(takeBack(group, (*holes)[next++], joining));
+      for (const auto& done : co_await whenAll(env_.reactor, std::move(batch)))
+        if (!done) co_return unknown(done.error());
+    }
     if (tooFew(group, mutation)) co_return unknown(*full);
     group->settle(number, numbers);
     co_return fail(Errc::kNoSpace, full->message);

@@ -45,7 +45,17 @@ ExtentGroup& ChunkMap::make(uint32_t index) {
 void ChunkMap::drop(uint32_t index) {
   auto it = std::lower_bound(groups_.begin(), groups_.end(), index,
                              [](const Slot& s, uint32_t i) { return s.index < i; });
-  if (it != groups_.end() && it->index == index) groups_.erase(it);
+  if (it == groups_.end() || it->index != index) return;
+  groupBytes_ -= it->bytes;
+  groups_.erase(it);
+}
+
+void ChunkMap::recount(uint32_t index) {
+  constexpr size_t kMallocBytes = 32;  // for the group and for its runs
+  Slot& slot = *std::ranges::lower_bound(groups_, index, {}, &Slot::index);
+  groupBytes_ -= slot.bytes;
+  slot.bytes = static_cast<uint32_t>(slot.group->memoryBytes() + kMallocBytes);
+  groupBytes_ += slot.bytes;
 }
 
 ChunkMap::Place ChunkMap::place(uint32_t block) const {
@@ -57,9 +67,8 @@ ChunkMap::Place ChunkMap::place(uint32_t block) const {
 }
 
 size_t ChunkMap::memoryBytes() const {
-  // The table's own entry, the vector, and a group with a few runs each.
-  constexpr size_t kGroupCost = sizeof(ExtentGroup) + 4 * sizeof(ExtentGroup::Run) + 32;
-  return sizeof(ChunkMap) + 160 + groups_.capacity() * sizeof(Slot) + groups_.size() * kGroupCost;
+  constexpr size_t kEntryBytes = 160;  // in the list and the index of ChunkMaps
+  return sizeof(ChunkMap) + kEntryBytes + groups_.capacity() * sizeof(Slot) + groupBytes_;
 }
 
 // ---- ChunkMaps: cache ----
@@ -108,6 +117,7 @@ Result<void> ChunkMaps::adopt(ChunkMap& chunk, uint32_t index, std::string_view 
   auto group = ExtentGroup::decode(key, value, dataBlocks_);
   if (!group) return damaged(chunk.id(), "map at block " + std::to_string(index * kGroupBlocks));
   chunk.make(index) = std::move(*group);
+  chunk.recount(index);
   return {};
 }
 
@@ -168,6 +178,7 @@ void ChunkMaps::storeGroup(ChunkMap& chunk, uint32_t index) {
     metadata_.del(std::move(key));
     return;
   }
+  chunk.recount(index);
   std::string value = group->encode(key);
   metadata_.put(std::move(key), std::move(value));
 }
@@ -308,12 +319,13 @@ Result<void> ChunkMaps::applyClone(const Record& record, Renamed& renamed) {
   TRY(targetRef);
   ChunkMap &source = **sourceRef, &target = **targetRef;
   bool asRecorded = true;
+  std::bitset<kChunkGroups> inSource, inTarget;  // the changed groups; each is stored once
   for (const Piece& piece : record.pieces) {
     const uint32_t first = piece.first - range.first + range.sourceFirst;
     PhysBlock phys = piece.phys;
     forGroups(first, first + piece.count, [&](uint32_t index, uint32_t at, uint32_t n) {
       asRecorded = asRecorded && source.make(index).markShared(at, n, phys);
-      storeGroup(source, index);
+      inSource.set(index);
       phys += n;
     });
   }
@@ -329,12 +341,16 @@ Result<void> ChunkMaps::applyClone(const Record& record, Renamed& renamed) {
       const uint32_t before = group.blocks();
       group.share(at, n, phys, crcs, renamed.lost, renamed.gained);
       target.header_.blocks += group.blocks() - before;
-      storeGroup(target, index);
+      inTarget.set(index);
       phys += n;
       crcs += n;
     });
   }
   clearBlocks(target, next, range.first + range.count, renamed.lost);
+  for (uint32_t index = 0; index < kChunkGroups; ++index) {
+    if (inSource[index]) storeGroup(source, index);
+    if (inTarget[index]) storeGroup(target, index);
+  }
   recordChange(target, record.stamp, ChunkMap::State::kExists);
   account(index_.at(target.id()));
   account(index_.at(source.id()));
@@ -348,6 +364,7 @@ void ChunkMaps::clearAll(ChunkMap& chunk, std::vector<PhysRun>& lost) {
   }
   chunk.groups_.clear();
   chunk.groups_.shrink_to_fit();
+  chunk.groupBytes_ = 0;
   chunk.loaded_.set();
   chunk.header_.blocks = 0;
 }

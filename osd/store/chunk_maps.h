@@ -80,15 +80,19 @@ class ChunkMap {
   struct Slot {
     uint32_t index;
     std::unique_ptr<ExtentGroup> group;
+    uint32_t bytes = 0;  // the group's memory, as of the last recount()
   };
   ExtentGroup& make(uint32_t index);
   void drop(uint32_t index);
+  // Call when an extent group has been loaded or changed. Requires: group(index) is not null.
+  void recount(uint32_t index);
   [[nodiscard]] size_t memoryBytes() const;
 
   ChunkId id_;
   State state_ = State::kUnknown;
   ChunkHeader header_;
   std::vector<Slot> groups_;  // the loaded, non-empty extent groups, sorted by index
+  size_t groupBytes_ = 0;     // the sum of Slot::bytes
   std::bitset<kChunkGroups> loaded_;
 };
 
