@@ -19,6 +19,8 @@ void ChunkMap::put(uint32_t index, ChunkAddr addr) {
   }
   if (auto it = untold_.find(index); it != untold_.end() && it->second == addr.chunk)
     addr.written = true;
+  // The snapshot may be removed during the copy. A write to the source would then be lost.
+  if (addr.chunk == copied_) addr.frozen = true;
   chunks_[index] = addr;
 }
 
@@ -120,6 +122,8 @@ Task<Result<std::optional<ChunkAddr>>> ChunkMap::makeSpare(uint32_t index, Sessi
   auto list = co_await mds_.allocChunks(ino_, index, 1, holder, {}, true);
   CO_TRY(list);
   ++changes_;
+  copied_ =
+      list->spares.empty() || list->chunks.empty() ? ChunkId{} : list->chunks.front().second.chunk;
   note(*list, index, 1);
   if (list->spares.empty()) co_return std::nullopt;
   co_return list->spares.front();
@@ -136,6 +140,10 @@ ChunkMap::Replacements ChunkMap::replacedToTell() const {
   return {replaced_.begin(), std::next(replaced_.begin(), count)};
 }
 
+Task<void> ChunkMap::awaitReplies() {
+  auto lock = co_await asking_.lock();
+}
+
 void ChunkMap::told(const Replacements& replacements) {
   for (const auto& [index, r] : replacements)
     if (auto it = replaced_.find(index); it != replaced_.end() && it->second.spare == r.spare)
@@ -149,6 +157,10 @@ void ChunkMap::wrote(uint32_t index, ChunkAddr addr) {
     it->second.written = true;
   }
   untold_[index] = addr.chunk;
+  // The MDS ignores the mark if it arrives in an earlier commit than the replacement.
+  if (auto it = replaced_.find(index);
+      it != replaced_.end() && it->second.spare.chunk == addr.chunk)
+    it->second.spare.written = true;
 }
 
 ChunkMap::Written ChunkMap::toTell() const {

@@ -71,6 +71,9 @@ class ChunkMap {
   [[nodiscard]] bool anyReplaced() const { return !replaced_.empty(); }
   // The replacements for the next commit, at most kMaxChunksPerCall.
   [[nodiscard]] Replacements replacedToTell() const;
+  // Call before told(). A reply that is still on its way may list a frozen chunk, and after told()
+  // that chunk would take the place of its spare.
+  Task<void> awaitReplies();
   void told(const Replacements& replacements);
 
   // Call when data has become durable in the chunk at `index`. The next commit makes the MDS mark
@@ -113,6 +116,7 @@ class ChunkMap {
   uint64_t changes_ = 0;                   // see version()
   uint32_t lastMade_ = 0;                  // the highest index that the last make() allocated
   uint32_t ahead_ = 1;
+  ChunkId copied_;  // the source of the newest spare
 };
 
 }  // namespace cairn::client

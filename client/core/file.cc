@@ -194,6 +194,7 @@ Task<Result<void>> File::store(uint64_t offset, std::vector<Buffer> parts, Sessi
         co_await core_.io.write(*chunk, static_cast<uint32_t>(offset % kChunkSize), parts, session);
     if (stored && !chunk->written && std::ranges::any_of(parts, holdsData))
       chunks_.wrote(index, *chunk);
+    if (stored && core_.options.onStored) core_.options.onStored();
     if (stored || !lookAgain(index, *chunk, stored.error(), tries)) co_return stored;
   }
 }
@@ -237,8 +238,9 @@ Task<Result<void>> File::commit(bool sizeOnly) {
     InodeState::Commit what = state_.beginCommit();
     const ChunkMap::Written written = chunks_.toTell();
     const ChunkMap::Replacements replaced = chunks_.replacedToTell();
+    // Data comes before size, so the size waits for the last batch of replaced chunks.
     CommitRequest request{.ino = ino_,
-                          .size = what.size,
+                          .size = replaced.size() == kMaxChunksPerCall ? 0 : what.size,
                           .mtimeNs = what.mtimeNs,
                           .written = written,
                           .sparse = holes_};
@@ -247,8 +249,14 @@ Task<Result<void>> File::commit(bool sizeOnly) {
     request.writers.assign(writers_.begin(), writers_.begin() + named);
     auto attr = co_await core_.mds.commitWrite(std::move(request), session);
     if (attr) writers_.erase(writers_.begin(), writers_.begin() + named);
+    if (attr && !replaced.empty()) co_await chunks_.awaitReplies();
     const auto still = stillIn(session);
-    if (attr || !still || attr.error().code != Errc::kCanceled) {
+    // Later writes go to the spares, so a commit of spares that timed out must be sent again.
+    const bool timedOut =
+        !attr && attr.error().code == Errc::kIo && core_.options.requestTimeout != Duration::zero();
+    const bool again =
+        !attr && (attr.error().code == Errc::kCanceled || (timedOut && !replaced.empty()));
+    if (!still || !again) {
       chunks_.told(written);
       chunks_.told(replaced);
     }
@@ -260,7 +268,7 @@ Task<Result<void>> File::commit(bool sizeOnly) {
         state_.committed(what);  // the mtime of lost data must not hide later times
         co_return still;
       }
-      if (attr.error().code == Errc::kCanceled) {
+      if (again) {
         state_.commitFailed();
       } else {
         // The error is permanent (the inode is gone), so report it on the handles.
@@ -273,10 +281,19 @@ Task<Result<void>> File::commit(bool sizeOnly) {
     state_.committed(what);
     // More chunks or writers are pending than fit into one commit.
     if (chunks_.untold() || named == kMaxWritersPerCommit) state_.commitFailed();
-    if (!state_.grown()) break;  // data stored meanwhile is left to a later commit
+    const bool full = std::max(replaced.size(), written.size()) == kMaxChunksPerCall ||
+                      named == kMaxWritersPerCommit;
+    if (!full && !state_.grown()) break;  // data stored meanwhile is left to a later commit
   }
   wasPending_ = pending();
   co_return Result<void>{};
+}
+
+// If the session expires while commit() waits for its turn, the changes are dropped, and commit()
+// succeeds with nothing to do.
+Task<Result<void>> File::commitIn(SessionId session, bool sizeOnly) {
+  CO_TRY(co_await commit(sizeOnly));
+  co_return stillIn(session);
 }
 
 Task<Result<void>> File::sync(bool sizeOnly) {

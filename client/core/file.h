@@ -263,6 +263,8 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<void>> storeRun(const DirtyMap::Run& run, SessionId session);
   Task<void> drain(uint64_t from, uint64_t to);
   Task<Result<void>> commit(bool sizeOnly);
+  // Like commit(), but fails if `session` has ended.
+  Task<Result<void>> commitIn(SessionId session, bool sizeOnly);
   Task<Result<void>> sendHeld(uint64_t upTo);
   // `session` is the session in which the write was accepted. Stores nothing once that session has
   // ended.

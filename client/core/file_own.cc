@@ -32,6 +32,7 @@ Task<Result<void>> File::copyChunk(ChunkAddr from, ChunkAddr& to, SessionId sess
   Result<void> done = fail(Errc::kNotSupported);
   if (core_.io.sameGroup(from, to))
     done = co_await core_.io.clone(from, to, 0, kChunkSize, session);
+  const bool cloned = done.has_value();
   if (!done && done.error().code == Errc::kNotSupported)  // an older OSD
     done = co_await moveChunk(from, to, session);
   // Chunks are made ahead of the writer: nothing was stored in this one.
@@ -41,7 +42,8 @@ Task<Result<void>> File::copyChunk(ChunkAddr from, ChunkAddr& to, SessionId sess
                                        ", and no OSD has it any more");
   CO_TRY(done);
   to.written = from.written;
-  if (from.written && !core_.io.erasureCoded(to.pool)) co_return Result<void>{};
+  // moveChunk() does not create the copy if the source has been emptied.
+  if (cloned && from.written && !core_.io.erasureCoded(to.pool)) co_return Result<void>{};
   auto extents = co_await core_.io.extents({to.chunk, to.pool}, 0, session, {});
   to.written = extents && !extents->data.empty();
   if (!extents && extents.error().code != Errc::kStale) co_return fail(extents.error());

@@ -50,7 +50,7 @@ Task<Result<void>> File::zeroRange(const Handle& handle, uint64_t offset, uint64
   CO_TRY(outcome);
   if (keepSpace) CO_TRY(co_await reserve(offset, end, session));
   // The copy of a frozen chunk becomes part of the file only with a commit.
-  co_return co_await commit(true);
+  co_return co_await commitIn(session, true);
 }
 
 Task<Result<Filesystem::DataRanges>> File::dataRanges(uint64_t offset, uint64_t length) {

@@ -76,6 +76,8 @@ Task<Result<void>> File::extendTo(uint64_t size, SessionId session, Caller calle
 
 // ---- fallocate(2) ----
 
+constexpr uint64_t kReserveStep = 16 * kChunkSize;
+
 Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offset, uint64_t length,
                                    bool clearSuid) {
   const bool keepSize = (mode & FALLOC_FL_KEEP_SIZE) != 0;
@@ -89,22 +91,28 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
     co_return fail(Errc::kTooBig, "a file holds at most 2^50 bytes");
   const uint64_t end = offset + length;
 
-  auto use = co_await enter(LeaseMode::kWrite);
-  CO_TRY(use);
-  const SessionId session = core_.io.session();
-  auto gate = co_await gate_.lock(0, 1, true);
-  CO_TRY(handle.usable());
-  CO_TRY(co_await sync(false));
-  if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
-  CO_TRY(co_await clearPrivileges({.clearSuid = clearSuid, .dropCapability = true}, session));
-  CO_TRY(co_await uncount(session));
-  holes_ = true;
-  if (what != 0) CO_TRY(co_await punch(offset, end, session));
-  if (what != FALLOC_FL_PUNCH_HOLE) {
+  // Reserving terabytes takes minutes, so other requests get the lease and gate_ between steps.
+  for (uint64_t at = offset, next = 0; at < end; at = next) {
+    next = std::min(end, roundDown(at, kReserveStep) + kReserveStep);
+    auto use = co_await enter(LeaseMode::kWrite);
+    CO_TRY(use);
+    const SessionId session = core_.io.session();
+    auto gate = co_await gate_.lock(0, 1, true);
+    CO_TRY(handle.usable());
+    CO_TRY(co_await sync(false));
+    if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
+    CO_TRY(co_await clearPrivileges({.clearSuid = clearSuid, .dropCapability = true}, session));
+    CO_TRY(co_await uncount(session));
+    holes_ = true;
+    if (what != 0 && at == offset) CO_TRY(co_await punch(offset, end, session));
+    if (what == FALLOC_FL_PUNCH_HOLE) break;
     // Clean before reserving, because cleaning removes the chunks past the end of the file.
     if (tailInTheWay(end)) CO_TRY(co_await cleanTail(session));
-    CO_TRY(co_await reserve(offset, end, session));
-    if (!keepSize) CO_TRY(co_await extendTo(end, session, handle.opener));
+    CO_TRY(co_await reserve(at, next, session));
+    if (chunks_.anyReplaced()) CO_TRY(co_await commitIn(session, true));
+    // Also extend before the lease goes: another writer would remove the chunks past the end.
+    if (!keepSize && (next == end || core_.leases.givingUp(ino_)))
+      CO_TRY(co_await extendTo(next, session, handle.opener));
   }
   co_return Result<void>{};
 }
@@ -118,7 +126,7 @@ Task<Result<void>> File::punch(uint64_t from, uint64_t to, SessionId session) {
   changedThrough(done, 0);
   if (!done) pagesUntrue();  // the kernel drops the pages only on success
   CO_TRY(done);
-  co_return co_await commit(false);
+  co_return co_await commitIn(session, false);
 }
 
 Task<Result<void>> File::punchStored(uint64_t from, uint64_t to, SessionId session) {
@@ -179,9 +187,8 @@ Task<Result<void>> File::removeWhole(uint32_t first, uint32_t count, SessionId s
 // Reserves space for [from, to), so that later writes there do not run out of it. Works on a few
 // chunks at a time, to notice a lack of space before the MDS has allocated all chunks.
 Task<Result<void>> File::reserve(uint64_t from, uint64_t to, SessionId session) {
-  constexpr uint64_t kStep = 16 * kChunkSize;
-  for (uint64_t step = from; step < to; step = roundDown(step, kStep) + kStep) {
-    const uint64_t end = std::min(to, roundDown(step, kStep) + kStep);
+  for (uint64_t step = from; step < to; step = roundDown(step, kReserveStep) + kReserveStep) {
+    const uint64_t end = std::min(to, roundDown(step, kReserveStep) + kReserveStep);
     const uint32_t first = chunkOf(step), count = chunkOf(end - 1) - first + 1;
     CO_TRY(co_await chunks_.makeRange(first, count, session));
     int tries = 0;

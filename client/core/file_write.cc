@@ -101,7 +101,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   if (through || scarce) {
     CO_TRY(co_await writeThrough(offset, std::move(data), accepted));
     // Without O_SYNC the size may follow later.
-    if (through) co_return co_await commit(true);
+    if (through) co_return co_await commitIn(accepted, true);
     co_return Result<void>{};
   }
   dirty_.write(offset, data.bytes());
@@ -180,6 +180,8 @@ Task<Result<void>> File::cleanTail(SessionId session) {
   if (!state_.server().tailUnclean) co_return Result<void>{};
   uint64_t end = state_.server().size;
   CO_TRY(co_await zeroStored(end, roundUp(end, kChunkSize), session));
+  // If the chunk was frozen, the zeros are in its spare. That must be the file's chunk first.
+  if (chunks_.anyReplaced()) CO_TRY(co_await commitIn(session, true));
   // Also removes the following chunks if another session was the file's last writer.
   auto attr = co_await core_.mds.tailCleaned(ino_, end, session);
   CO_TRY(attr);

@@ -160,6 +160,7 @@ struct Options {
   // for the MDS.
   bool connectsLater = false;
   std::function<void(SessionId)> onSession = {};  // called when a session has been opened
+  std::function<void()> onStored = {};  // called when the OSDs have acknowledged written data
   // The session of a dead process that served the same mount point on this host. The MDS expires
   // that session at once, without waiting for its leases to lapse. So the caller must be sure that
   // the process is dead.

@@ -300,6 +300,7 @@ void SimCluster::mount(size_t i) {
   o.cacheBytes = 3 * kMiB;
   o.writeBufferBytes = 2 * kMiB;
   o.flushAge = 300ms;
+  o.requestTimeout = options_.requestTimeout;
   o.closeWaits = i % 2 != 0;
   o.readaheadBytes = kMiB;
   auto mounted = world.await(

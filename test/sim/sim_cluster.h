@@ -42,6 +42,7 @@ struct ClusterOptions {
   //   - Faster by this much: the MDS, odd-numbered OSDs and odd-numbered mounts.
   //   - Slower by this much: even-numbered OSDs and even-numbered mounts.
   int64_t driftPpm = 0;
+  Duration requestTimeout{};  // of the mounts; zero: none
 
   // The number of members in a group.
   [[nodiscard]] size_t width() const {

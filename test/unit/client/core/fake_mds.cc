@@ -171,6 +171,7 @@ FakeMds::Answer FakeMds::answer(schema::MdsRequest::Reader r) {
       const uint64_t ino = r.getLease().getIno();
       if (!files.contains(ino)) return {Errc::kStale, {}};
       ++leaseRequests;
+      grantedAs_[ino] = leaseSerial_ + 1;  // the serial of the reply
       grant(ino, r.getLease().getWrite() ? schema::Lease::WRITE : schema::Lease::READ);
       return entry(ino);
     }
@@ -179,6 +180,7 @@ FakeMds::Answer FakeMds::answer(schema::MdsRequest::Reader r) {
       for (auto back : r.getLeaseReturn()) {
         if (back.getSerial() < reclaimedAs_) continue;  // granted again since
         ++leaseReturns;
+        if (back.getSerial() < grantedAs_[back.getIno()]) continue;
         leases.erase(back.getIno());
         if (back.getKeepRead()) leases[back.getIno()] = schema::Lease::READ;
       }

@@ -138,6 +138,7 @@ class FakeMds final : public RpcHandler {
   uint64_t nextIno_ = 2, nextChunk_ = 100, nextSession_ = 7;
   int64_t clock_ = 1'000;
   uint64_t leaseSerial_ = 0, reclaimedAs_ = 0, lockSerial_ = 0;
+  std::map<uint64_t, uint64_t> grantedAs_;  // by inode: the serial of its last lease request
 };
 
 }  // namespace cairn::client::test

@@ -160,6 +160,29 @@ TEST_CASE("space: fallocate reserves at the OSDs and extends unless told to keep
   CHECK(c.run(c.fs->fallocate(h, 0, kMaxFileSize, 1)).error().code == Errc::kTooBig);
 }
 
+TEST_CASE("space: a long fallocate returns a recalled lease between its steps") {
+  FakeCluster c;
+  auto h = c.create("f");
+  constexpr size_t kChunks = 64;
+  size_t reserved = 0;
+  c.eachOsd([&](FakeOsd& o) {
+    o.refuse = [&](schema::OsdRequest::Reader r) {
+      if (r.isAllocate() && ++reserved == 1) c.mds.recall("f");
+      return Errc::kOk;
+    };
+  });
+  c.spawn([](Task<Result<void>> task) -> Task<void> {
+    const auto done = co_await std::move(task);
+    CHECK_MESSAGE(done, done.error().text());
+  }(c.fs->fallocate(h, 0, 0, kChunks * kChunkSize)));
+  REQUIRE(c.world.runUntil([&] { return c.mds.leaseReturns != 0; }, 5s));
+  CHECK(reserved < kChunks);
+  CHECK(c.mds.file("f").size != 0);  // or another writer would remove the reserved chunks
+  c.world.run(5s);
+  CHECK(reserved == kChunks);
+  CHECK(c.mds.file("f").size == kChunks * kChunkSize);
+}
+
 TEST_CASE("space: what is reserved behind another client's tail stays reserved") {
   FakeCluster c;
   auto h = c.create("f");
