@@ -153,12 +153,17 @@ std::vector<Recall> LeaseTable::owedBy(SessionId session) const {
   return out;
 }
 
+void LeaseTable::progressed(SessionId session, InodeId ino, TimePoint now) {
+  if (auto it = sessions_.find(session); it != sessions_.end() && it->second.owed.contains(ino))
+    it->second.progressedAt = now;
+}
+
 std::vector<LeaseTable::Debtor> LeaseTable::debtors() const {
   std::vector<Debtor> out;
   for (SessionId id : debtors_) {
     TimePoint since = TimePoint::max();
     for (const auto& [ino, at] : sessions_.at(id).owed) since = std::min(since, at);
-    out.push_back({id, since});
+    out.push_back({id, std::max(since, sessions_.at(id).progressedAt)});
   }
   return out;
 }
@@ -172,8 +177,11 @@ std::vector<LeaseTable::Debtor> LeaseTable::debtors(InodeId ino) const {
 }
 
 void LeaseTable::forgive(Duration gap) {
-  for (SessionId id : debtors_)
-    for (auto& [ino, at] : sessions_.at(id).owed) at += gap;
+  for (SessionId id : debtors_) {
+    Session& session = sessions_.at(id);
+    session.progressedAt += gap;
+    for (auto& [ino, at] : session.owed) at += gap;
+  }
 }
 
 void LeaseTable::setMode(Lease& lease, InodeId ino, LeaseMode mode) {

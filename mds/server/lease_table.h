@@ -85,7 +85,11 @@ class LeaseTable {
 
   // The unanswered recalls of a session, sorted by inode.
   [[nodiscard]] std::vector<Recall> owedBy(SessionId session) const;
-  // Sessions with unanswered recalls, and when each session's oldest such recall was sent.
+  // Call when the session makes progress in writing `ino` back. Does nothing unless the session
+  // has an unanswered recall on `ino`.
+  void progressed(SessionId session, InodeId ino, TimePoint now);
+  // Sessions with unanswered recalls. `since` is when the session's oldest such recall was sent, or
+  // the session's last progress, if that is later.
   struct Debtor {
     SessionId session;
     TimePoint since;
@@ -112,6 +116,7 @@ class LeaseTable {
     SessionId id;
     std::unordered_map<InodeId, Lease> leases;
     std::map<InodeId, TimePoint> owed;  // when each unanswered recall was sent
+    TimePoint progressedAt{};
   };
 
   [[nodiscard]] const Lease* find(SessionId session, InodeId ino) const;

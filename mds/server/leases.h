@@ -239,6 +239,10 @@ class Leases {
   //     may have been unable to accept the session's writes.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence, Duration patience,
                                                TimePoint ableSince) const;
+  // Restarts the session's `patience` if the session has an unanswered recall on `ino`.
+  void progressed(SessionId session, InodeId ino, TimePoint now) {
+    table_.progressed(session, ino, now);
+  }
   // The server was paused for `gap`; that time does not count towards timeouts.
   void forgive(Duration gap);
 

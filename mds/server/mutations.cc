@@ -311,6 +311,8 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     co_return fail(Errc::kBusyTryLater, "there are too many clients: unmount or stop some");
   const SessionId session{isOutsideSessions(m.which()) ? 0 : request.getSession()};
   const bool takesLeases = sessions_.takesLeases(session);
+  if (m.isAllocChunks())
+    leases_.progressed(session, InodeId{m.getAllocChunks().getIno()}, env_.reactor.now());
   // A retry of an applied mutation changes nothing, so it needs no lease.
   const bool repeated = request.getOnlyIfDone() ||
                         (request.getSeq() != 0 && state_.remembers(session, request.getSeq()));

@@ -131,6 +131,18 @@ TEST_CASE("a holder that is heard and gives nothing back is expired after the re
   CHECK(w.b.getattr(w.file).code() == Errc::kSessionExpired);
 }
 
+TEST_CASE("a holder that allocates chunks for the recalled file is given more time") {
+  World w;
+  REQUIRE(w.b.lease(w.file, true).code() == Errc::kOk);
+  w.b.answers = false;
+  auto write = w.a.startLease(w.file, true);
+  for (uint32_t index = 0; index < 3; ++index) {
+    REQUIRE_FALSE(w.answered(write, 15s));
+    REQUIRE(w.b.allocate(w.file, 1, index).code() == Errc::kOk);
+  }
+  CHECK(w.answered(write, 23s));
+}
+
 // The client would keep serving cached data while others change it.
 TEST_CASE("nobody loses a lease while it may still trust it") {
   World w;
