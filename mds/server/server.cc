@@ -69,7 +69,6 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
       env, state, proposer_, leases_, sessions_, removals_, osds_,
       TierService::Options{.backupDirectory = options_.backup.directory,
                            .clientLease = options_.clientLease,
-                           .pathOf = [this](InodeId ino) { return pathOf(ino); },
                            .clientUs = [this] { return activity().opsUs; }});
 }
 

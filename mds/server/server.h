@@ -181,7 +181,6 @@ class Server final : public RpcHandler {
   std::vector<Snapshot> snapshotsOfSource(InodeId dir);  // if `dir` is zero, returns all snapshots
   Answer snapshots(std::vector<Snapshot> all);
   Answer snapshotChunks(schema::SnapshotPlace::Reader after);
-  Result<std::string> pathOf(InodeId dir);
   Result<void> checkMayWrite(SessionId session, InodeId ino);
   Task<void> purgeSnapshots();
   Task<Answer> reach(schema::Reach::Reader sender);  // reach.cc

@@ -10,6 +10,7 @@
 #include "mds/server/admission.h"
 #include "mds/server/retention.h"
 #include "mds/server/server.h"
+#include "mds/state/path_finder.h"
 #include "mds/state/versions.h"
 
 namespace cairn::mds {
@@ -222,9 +223,10 @@ Result<OutMessage> Server::snapshotChunks(schema::SnapshotPlace::Reader after) {
 
 Result<OutMessage> Server::snapshots(std::vector<Snapshot> all) {
   std::map<InodeId, std::string> paths;
+  PathFinder finder(state_);
   for (const Snapshot& s : all) {
     if (paths.contains(s.home())) continue;
-    auto path = pathOf(s.home());
+    auto path = finder.of(s.home());
     TRY(path);
     paths[s.home()] = std::move(*path);
   }
@@ -250,29 +252,6 @@ Result<OutMessage> Server::snapshots(std::vector<Snapshot> all) {
   return out;
 }
 
-// From the root of the filesystem; empty if the directory is gone.
-Result<std::string> Server::pathOf(InodeId dir) {
-  std::string path;
-  while (dir != kRootInode) {
-    auto inode = state_.inode(dir);
-    if (!inode && inode.error().code == Errc::kStale) return std::string();
-    TRY(inode);
-    if (inode->nlink == 0) return std::string();
-    std::string name;
-    for (uint64_t cookie = 2; name.empty();) {
-      auto entries = state_.readdir(inode->parent, cookie, 4096);
-      TRY(entries);
-      if (entries->empty()) return std::string();
-      for (const Dentry& e : *entries)
-        if (e.ino == dir) name = e.name;
-      cookie = entries->back().cookie;
-    }
-    path = "/" + name + path;
-    dir = inode->parent;
-  }
-  return path.empty() ? "/" : path;
-}
-
 // A client without snapshot support would overwrite frozen chunks.
 Result<void> Server::checkMayWrite(SessionId session, InodeId ino) {
   if (viewOf(ino) != 0) return fail(Errc::kReadOnly, "snapshots are read-only");
@@ -290,8 +269,9 @@ Result<OutMessage> Server::schedules() {
   OutMessage out;
   auto list = out.body<schema::MdsReply>().initSchedules(static_cast<uint32_t>(all.size()));
   uint32_t i = 0;
+  PathFinder finder(state_);
   for (const auto& [dir, schedule] : all) {
-    auto path = pathOf(dir);
+    auto path = finder.of(dir);
     TRY(path);
     list[i].setDir(dir.value);
     list[i].setEverySec(schedule.everySec);

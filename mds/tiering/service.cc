@@ -1,6 +1,7 @@
 #include "mds/tiering/service.h"
 
 #include "mds/server/admission.h"
+#include "mds/state/path_finder.h"
 #include "mds/state/versions.h"
 #include "mds/tiering/listing.h"
 #include "mds/tiering/ops.h"
@@ -163,6 +164,7 @@ Result<void> TierService::policies(TierRequest::Reader request, schema::TierRepl
       return found.size() < kPoliciesPerReply;
     }));
   }
+  PathFinder finder(state_);
   auto list = reply.initPolicies(static_cast<uint32_t>(found.size()));
   for (uint32_t i = 0; i < list.size(); ++i) {
     found[i].write(list[i]);
@@ -172,7 +174,7 @@ Result<void> TierService::policies(TierRequest::Reader request, schema::TierRepl
     // Files that heat has pinned can be very many.
     const bool wanted = inode->isDirectory() ? directoryPaths : filePaths && !found[i].pin.byHeat;
     if (!wanted || !inode->parent) continue;
-    auto path = options_.pathOf(inode->ino);
+    auto path = finder.of(inode->ino);
     TRY(path);
     if (path->size() <= kMaxPathBytes)
       list[i].setPath(kj::StringPtr(path->c_str(), path->size()).asBytes());

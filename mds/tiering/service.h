@@ -14,7 +14,6 @@ class TierService {
   struct Options {
     std::string backupDirectory;
     Duration clientLease;
-    std::function<Result<std::string>(InodeId)> pathOf;
     std::function<uint64_t()> clientUs;  // total time that this MDS has spent on client requests
   };
   // The references must outlive this object.
