@@ -106,7 +106,9 @@ LockOutcome LockTable::set(const FileLock& lock, std::optional<uint64_t> wait, T
       if (!wait) return LockOutcome::kConflict;
       if (wouldDeadlock(file, lock)) return LockOutcome::kDeadlock;
       auto session = sessions_.find(lock.owner.session);
+      // The file's limit is not checked: the awaited locks may be the ones that fill it.
       if (file.waits.size() >= kMaxWaitsPerFile ||
+          heldBy(lock.owner.session) + 2 > kMaxPerSession ||
           (session != sessions_.end() && session->second.waits.size() >= kMaxWaitsPerSession))
         return LockOutcome::kTooMany;
       enqueue(file, {lock, *wait, now});

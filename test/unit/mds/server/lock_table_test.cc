@@ -210,6 +210,15 @@ TEST_CASE("locks: there are limits, and what makes less is never refused by them
   CHECK(t.size() == 0);
 }
 
+TEST_CASE("locks: a session at its limit gets no more locks by waiting") {
+  LockTable t;
+  for (uint64_t i = 0; i < LockTable::kMaxPerSession; ++i)
+    t.set(range(kA, kWrite, 0, 0, InodeId{100 + i}), {});
+  CHECK(t.set(range(kB, kWrite), {}) == kGranted);
+  CHECK(t.set(range(kA, kWrite), 1) == LockOutcome::kTooMany);
+  CHECK(t.set(range(kC, kWrite), 1) == kWaiting);
+}
+
 // ---- Random work, against locks of single bytes ----
 
 struct Model {
