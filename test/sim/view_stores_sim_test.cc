@@ -4,6 +4,7 @@
 #include "client/core/kernel_cache.h"
 #include "client/views/documents/collection.h"
 #include "client/views/kv/feed.h"
+#include "client/views/kv/keys.h"
 #include "client/views/state_directory.h"
 #include "test/sim/seeds.h"
 #include "test/sim/sim_cluster.h"
@@ -145,6 +146,24 @@ TEST_CASE("view store: transactions are serial across kills, stops and compactio
     CHECK(first > 1);
     CHECK(feed.starts_with("{\"seq\":" + std::to_string(first) + ","));
   });
+}
+
+Task<Result<kv::KeyPage>> listWithExpiredHidden(kv::Transaction& t) {
+  auto keys = co_await kv::Keys::of(t);
+  CO_TRY(keys);
+  for (int i = 0; i < 20; ++i) CO_TRY(co_await keys->put("old" + std::to_string(i), "v", 1));
+  CO_TRY(co_await keys->put("kept", "v", std::nullopt));
+  keys->hideExpired();
+  co_return co_await keys->page(0, 2);
+}
+
+TEST_CASE("view store: a listing leaves out expired keys that cannot be removed") {
+  SharedView<kv::Store> view(1);
+  kv::KeyPage page;
+  view.must(0, view.on(0).write([&](kv::Transaction& t) {
+    return kv::Store::assign(listWithExpiredHidden(t), page);
+  }));
+  CHECK(page.keys == std::vector<std::string>{"kept"});
 }
 
 // ---- Collections ----

@@ -5,8 +5,8 @@
 // the removal, and every mount then sees that removal. So all mounts see the same keys, even if
 // their clocks differ. In two cases a reader cannot write the removal:
 //  - The store is read-only. The reader then still sees the key.
-//  - The pool is full. The reader then judges by its own clock, and its lookups treat the key as
-//    absent. Keys::page() still lists the key.
+//  - The pool is full. The reader then judges by its own clock, and treats the key as absent.
+//    Only Keys::count() still includes the key.
 //
 // One reactor thread. Call close() before the object is destroyed.
 #pragma once

@@ -39,12 +39,16 @@ void Keys::saveTotals() {
   transaction.put({kTotalsKey}, packNumbers({count_, nextExpiryMs_}));
 }
 
+KeyInfo Keys::visibleInfo(std::string_view bytes) const {
+  storage::Decoder in(bytes);
+  const KeyInfo info{in.varint(), in.varint(), in.varint(), in.varint()};
+  return info.expiresMs != 0 && info.expiresMs <= hiddenUntilMs_ ? KeyInfo{} : info;
+}
+
 Task<Result<KeyInfo>> Keys::find(std::string key) {
   auto bytes = co_await transaction.get(infoKey(key));
   CO_TRY(bytes);
-  storage::Decoder in(*bytes);
-  const KeyInfo info{in.varint(), in.varint(), in.varint(), in.varint()};
-  co_return info.expiresMs != 0 && info.expiresMs <= hiddenUntilMs_ ? KeyInfo{} : info;
+  co_return visibleInfo(*bytes);
 }
 
 Task<Result<std::optional<std::string>>> Keys::value(std::string key) {
@@ -64,16 +68,19 @@ Task<Result<KeyPage>> Keys::page(uint64_t cursor, size_t limit) {
     co_return fail(Errc::kTooBig, "too many listings at once: send them one by one");
   listed_ += std::max<size_t>(kLeastPageCost, std::min<uint64_t>(limit, count_));
   // Keys with one hash must be on one page.
-  for (size_t wanted = limit + 1;; wanted *= 2) {
+  for (size_t wanted = limit + 1;;) {
     auto found = co_await transaction.scan({kInfoPrefix}, orderedKey(kInfoPrefix, cursor), wanted);
     CO_TRY(found);
     const bool last = found->size() < wanted;
     KeyPage page;
     if (!last) page.cursor = splitOrderedKey(found->rbegin()->first).first;
-    for (const auto& entry : *found)
-      if (auto [hash, key] = splitOrderedKey(entry.first); last || hash != page.cursor)
+    for (const auto& [stored, info] : *found) {
+      auto [hash, key] = splitOrderedKey(stored);
+      if ((last || hash != page.cursor) && visibleInfo(info).exists())
         page.keys.push_back(std::move(key));
+    }
     if (last || !page.keys.empty()) co_return page;
+    if (std::exchange(cursor, page.cursor) == page.cursor) wanted *= 2;
   }
 }
 

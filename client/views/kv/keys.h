@@ -54,13 +54,14 @@ class Keys {
   }
   // Removes a bounded number of expired keys.
   Task<Result<void>> expire();
-  // Makes find() and value() skip expired keys. A reader calls this function when the pool is full,
+  // Makes find(), value() and page() skip expired keys. Call it when the pool is full,
   // because expire() then cannot store its removals.
   void hideExpired() { hiddenUntilMs_ = transaction.nowMs(); }
 
  private:
   Keys(Transaction& t, uint64_t count, uint64_t nextExpiryMs)
       : transaction(t), count_(count), nextExpiryMs_(nextExpiryMs) {}
+  [[nodiscard]] KeyInfo visibleInfo(std::string_view bytes) const;
   Task<Result<bool>> drop(std::string key, const char* operation);
   Task<Result<uint64_t>> announce(const char* operation, const std::string& key,
                                   uint64_t expiresMs);
