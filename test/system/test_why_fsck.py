@@ -44,6 +44,13 @@ def why_served(cluster):
     inode = json.loads(ask("why", "--json", link)[1])["inode"]
     check(inode == os.stat(path).st_ino, "the path led to the file")
     check(why(cluster.mount)[0] == 0 and why(os.path.join(cluster.mount, "dir", ".."))[0] == 0, "directories")
+    if os.geteuid() == 0:  # only root may make bind mounts
+        bound = os.path.join(cluster.root, "bound")
+        os.mkdir(bound)
+        sh(["mount", "--bind", os.path.join(cluster.mount, "dir"), bound])
+        code, out = ask("why", "--json", f"{bound}/../mnt/file")
+        sh(["umount", bound])
+        check(code == 0 and json.loads(out)["inode"] == inode, f"'..' leaves a bind mount: {out}")
     code, out = ask("why", os.path.join(cluster.mount, "none"))
     check(code == 1 and "no such name" in out, f"a name that is not there: {out}")
     code, out = ask("why", "/proc/self/status")

@@ -110,8 +110,7 @@ Result<MountEntry> enterMount(const std::string& path) {
     if (auto m = mounts.find(at); m != mounts.end()) {
       auto servers = parseEndpoints(m->second.source);
       TRY(servers);
-      putInFront(names, m->second.root);
-      return MountEntry{at, std::move(*servers), {names.begin(), names.end()}};
+      return MountEntry{at, m->second.root, std::move(*servers), {names.begin(), names.end()}};
     }
     if (names.empty()) break;
     const std::string name = names.front();
@@ -147,12 +146,14 @@ Task<Result<Walked>> walk(MdsConnection& connection, MountEntry entry) {
   auto root = co_await attributes(connection, InodeId(kRoot));
   CO_TRY(root);
   WalkedFile at = *root;
+  putInFront(names, entry.subtree);
+  size_t toTop = names.size() - entry.rest.size();
+  InodeId top = at.ino;  // the inode that the mount point shows, once `toTop` is 0
   int links = 0;
   while (!names.empty()) {
     const std::string name = names.front();
     names.pop_front();
-    if (name == ".." && at.ino.value == kRoot)
-      co_return Walked{{}, joined(parentOf(entry.point), names)};
+    if (name == ".." && at.ino == top) co_return Walked{{}, joined(parentOf(entry.point), names)};
     if (!S_ISDIR(at.mode))
       co_return fail(Errc::kNotDirectory, quotedName(name) + ": its parent is not a directory");
     Result<WalkedFile> next = at;
@@ -170,6 +171,7 @@ Task<Result<Walked>> walk(MdsConnection& connection, MountEntry entry) {
     CO_TRY(next);
     if (!S_ISLNK(next->mode)) {
       at = *next;
+      if (toTop > 0 && --toTop == 0) top = at.ino;
       continue;
     }
     if (++links > kMaxLinks)

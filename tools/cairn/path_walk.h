@@ -9,9 +9,10 @@ namespace cairn::tools {
 
 // A path, split at the Cairn mount point that it reaches.
 struct MountEntry {
-  std::string point;  // the mount point
+  std::string point;    // the mount point
+  std::string subtree;  // the directory that is mounted there: "/", except for a bind mount
   std::vector<Endpoint> servers;
-  std::vector<std::string> rest;  // the unresolved path components, from the filesystem's root
+  std::vector<std::string> rest;  // the unresolved path components, from the mount point on
 };
 
 // Resolves `path`, following symbolic links, until it reaches a Cairn mount point. kInvalid if the
