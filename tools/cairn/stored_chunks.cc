@@ -109,7 +109,7 @@ Task<Result<bool>> holdsData(OsdCalls& calls, const ClusterMap& map, const Findi
     auto reply = co_await calls.ask(*map.osd(holder->osd), std::move(m), kListTimeout);
     CO_TRY(reply);
     auto digest = reply->body<schema::OsdReply>().getDigest();
-    end = uint64_t{digest.getEnd()} * kBlockSize;
+    end = digest.getEnd();
     // Stored zeros have the hash of a hole, which is zero.
     if (std::ranges::any_of(digest.getHashes(), [](uint8_t b) { return b != 0; })) co_return true;
   }
