@@ -172,6 +172,7 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f)
       cache(f.kernelCache()),
       files_(cache.files()),
       underWay_(r, kMaxBackground),
+      notified_(r),
       gone_(r),
       scope_(r),
       drops_(
@@ -266,7 +267,28 @@ Result<void> FuseEdge::mount(const std::string& directory,
 }
 
 void FuseEdge::quit() {
+  if (!std::exchange(refusing_, true)) scope_.spawn(disconnect());
+}
+
+Task<void> FuseEdge::notifyOnPool(std::function<void()> notify) {
+  ++notifying_;
+  co_await offloaded(reactor, std::move(notify));
+  if (--notifying_ == 0) notified_.fire();
+}
+
+Task<void> FuseEdge::disconnect() {
+  // A notification keeps /dev/fuse open, and may wait for a page that a request has locked. So
+  // requests must get their replies until all notifications have returned.
+  while (notifying_ != 0) co_await notified_.wait();
   fuse_session_exit(session_);
+  // Closing /dev/fuse ends the connection. An unconnected /dev/fuse takes the descriptor's number,
+  // because libfuse still uses that number. libfuse then finds the connection ended, and does not
+  // unmount the directory, which may hold another filesystem by then.
+  if (const int unconnected = ::open("/dev/fuse", O_RDWR | O_CLOEXEC | O_NONBLOCK);
+      unconnected >= 0) {
+    ::dup3(unconnected, fuse_session_fd(session_), O_CLOEXEC);
+    ::close(unconnected);
+  }
   const uint64_t one = 1;
   (void)!::write(quit_, &one, sizeof one);
 }
@@ -303,9 +325,13 @@ FuseEdge::Taken FuseEdge::takeRequests() {
       return Taken::kGone;
     }
     buf.size = static_cast<size_t>(got);
+    const auto* header = reinterpret_cast<const fuse_in_header*>(receive_.data());
+    if (refusing_) {
+      (void)tell(header->unique, ENOTCONN, {});
+      continue;
+    }
     callers_.asked({receive_.data(), buf.size}, reactor.now());
     underWay_.asked({receive_.data(), buf.size});
-    const auto* header = reinterpret_cast<const fuse_in_header*>(receive_.data());
     if (followsLookup(header->opcode)) names_.asked(header->pid);
     if (takeNewer(*this, {receive_.data(), buf.size})) continue;
     taking_ = header->unique;
@@ -518,7 +544,7 @@ Task<void> FuseEdge::writeFailed(InodeId ino, OpenFile& file, uint32_t caller, u
 // size before it reads the byte. In between it waits for the page, which a request may have locked.
 Task<void> FuseEdge::raiseSize(InodeId ino, uint64_t size) {
   if (!mounted_) co_return;
-  co_await offloaded(reactor, [session = session_, ino, size] {
+  co_await notifyOnPool([session = session_, ino, size] {
     struct {
       fuse_out_header header;
       fuse_notify_store_out store;
@@ -551,7 +577,7 @@ Task<void> FuseEdge::forgetAllAttrs() {
     std::vector<InodeId> all;
     all.reserve(known_.size());
     for (const auto& [ino, entries] : known_) all.push_back(ino);
-    co_await offloaded(reactor, [session = session_, all = std::move(all)] {
+    co_await notifyOnPool([session = session_, all = std::move(all)] {
       for (InodeId ino : all) fuse_lowlevel_notify_inval_inode(session, ino.value, -1, 0);
     });
   }
@@ -572,7 +598,7 @@ void FuseEdge::startDrop(InodeId ino) {
 }
 
 Task<void> FuseEdge::dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> walk) {
-  return offloaded(reactor, [session = session_, ino, walk = std::move(walk)] {
+  return notifyOnPool([session = session_, ino, walk = std::move(walk)] {
     for (const PageDrops::Span& span : walk->spans) {
       if (walk->superseded) return;
       fuse_lowlevel_notify_inval_inode(

@@ -73,6 +73,7 @@
 #include "client/fuse/under_way.h"
 #include "common/base/env.h"
 #include "common/metrics/metrics.h"
+#include "common/reactor/pulse.h"
 #include "common/reactor/sync.h"
 #include "common/reactor/uring_reactor.h"
 
@@ -125,7 +126,7 @@ class FuseEdge {
   // Serves until the kernel ends the mount or quit() is called. Then completes every request that
   // was already read.
   Task<void> serve();
-  // Stops reading requests. The kernel fails the remaining requests when the edge is destroyed.
+  // Ends the connection to the kernel. Programs that still use the mount get errors.
   void quit();
   [[nodiscard]] bool mounted() const { return mounted_; }
 
@@ -264,12 +265,16 @@ class FuseEdge {
   // Replies EINTR to callers that were killed. Runs until `gone_` is set.
   Task<void> dismissCallers();
   Task<void> dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> walk);
+  // Runs `notify`, which sends notifications to the kernel and may block, on a pool thread.
+  Task<void> notifyOnPool(std::function<void()> notify);
+  Task<void> disconnect();
 
   KernelFiles& files_;
   fuse_session* session_ = nullptr;
   int ready_ = -1;  // an epoll instance that watches /dev/fuse and quit_
   int quit_ = -1;   // an eventfd
   bool mounted_ = false;
+  bool refusing_ = false;  // set by quit(): new requests fail
   bool unanswered_ = true;
   bool forgettingAll_ = false, forgetAgain_ = false;
   std::unordered_map<OpenFile*, std::shared_ptr<OpenFile>> open_;
@@ -280,6 +285,8 @@ class FuseEdge {
   bool clearsSuid_ = false;
   Callers callers_;
   UnderWay underWay_;
+  size_t notifying_ = 0;  // calls of notifyOnPool() in progress
+  Pulse notified_;        // fires when `notifying_` reaches 0
   Event gone_;  // the mount has ended
   TaskScope scope_;
   PageDrops drops_;

@@ -26,14 +26,6 @@ namespace cairn::client {
 
 namespace {
 
-// MAJ:MIN of the mount at `directory`. Avoids stat(2), which would wait for this process.
-std::string deviceOf(const std::string& directory) {
-  std::string device;
-  for (const MountLine& m : mountTable())
-    if (m.directory == directory) device = m.device;  // the last one is on top
-  return device;
-}
-
 // The kernel reads ahead 128 KiB by default, and INIT cannot raise that. This window limits
 // sequential read throughput when servers are a millisecond away.
 void raiseReadahead(Env& env, const std::string& directory, uint64_t bytes) {
@@ -86,21 +78,26 @@ Task<void> takeDown(Reactor& reactor, std::string directory) {
 
 // How long an unmount waits for unreachable servers, and for processes that use the mount.
 constexpr Duration kPatience = 30s;
-// How long a process that serves no mount any more waits for servers after a signal. The
+// After a signal, how long a process that has stopped serving its mount waits for servers. The
 // replacement of a failed OSD fits into it.
 constexpr Duration kLastPatience = 8s;
 // With the option bg, or retry=0: how long the command waits for the first answer.
 constexpr Duration kFirstTry = 2s;
 
+struct Progress {
+  bool connected = false;  // a session has been opened
+  uint64_t stores = 0;     // pieces of data that the OSDs have acknowledged
+};
+
 // Ends a mount in time: after a signal, after an unmount, or if the cluster never answers.
 class Ending {
  public:
-  Ending(Env& env, Filesystem& fs, std::string directory, Event& stop, const bool& connected)
+  Ending(Env& env, Filesystem& fs, std::string directory, Event& stop, const Progress& progress)
       : env_(env),
         fs_(fs),
         directory_(std::move(directory)),
         stop_(stop),
-        connected_(connected),
+        progress_(progress),
         ended_(env.reactor),
         scope_(env.reactor) {}
 
@@ -126,32 +123,40 @@ class Ending {
 
  private:
   Task<void> giveUpAfter(Duration retry) {
-    if (co_await ended_.waitFor(retry) || connected_) co_return;
+    if (co_await ended_.waitFor(retry) || progress_.connected) co_return;
     env_.log.error("no metadata server answered within the time set by retry=: unmounting",
                    {{"mount", directory_}});
     stop_.set();
     co_await fs_.abandon();
   }
 
+  [[nodiscard]] bool serving() const { return edge_ != nullptr && edge_->mounted(); }
+
   Task<void> onStop() {
     co_await stop_.wait();
-    // After an unmount the directory may hold another mount.
-    const bool mounted = edge_ != nullptr && edge_->mounted();
-    if (mounted && deviceOf(directory_) == device_) co_await takeDown(env_.reactor, directory_);
-    co_await abandonAfter(mounted ? kPatience : kLastPatience);
+    if (serving()) {
+      // After an unmount the directory may hold another mount.
+      if (deviceOf(directory_) == device_) co_await takeDown(env_.reactor, directory_);
+      if (co_await ended_.waitFor(kPatience)) co_return;
+    }
+    if (serving()) {
+      env_.log.warning("the mount is still in use: disconnecting its users",
+                       {{"mount", directory_}});
+      edge_->quit();  // finish() then stores the acknowledged writes
+    }
+    co_await abandonAfter(kLastPatience);
   }
 
+  // Gives up when a period of `patience` passes in which no data is stored.
   Task<void> abandonAfter(Duration patience) {
-    if (co_await ended_.waitFor(patience)) co_return;
-    env_.log.error("the mount is busy or servers are unreachable: ending it; buffered data is lost",
+    uint64_t before = 0;
+    do {
+      before = progress_.stores;
+      if (co_await ended_.waitFor(patience)) co_return;
+    } while (progress_.stores != before);
+    env_.log.error("servers are unreachable: ending the mount; buffered data is lost",
                    {{"mount", directory_}});
     co_await fs_.abandon();
-    if (edge_ == nullptr || !edge_->mounted()) co_return;
-    // The kernel fails the requests that it still queues. Where its control files are not mounted,
-    // that happens when this process ends.
-    if (auto colon = device_.find(':'); colon != std::string::npos)
-      std::ofstream("/sys/fs/fuse/connections/" + device_.substr(colon + 1) + "/abort") << "1";
-    edge_->quit();
   }
 
   Env& env_;
@@ -160,7 +165,7 @@ class Ending {
   Event& stop_;
   FuseEdge* edge_ = nullptr;
   std::string device_;
-  const bool& connected_;
+  const Progress& progress_;
   Event ended_;
   TaskScope scope_;
 };
@@ -221,16 +226,17 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
   CO_TRY(checkMountPoint(options.directory));
   char host[256] = "";
   ::gethostname(host, sizeof host - 1);
-  bool connected = false;
+  Progress progress;
   Options wanted = filesystemOptions(options);
-  wanted.onSession = [&connected](SessionId) { connected = true; };
+  wanted.onSession = [&progress](SessionId) { progress.connected = true; };
+  wanted.onStored = [&progress] { ++progress.stores; };
   auto fs = co_await Filesystem::mount(
       env, std::move(wanted), {options.directory, host, static_cast<uint32_t>(::getpid())});
   CO_TRY(fs);
   const GivenOptions& given = options.given;
   if (options.inFront) *fs = options.inFront(env, std::move(*fs));
 
-  Ending ending(env, **fs, options.directory, stop, connected);
+  Ending ending(env, **fs, options.directory, stop, progress);
   Result<void> outcome;
   {
     FuseEdge edge(env, reactor, **fs);

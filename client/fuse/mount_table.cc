@@ -1,6 +1,7 @@
 #include "client/fuse/mount_table.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <fstream>
 #include <sstream>
 
@@ -25,9 +26,9 @@ std::string unescaped(const std::string& text) {
 
 }  // namespace
 
-std::vector<MountLine> mountTable() {
+std::vector<MountLine> mountTable(const std::string& file) {
   std::vector<MountLine> table;
-  std::ifstream in(kMountTable);
+  std::ifstream in(file);
   for (std::string line; std::getline(in, line);) {
     std::istringstream fields(line);
     MountLine m;
@@ -41,6 +42,26 @@ std::vector<MountLine> mountTable() {
     table.push_back(std::move(m));
   }
   return table;
+}
+
+std::string deviceOf(const std::string& directory) {
+  std::string device;
+  for (const MountLine& m : mountTable())
+    if (m.directory == directory) device = m.device;  // the last one is on top
+  return device;
+}
+
+std::string whereMounted(const std::string& device) {
+  for (const MountLine& m : mountTable())
+    if (m.isCairn() && m.device == device) return m.directory;
+  std::error_code error;
+  for (std::filesystem::directory_iterator process("/proc", error), end; !error && process != end;
+       process.increment(error))
+    for (const MountLine& m : mountTable(process->path() / "mountinfo"))
+      if (m.isCairn() && m.device == device)
+        return m.directory + " in the mount namespace of process " +
+               process->path().filename().string();
+  return {};
 }
 
 bool isCairnMountedAt(const std::string& directory) {

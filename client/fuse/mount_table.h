@@ -21,7 +21,14 @@ struct MountLine {
 };
 
 // If several returned lines have the same directory, the last of them is the visible mount.
-std::vector<MountLine> mountTable();
+std::vector<MountLine> mountTable(const std::string& file = kMountTable);
+
+// MAJ:MIN of the mount at `directory`; empty if nothing is mounted there.
+std::string deviceOf(const std::string& directory);
+
+// Looks for a Cairn mount of `device` (MAJ:MIN) in all mount namespaces that /proc shows. Returns a
+// text for people: "/mnt", or "/mnt in the mount namespace of process 42". Empty if none is found.
+std::string whereMounted(const std::string& device);
 
 // `directory` is absolute and without symbolic links.
 bool isCairnMountedAt(const std::string& directory);

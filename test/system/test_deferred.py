@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """A mount answers from memory and closes early without showing anything wrong, and waits for a cluster that starts later."""
 import contextlib
+import errno
 import os
 import signal
 import subprocess
+import time
 
 from harness import CAIRN, Cluster, alive, check, eventually, say, sh, write
 
@@ -87,6 +89,45 @@ def kept_names(c, address):
             check(not os.path.exists(f"{other}/{target}"), f"{target} is still there")
 
 
+def append_until_disconnected(fd):
+    """Returns the number of acknowledged bytes."""
+    written = 0
+    try:
+        while True:
+            written += os.write(fd, b"0123456789")
+            time.sleep(0.02)  # the pace of a program that logs
+    except OSError as error:
+        check(error.errno in (errno.ENOTCONN, errno.ECONNABORTED), f"the writer is disconnected: {error}")
+    return written
+
+
+def ended_in_use(c, _address):
+    if os.geteuid() != 0:  # only root may make bind mounts
+        return
+    say("a mount that is ended while a program writes stores every acknowledged write")
+    bound = f"{c.root}/bound"
+    os.mkdir(bound)
+    sh(["mount", "--bind", c.mount, bound])
+    fd = os.open(f"{bound}/journal", os.O_WRONLY | os.O_CREAT)
+    with subprocess.Popen([CAIRN, "down", "--data", c.data], stdout=subprocess.PIPE, text=True) as down:
+        eventually(lambda: not os.path.ismount(c.mount), "it is unmounted")
+        sh(["mount", "-t", "tmpfs", "successor", c.mount])
+        try:
+            written = append_until_disconnected(fd)
+            told = down.communicate(timeout=60)[0]
+        finally:
+            successor_stayed = subprocess.run(["umount", c.mount], check=False).returncode == 0
+    with contextlib.suppress(OSError):
+        os.close(fd)
+    sh(["umount", bound])
+    c.up()
+    with open(f"{c.mount}/journal", "rb") as f:
+        stored = f.read()
+    check(written > 0 and stored[:written] == b"0123456789" * (written // 10), f"{len(stored)} of {written} bytes are stored")
+    check(successor_stayed, "a later mount on the same directory stays")
+    check(down.returncode == 0 and bound in told, f"down names the other mount: {told}")
+
+
 def late_cluster(c, address):
     say("with bg, programs wait for a metadata server that starts later")
     c.kill("mds")
@@ -109,6 +150,6 @@ def late_cluster(c, address):
 with Cluster("deferred", osds=1, replicas=1) as cluster:
     cluster.set_mds("mds.client_lease=2s")  # killed mounts are waited for
     mds = cluster.status()["mds"][0]["addr"]
-    for part in (early_close, durable, kept_names, late_cluster):
+    for part in (early_close, durable, kept_names, late_cluster, ended_in_use):
         part(cluster, mds)
 say("ok")

@@ -195,6 +195,12 @@ Result<void> DaemonProcess::awaitEnd(int timeoutSec) const {
   return {};
 }
 
+std::string DaemonProcess::exitError() const {
+  constexpr std::string_view kPrefix = "cairn: ";  // see printError()
+  const std::string line = lastLine(logFile_, 0);
+  return line.starts_with(kPrefix) ? line.substr(kPrefix.size()) : "";
+}
+
 Result<void> DaemonProcess::stop(int signal, int timeoutSec) const {
   auto pid = running();
   if (!pid) return {};

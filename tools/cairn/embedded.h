@@ -91,6 +91,9 @@ class DaemonProcess {
   [[nodiscard]] Result<void> stop(int signal, int timeoutSec) const;
   // Like stop(), but sends no signal. Use it if the process was already told to stop.
   [[nodiscard]] Result<void> awaitEnd(int timeoutSec) const;
+  // For a process of the program `cairn` that has ended: the error that it printed at its exit.
+  // Empty if it printed none.
+  [[nodiscard]] std::string exitError() const;
 
  private:
   std::string name_, pidFile_, logFile_;

@@ -458,7 +458,8 @@ Result<void> unmountAt(const std::string& mount, const DaemonProcess& process) {
     return {};
   }
   step("unmounting " + mount);
-  if (::umount2(mount.c_str(), 0) != 0) {
+  const std::string point = resolved(mount), device = client::deviceOf(point);
+  if (client::isCairnMountedAt(point) && ::umount2(mount.c_str(), 0) != 0) {
     if (errno == EBUSY)
       return fail(Errc::kBusy, quotedName(mount) + ": in use; close what uses it (fuser -vm " +
                                    quotedName(mount) + "), then run this again");
@@ -472,9 +473,18 @@ Result<void> unmountAt(const std::string& mount, const DaemonProcess& process) {
       return fail(errnoError(errno, quotedName(mount)));
     }
   }
-  auto ended = process.awaitEnd(kStopSec);
-  if (!ended && ended.error().code == Errc::kTimeout) return process.stop(SIGTERM, kStopSec);
-  return ended;
+  // A bind mount, or a copy in another namespace, keeps the mount's process running. If the process
+  // ends all the same, `other` is a new mount that has been given the same device number.
+  const std::string other = client::whereMounted(device);
+  if (!other.empty() && !process.awaitEnd(1)) {
+    step("still mounted at " + other + "; programs there are disconnected in 30 s");
+  } else {
+    (void)process.awaitEnd(kStopSec);
+  }
+  TRY(process.stop(SIGTERM, kStopSec));  // if it still runs
+  if (const std::string error = process.exitError(); !error.empty())
+    printError(Error(Errc::kIo, quotedName(mount) + ": not all writes were stored: " + error));
+  return {};
 }
 
 Result<void> down(const std::string& data) {
