@@ -270,6 +270,7 @@ Task<Result<void>> File::commit(bool sizeOnly) {
       }
       if (again) {
         state_.commitFailed();
+        if (timedOut) errors_.record(attr.error());  // for Filesystem::sync()
       } else {
         // The error is permanent (the inode is gone), so report it on the handles.
         state_.abandonCommit();
@@ -315,7 +316,11 @@ Task<void> File::settle() {
 
 Task<void> File::writeBack() {
   do {
-    (void)co_await sync(false);  // errors are kept in errors_
+    const SessionId session = core_.io.session();
+    const auto done = co_await sync(false);  // errors are kept in errors_
+    // The commit of spares has timed out. Operations wait for this call, so give the spares up.
+    if (!done && done.error().code == Errc::kIo && stillIn(session) && chunks_.anyReplaced())
+      loseUnflushed();
   } while (pending() && !core_.stop.isSet());
 }
 

@@ -92,11 +92,13 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
   const uint64_t end = offset + length;
 
   // Reserving terabytes takes minutes, so other requests get the lease and gate_ between steps.
+  SessionId session;
   for (uint64_t at = offset, next = 0; at < end; at = next) {
     next = std::min(end, roundDown(at, kReserveStep) + kReserveStep);
     auto use = co_await enter(LeaseMode::kWrite);
     CO_TRY(use);
-    const SessionId session = core_.io.session();
+    if (at == offset) session = core_.io.session();
+    CO_TRY(stillIn(session));  // a new session would remove the chunks past the end of the file
     auto gate = co_await gate_.lock(0, 1, true);
     CO_TRY(handle.usable());
     CO_TRY(co_await sync(false));

@@ -65,12 +65,13 @@ TEST_CASE_FIXTURE(Image, "snapshots: fsync covers more replaced chunks than fit 
   CHECK(markOf(kChunks - 1) == 'b');
 }
 
-TEST_CASE_FIXTURE(Image, "snapshots: bytes that a truncation cut off stay gone after a crash") {
+TEST_CASE_FIXTURE(Image, "snapshots: bytes that a truncation cut off stay gone after crashes") {
   mark(1, 'a');
   snapshot();
   truncate(kMarkAt / 2);
   crash();
   truncate(2 * kMarkAt);
+  crash();
   CHECK(markOf(0) == 0);
 }
 
