@@ -51,6 +51,7 @@ struct MdsRequest {
     tier @40 :AnyPointer;           # from administrators: TierRequest (tiering.capnp) -> tier
   }
   caller @39 :Caller;       # of a change, for the audit trail
+  snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
 }
 
 struct Reach {
@@ -567,6 +568,7 @@ struct MdsReply {
   kept @24 :UInt64;           # remove, rename: the inode that has no name now and is kept for the receiver; 0: none
   times @17 :Times;           # readlink, readdir: the inode's times, to decide whether an atime update is due
   changed @27 :List(Types.Attr);  # make, link, remove, rename: the directories and the renamed inode afterwards
+  nextSnapshots @30 :UInt64;  # snapshots: MdsRequest.snapshotsFrom for the next page; 0: this page is the last
   union {
     none @0 :Void;            # lookup: there is no such name (sessions without leases are told kNotFound)
     entry @1 :Entry;          # lookup, make, link, open, resolve, lease

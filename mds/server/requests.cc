@@ -92,7 +92,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
     case MdsRequest::DUMP:
       co_return co_await dump(request.getDump());
     case MdsRequest::SNAPSHOTS:
-      co_return snapshots(snapshotsOfSource(InodeId{request.getSnapshots()}));
+      co_return snapshots(snapshotsOfSource(InodeId{request.getSnapshots()}),
+                          request.getSnapshotsFrom());
     case MdsRequest::SNAPSHOTS_OF: {
       auto holders = state_.snapshotsOf(InodeId{request.getSnapshotsOf()});
       CO_TRY(holders);

@@ -179,7 +179,8 @@ class Server final : public RpcHandler {
   Task<void> fillParents();
   Task<Result<void>> keepSchedule(InodeId dir, Schedule schedule);
   std::vector<Snapshot> snapshotsOfSource(InodeId dir);  // if `dir` is zero, returns all snapshots
-  Answer snapshots(std::vector<Snapshot> all);
+  // `pageFrom`: see MdsRequest.snapshotsFrom. A page requires `all` to be sorted by number.
+  Answer snapshots(std::vector<Snapshot> all, uint64_t pageFrom = 0);
   Answer snapshotChunks(schema::SnapshotPlace::Reader after);
   Result<void> checkMayWrite(SessionId session, InodeId ino);
   Task<void> purgeSnapshots();

@@ -221,17 +221,25 @@ Result<OutMessage> Server::snapshotChunks(schema::SnapshotPlace::Reader after) {
   return out;
 }
 
-Result<OutMessage> Server::snapshots(std::vector<Snapshot> all) {
+Result<OutMessage> Server::snapshots(std::vector<Snapshot> all, uint64_t pageFrom) {
+  constexpr size_t kPageBytes = 512 * kKiB, kEntryBytes = 96;
+  std::erase_if(all, [&](const Snapshot& s) { return s.number < pageFrom; });
   std::map<InodeId, std::string> paths;
   PathFinder finder(state_);
-  for (const Snapshot& s : all) {
-    if (paths.contains(s.home())) continue;
-    auto path = finder.of(s.home());
-    TRY(path);
-    paths[s.home()] = std::move(*path);
+  uint32_t count = 0;
+  for (size_t bytes = 0; count < all.size() && (pageFrom == 0 || bytes < kPageBytes); ++count) {
+    const Snapshot& s = all[count];
+    if (!paths.contains(s.home())) {
+      auto path = finder.of(s.home());
+      TRY(path);
+      paths[s.home()] = std::move(*path);
+    }
+    bytes += kEntryBytes + paths[s.home()].size() + s.name.size() + s.file.size();
   }
   OutMessage out;
-  auto list = out.body<schema::MdsReply>().initSnapshots(static_cast<uint32_t>(all.size()));
+  auto reply = out.body<schema::MdsReply>();
+  if (count < all.size()) reply.setNextSnapshots(all[count].number);
+  auto list = reply.initSnapshots(count);
   uint64_t countable = kVersionsCounted;
   for (uint32_t i = 0; i < list.size(); ++i) {
     const Snapshot& s = all[i];

@@ -225,6 +225,15 @@ signal.pause()"""], stdout=subprocess.PIPE, text=True)
             return not left
         eventually(cleared, "all of them are removed")
 
+        say("a list that is larger than a message")
+        deep = os.path.join(m, "long", *["d" * 250] * 14)
+        os.makedirs(deep)
+        many = [str(i) for i in range(320)]  # each entry repeats the path of 3.5 KB
+        for name in many:
+            os.mkdir(f"{deep}/.snap/{name}")
+        check([s["name"] for s in json.loads(c.cairn("snapshot", "ls", deep, "--json"))] == many, "all are listed, in order")
+        c.cairn("snapshot", "rm", deep, *many)
+
         say("removed: the space comes back, and everything agrees")
 
         def sizes():

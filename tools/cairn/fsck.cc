@@ -26,6 +26,7 @@
 #include "tools/cairn/osd_calls.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/second_look.h"
+#include "tools/cairn/snapshot_list.h"
 #include "tools/cairn/stored_chunks.h"
 
 namespace cairn::tools {
@@ -263,9 +264,9 @@ Task<Result<Paths>> pathsOf(MdsConnection& connection, const std::vector<Finding
   size_t missing = paths.size();
   std::vector<DirectoryStep> way;
   if (std::ranges::any_of(paths, [](const auto& p) { return p.first >> kViewShift != 0; })) {
-    auto all = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setSnapshots(0); });
+    auto all = co_await fetchSnapshots(connection, {});
     CO_TRY(all);
-    for (auto s : all->body<schema::MdsReply>().getSnapshots()) {
+    for (auto s : all->entries) {
       const InodeId list(kListView << kViewShift | s.getDir());
       const std::string dir(s.getPath().asChars().begin(), s.getPath().size());
       if (std::ranges::count(way, list, &DirectoryStep::ino) == 0)

@@ -12,6 +12,7 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/osd_calls.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/snapshot_list.h"
 
 namespace cairn::tools {
 
@@ -55,12 +56,12 @@ bool isMeant(const SnapshotOptions& o, schema::SnapshotInfo::Reader s) {
   return o.file.empty() || nameText(s.getFile()) == o.file;
 }
 
-Task<Result<InMessage>> askForSnapshots(MdsConnection& mds, const SnapshotOptions& o, InodeId dir) {
-  auto reply =
-      co_await mds.ask([&](schema::MdsRequest::Builder b) { b.setSnapshots(dir.value); }, 30s);
+Task<Result<SnapshotList>> askForSnapshots(MdsConnection& mds, const SnapshotOptions& o,
+                                           InodeId dir) {
+  auto reply = co_await fetchSnapshots(mds, dir);
   if (!reply) co_return fail(explained(std::move(reply).error()));
   bool any = false;
-  for (auto s : reply->body<schema::MdsReply>().getSnapshots()) any |= isMeant(o, s);
+  for (auto s : reply->entries) any |= isMeant(o, s);
   if (o.missing && !any) co_return fail(*o.missing);
   co_return reply;
 }
@@ -109,7 +110,7 @@ Task<Result<void>> removeSnapshots(Env&, MdsConnection& mds, const SnapshotOptio
   CO_TRY(listed);
   std::set<std::string> unknown(o.names.begin(), o.names.end());
   std::vector<std::string> names;  // oldest first, which moves the fewest versions
-  for (auto s : listed->body<schema::MdsReply>().getSnapshots())
+  for (auto s : listed->entries)
     if (!s.getRemoved() && isMeant(o, s) && unknown.erase(nameText(s.getName())) != 0)
       names.push_back(nameText(s.getName()));
   if (!unknown.empty())
@@ -209,7 +210,7 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
   std::vector<std::vector<std::string>> rows{{"TIME", "NAME", "DIRECTORY"}};
   if (o.size) rows[0].insert(rows[0].begin() + 1, "ONLY HERE");
   std::vector<uint64_t> numbers;
-  for (auto s : reply->body<schema::MdsReply>().getSnapshots())
+  for (auto s : reply->entries)
     if (!s.getRemoved() && isMeant(o, s)) numbers.push_back(s.getNumber());
   std::map<uint64_t, uint64_t> bytes;
   if (o.size) {
@@ -219,7 +220,7 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
   }
   uint64_t removed = 0, left = 0;
   bool moreLeft = false;
-  for (auto s : reply->body<schema::MdsReply>().getSnapshots()) {
+  for (auto s : reply->entries) {
     if (!isMeant(o, s)) continue;
     if (s.getRemoved()) {
       ++removed;
