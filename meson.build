@@ -32,9 +32,6 @@ edge_options = []
 if get_option('b_sanitize') != 'none'
   # Sizes of objects are looked at by the address sanitizer; as undefined behaviour they take a fifth of the compiler's time.
   add_project_arguments('-fno-sanitize-recover=all', '-fno-sanitize=vptr,object-size', language: 'cpp')
-  # Two passes of LLVM that are slow on instrumented code. Neither affects what the sanitizers find.
-  add_project_arguments('-mllvm=-enable-misched=false', '-mllvm=-experimental-debug-variable-locations=false',
-    language: 'cpp')
   # For unit tests, tools and views: optimising them takes longer than it saves in their tests.
   edge_options = ['optimization=0']
 endif
