@@ -319,8 +319,12 @@ Task<void> File::writeBack() {
     const SessionId session = core_.io.session();
     const auto done = co_await sync(false);  // errors are kept in errors_
     // The commit of spares has timed out. Operations wait for this call, so give the spares up.
-    if (!done && done.error().code == Errc::kIo && stillIn(session) && chunks_.anyReplaced())
-      loseUnflushed();
+    if (!done && done.error().code == Errc::kIo && stillIn(session) && chunks_.anyReplaced()) {
+      loseUnflushed("the metadata server did not answer in time");
+      // The mount may keep a read lease, and with it the kernel's cache.
+      pagesUntrue();
+      kernel_.attrsUntrue();
+    }
   } while (pending() && !core_.stop.isSet());
 }
 
@@ -340,7 +344,7 @@ Task<Result<void>> File::holdToMap() {
   co_return Result<void>{};
 }
 
-void File::loseUnflushed() {
+void File::loseUnflushed(const std::string& why) {
   if (!pending()) return;
   // Flushes in flight end by themselves, before new writes to the same range are sent.
   dirty_.drop();
@@ -349,9 +353,8 @@ void File::loseUnflushed() {
   chunks_.forgetUntold();
   // Other clients may overwrite the data that was stored but not committed.
   core_.cache.drop(ino_);
-  // The pages of an open file are dropped in any case, see LeaseTable::sessionLost().
   if (opens == 0) kernel_.dropAtOpen();
-  errors_.record(Error(Errc::kIo, "the session expired: unflushed data is lost"));
+  errors_.record(Error(Errc::kIo, why + ": unflushed data is lost"));
   flushed_.fire();
 }
 

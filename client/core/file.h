@@ -211,9 +211,9 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t pushOut();
   // Call before the write lease is returned. Flushes and commits everything. Errors go to errors().
   Task<void> writeBack();
-  // Call when the session has expired. Drops uncommitted changes and records an error for the
-  // handles.
-  void loseUnflushed();
+  // Drops uncommitted changes and records an error for the handles. If the file is open, the caller
+  // must make the kernel drop its pages. After a session loss, LeaseTable::sessionLost() does that.
+  void loseUnflushed(const std::string& why);
   KernelState& kernel() { return kernel_; }
   [[nodiscard]] bool mapped() const { return mappable != 0; }
   // Acquires the write lease. While mapped() is true, the kernel's pages may be filled only under

@@ -1,6 +1,7 @@
 // Writes to chunks that a snapshot holds are as durable as other writes.
 #include <fcntl.h>
 
+#include "client/core/kernel_cache.h"
 #include "client/core/mds_ops.h"
 #include "test/sim/seeds.h"
 #include "test/sim/tiering.h"
@@ -19,6 +20,11 @@ Task<Result<void>> markChunks(Env& env, client::Filesystem& fs, InodeId ino, uin
     CO_TRY(co_await fs.write(opened->handle, index * kChunkSize + kMarkAt,
                              env.buffers.copyOf({&byte, 1})));
   co_return co_await fs.fsync(opened->handle);
+}
+
+// Leaves other mounts with at most a read lease.
+Task<void> recall(client::Filesystem& fs, InodeId ino) {
+  (void)co_await fs.getattr(ino);
 }
 
 // One file on one mount.
@@ -98,6 +104,30 @@ TEST_CASE("snapshots: a write is durable after an earlier commit of its chunk ha
   c.unmount(0);
   c.mount(0);
   CHECK(image.markOf(0) == 'c');
+}
+
+TEST_CASE("snapshots: the kernel drops the pages of a spare that is given up at a recall") {
+  bool dropped = false;
+  Image image({.osds = 1, .replicas = 1, .storeBytes = 48 * kMiB, .requestTimeout = 1s});
+  SimCluster& c = image.c;
+  c.mount(1);
+  image.mark(1, 'a');
+  image.snapshot();
+  const auto writer = image.must(c.fs(0).open(image.file, O_WRONLY)).handle;
+  const uint8_t byte = 'b';
+  image.must(c.fs(0).write(writer, kMarkAt, c.clientEnv(0).buffers.copyOf({&byte, 1})));
+  REQUIRE(image.markOf(0) == 'b');
+  c.fs(0).kernelCache().files().onDataChanged = [&](InodeId) { dropped = true; };
+  c.world.pause(c.osdNode(0));  // the recall waits for the copy into the spare
+  c.clientNode(1).spawn(recall(c.fs(1), image.file));
+  c.world.run(200ms);
+  c.endMds();
+  c.world.resume(c.osdNode(0));
+  c.world.run(2s);  // longer than the timeout, shorter than the lease
+  CHECK(dropped);
+  c.startMds();
+  c.world.run(1s);
+  CHECK(image.markOf(0) == 'a');
 }
 
 TEST_CASE("snapshots: an emptied chunk can be written when its spare is in another group") {
