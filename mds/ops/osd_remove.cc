@@ -54,11 +54,13 @@ Result<void> osdRemove(OpContext& ctx, schema::OsdRemove::Reader args) {
   ClusterState& cluster = ctx.changeCluster();
   if (const size_t last = lastCopies(cluster, id, args.getDamaged());
       last > 0 && !args.getLoseData())
-    return fail(Errc::kBusy,
-                name + " may hold the last good copy of blocks that are damaged elsewhere, in " +
-                    std::to_string(last) +
-                    " placement groups: start its daemon again so that they are repaired, or, if "
-                    "its disk is gone for good, use --lose-data");
+    return fail(
+        Errc::kBusy,
+        name + " may hold the last good copy of blocks that are damaged elsewhere, in " +
+            std::to_string(last) +
+            " placement groups. If `cairn fsck` lists no damage, repaired blocks are still "
+            "being checked: try again in a minute. Otherwise start its daemon again so that "
+            "they are repaired, or, if its disk is gone for good, use --lose-data");
   const MapEpoch next(cluster.map.epoch.value + 1);
   size_t needed = 0, lost = 0;
   std::string pools;

@@ -210,7 +210,6 @@ class Failures:
         check(cluster.status()["health"] == "ok", "healthy")
         all_right()
 
-
     def lost(self, name):
         """A disk is gone with all that it had; a new one takes its place."""
         cluster = self.cluster
@@ -229,10 +228,18 @@ class Failures:
                     eventually(lambda name=pool["name"]: self.whole(name), f"pool {pool['name']} is whole without another disk", 120)
             cluster.up()  # makes an empty store, which is another OSD to the cluster
             eventually(self.whole, "everything has all its copies again", 180)
-            cluster.admin("osd", "rm", str(osd))
+            eventually(lambda: self.removed(osd), "blocks that were repaired before are checked", 120)
         finally:
             load.end()
         check(cluster.status()["health"] == "ok", "healthy")
+
+    def removed(self, osd):
+        """Tries `cairn osd rm`. The only excuse is a check of repaired blocks, which a new primary repeats."""
+        told = subprocess.run([CAIRN, "osd", "rm", str(osd), "--data", self.cluster.data], text=True, capture_output=True,
+                              timeout=60, check=False)
+        if told.returncode != 0:
+            check("still being checked" in told.stderr and self.scrubbed()["unrepairable"] == 0, told.stderr)
+        return told.returncode == 0
 
     def does_not_start(self, name):
         """`cairn up` without one of the OSDs: what serves is mounted, and it says what is wrong."""
