@@ -13,7 +13,17 @@ def refused(command, *words):
     check(r.returncode == 1 and all(word in r.stderr for word in words), f"{command}: {r}")
 
 
-with Cluster("embedded", osds=1, replicas=1, osd_size="512MiB") as c:
+say("settings in cairn.conf")
+c = Cluster("embedded", osds=1, replicas=1, osd_size="512MiB")
+os.makedirs(c.data, exist_ok=True)
+write(f"{c.data}/cairn.conf", b'[osd]\nwal_byte = "16MiB"\n')
+refused([CAIRN, "up", "--data", c.data], "cairn.conf", "osd.wal_byte")
+check(os.listdir(c.data) == ["cairn.conf"], "a creation that fails leaves the settings, and nothing else")
+write(f"{c.data}/cairn.conf", b'[osd]\nwal_bytes = "16MiB"\nsize = "2GiB"\n')
+
+with c:
+    check(480 << 20 < c.status()["osds"][0]["bytes_total"] < 512 << 20, "the file sets the log, and --osd-size the size")
+
     say("another mount point")
     other = f"{c.root}/other"
     atexit.register(subprocess.run, ["umount", "-l", other], capture_output=True, check=False)

@@ -37,6 +37,7 @@ constexpr int kSettledSec = 5;
 constexpr int kStopSec = 60;
 constexpr uint64_t kMaxDefaultOsdBytes = 16 * kGiB;
 constexpr uint64_t kMinOsdBytes = 512 * kMiB;
+constexpr const char* kConfigName = "cairn.conf";  // in the cluster's directory; the user writes it
 
 struct UpOptions {
   std::string data, mount, osdSize;
@@ -98,6 +99,15 @@ Result<bool> isMounted(const Embedded& e) {
   return false;
 }
 
+// Everything in the cluster's directory except the user's settings.
+std::vector<std::filesystem::path> contents(const Embedded& e) {
+  std::vector<std::filesystem::path> paths;
+  std::error_code ec;
+  for (const auto& entry : std::filesystem::directory_iterator(e.directory, ec))
+    if (entry.path().filename() != kConfigName) paths.push_back(entry.path());
+  return paths;
+}
+
 // The cluster that `options` ask for: the one in the directory, or a new one.
 Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
   if (o.mds != 1)
@@ -130,8 +140,7 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
                                         e.osds[i].deviceClass +
                                         "; add others: cairn osd add --class CLASS");
   } else {
-    std::error_code ec;
-    if (std::filesystem::exists(directory, ec) && !std::filesystem::is_empty(directory, ec))
+    if (!contents(e).empty())
       return fail(Errc::kExists, directory +
                                      ": not empty and not an embedded cluster; choose an empty or "
                                      "new directory with --data");
@@ -189,10 +198,14 @@ Result<void> makeKey(const Embedded& e, bool fresh, bool asked) {
   return {};
 }
 
-// The arguments that pass the key file to a daemon whose settings are in `section`.
-Words keySetting(const Embedded& e, const std::string& section) {
-  if (e.keyFile().empty()) return {};
-  return {"--set", section + ".key=" + e.keyFile()};
+// The arguments that pass the key file and the user's settings to the daemon of `section`.
+Words commonArguments(const Embedded& e, const std::string& section) {
+  Words words;
+  if (!e.keyFile().empty()) words = {"--set", section + ".key=" + e.keyFile()};
+  // A broken link is passed too, so that the daemon reports it.
+  if (struct stat st{}; ::lstat(e.path(kConfigName).c_str(), &st) == 0)
+    words.insert(words.end(), {"--config", e.path(kConfigName)});
+  return words;
 }
 
 Words operator+(Words words, const Words& more) {
@@ -210,7 +223,7 @@ Result<void> startMds(const Embedded& e) {
                              "mds.listen=" + e.mdsEndpoint().text(), "--set",
                              "mds.replicas=" + std::to_string(e.replicas), "--set",
                              "mds.backup=" + e.path("backup"), "--set", "mds.metrics_listen="} +
-                           keySetting(e, "mds"),
+                           commonArguments(e, "mds"),
                        kStartSec);
 }
 
@@ -227,7 +240,7 @@ Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o) {
             "--set", "osd.mds=" + e.mdsEndpoint().text(), "--set", "osd.replace=spared", "--set",
             "osd.class=" + o.deviceClass, "--set", "osd.size=" + std::to_string(e.osdBytes),
             "--set", "osd.metrics_listen="} +
-          keySetting(e, "osd"),
+          commonArguments(e, "osd"),
       kStartSec);
 }
 
@@ -240,7 +253,7 @@ Result<void> startTierd(const Embedded& e) {
   return process.start(
       Words{*binary, "--set", "tierd.mds=" + e.mdsEndpoint().text(), "--set",
             "tierd.while_exists=" + e.path("embedded.json"), "--set", "tierd.metrics_listen="} +
-          keySetting(e, "tierd"),
+          commonArguments(e, "tierd"),
       kStartSec);
 }
 
@@ -308,7 +321,7 @@ Result<void> mountHere(const Embedded& e) {
   if (process.running()) return {};
   client::clearDeadMount(resolved(e.mount));
   step("mounting at " + quotedName(e.mount));
-  return process.start(Words{ownPath(), "mount", "--foreground"} + keySetting(e, "client") +
+  return process.start(Words{ownPath(), "mount", "--foreground"} + commonArguments(e, "client") +
                            Words{e.mdsEndpoint().text(), e.mount},
                        kStartSec);
 }
@@ -351,8 +364,7 @@ void abandon(const Embedded& e) {
     (void)DaemonProcess(e, "osd" + std::to_string(o.number)).stop(SIGKILL, kStopSec);
   (void)DaemonProcess(e, "mds").stop(SIGKILL, kStopSec);
   std::error_code ec;
-  for (const auto& entry : std::filesystem::directory_iterator(e.directory, ec))
-    std::filesystem::remove_all(entry.path(), ec);
+  for (const auto& path : contents(e)) std::filesystem::remove_all(path, ec);
 }
 
 // Adds storage daemons to a running cluster. A daemon that fails to start is dropped from the plan.
