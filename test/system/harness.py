@@ -33,6 +33,18 @@ for _sanitizer in ("ASAN", "UBSAN", "TSAN"):
 shutil.rmtree(REPORTS, ignore_errors=True)
 os.makedirs(REPORTS)
 
+# Sanitized tests share the CPUs, so daemons do not poll. Small logs are quick to create and to scan, and wrap often.
+SETTINGS = """\
+[mds]
+poll = "0s"
+log_bytes = "32MiB"
+[osd]
+poll = "0s"
+wal_bytes = "32MiB"
+[client]
+poll = "0s"
+""" if SANITIZED else ""
+
 
 # Whoever runs out of patience with a test ends it so; what it started must go with it.
 signal.signal(signal.SIGTERM, lambda number, frame: sys.exit("ended by a signal: not done in time?"))
@@ -107,6 +119,9 @@ class Cluster:
         self.data = os.path.join(self.root, "data")
         self.mount = os.path.join(self.root, "mnt")
         self.mounted = mounted
+        if SETTINGS:
+            os.makedirs(self.data)
+            write(os.path.join(self.data, "cairn.conf"), SETTINGS.encode())
         self.options = ["--osds", str(osds), "--replicas", str(replicas), "--osd-size", osd_size]
         self.new = True
         self.own_mds = None

@@ -8,7 +8,7 @@ import random
 from harness import SANITIZED, Cluster, check, eventually, say, sh
 
 MIB = 1 << 20
-with Cluster("space", osds=3, replicas=2) as c:
+with Cluster("space", osds=3, replicas=2, osd_size="640MiB" if SANITIZED else "1GiB") as c:
     m = c.mount
 
     def free():

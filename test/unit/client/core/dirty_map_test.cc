@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "common/sim/sim_world.h"
+#include "test/unit/random_bytes.h"
 
 using namespace cairn;
 using namespace cairn::client;
@@ -194,7 +195,7 @@ TEST_CASE("dirty map: random writes and flushes give the newest bytes, over and 
           uint64_t limit = random.chance(1, 4) ? kSpace - at : std::min(kSpace - at, 20000ul);
           size_t n = 1 + random.below(limit);
           std::vector<uint8_t> data(n);
-          for (auto& b : data) b = static_cast<uint8_t>(random.next());
+          cairn::test::fillRandom(random, data.data(), n);
           f.map->write(at, data);
           std::memcpy(model.data() + at, data.data(), n);
           break;

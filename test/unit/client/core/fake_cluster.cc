@@ -1,4 +1,5 @@
 #include "test/unit/client/core/fake_cluster.h"
+#include "test/unit/random_bytes.h"
 
 #include <fcntl.h>
 
@@ -175,7 +176,7 @@ std::string FakeCluster::stored(const std::string& name) {
 std::string pattern(size_t size, uint64_t seed) {
   SeededRandom random(seed);
   std::string out(size, '\0');
-  for (auto& c : out) c = static_cast<char>(random.next());
+  cairn::test::fillRandom(random, out.data(), size);
   return out;
 }
 

@@ -55,7 +55,9 @@ class JerasureStripe {
   }
 
  private:
-  void wipe(int shard) { std::ranges::fill(shards_[static_cast<size_t>(shard)], 0xee); }
+  void wipe(int shard) {
+    std::fill_n(shards_[static_cast<size_t>(shard)].data(), size_, uint8_t{0xee});
+  }
 
   int k_, m_;
   size_t size_;

@@ -10,6 +10,7 @@
 
 #include "common/base/buffer.h"
 #include "common/erasure/erasure_code.h"
+#include "test/unit/random_bytes.h"
 
 namespace cairn::test {
 
@@ -24,9 +25,7 @@ class Sequence {
     return z ^ (z >> 31);
   }
   uint64_t below(uint64_t n) { return next() % n; }
-  void fill(MutBytes bytes) {
-    for (auto& b : bytes) b = static_cast<uint8_t>(next());
-  }
+  void fill(MutBytes bytes) { fillRandom(*this, bytes.data(), bytes.size()); }
 
  private:
   uint64_t state_;

@@ -6,6 +6,7 @@
 
 #include "common/crc/crc32c.h"
 #include "common/schema/osd.capnp.h"
+#include "test/unit/random_bytes.h"
 
 namespace cairn::osd::test {
 
@@ -28,10 +29,8 @@ ServiceOptions serviceOptions() {
 
 std::vector<uint8_t> bytesOf(size_t count, uint32_t seed) {
   std::vector<uint8_t> v(count);
-  uint32_t x = seed * 2654435761u + 1;
-  uint8_t* bytes = v.data();  // unit tests are not optimised, and this runs over gigabytes
-  for (size_t i = 0; i < count; ++i)
-    bytes[i] = static_cast<uint8_t>((x = x * 1664525 + 1013904223) >> 24);
+  SeededRandom random(seed);
+  cairn::test::fillRandom(random, v.data(), count);
   return v;
 }
 

@@ -45,7 +45,8 @@ inline std::vector<uint32_t> crcsOf(const Buffer& data) {
 }
 
 // Fills a block with a pattern derived from `tag`. Tag 0 gives zeros.
-inline void fillBlock(uint64_t tag, MutBytes block) {
+// The loop is not instrumented, because it runs for millions of blocks; the copy is still checked.
+[[clang::disable_sanitizer_instrumentation]] inline void fillBlock(uint64_t tag, MutBytes block) {
   uint64_t words[kBlockSize / sizeof(uint64_t)];
   uint64_t x = tag;
   for (uint64_t& word : words) {
