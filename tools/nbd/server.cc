@@ -9,7 +9,7 @@ namespace cairn::nbd {
 namespace {
 constexpr size_t kMaxClients = 16;
 constexpr Duration kRetryEvery = 500ms;
-// How long a shutdown waits for unreachable servers.
+// How long a shutdown waits for unreachable servers and stalled clients.
 constexpr Duration kPatience = 30s;
 }  // namespace
 
@@ -66,7 +66,10 @@ Task<Result<void>> Server::serveVolume() {
   Event none(env_.reactor);
   TaskScope watch(env_.reactor);
   watch.spawn(awaitNone(none));
-  if (!co_await none.waitFor(kPatience)) co_await volume_->abandon();
+  if (!co_await none.waitFor(kPatience)) {
+    for (Connection* c : clients_) c->shutdown();  // a client may have stopped reading replies
+    co_await volume_->abandon();
+  }
   co_await watch.join();
   // Data left from a lost session must not be stored.
   const bool lost = volume_->lost();

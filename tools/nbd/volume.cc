@@ -104,10 +104,10 @@ Task<void> Volume::abandon() {
 }
 
 Task<Result<void>> Volume::detach() {
-  if (handle_) co_await fs_->release(std::exchange(handle_, nullptr));
   Event ended(env_.reactor);
   TaskScope watch(env_.reactor);
   watch.spawn(endInTime(*fs_, ended));
+  if (handle_) co_await fs_->release(std::exchange(handle_, nullptr));  // unlocks at the MDS
   auto flushed = co_await fs_->unmount();
   ended.set();
   co_await watch.join();
