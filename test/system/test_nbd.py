@@ -7,7 +7,7 @@ import signal
 import subprocess
 import threading
 
-from harness import BUILD, Cluster, alive, check, eventually, need, say, sh
+from harness import BUILD, Cluster, alive, check, eventually, need, say, sh, write
 from nbd_client import Client
 
 MIB = 1 << 20
@@ -68,6 +68,21 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     check(volumes()["vm1"]["attached"][0]["pid"] == pid, "ls shows the owner")
     told = refused([cairn, "volume", "rm", "vm1", *here])
     check(f"process {pid}" in told, f"the owner is named: {told}")
+
+    say("an export takes nothing that belongs to another file")
+    c.admin("volume", "create", "small", "1MiB")
+    precious = f"{c.mount}/vm1"
+    write(precious, b"precious")
+    for verb in ("export", "unexport"):
+        check("/.volumes/vm1" in refused([cairn, "volume", verb, precious, *here]), f"{verb} does not confuse two files of one name")
+    small = [cairn, "volume", "export", "small", *here]
+    check("not a socket" in refused([*small, "--socket", precious]) and sh(["cat", precious]) == "precious", "a file stays")
+    check("vm1 uses" in refused([*small, "--socket", export("vm1")[1]]), "so does the socket of another export")
+    sh([*small, "--shared"])
+    c.kill("nbd-small", signal.SIGTERM)
+    check("--shared" in refused(small), "a volume is shared again only on request")
+    c.admin("volume", "unexport", "small")
+    c.admin("volume", "rm", "small")
 
     say("the server, the MDS and an OSD are killed under writes")
     _, socket = export("vm1")

@@ -112,6 +112,45 @@ Result<Exported> locate(const ExportCommand& o) {
   return e;
 }
 
+// Sets only `name` and `base`.
+std::vector<Exported> exportsIn(const std::string& base) {
+  std::vector<Exported> out;
+  std::error_code ec;
+  for (const auto& entry : std::filesystem::directory_iterator(base + "/nbd", ec))
+    if (entry.path().extension() == ".conf") {
+      Exported e;
+      e.name = entry.path().stem().string();
+      e.base = base;
+      out.push_back(std::move(e));
+    }
+  return out;
+}
+
+// Several files can have one export name: volumes of two clusters, or /a/b-c and /a-b/c.
+Result<void> checkSameFile(const Exported& e, const Config& stored) {
+  const std::string &file = stored.text("nbd.file"), &mds = stored.text("nbd.mds");
+  if (file == e.file && mds == e.mds) return {};
+  const bool isVolume = file == "/" + std::string(kDirectory) + "/" + e.name;
+  return fail(Errc::kExists, e.name + ": on this machine, that name exports " + quotedName(file) +
+                                 " of the cluster at " + mds +
+                                 "; to end that export: cairn volume unexport " +
+                                 (isVolume ? e.name : quotedName(file)) +
+                                 (mds == e.mds ? "" : " --cluster " + mds));
+}
+
+// Clients of the other export would reconnect to the wrong file.
+Result<void> checkSocketFree(const Exported& e, const std::string& socket) {
+  std::error_code ec;
+  const auto wanted = std::filesystem::weakly_canonical(std::filesystem::absolute(socket), ec);
+  for (const Exported& other : exportsIn(e.base))
+    if (auto config = Config::load(nbdSettings(), other.config());
+        config && other.name != e.name && config->isSet("nbd.socket") &&
+        std::filesystem::weakly_canonical(config->text("nbd.socket"), ec) == wanted && !ec)
+      return fail(Errc::kBusy, quotedName(socket) + ": the export " + other.name +
+                                   " uses this socket; choose another path");
+  return {};
+}
+
 Result<void> writeConfig(const Exported& e, const ExportCommand& o) {
   std::error_code ec;
   for (const char* sub : {"nbd", "run", "log"}) {
@@ -201,6 +240,16 @@ Result<void> exportIt(const ExportCommand& o) {
   TRY(lock);
   const bool running = e->process().running().has_value();
   const bool otherwise = !o.socket.empty() || !o.listen.empty() || o.readOnly || o.shared;
+  if (const auto stored = Config::load(nbdSettings(), e->config())) {
+    TRY(checkSameFile(*e, *stored));
+    // The migration may have ended since, and the guest may run on the other machine.
+    if (!running && !otherwise && stored->boolean("nbd.shared"))
+      return fail(Errc::kBusy, e->name +
+                                   ": was last exported with --shared; give that option again, or "
+                                   "first run: cairn volume unexport " +
+                                   o.what);
+  }
+  if (!o.socket.empty()) TRY(checkSocketFree(*e, o.socket));
   if (running && otherwise)
     return fail(Errc::kBusy,
                 e->name +
@@ -230,25 +279,14 @@ Result<void> unexportIt(const ExportCommand& o) {
   if (::access(e->config().c_str(), F_OK) != 0) return fail(none);
   auto lock = EmbeddedLock::take(e->base);
   TRY(lock);
+  const auto stored = Config::load(nbdSettings(), e->config());
+  if (stored) TRY(checkSameFile(*e, *stored));
   TRY(e->process().stop(SIGTERM, kDetachSec));
-  if (auto config = Config::load(nbdSettings(), e->config()); config)
-    ::unlink(config->text("nbd.socket").c_str());
+  if (std::error_code ec; stored && std::filesystem::is_socket(stored->text("nbd.socket"), ec))
+    ::unlink(stored->text("nbd.socket").c_str());
   if (::unlink(e->config().c_str()) != 0 && errno != ENOENT)
     return fail(errnoError(errno, e->config()));
   return {};
-}
-
-std::vector<Exported> exportsOf(const Embedded& cluster) {
-  std::vector<Exported> out;
-  std::error_code ec;
-  for (const auto& entry : std::filesystem::directory_iterator(cluster.path("nbd"), ec))
-    if (entry.path().extension() == ".conf") {
-      Exported e;
-      e.name = entry.path().stem().string();
-      e.base = cluster.directory;
-      out.push_back(std::move(e));
-    }
-  return out;
 }
 
 int told(const Result<void>& result) {
@@ -260,7 +298,7 @@ int told(const Result<void>& result) {
 
 std::vector<std::string> startExports(const Embedded& cluster) {
   std::vector<std::string> problems;
-  for (const Exported& e : exportsOf(cluster)) {
+  for (const Exported& e : exportsIn(cluster.directory)) {
     if (e.process().running()) continue;
     std::cout << "exporting volume " << e.name << std::endl;
     if (auto started = startExport(e, false); !started)
@@ -270,7 +308,7 @@ std::vector<std::string> startExports(const Embedded& cluster) {
 }
 
 Result<void> stopExports(const Embedded& cluster) {
-  for (const Exported& e : exportsOf(cluster)) {
+  for (const Exported& e : exportsIn(cluster.directory)) {
     if (e.process().running()) std::cout << "detaching volume " << e.name << std::endl;
     TRY(e.process().stop(SIGTERM, kDetachSec));
   }

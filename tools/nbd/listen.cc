@@ -36,6 +36,14 @@ bool isLoopback(const Endpoint& at) {
   return ip >> 24 == IN_LOOPBACKNET;
 }
 
+// The socket of an earlier run is replaced, but no other file.
+Result<void> checkReplaceable(const std::string& path) {
+  if (struct stat st{}; ::lstat(path.c_str(), &st) != 0 || S_ISSOCK(st.st_mode)) return {};
+  return fail(
+      Errc::kExists,
+      quotedName(path) + ": exists and is not a socket; choose another path for the socket");
+}
+
 Result<int> listenUnix(const std::string& path) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
@@ -79,6 +87,8 @@ Result<std::unique_ptr<Door>> Door::open(UringNetwork& network, const Config& co
   } else {
     TRY(config.require("nbd.socket"));
     const std::string hidden = path + ".new";
+    TRY(checkReplaceable(path));
+    TRY(checkReplaceable(hidden));
     auto fd = listenUnix(hidden);
     TRY(fd);
     door->hidden_ = hidden;
