@@ -87,6 +87,12 @@ a mount reads
 if it is there, or what its own
 .B \-\-config
 names.
+The daemons of an embedded cluster read
+.B cairn.conf
+in its directory; see
+.B up
+in
+.BR cairn (1).
 Other files are read only when they are named.
 .PP
 The file is TOML 1.0: a section in brackets for each program, and one

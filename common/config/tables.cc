@@ -78,8 +78,9 @@ constexpr Setting kMds[] = {
      "The session of a client that is silent for this long expires: its open files are released "
      "and its unflushed data is lost.",
      Unit::kDuration, "60s", 5 * kSecond, kHour},
-    {"mds.log_bytes", "Size of the command log, preallocated and recycled.", Unit::kBytes, "256MiB",
-     16 * kMi, 64 * kGi},
+    {"mds.log_bytes",
+     "Size of the command log, preallocated and recycled. Set when the log is created.",
+     Unit::kBytes, "256MiB", 16 * kMi, 64 * kGi},
     {"mds.cache_bytes", "Memory for the blocks of the metadata store.", Unit::kBytes, "256MiB",
      8 * kMi, 1 * kTi},
     {"mds.reserve",

@@ -19,7 +19,7 @@ os.makedirs(c.data, exist_ok=True)
 write(f"{c.data}/cairn.conf", b'[osd]\nwal_byte = "16MiB"\n')
 refused([CAIRN, "up", "--data", c.data], "cairn.conf", "osd.wal_byte")
 check(os.listdir(c.data) == ["cairn.conf"], "a creation that fails leaves the settings, and nothing else")
-write(f"{c.data}/cairn.conf", b'[osd]\nwal_bytes = "16MiB"\nsize = "2GiB"\n')
+write(f"{c.data}/cairn.conf", b'[osd]\nwal_bytes = "16MiB"\nsize = "2GiB"\nadvertise = "127.0.0.1:1"\n')
 
 with c:
     check(480 << 20 < c.status()["osds"][0]["bytes_total"] < 512 << 20, "the file sets the log, and --osd-size the size")

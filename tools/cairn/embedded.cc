@@ -83,6 +83,12 @@ std::string Embedded::keyFile() const {
   return ::access(path("key").c_str(), F_OK) == 0 ? path("key") : "";
 }
 
+// A broken link counts as a file, so that the daemons report it.
+std::string Embedded::configFile() const {
+  struct stat st{};
+  return ::lstat(path(kConfigName).c_str(), &st) == 0 ? path(kConfigName) : "";
+}
+
 Result<void> Embedded::save() const {
   nlohmann::json j = {
       {"format", kFormat}, {"mds_port", mdsPort}, {"replicas", replicas}, {"osd_bytes", osdBytes}};

@@ -3,6 +3,7 @@
 //
 //   DIR/embedded.json   the *plan*, made by `cairn up`: ports, number of OSDs, copies, mount point
 //   DIR/key             the cluster's secret key; clusters of older releases have none
+//   DIR/cairn.conf      optional settings for the daemons, written by the user
 //   DIR/mds/ osd1/ ...  the daemons' data
 //   DIR/backup/         dumps of the metadata
 //   DIR/run/NAME.pid    a daemon's process id; the running daemon holds a flock(2) on this file
@@ -54,6 +55,9 @@ class Embedded {
   [[nodiscard]] std::string path(const std::string& name) const { return directory + "/" + name; }
   // DIR/key, which authenticates both ends of every connection; empty if the cluster has no key.
   [[nodiscard]] std::string keyFile() const;
+  static constexpr const char* kConfigName = "cairn.conf";
+  // DIR/cairn.conf; empty if there is no such file.
+  [[nodiscard]] std::string configFile() const;
 };
 
 // A command that changes an embedded cluster takes this lock before it loads the plan, and holds it

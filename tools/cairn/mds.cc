@@ -121,6 +121,8 @@ Result<int> restore(const RestoreOptions& o) {
                                  quotedName(directory));
   command.insert(command.end(), {"--set", "mds.data=" + embedded->path("mds")});
   command.insert(command.end(), {"--set", "mds.backup=" + embedded->path("backup")});
+  if (const std::string file = embedded->configFile(); !file.empty())
+    command.insert(command.end(), {"--config", file});
   const int code = runAndWait(command);
   if (code == 0)
     std::cout << "Start the cluster again: cairn up --data " << shownName(directory) << "\n";

@@ -37,7 +37,6 @@ constexpr int kSettledSec = 5;
 constexpr int kStopSec = 60;
 constexpr uint64_t kMaxDefaultOsdBytes = 16 * kGiB;
 constexpr uint64_t kMinOsdBytes = 512 * kMiB;
-constexpr const char* kConfigName = "cairn.conf";  // in the cluster's directory; the user writes it
 
 struct UpOptions {
   std::string data, mount, osdSize;
@@ -104,7 +103,7 @@ std::vector<std::filesystem::path> contents(const Embedded& e) {
   std::vector<std::filesystem::path> paths;
   std::error_code ec;
   for (const auto& entry : std::filesystem::directory_iterator(e.directory, ec))
-    if (entry.path().filename() != kConfigName) paths.push_back(entry.path());
+    if (entry.path().filename() != Embedded::kConfigName) paths.push_back(entry.path());
   return paths;
 }
 
@@ -202,9 +201,8 @@ Result<void> makeKey(const Embedded& e, bool fresh, bool asked) {
 Words commonArguments(const Embedded& e, const std::string& section) {
   Words words;
   if (!e.keyFile().empty()) words = {"--set", section + ".key=" + e.keyFile()};
-  // A broken link is passed too, so that the daemon reports it.
-  if (struct stat st{}; ::lstat(e.path(kConfigName).c_str(), &st) == 0)
-    words.insert(words.end(), {"--config", e.path(kConfigName)});
+  if (const std::string file = e.configFile(); !file.empty())
+    words.insert(words.end(), {"--config", file});
   return words;
 }
 
@@ -219,12 +217,13 @@ Result<void> startMds(const Embedded& e) {
   auto binary = siblingBinary("cairn-mds");
   TRY(binary);
   step("starting the metadata server on " + e.mdsEndpoint().text());
-  return process.start(Words{*binary, "--set", "mds.data=" + e.path("mds"), "--set",
-                             "mds.listen=" + e.mdsEndpoint().text(), "--set",
-                             "mds.replicas=" + std::to_string(e.replicas), "--set",
-                             "mds.backup=" + e.path("backup"), "--set", "mds.metrics_listen="} +
-                           commonArguments(e, "mds"),
-                       kStartSec);
+  return process.start(
+      Words{*binary, "--set", "mds.data=" + e.path("mds"), "--set",
+            "mds.listen=" + e.mdsEndpoint().text(), "--set",
+            "mds.replicas=" + std::to_string(e.replicas), "--set", "mds.backup=" + e.path("backup"),
+            "--set", "mds.metrics_listen=", "--set", "mds.advertise="} +
+          commonArguments(e, "mds"),
+      kStartSec);
 }
 
 Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o) {
@@ -239,7 +238,7 @@ Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o) {
       Words{*binary, "--set", "osd.data=" + e.path(name), "--set", "osd.listen=" + at.text(),
             "--set", "osd.mds=" + e.mdsEndpoint().text(), "--set", "osd.replace=spared", "--set",
             "osd.class=" + o.deviceClass, "--set", "osd.size=" + std::to_string(e.osdBytes),
-            "--set", "osd.metrics_listen="} +
+            "--set", "osd.metrics_listen=", "--set", "osd.advertise=", "--set", "osd.device="} +
           commonArguments(e, "osd"),
       kStartSec);
 }
