@@ -363,7 +363,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   std::set<OsdMonitor::GroupKey> damaged;
   if (m.isOsdRemove() && !m.getOsdRemove().getLoseData() &&
       state_.map().osd(OsdId{m.getOsdRemove().getId()}) != nullptr) {
-    auto known = osds_.damaged();
+    auto known = osds_.damaged(m.getOsdRemove());
     CO_TRY(known);
     damaged = std::move(*known);
   }

@@ -13,6 +13,12 @@ std::string nameOf(OsdId id) {
   return "osd." + std::to_string(id.value);
 }
 
+bool isUnavailable(const ClusterMap& map, OsdMonitor::GroupKey key) {
+  const Pool* pool = map.pool(key.first);
+  return pool != nullptr && key.second.value < pool->pgs.size() &&
+         pgState(map, *pool, pool->pgs[key.second.value]) == PgState::kUnavailable;
+}
+
 }  // namespace
 
 OsdMonitor::OsdMonitor(Env& env, StateMachine& state, Proposer& proposer, Options options)
@@ -323,18 +329,21 @@ std::map<OsdId, DiskDamage> OsdMonitor::damagedDisks() const {
   return out;
 }
 
-Result<std::set<OsdMonitor::GroupKey>> OsdMonitor::damaged() const {
+Result<std::set<OsdMonitor::GroupKey>> OsdMonitor::damaged(
+    schema::OsdRemove::Reader removal) const {
   const ClusterMap& map = state_.map();
+  const OsdId removed{removal.getId()};
   std::set<GroupKey> out;
   for (const auto& [id, osd] : map.osds) {
-    if (!osd.up) continue;
     auto it = heard_.find(id);
-    if (it == heard_.end() || !it->second.told)
+    if (osd.up && (it == heard_.end() || !it->second.told))
       return fail(Errc::kBusy, nameOf(id) +
                                    " was started a moment ago and has not yet reported whether its "
                                    "data is intact: try again in a second");
+    if (it == heard_.end() || id == removed) continue;
     const Heard& heard = it->second;
-    out.insert(heard.damaged.begin(), heard.damaged.end());
+    for (const GroupKey& group : heard.damaged)
+      if (osd.up || isUnavailable(map, group)) out.insert(group);
     if (heard.scrub.unrepairable == 0 || !heard.damaged.empty()) continue;
     // An OSD of the first release reports only a count, so suspect every group that it leads.
     for (const auto& [poolId, pool] : map.pools)
@@ -342,6 +351,18 @@ Result<std::set<OsdMonitor::GroupKey>> OsdMonitor::damaged() const {
         if (!pool.pgs[i].osds.empty() && pool.pgs[i].osds.front() == id)
           out.emplace(poolId, PgIndex{i});
   }
+  if (removal.getForce()) return out;
+  for (const auto& [poolId, pool] : map.pools)
+    for (uint32_t i = 0; i < pool.pgs.size(); ++i) {
+      const PlacementGroup& group = pool.pgs[i];
+      if (pgState(map, pool, group) != PgState::kUnavailable) continue;
+      std::vector<OsdId> members = group.osds;
+      members.insert(members.end(), group.complete.begin(), group.complete.end());
+      // The operation refuses to remove a member without `force`, and gives a more exact reason.
+      if (std::ranges::count(members, removed) != 0) continue;
+      if (std::ranges::any_of(members, [this](OsdId id) { return beats(id) == 0; }))
+        out.emplace(poolId, PgIndex{i});
+    }
   return out;
 }
 

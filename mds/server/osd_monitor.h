@@ -115,10 +115,13 @@ class OsdMonitor {
   [[nodiscard]] ScrubProgress scrub() const;
   // The disks for which bad blocks were reported.
   [[nodiscard]] std::map<OsdId, DiskDamage> damagedDisks() const;
-  // damaged() returns the groups that have a block with no intact copy. Only copies on OSDs that
-  // are up count. Errors: kBusy if an OSD is up but has not sent a heartbeat yet.
+  // damaged() returns the groups that may have a block with no intact copy outside the OSD that
+  // `removal` names. The primary of an available group reports for all members. For an unavailable
+  // group, the last reports of OSDs that are down count too. A restart of this server loses these
+  // reports. So without OsdRemove.force, an unavailable group also counts if a member has not
+  // reported. Errors: kBusy if an OSD is up but has not sent a heartbeat yet.
   using GroupKey = std::pair<PoolId, PgIndex>;
-  [[nodiscard]] Result<std::set<GroupKey>> damaged() const;
+  [[nodiscard]] Result<std::set<GroupKey>> damaged(schema::OsdRemove::Reader removal) const;
 
  private:
   struct Heard {

@@ -61,6 +61,52 @@ TEST_CASE("the store of an OSD that was removed does not come back as a new OSD"
   CHECK(made.call(enroll).reply().getId() == 5);
 }
 
+TEST_CASE("the last good copy is not removed while the OSD with the damaged copy is down") {
+  Rig rig;
+  rig.startOsds(3);
+  Peer admin(rig.world, "admin", {schema::Hello::Role::ADMIN, {}, 0});
+  auto remove = [&](uint32_t id, bool force) {
+    const Got got = admin.call([&](auto r) {
+      auto osd = r.initMutate().initOsdRemove();
+      osd.setId(id);
+      osd.setForce(force);
+    });
+    return got.result ? "removed" : got.result.error().message;
+  };
+  auto isKept = [&](uint32_t id, bool force) {
+    return remove(id, force).contains("last good copy");
+  };
+  auto stop = [&](uint32_t id, bool damaged) {
+    rig.osd(OsdId{id}).stopBeating();
+    auto lastBeat = [&](auto r) {
+      auto beat = r.initHeartbeat();
+      beat.setOsd(id);
+      beat.setIncarnation(1);
+      if (damaged) beat.initScrub().initDamaged(1)[0].setPool(1);
+    };
+    REQUIRE(rig.osd(OsdId{id}).call(lastBeat).code() == Errc::kOk);
+    REQUIRE(rig.until([&] { return !rig.state().map().osd(OsdId{id})->up; }));
+  };
+  Client c(rig.world);
+  REQUIRE(c.openSession().code() == Errc::kOk);
+  REQUIRE(c.allocate(inoOf(c.create(kRootInode, "f")), 1).code() == Errc::kOk);
+  stop(3, false);
+  stop(1, true);
+  SUBCASE("its last report counts, but not against its own removal") {
+    stop(2, false);
+    CHECK(isKept(3, false));
+    CHECK(isKept(3, true));
+    CHECK(remove(1, true) == "removed");
+  }
+  SUBCASE("a restarted server has no report, and needs force") {
+    stop(2, false);
+    rig.restartMds(Crash::kProcess);
+    rig.world.run(1s);
+    CHECK(isKept(3, false));
+    CHECK(remove(3, true) == "removed");
+  }
+}
+
 TEST_CASE("a heartbeat is answered with a lease, and with the map if the sender's is older") {
   Rig rig;
   rig.startOsds(3);
