@@ -47,10 +47,16 @@ std::vector<ChunkId> DamageList::suspects(GroupId group, ChunkId after, size_t l
 }
 
 std::set<GroupId> DamageList::damagedGroups(size_t limit) const {
+  auto isMember = [&](GroupId id) {
+    const PlacementGroup* lists = groups_.lists(id);
+    return lists != nullptr && (std::ranges::count(lists->osds, map_.self()) != 0 ||
+                                std::ranges::count(lists->complete, map_.self()) != 0);
+  };
   std::set<GroupId> out;
   for (const auto& [chunk, s] : suspects_) {
     if (out.size() == limit) break;
-    if (groups_.find(s.group)) out.insert(s.group);
+    if (groups_.find(s.group) || (s.kept && (!map_.map() || isMember(s.group))))
+      out.insert(s.group);
   }
   return out;
 }
@@ -148,6 +154,12 @@ Task<Result<void>> DamageList::lookAt(ChunkId chunk, GroupId id, const Look& loo
     co_return Result<void>{};
   }
   const uint8_t shard = lists->shardOf(map_.self());
+  auto givenUp = isGivenUp(store_, *lists, inStore(id, shard));
+  CO_TRY(givenUp);
+  if (*givenUp) {
+    forget(chunk);  // Recovery removes the chunk, and does not call changed()
+    co_return Result<void>{};
+  }
   auto blocks = co_await unreadable(store_, chunks_, chunk, shard, throttle_);
   CO_TRY(blocks);
   if (groups_.find(id)) co_return fail(Errc::kUnavailable, "this OSD is now the group's primary");
@@ -159,10 +171,18 @@ Task<Result<void>> DamageList::lookAt(ChunkId chunk, GroupId id, const Look& loo
 }
 
 Task<void> DamageList::run(Look look) {
+  MapEpoch seen;
   while (!stopped_) {
     work_.reset();
     // Only a group's primary reports its losses. A new primary checks the chunks again.
     std::erase_if(lost_, [&](const auto& l) { return !groups_.find(l.second.group); });
+    // A suspect can become obsolete without a change of the chunk. For example, this OSD was the
+    // primary and its own shard is intact, or it dropped the group and has joined again.
+    if (const MapEpoch before = std::exchange(seen, map_.epoch()); before != seen)
+      for (auto& [chunk, s] : suspects_) {
+        const PlacementGroup* lists = groups_.lists(s.group);
+        s.due |= !groups_.find(s.group) && (lists == nullptr || lists->epoch > before);
+      }
     const auto led = groups_.all();  // a copy: the table may change while we wait
     std::erase_if(asked_, [&](const auto& a) { return !led.contains(a.first); });
     for (const auto& [id, group] : led) {

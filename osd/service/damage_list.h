@@ -8,7 +8,7 @@
 //     repeats the scrub when the chunk changes. It also repeats the scrub when a member becomes
 //     in-sync, because that member may have the lost blocks.
 //   - Any other member only reads its own blocks again. Usually the primary has already repaired
-//     these blocks.
+//     these blocks. The member repeats the read when the chunk or the group's epoch changes.
 //
 // If the check confirms the damage, the OSD saves the suspect in its store. A new primary checks
 // the suspects of all members. So the list survives restarts and changes of primary.
@@ -50,7 +50,10 @@ class DamageList {
   static constexpr size_t kMaxRanges = 256;
   // The chunks with lost blocks, in the groups that this OSD *leads* (is the primary of).
   [[nodiscard]] const std::map<ChunkId, Lost>& lost() const { return lost_; }
-  // Up to `limit` groups that this OSD leads and that have lost blocks or unchecked suspects.
+  // Up to `limit` groups that may have lost blocks:
+  //   - The groups that this OSD leads and that have suspects.
+  //   - The groups with saved suspects in which this OSD is in sync or `complete`. A new primary
+  //     does not know these suspects yet. Until this OSD has a map, all saved suspects count.
   [[nodiscard]] std::set<GroupId> damagedGroups(size_t limit) const;
   // The group's suspects whose ids are greater than `after`, ascending. This OSD need not lead the
   // group.

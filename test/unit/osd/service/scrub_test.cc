@@ -117,6 +117,33 @@ TEST_CASE("what is lost is known after a restart, to the next primary, and until
   }
 }
 
+TEST_CASE("every member reports a damaged group, from its start until the damage is gone") {
+  TestCluster c(3);
+  REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
+  for (size_t i = 1; i <= 3; ++i) flip(c, i, 42, 0);
+  ask(c, true);
+  REQUIRE(done(c));
+  auto reports = [&](size_t osd) { return !c.osd(osd).service.scrub().damaged.empty(); };
+  CHECK(c.world.runUntil([&] { return reports(1) && reports(2) && reports(3); }, 8s));
+
+  c.setGroup({1, 2});
+  c.waitForMap();
+  CHECK_FALSE(reports(3));  // it has left the group
+
+  c.kill(1);
+  flip(c, 1, 42, 0);  // intact again
+  c.restart(1);
+  REQUIRE_FALSE(c.osd(1).map.map());
+  CHECK(reports(1));
+  CHECK(c.world.runUntil([&] { return !reports(1) && !reports(2); }, 15s));  // repaired
+
+  // osd.3 returns with its damaged copy, but the group's data was given up.
+  c.setGroup({1, 2, 3});
+  c.mds.map.pools[kPool].pgs[0].emptied = c.mds.map.epoch;
+  c.waitForMap();
+  CHECK(c.world.runUntil([&] { return !reports(3); }, 8s));
+}
+
 TEST_CASE("what is lost is recorded together, not with a sync for each chunk") {
   TestCluster c(3);
   for (uint64_t chunk = 100; chunk < 125; ++chunk) {
