@@ -43,12 +43,15 @@ Result<void> releaseChunks(OpContext& ctx, capnp::List<uint64_t>::Reader ids) {
   for (uint64_t id : ids) {
     auto pool = endLoan(ctx, ChunkId(id));
     TRY(pool);
-    if (!*pool)
+    if (!*pool) {
       ctx.state().txn.del(keys::switched(ChunkId(id)));
-    else if (ctx.cluster().mapLost)  // lent in a dump: it may be the only copy by now
+    } else if (ctx.cluster().mapLost) {
+      // Lent in a dump: it may be the only copy by now, so it must not count as leaked.
       ctx.countUse(*pool, {.chunks = -1});
-    else
+      ctx.state().putForeignChunks(id, id + 1);
+    } else {
       discardChunk(ctx, ChunkId(id), *pool);
+    }
   }
   return {};
 }

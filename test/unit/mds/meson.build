@@ -8,6 +8,7 @@ test('mds_state', executable('test_mds_state', mds_state_tests, dependencies: de
 mds_tests = files()
 subdir('cluster')
 subdir('server')
+subdir('tiering')
 test('mds', executable('test_mds', mds_tests, dependencies: dep_mds, kwargs: test_program),
   timeout: 600)
 

@@ -1,0 +1,1 @@
+mds_tests += files('moves_test.cc')

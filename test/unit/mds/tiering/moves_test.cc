@@ -1,0 +1,122 @@
+// An MDS that starts on old metadata follows the journal of moves, and deletes no moved chunk.
+#include "common/audit/files.h"
+#include "common/schema/tiering.capnp.h"
+#include "leveldb/env.h"
+#include "mds/log/command_log.h"
+#include "mds/state/dump.h"
+#include "mds/state/keys.h"
+#include "mds/tiering/journal.h"
+#include "test/unit/mds/server/fixture.h"
+
+namespace cairn::mds::test {
+namespace {
+
+// Two pools, and a file with two chunks in the first pool.
+struct MovedFile : Rig {
+  static constexpr PoolId kFirst{1}, kSecond{2};
+  Peer admin{world, "admin", {schema::Hello::Role::ADMIN, {}, 0}};
+  InodeId file;
+
+  MovedFile() {
+    options.server.backup.interval = Duration::zero();
+    useJournal("backup");
+    startOsds(3);
+    const Got made = admin.call([](auto r) {
+      auto pool = r.initMutate().initPoolCreate();
+      pool.setName("second");
+      pool.setReplicas(1);
+      pool.setAnyClass(true);
+      pool.setAutoDomain(true);
+      pool.setPgCount(1);
+    });
+    REQUIRE(made.code() == Errc::kOk);
+    syncAll();
+    Client client(world);
+    client.openSession();
+    file = inoOf(client.create(kRootInode, "file"));
+    REQUIRE(client.allocate(file, 2).code() == Errc::kOk);
+    REQUIRE(client.release(file).code() == Errc::kOk);
+  }
+  void useJournal(const char* directory) {
+    options.server.backup.directory = directory;
+    stopMds();
+    startMds();
+  }
+  // Returns the id of the move, which is the id of the lent chunk.
+  uint64_t begin(PoolId pool, uint32_t index = 0) {
+    const Got got = admin.call([&](schema::MdsRequest::Builder r) {
+      auto args = r.initTier().initAs<schema::TierRequest>().initBeginMove();
+      args.setIno(file.value);
+      args.setPool(pool.value);
+      args.setIndexes({index});
+    });
+    return got.reply().getTier().getAs<schema::TierReply>().getMove().getId();
+  }
+  uint64_t finish(uint64_t move) {
+    const Got got = admin.call([&](schema::MdsRequest::Builder r) {
+      auto args = r.initTier().initAs<schema::TierRequest>().initFinishMove();
+      args.setMove(move);
+      args.setWritten({true});
+    });
+    REQUIRE(got.code() == Errc::kOk);
+    return move;
+  }
+  uint64_t chunk(uint32_t index = 0) { return state().chunks(file, index, 1)->at(0).id.value; }
+  void dump(const std::string& path) {
+    REQUIRE(writeDump(env->kv.files(), path, **state().records(), env->reactor.wallNow(), {}));
+  }
+  // Restarts the MDS on the records of a dump. With kOldCopy, they are not marked as restored.
+  enum Start { kRestore, kOldCopy };
+  void startFrom(const std::string& path, Start how) {
+    stopMds();
+    world.run(2s);  // a start takes new chunk ids from the second of the clock
+    options.directory += "'";
+    {
+      auto kv = env->kv.open(env->reactor, options.directory + "/meta", {});
+      REQUIRE(readDump(env->kv.files(), path, **kv, env->reactor.wallNow()));
+      KvBatch unmark;
+      unmark.del(keys::mapLost());
+      if (how == kOldCopy) REQUIRE((*kv)->write(unmark));
+    }
+    SingleLogOptions log;
+    log.path = options.directory + "/log";
+    log.bytes = options.logBytes;
+    log.identity = kCluster;
+    REQUIRE(world.await(*node, CommandLog::makeSingle(*env, std::move(log))).value());
+    startMds();
+  }
+  void awaitMap() {
+    REQUIRE(until([&] { return !state().mapLost(); }));
+  }
+  bool deleted(uint64_t id) {
+    REQUIRE(until([&] { return state().counts().garbage == 0; }));
+    return std::ranges::any_of(osds, [id](auto& osd) { return osd->removed.contains(id); });
+  }
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(MovedFile, "moves: a repair keeps a chunk that is lent in the restored dump") {
+  const uint64_t lent = begin(kSecond);
+  dump("dump");
+  finish(lent);
+  options.server.backup.directory = "empty";
+  startFrom("dump", kRestore);
+  awaitMap();
+  const Got repaired = admin.call([&](auto r) {
+    auto suspect = r.initRemoveLeaked(1)[0];
+    suspect.setChunk(lent);
+    suspect.setPool(kSecond.value);
+  });
+  CHECK(repaired.reply().getLeaked().size() == 0);
+
+  dump("later");
+  options.server.backup.directory = "backup";
+  startFrom("later", kRestore);
+  awaitMap();
+  CHECK(chunk() == lent);
+  CHECK_FALSE(deleted(lent));
+  CHECK(state().verify().empty());
+}
+
+}  // namespace cairn::mds::test
