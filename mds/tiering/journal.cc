@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ctime>
 #include <memory>
+#include <set>
 
 #include "common/audit/files.h"
 #include "common/crc/crc32c.h"
@@ -63,6 +64,23 @@ std::vector<std::string> namesEndingIn(Env& env, const std::string& directory,
   return all;
 }
 
+// The entries of both files, each once, ordered by their new chunks. A move's new chunk has a
+// higher id than its old chunk, also across a restore, so the moves of one chunk keep their order.
+std::string mergeJournals(std::string one, std::string other) {
+  constexpr size_t kNewChunkAt = 18;
+  std::set<std::pair<uint64_t, std::string_view>> entries;
+  for (std::string* bytes : {&one, &other}) {
+    bytes->resize(roundUp(bytes->size(), kEntryBytes));  // completes a torn entry
+    for (size_t at = 0; at < bytes->size(); at += kEntryBytes) {
+      const auto entry = std::string_view(*bytes).substr(at, kEntryBytes);
+      entries.emplace(Decoder(entry.substr(kNewChunkAt)).fixed64(), entry);
+    }
+  }
+  std::string merged;
+  for (const auto& [chunk, entry] : entries) merged += entry;
+  return merged;
+}
+
 }  // namespace
 
 Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& directory) {
@@ -71,11 +89,16 @@ Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& 
   for (const std::string& name : namesEndingIn(env, beside, kJournalSuffix)) {
     std::string bytes;
     TRY(journalOutcome(leveldb::ReadFileToString(&files, beside + "/" + name, &bytes)));
-    uint64_t present = 0;
-    if (!files.GetFileSize(directory + "/" + name, &present).ok())
+    const std::string path = directory + "/" + name;
+    std::string present;
+    if (files.FileExists(path))
+      TRY(journalOutcome(leveldb::ReadFileToString(&files, path, &present)));
+    else
       static_cast<void>(files.CreateDir(directory));  // opening the file reports what is wrong
-    if (present < bytes.size())
-      TRY(audit::appendDurably(files, directory + "/" + name, bytes.substr(present)));
+    if (!present.starts_with(bytes))
+      TRY(bytes.starts_with(present)
+              ? audit::appendDurably(files, path, bytes.substr(present.size()))
+              : audit::replaceFile(files, path, mergeJournals(present, bytes)));
     TRY(audit::syncDirectory(files, directory));
   }
   return {};
@@ -131,7 +154,7 @@ Task<Result<void>> MoveJournal::replay(Redo redo) {
   if (!directory_.empty())
     co_await offloaded(env_.reactor,
                        [&] { days = namesEndingIn(env_, directory_, kJournalSuffix); });
-  if (days.empty())
+  if (days.empty() && state_.mapLost())
     env_.log.warning(
         "no journal of moves: if tiering has moved files since the dump, restore again with the "
         "*.moves files beside it",

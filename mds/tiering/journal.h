@@ -48,7 +48,7 @@ class MoveJournal {
 
 // For a restore: copies the journal that lies beside `dump` into `directory`, where the MDS reads
 // it. A journal has one file for each day. If both places have a file for the same day, `directory`
-// ends up with the longer one. Blocks the calling thread. The copy is durable when the call
+// ends up with the entries of both. Blocks the calling thread. The copy is durable when the call
 // returns.
 Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& directory);
 

@@ -119,4 +119,34 @@ TEST_CASE_FIXTURE(MovedFile, "moves: a repair keeps a chunk that is lent in the 
   CHECK(state().verify().empty());
 }
 
+TEST_CASE_FIXTURE(MovedFile, "moves: a restore merges two journals of one day") {
+  dump("before");
+  finish(begin(kSecond));
+  dump("after");
+  const uint64_t other = finish(begin(kSecond, 1));
+  options.server.backup.directory = "second";
+  startFrom("after", kRestore);
+  awaitMap();
+  const uint64_t last = finish(begin(kFirst));  // continues a chain of the first journal
+
+  std::string from = "backup", into = "second";
+  SUBCASE("the older into the newer") {}
+  SUBCASE("the newer into the older") {
+    std::swap(from, into);
+  }
+  // The simulated filesystem does not resolve "directory/.", so the files are copied there.
+  leveldb::Env& files = env->kv.files();
+  std::vector<std::string> names;
+  REQUIRE(files.GetChildren(from, &names).ok());
+  for (const std::string& name : names)
+    REQUIRE(audit::appendDurably(files, "copy/./" + name,
+                                 audit::readPart(files, from + "/" + name, 0, kKiB).value()));
+  REQUIRE(adoptJournal(*env, "copy/dump", into));
+  options.server.backup.directory = into;
+  startFrom("before", kRestore);
+  CHECK(chunk(0) == last);
+  CHECK(chunk(1) == other);
+  CHECK(state().verify().empty());
+}
+
 }  // namespace cairn::mds::test
