@@ -43,6 +43,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
   }
   switch (request.which()) {
     case MdsRequest::MUTATE:
+      if (search_.lasts() && request.getMutate().isOsdRegister())  // it may end the search
+        CO_TRY(co_await tiering_->redoJournal());
       co_return co_await mutate(request, peer);
     case MdsRequest::LOOKUP:
       co_return co_await lookup(request, peer);
@@ -364,6 +366,8 @@ Task<Result<OutMessage>> Server::heartbeat(schema::Heartbeat::Reader beat) {
   const bool isNew = met_.insert(OsdId{beat.getOsd()}).second;
   if (!search_.lasts() && isNew && beat.getHeldEpoch() > before_.value)
     CO_TRY(co_await beginSearch());
+  // A heartbeat may end the search, and another one may end it during this wait.
+  if (search_.lasts()) CO_TRY(co_await tiering_->redoJournal());
   if (search_.lasts()) {
     CO_TRY(co_await search_.heartbeat(beat, reply));
     co_return out;

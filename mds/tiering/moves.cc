@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/logging/log.h"
 #include "mds/tiering/listing.h"
 #include "mds/tiering/records.h"
 
@@ -21,6 +22,14 @@ Error moveEnded() {
   return Error(Errc::kLeaseLost, "the metadata server has ended the move");
 }
 
+// Sets `found` if an entry switches to one of `chunks`, which are ascending. The references must
+// outlive the task.
+Task<Result<void>> findTarget(std::vector<MoveJournal::Entry> entries,
+                              const std::vector<ChunkId>& chunks, bool& found) {
+  for (const auto& entry : entries) found |= std::ranges::binary_search(chunks, entry.to.id);
+  co_return Result<void>{};
+}
+
 }  // namespace
 
 Moves::Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
@@ -32,7 +41,8 @@ Moves::Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
       sessions_(sessions),
       opens_(opens),
       journal_(journal),
-      silence_(silence) {
+      silence_(silence),
+      redoing_(env.reactor) {
   leases_.onWriter([this](InodeId ino) {
     if (auto it = moves_.find(ino); it != moves_.end()) it->second.spoiled = true;
   });
@@ -40,16 +50,41 @@ Moves::Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
 
 Task<Result<void>> Moves::recover() {
   // First, because a chunk that is lent in a dump may have replaced its source since.
-  if (state_.mapLost())
-    CO_TRY(co_await journal_.replay([this](auto entries) { return redo(std::move(entries)); }));
+  Result<bool> old = true;
+  if (!state_.mapLost()) old = co_await journalHasLentChunk();
+  if (old.value_or(false)) CO_TRY(co_await redoJournal());
   auto lent = state_.tiering().lent();
   CO_TRY(lent);
-  toRelease_ = std::move(*lent);
+  if (old)
+    toRelease_ = std::move(*lent);
+  else
+    env_.log.warning("the copies of unfinished moves are kept until the next start",
+                     {{"reason", old.error().text()}});
   auto switches = state_.tiering().unjournaled();
   CO_TRY(switches);
   for (const Switched& switched : *switches) noteSwitched(switched);
   (void)co_await flushJournal();  // sweep() tries again
   co_return co_await release();
+}
+
+// A switch ends the loan before it enters the journal. A chunk that is lent and in the journal
+// therefore shows that this metadata is an old copy.
+Task<Result<bool>> Moves::journalHasLentChunk() {
+  auto lent = state_.tiering().lent();
+  CO_TRY(lent);
+  bool found = false;
+  if (!lent->empty())
+    CO_TRY(co_await journal_.replay(
+        [&](auto entries) { return findTarget(std::move(entries), *lent, found); }));
+  co_return found;
+}
+
+Task<Result<void>> Moves::redoJournal() {
+  auto guard = co_await redoing_.lock();
+  if (redone_) co_return Result<void>{};
+  auto done = co_await journal_.replay([this](auto entries) { return redo(std::move(entries)); });
+  redone_ = done.has_value();
+  co_return done;
 }
 
 void Moves::noteSwitched(const Switched& switched) {

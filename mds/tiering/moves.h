@@ -28,11 +28,14 @@ class Moves {
   Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, const Sessions& sessions,
         RemovalGate& opens, MoveJournal& journal, Duration silence);
 
-  // Call before the first request. If the metadata was restored from a dump, first redoes the
-  // switches that the MoveJournal has recorded since that dump. Then releases all chunks that are
-  // still lent (the targets of unfinished moves). Normally these chunks become garbage. After a
-  // restore they are not deleted, because such a chunk may be the only copy of its data.
+  // Call before the first request. If the metadata was restored from a dump, or if the journal has
+  // the switch of a chunk that is still lent, first calls redoJournal(). Then releases all chunks
+  // that are still lent (the targets of unfinished moves). Normally these chunks become garbage.
+  // After a restore they are not deleted, because such a chunk may be the only copy of its data.
   Task<Result<void>> recover();
+  // Redoes the switches that the MoveJournal has and this metadata lacks. Recalls no leases. Once a
+  // call has succeeded, later calls do nothing.
+  Task<Result<void>> redoJournal();
 
   // Errors: kStale, kInvalid, kBusy (the message says what is in the way), kWouldBlock (another
   // move of the file is under way).
@@ -74,6 +77,7 @@ class Moves {
   Task<Result<void>> lend(Move& move, capnp::List<uint32_t>::Reader indexes,
                           schema::TierReply::Move::Builder reply);
   Task<Result<void>> switchChunks(Move& move, Caller& caller);
+  Task<Result<bool>> journalHasLentChunk();
   Task<Result<void>> redo(std::vector<MoveJournal::Entry> entries);
   Task<Result<void>> release();
   void noteSwitched(const Switched& switched);
@@ -90,6 +94,8 @@ class Moves {
   Caller holder_;  // shared by all holds (Move::hold), which outlive the requests that took them
   std::map<InodeId, Move> moves_;
   std::vector<ChunkId> unjournaled_, toRelease_;
+  AsyncMutex redoing_;  // protects redone_
+  bool redone_ = false;
 };
 
 }  // namespace cairn::mds

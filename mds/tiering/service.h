@@ -23,6 +23,8 @@ class TierService {
 
   // Call before the first request.
   Task<Result<void>> start();
+  // Call before a map search ends: the metadata is old, and may lack switches.
+  Task<Result<void>> redoJournal() { return moves_.redoJournal(); }
   Task<void> run(Event& stopped);
   // Any change that the request makes is durable when the task completes.
   Task<Result<OutMessage>> handle(schema::TierRequest::Reader request, Caller& caller,

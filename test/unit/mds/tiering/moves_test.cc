@@ -149,4 +149,29 @@ TEST_CASE_FIXTURE(MovedFile, "moves: a restore merges two journals of one day") 
   CHECK(state().verify().empty());
 }
 
+TEST_CASE_FIXTURE(MovedFile, "moves: an old copy keeps a lent chunk that was switched since") {
+  const uint64_t lent = begin(kSecond);
+  dump("copy");
+  finish(lent);
+  startFrom("copy", kOldCopy);
+  CHECK(chunk() == lent);
+  CHECK_FALSE(deleted(lent));
+  CHECK(state().verify().empty());
+}
+
+TEST_CASE_FIXTURE(MovedFile, "moves: an old copy follows the journal once an OSD reveals it") {
+  dump("copy");
+  const uint64_t moved = finish(begin(kSecond));
+  for (auto& osd : osds) osd->stopBeating();
+  startFrom("copy", kOldCopy);
+  const Got beat = osds[0]->call([&](auto r) {
+    r.initHeartbeat().setOsd(osds[0]->id.value);
+    r.getHeartbeat().setHeldEpoch(state().map().epoch.value + 1);
+  });
+  REQUIRE(beat.code() == Errc::kOk);
+  REQUIRE(state().mapLost());
+  CHECK(chunk() == moved);
+  CHECK(state().verify().empty());
+}
+
 }  // namespace cairn::mds::test
