@@ -78,9 +78,10 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     small = [cairn, "volume", "export", "small", *here]
     check("not a socket" in refused([*small, "--socket", precious]) and sh(["cat", precious]) == "precious", "a file stays")
     check("vm1 uses" in refused([*small, "--socket", export("vm1")[1]]), "so does the socket of another export")
-    sh([*small, "--shared"])
+    shared = sh([*small, "--shared", "--socket", f"{c.root}/small.sock"])
     c.kill("nbd-small", signal.SIGTERM)
     check("--shared" in refused(small), "a volume is shared again only on request")
+    check(sh([*small, "--shared"]) == shared, "and then on its previous socket")
     c.admin("volume", "unexport", "small")
     c.admin("volume", "rm", "small")
 

@@ -131,11 +131,12 @@ Result<void> checkSameFile(const Exported& e, const Config& stored) {
   const std::string &file = stored.text("nbd.file"), &mds = stored.text("nbd.mds");
   if (file == e.file && mds == e.mds) return {};
   const bool isVolume = file == "/" + std::string(kDirectory) + "/" + e.name;
+  const std::string target =
+      e.base == machineBase() ? " --cluster " + mds : " --data " + quotedName(e.base);
   return fail(Errc::kExists, e.name + ": on this machine, that name exports " + quotedName(file) +
                                  " of the cluster at " + mds +
                                  "; to end that export: cairn volume unexport " +
-                                 (isVolume ? e.name : quotedName(file)) +
-                                 (mds == e.mds ? "" : " --cluster " + mds));
+                                 (isVolume ? e.name : quotedName(file)) + target);
 }
 
 // Clients of the other export would reconnect to the wrong file.
@@ -239,15 +240,18 @@ Result<void> exportIt(const ExportCommand& o) {
   auto lock = EmbeddedLock::take(e->base);
   TRY(lock);
   const bool running = e->process().running().has_value();
-  const bool otherwise = !o.socket.empty() || !o.listen.empty() || o.readOnly || o.shared;
+  const bool otherOptions = !o.socket.empty() || !o.listen.empty() || o.readOnly;
+  bool otherwise = otherOptions || o.shared;
   if (const auto stored = Config::load(nbdSettings(), e->config())) {
     TRY(checkSameFile(*e, *stored));
     // The migration may have ended since, and the guest may run on the other machine.
-    if (!running && !otherwise && stored->boolean("nbd.shared"))
+    const bool wasShared = stored->boolean("nbd.shared");
+    if (!running && !otherwise && wasShared && !stored->boolean("nbd.read_only"))
       return fail(Errc::kBusy, e->name +
                                    ": was last exported with --shared; give that option again, or "
                                    "first run: cairn volume unexport " +
                                    o.what);
+    if (wasShared) otherwise = otherOptions;  // --shared alone keeps the other options
   }
   if (!o.socket.empty()) TRY(checkSocketFree(*e, o.socket));
   if (running && otherwise)
