@@ -51,7 +51,8 @@ std::string whyKept(const OsdEntry& osd, const std::string& name, size_t groups)
          " placement groups. If all groups are available and `cairn fsck` lists no damage, "
          "repaired blocks are still being checked: try again in a minute. Otherwise " +
          prepare +
-         "start it and the other OSDs that are down. If its disk is gone for good, use --lose-data";
+         "start it and the other OSDs that are down. If its disk is gone for good, use --force or, "
+         "if that is refused, --lose-data";
 }
 
 }  // namespace

@@ -84,6 +84,9 @@ Task<Result<void>> Moves::redoJournal() {
   if (redone_) co_return Result<void>{};
   auto done = co_await journal_.replay([this](auto entries) { return redo(std::move(entries)); });
   redone_ = done.has_value();
+  if (!done && !std::exchange(redoFailed_, true))
+    env_.log.error("nothing is served until the journal of moves in mds.backup can be read",
+                   {{"reason", done.error().text()}});
   co_return done;
 }
 

@@ -96,6 +96,7 @@ class Moves {
   std::vector<ChunkId> unjournaled_, toRelease_;
   AsyncMutex redoing_;  // protects redone_
   bool redone_ = false;
+  bool redoFailed_ = false;  // only the first failure is logged
 };
 
 }  // namespace cairn::mds
