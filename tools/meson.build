@@ -4,7 +4,7 @@ subdir('tierd')
 
 cairn_sources = files(
   'cairn/main.cc', 'cairn/command.cc', 'cairn/output.cc', 'cairn/embedded.cc', 'cairn/find_cluster.cc', 'cairn/daemon_process.cc', 'cairn/spawn.cc',
-  'cairn/up.cc', 'cairn/mount.cc', 'cairn/cluster_view.cc', 'cairn/status.cc', 'cairn/top.cc', 'cairn/pool.cc',
+  'cairn/up.cc', 'cairn/down.cc', 'cairn/mount.cc', 'cairn/cluster_view.cc', 'cairn/status.cc', 'cairn/top.cc', 'cairn/pool.cc',
   'cairn/osd.cc', 'cairn/scrub.cc', 'cairn/snapshot.cc', 'cairn/osd_calls.cc', 'cairn/path_walk.cc', 'cairn/why.cc',
   'cairn/chunk_findings.cc', 'cairn/stored_chunks.cc', 'cairn/erasure_code.cc', 'cairn/fsck_repair.cc',
   'cairn/second_look.cc', 'cairn/snapshot_list.cc', 'cairn/fsck.cc', 'cairn/key.cc', 'cairn/mds.cc', 'cairn/view.cc')

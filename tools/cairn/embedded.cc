@@ -220,4 +220,14 @@ Result<std::string> siblingBinary(const std::string& name) {
                                    " nor on PATH; install the package " + name);
 }
 
+void step(const std::string& text) {
+  std::cout << printable(text) << std::endl;
+}
+
+std::string normalPath(const std::string& path) {
+  std::string normal = std::filesystem::absolute(path).lexically_normal().string();
+  while (normal.size() > 1 && normal.back() == '/') normal.pop_back();
+  return normal;
+}
+
 }  // namespace cairn::tools

@@ -108,4 +108,12 @@ Result<std::string> siblingBinary(const std::string& name);
 // This program's own path.
 std::string ownPath();
 
+// How long a command waits for a daemon to exit.
+inline constexpr int kStopSec = 60;
+
+// Prints one line about the progress of a command.
+void step(const std::string& text);
+// Makes `path` absolute, and removes ".", ".." and trailing slashes. Does not follow links.
+std::string normalPath(const std::string& path);
+
 }  // namespace cairn::tools

@@ -1,7 +1,5 @@
-// `cairn up` creates or starts an embedded cluster and mounts it. `cairn down` unmounts and stops
-// it.
+// `cairn up` creates or starts an embedded cluster and mounts it. `cairn osd add` extends it.
 #include <signal.h>
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -11,7 +9,6 @@
 #include <array>
 #include <chrono>
 #include <filesystem>
-#include <iostream>
 #include <thread>
 
 #include "client/fuse/mount.h"
@@ -34,7 +31,6 @@ using Words = std::vector<std::string>;  // a command line
 constexpr int kStartSec = 60;  // creating a store zeroes its log
 constexpr int kServesSec = 60;
 constexpr int kSettledSec = 5;
-constexpr int kStopSec = 60;
 constexpr uint64_t kMaxDefaultOsdBytes = 16 * kGiB;
 constexpr uint64_t kMinOsdBytes = 512 * kMiB;
 
@@ -44,19 +40,6 @@ struct UpOptions {
   bool secure = false;  // give a key to a cluster that has none
   Words classes;        // one per OSD, in order; repeated if there are more OSDs
 };
-
-void step(const std::string& text) {
-  std::cout << printable(text) << std::endl;
-}
-
-std::string absolute(const std::string& path) {
-  return std::filesystem::absolute(path).lexically_normal().string();
-}
-
-std::string trimSlash(std::string path) {
-  while (path.size() > 1 && path.back() == '/') path.pop_back();
-  return path;
-}
 
 Result<uint64_t> defaultOsdBytes(const std::string& directory, unsigned osds) {
   struct statvfs v{};
@@ -156,7 +139,7 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
     TRY(addOsds(e, osds, o.classes));
   }
   if (o.mount.empty()) return e;
-  const std::string mount = trimSlash(absolute(o.mount));
+  const std::string mount = normalPath(o.mount);
   if (!e.mount.empty() && resolved(mount) != resolved(e.mount)) {
     auto elsewhere = isMounted(e);
     TRY(elsewhere);
@@ -449,7 +432,7 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
 }
 
 Result<void> up(const UpOptions& o) {
-  std::string directory = trimSlash(absolute(o.data.empty() ? defaultDataDirectory() : o.data));
+  std::string directory = normalPath(o.data.empty() ? defaultDataDirectory() : o.data);
   while (true) {
     std::error_code ec;
     const bool made = std::filesystem::create_directories(directory, ec);
@@ -463,66 +446,8 @@ Result<void> up(const UpOptions& o) {
   }
 }
 
-Result<void> unmountAt(const std::string& mount, const DaemonProcess& process) {
-  if (!process.running()) {
-    if (!mount.empty()) client::clearDeadMount(resolved(mount));
-    return {};
-  }
-  step("unmounting " + mount);
-  const std::string point = resolved(mount), device = client::deviceOf(point);
-  if (client::isCairnMountedAt(point) && ::umount2(mount.c_str(), 0) != 0) {
-    if (errno == EBUSY)
-      return fail(Errc::kBusy, quotedName(mount) + ": in use; close what uses it (fuser -vm " +
-                                   quotedName(mount) + "), then run this again");
-    if (errno == EPERM) {
-      if (runAndWait({"fusermount3", "-u", "--", mount}) != 0)
-        return fail(
-            Errc::kBusy,
-            quotedName(mount) +
-                ": fusermount3 could not unmount it; close what uses it, then run this again");
-    } else if (errno != EINVAL && errno != ENOENT) {  // both mean that it is not mounted
-      return fail(errnoError(errno, quotedName(mount)));
-    }
-  }
-  // A bind mount, or a copy in another namespace, keeps the mount's process running. If the process
-  // ends all the same, `other` is a new mount that has been given the same device number.
-  const std::string other = client::whereMounted(device);
-  if (!other.empty() && !process.awaitEnd(1)) {
-    step("still mounted at " + other + "; programs there are disconnected in 30 s");
-  } else {
-    (void)process.awaitEnd(kStopSec);
-  }
-  TRY(process.stop(SIGTERM, kStopSec));  // if it still runs
-  if (const std::string error = process.exitError(); !error.empty())
-    printError(Error(Errc::kIo, quotedName(mount) + ": not all writes were stored: " + error));
-  return {};
-}
-
-Result<void> down(const std::string& data) {
-  std::string directory = trimSlash(absolute(data.empty() ? defaultDataDirectory() : data));
-  auto lock = EmbeddedLock::take(directory);
-  TRY(lock);
-  auto loaded = Embedded::load(directory);
-  TRY(loaded);
-  const Embedded& e = *loaded;
-  TRY(volume::stopExports(e));
-  TRY(unmountAt(e.mount, DaemonProcess(e, "mount")));
-  TRY(DaemonProcess(e, "tierd").stop(SIGTERM, kStopSec));
-  // Stop the MDS first, or it would hand the groups of each stopped OSD to those that stop next.
-  DaemonProcess mds(e, "mds");
-  if (mds.running()) step("stopping the metadata server");
-  TRY(mds.stop(SIGTERM, kStopSec));
-  for (const auto& o : e.osds) {
-    DaemonProcess process(e, "osd" + std::to_string(o.number));
-    if (process.running()) step("stopping osd" + std::to_string(o.number));
-    TRY(process.stop(SIGTERM, kStopSec));
-  }
-  step("The cluster is down; its data stays in " + quotedName(directory) + ".");
-  return {};
-}
-
 Result<void> add(const std::string& data, unsigned count, const std::string& deviceClass) {
-  std::string directory = trimSlash(absolute(data.empty() ? defaultDataDirectory() : data));
+  std::string directory = normalPath(data.empty() ? defaultDataDirectory() : data);
   auto lock = EmbeddedLock::take(directory);
   TRY(lock);
   auto loaded = Embedded::load(directory);
@@ -597,16 +522,6 @@ void addOsdAddCommand(CLI::App& osd, int& exitCode) {
       ->check(CLI::IsMember({"ssd", "hdd"}))
       ->type_name("CLASS");
   c->callback([o, &exitCode] { exitCode = reported(add(o->data, o->count, o->deviceClass)); });
-}
-
-void addDownCommand(CLI::App& app, int& exitCode) {
-  auto data = std::make_shared<std::string>();
-  auto* c =
-      app.add_subcommand("down", "Flush, unmount and stop an embedded cluster; the data stays");
-  c->add_option("--data", *data,
-                "Where its daemons keep everything (default: ~/.local/share/cairn)")
-      ->type_name("DIR");
-  c->callback([data, &exitCode] { exitCode = reported(down(*data)); });
 }
 
 }  // namespace cairn::tools
