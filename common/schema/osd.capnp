@@ -41,6 +41,8 @@ struct OsdRequest {
     awaited @22 :Void;     # from tools: members of the group whose replies this OSD awaits; answered at once
     seals @25 :Void;       # from tools: the seals of the audit trail that this OSD keeps
     recentReads @28 :UInt64; # from tools: chunks that clients read within so many milliseconds
+    offer @29 :UInt8;      # from a former member, to the primary: it still has old data of this shard. Answer: needed
+    salvage @30 :Salvage;  # from the primary, to any OSD. Answer: read, or checksum if the block is damaged
   }
   session @13 :UInt64;     # of the client that asks; 0 for daemons. A fenced one -> kSessionExpired (ClusterMap.fence)
   mapEpoch @14 :UInt64;    # an OSD with an older map gets a newer one before it serves this
@@ -138,6 +140,13 @@ struct Places {
   to @2 :UInt32;
 }
 
+struct Salvage {
+  # One block as the receiver has it, however old.
+  chunk @0 :UInt64;
+  block @1 :UInt32;
+  shard @2 :UInt8;         # 0 in replicated pools
+}
+
 struct Inventory {
   after @0 :UInt64;        # chunk id
   limit @1 :UInt32;
@@ -162,6 +171,8 @@ struct OsdReply {
     incarnation @13 :UInt64;   # as in Heartbeat
     seals @14 :Data;       # one after the other (common/audit/FORMAT.md)
     recentReads @16 :List(RecentRead);
+    needed @17 :Bool;      # the group may have lost blocks: keep the data, and offer it again
+    checksum @18 :UInt32;  # the CRC32C that the damaged block was written with
   }
   pgEpoch @6 :UInt64;      # ours, also with kStaleEpoch
   nearlyFull @11 :Bool;    # this store or, from a primary, a member's store is nearly full: do not buffer writes to

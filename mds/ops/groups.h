@@ -68,8 +68,8 @@
 // Away (ClusterState.away): OSDs that left `osds` and have not been in sync since. These OSDs keep
 // their data, even if the group has replaced them. When an away OSD returns, there are two cases:
 //   - The OSD is in the target. It then needs only the changes that it missed.
-//   - The OSD is not in the target. It is dropped from `away`, and then deletes its data of the
-//     group (osd/service/recovery.cc).
+//   - The OSD is not in the target. It is dropped from `away`. It deletes its data of the group
+//     once the group has full redundancy and no damage (osd/service/salvager.h).
 #pragma once
 
 #include "mds/cluster/placement.h"

@@ -40,19 +40,13 @@ size_t lastCopies(const ClusterState& cluster, OsdId id,
   return n;
 }
 
-// An OSD that starts while it is out deletes the groups that others have taken over (groups.h).
-// Marking it in gives it back nearly all of these groups, but not every one: hence the backup.
-std::string whyKept(const OsdEntry& osd, const std::string& name, size_t groups) {
-  const std::string prepare = osd.in ? ""
-                                     : "back up its store, run `cairn osd in " +
-                                           std::to_string(osd.id.value) + "`, and only then ";
+std::string whyKept(const std::string& name, size_t groups) {
   return name + " may hold the last good copy of blocks that are damaged elsewhere, in " +
          std::to_string(groups) +
          " placement groups. If all groups are available and `cairn fsck` lists no damage, "
-         "repaired blocks are still being checked: try again in a minute. Otherwise " +
-         prepare +
-         "start it and the other OSDs that are down. If its disk is gone for good, use --force or, "
-         "if that is refused, --lose-data";
+         "repaired blocks are still being checked: try again in a minute. Otherwise start it and "
+         "the other OSDs that are down. If its disk is gone for good, use --force or, if that is "
+         "refused, --lose-data";
 }
 
 }  // namespace
@@ -69,7 +63,7 @@ Result<void> osdRemove(OpContext& ctx, schema::OsdRemove::Reader args) {
   ClusterState& cluster = ctx.changeCluster();
   if (const size_t last = lastCopies(cluster, id, args.getDamaged());
       last > 0 && !args.getLoseData())
-    return fail(Errc::kBusy, whyKept(*osd, name, last));
+    return fail(Errc::kBusy, whyKept(name, last));
   const MapEpoch next(cluster.map.epoch.value + 1);
   size_t needed = 0, lost = 0;
   std::string pools;

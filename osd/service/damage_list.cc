@@ -46,6 +46,16 @@ std::vector<ChunkId> DamageList::suspects(GroupId group, ChunkId after, size_t l
   return out;
 }
 
+bool DamageList::hasAsked(const GroupRef& group, MapEpoch epoch) const {
+  auto asked = asked_.find(group->id);
+  return asked != asked_.end() && asked->second.group.lock() == group &&
+         asked->second.epoch == epoch;
+}
+
+bool DamageList::isIntact(const GroupRef& group) const {
+  return hasAsked(group, groups_.lists(group->id)->epoch) && suspects(group->id, {}, 1).empty();
+}
+
 std::set<GroupId> DamageList::damagedGroups(size_t limit) const {
   auto isMember = [&](GroupId id) {
     const PlacementGroup* lists = groups_.lists(id);
@@ -75,6 +85,10 @@ void DamageList::suspect(GroupId group, ChunkId chunk, BlockRange blocks) {
 void DamageList::changed(ChunkId chunk) {
   if (suspects_.empty()) return;
   if (auto at = suspects_.find(chunk); at != suspects_.end()) at->second.due = true;
+}
+
+void DamageList::checkAgain(GroupId group) {
+  for (auto& [chunk, s] : suspects_) s.due |= s.group == group;
 }
 
 bool DamageList::looked(GroupId group, ChunkId chunk, std::vector<BlockRange> lost) {
@@ -192,11 +206,8 @@ Task<void> DamageList::run(Look look) {
       // A member that became in-sync may have valid copies of lost blocks. The epoch also
       // shows a member that has left and returned since the last round.
       const MapEpoch epoch = lists->epoch;
-      if (auto asked = asked_.find(id); asked != asked_.end() &&
-                                        asked->second.group.lock() == group &&
-                                        asked->second.epoch == epoch)
-        continue;
-      for (auto& [chunk, s] : suspects_) s.due |= s.group == id;
+      if (hasAsked(group, epoch)) continue;
+      checkAgain(id);
       Result<void> done = fail(Errc::kBadMessage, "a member's answer is not readable");
       try {
         done = co_await askMembers(group);

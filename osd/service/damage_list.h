@@ -6,7 +6,7 @@
 // checked:
 //   - The primary deep-scrubs the chunk. Blocks that it cannot repair are *lost*. The primary
 //     repeats the scrub when the chunk changes. It also repeats the scrub when a member becomes
-//     in-sync, because that member may have the lost blocks.
+//     in-sync or a former member offers its data, because that OSD may have the lost blocks.
 //   - Any other member only reads its own blocks again. Usually the primary has already repaired
 //     these blocks. The member repeats the read when the chunk or the group's epoch changes.
 //
@@ -58,6 +58,9 @@ class DamageList {
   // The group's suspects whose ids are greater than `after`, ascending. This OSD need not lead the
   // group.
   [[nodiscard]] std::vector<ChunkId> suspects(GroupId group, ChunkId after, size_t limit) const;
+  // True if all in-sync members have listed their suspects, and the group has none. Requires: this
+  // OSD leads the group.
+  [[nodiscard]] bool isIntact(const GroupRef& group) const;
 
   // Makes the chunk a suspect. Call it in either of these cases:
   //   - Some of `blocks` are unreadable on this OSD.
@@ -65,6 +68,8 @@ class DamageList {
   void suspect(GroupId group, ChunkId chunk, BlockRange blocks);
   // Reports that the chunk was written, zeroed or removed.
   void changed(ChunkId chunk);
+  // Schedules another check of the group's suspects.
+  void checkAgain(GroupId group);
   // Records the result of the primary's check of the whole chunk. `lost` lists the blocks that the
   // check found to be lost. Returns true if the call adds the chunk to lost().
   bool looked(GroupId group, ChunkId chunk, std::vector<BlockRange> lost);
@@ -84,6 +89,7 @@ class DamageList {
     bool due = true;    // true if the chunk needs a check
     TimePoint notBefore{};
   };
+  [[nodiscard]] bool hasAsked(const GroupRef& group, MapEpoch epoch) const;
   Task<Result<void>> askMembers(GroupRef group);
   Task<Result<void>> lookAt(ChunkId chunk, GroupId group, const Look& look);
   void keep(ChunkId chunk);

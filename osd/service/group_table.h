@@ -47,7 +47,7 @@ struct Sharing;  // sharer.cc
 // A member that is being brought up to date.
 struct Joiner {
   OsdId id;
-  uint8_t shard = 0;  // its assigned shard; if that changes, recovery restarts
+  uint8_t shard = 0;         // its assigned shard; if that changes, recovery restarts
   uint64_t incarnation = 0;  // the run of its daemon that the fields below describe
   // Once `tracked` is set, every mutation either reaches the joiner or adds the changed chunk to
   // `behind`.
@@ -128,6 +128,8 @@ class Group {
   // The members whose data was made equal to the primary's, at activation or by a later recovery.
   std::vector<OsdId> inSync;
   std::map<OsdId, std::shared_ptr<Joiner>> joiners;
+  // OSDs that have offered old data of the group, each with the shard that it has (salvager.h).
+  std::set<std::pair<OsdId, uint8_t>> formerMembers;
   const std::shared_ptr<UnderWay> mutations;
   // A store records each removal of a chunk, and later forgets (trims) that record. `trimmed` is
   // the greatest GroupState::trimmed of the in-sync members. So some in-sync member may have

@@ -50,11 +50,10 @@ Task<Result<void>> Healer::take(GroupRef group, ChunkId chunk, uint32_t block, O
 }
 
 Task<Result<void>> Healer::repair(const GroupRef& group, ChunkId chunk, uint32_t block,
-                                  ReadData good, OsdId from) {
+                                  ReadData good) {
   CO_TRY(co_await put(group, chunk, block, std::move(good)));
   ++probe_.healed;
-  env_.log.warning("a damaged block was repaired",
-                   {{"chunk", chunk.value}, {"block", block}, {"from_osd", from.value}});
+  env_.log.warning("a damaged block was repaired", {{"chunk", chunk.value}, {"block", block}});
   co_return Result<void>{};
 }
 
@@ -63,22 +62,15 @@ Task<Result<void>> Healer::healBlock(const GroupRef& group, ChunkId chunk, uint3
   if (group->over || lists == nullptr)
     co_return fail(Errc::kStaleEpoch, "not the primary any more");
   const std::vector<OsdId> others(lists->osds.begin() + 1, lists->osds.end());
-  const std::vector<OsdId> joiners = lists->joining;
   std::optional<Error> unheard;
   for (OsdId other : others) {
     auto good = co_await fetch(group, chunk, block, other);
-    if (good) co_return co_await repair(group, chunk, block, std::move(*good), other);
+    if (good) co_return co_await repair(group, chunk, block, std::move(*good));
     const Errc code = good.error().code;
     if (code != Errc::kCorrupt && code != Errc::kIo) unheard = std::move(good).error();
   }
-  // A joiner's block may be stale. It is right if it has the checksum that ours should have.
-  const auto wanted = store_.checksum(chunk, block);
-  CO_TRY(wanted);
-  for (OsdId joiner : joiners) {
-    auto theirs = co_await fetch(group, chunk, block, joiner);
-    if (theirs && !theirs->hole && theirs->crcs.front() == *wanted)
-      co_return co_await repair(group, chunk, block, std::move(*theirs), joiner);
-  }
+  if (ShardRows found = co_await salvager_.salvage(group, chunk, block); !found.empty())
+    co_return co_await repair(group, chunk, block, std::move(found.at(0)));
   const std::string what = "block " + std::to_string(block) + " of chunk " +
                            std::to_string(chunk.value) + " is damaged, and ";
   if (unheard)

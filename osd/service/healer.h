@@ -1,4 +1,4 @@
-// Repairs the primary's damaged blocks: fetches them from another member and rewrites them.
+// Repairs the primary's damaged blocks: fetches them from another OSD and rewrites them.
 #pragma once
 
 #include <functional>
@@ -7,6 +7,7 @@
 #include "osd/service/block_range.h"
 #include "osd/service/group_table.h"
 #include "osd/service/member_calls.h"
+#include "osd/service/salvager.h"
 #include "osd/store.h"
 
 namespace cairn::osd {
@@ -16,12 +17,13 @@ class Healer {
   // The references must outlive the Healer. `onStoreError` is called when the store stops accepting
   // mutations. `onLost` is called for a block if no member has a valid copy of that block.
   using OnLost = std::function<void(GroupId, ChunkId, BlockRange)>;
-  Healer(Env& env, Store& store, const GroupTable& groups, MemberCalls& members, Probe& probe,
-         std::function<void(const Error&)> onStoreError, OnLost onLost)
+  Healer(Env& env, Store& store, const GroupTable& groups, MemberCalls& members, Salvager& salvager,
+         Probe& probe, std::function<void(const Error&)> onStoreError, OnLost onLost)
       : env_(env),
         store_(store),
         groups_(groups),
         members_(members),
+        salvager_(salvager),
         probe_(probe),
         onStoreError_(std::move(onStoreError)),
         onLost_(std::move(onLost)) {}
@@ -39,8 +41,7 @@ class Healer {
 
  private:
   Task<Result<void>> healBlock(const GroupRef& group, ChunkId chunk, uint32_t block);
-  Task<Result<void>> repair(const GroupRef& group, ChunkId chunk, uint32_t block, ReadData good,
-                            OsdId from);
+  Task<Result<void>> repair(const GroupRef& group, ChunkId chunk, uint32_t block, ReadData good);
   Task<Result<ReadData>> fetch(const GroupRef& group, ChunkId chunk, uint32_t block, OsdId member);
   Task<Result<void>> put(const GroupRef& group, ChunkId chunk, uint32_t block, ReadData good);
 
@@ -48,6 +49,7 @@ class Healer {
   Store& store_;
   const GroupTable& groups_;
   MemberCalls& members_;
+  Salvager& salvager_;
   Probe& probe_;
   std::function<void(const Error&)> onStoreError_;
   OnLost onLost_;

@@ -19,6 +19,21 @@ void setRange(Builder request, ChunkId chunk, uint32_t offset, uint32_t length) 
   request.setOffset(offset);
   request.setLength(length);
 }
+
+Result<ReadData> verifiedRead(const InMessage& answer, uint32_t offset, uint32_t length) {
+  auto reply = answer.body<schema::OsdReply>();
+  if (!reply.isRead()) return fail(Errc::kBadMessage, "unexpected answer to a request for data");
+  auto got = reply.getRead();
+  ReadData out;
+  out.version = ChunkVersion{got.getVersion()};
+  out.hole = got.getHole();
+  if (out.hole) return out;
+  const Bytes crcs = asBytes(got.getCrcs());
+  TRY(checkPayload(offset, length, answer.payload(), crcs));
+  out.data = answer.payload();
+  out.crcs = toCrcs(crcs);
+  return out;
+}
 }  // namespace
 
 BlockHash hashOf(Bytes block) {
@@ -152,18 +167,33 @@ Task<Result<ReadData>> MemberCalls::fetch(OsdId to, GroupId group, ChunkId chunk
   setRange(m.body<schema::OsdRequest>().initFetch(), chunk, offset, length);
   auto answer = co_await call(to, group, std::move(m));
   CO_TRY(answer);
+  co_return verifiedRead(*answer, offset, length);
+}
+
+Task<Result<HeldBlock>> MemberCalls::salvage(Holder from, GroupId group, ChunkId chunk,
+                                             uint32_t block) {
+  OutMessage m;
+  auto request = m.body<schema::OsdRequest>().initSalvage();
+  request.setChunk(chunk.value);
+  request.setBlock(block);
+  request.setShard(from.shard);
+  auto answer = co_await call(from.id, group, std::move(m));
+  CO_TRY(answer);
+  if (auto reply = answer->body<schema::OsdReply>(); reply.isChecksum())
+    co_return HeldBlock{std::nullopt, reply.getChecksum()};
+  auto data = verifiedRead(*answer, static_cast<uint32_t>(block * kBlockSize), kBlockSize);
+  CO_TRY(data);
+  co_return HeldBlock{std::move(*data), 0};
+}
+
+Task<Result<bool>> MemberCalls::offer(OsdId primary, GroupId group, uint8_t shard) {
+  OutMessage m;
+  m.body<schema::OsdRequest>().setOffer(shard);
+  auto answer = co_await call(primary, group, std::move(m));
+  CO_TRY(answer);
   auto reply = answer->body<schema::OsdReply>();
-  if (!reply.isRead()) co_return fail(Errc::kBadMessage, "unexpected answer to a fetch request");
-  auto got = reply.getRead();
-  ReadData out;
-  out.version = ChunkVersion{got.getVersion()};
-  out.hole = got.getHole();
-  if (out.hole) co_return out;
-  const Bytes crcs = asBytes(got.getCrcs());
-  CO_TRY(checkPayload(offset, length, answer->payload(), crcs));
-  out.data = answer->payload();
-  out.crcs = toCrcs(crcs);
-  co_return out;
+  if (!reply.isNeeded()) co_return fail(Errc::kBadMessage, "unexpected answer to an offer");
+  co_return reply.getNeeded();
 }
 
 Task<Result<std::vector<std::pair<uint32_t, uint32_t>>>> MemberCalls::extents(OsdId to,

@@ -11,6 +11,7 @@
 #include <array>
 #include <list>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "common/base/env.h"
@@ -49,6 +50,12 @@ struct MemberDigest {
   ChunkVersion version;
   uint32_t end = 0;               // end of the chunk's last stored block, in bytes
   std::vector<BlockHash> hashes;  // one per block of the requested range
+};
+
+// One block of an OSD's copy or shard.
+struct HeldBlock {
+  std::optional<ReadData> data;  // nullopt if the block is damaged
+  uint32_t checksum = 0;         // if it is damaged: the CRC32C that it was written with
 };
 
 // A member and the shard that we expect it to hold. In a replicated pool all hold shard 0.
@@ -93,6 +100,10 @@ class MemberCalls {
   Task<Result<std::vector<StagedOp>>> staged(OsdId to, GroupId group, ChunkId chunk);
   // The group's chunks in which the member found unreadable blocks.
   Task<Result<std::vector<ChunkId>>> suspects(OsdId to, GroupId group);
+  // The two requests of salvager.h. salvage() may go to an OSD that is not a member. offer() goes
+  // from a former member to the primary, and returns true if the primary needs the data.
+  Task<Result<HeldBlock>> salvage(Holder from, GroupId group, ChunkId chunk, uint32_t block);
+  Task<Result<bool>> offer(OsdId primary, GroupId group, uint8_t shard);
 
   // The in-sync members whose reply we are waiting for, each with the time when the wait began. If
   // a request ends with kUnavailable, for example by a timeout, the member stays listed until it

@@ -38,6 +38,7 @@ osd_sources += files(
   'replicator.cc',
   'request_checks.cc',
   'request_gate.cc',
+  'salvager.cc',
   'scrubber.cc',
   'service.cc',
   'service_client.cc',

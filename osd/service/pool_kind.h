@@ -16,6 +16,7 @@ class DamageList;
 class Equalizer;
 class Membership;
 class Replicator;
+class Salvager;
 class Throttle;
 
 // The parts of the service that both kinds use. All parts outlive the PoolKind objects.
@@ -32,6 +33,7 @@ struct PoolParts {
   Replicator& replicator;
   Throttle& throttle;
   DamageList& damage;
+  Salvager& salvager;
   Probe& probe;
 };
 

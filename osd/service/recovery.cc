@@ -23,8 +23,9 @@ constexpr size_t kLookedUpAtOnce = 64;
 
 Recovery::Recovery(Env& env, Store& store, ChunkTable& chunks, MapState& map, GroupTable& groups,
                    MemberCalls& members, Peers& peers, Membership& membership,
-                   Replicator& replicator, Sharer& sharer, const StagedSlots& slots,
-                   SlotSweeper& sweeper, std::function<void(const Error&)> onStoreError)
+                   Replicator& replicator, Sharer& sharer, Salvager& salvager,
+                   const StagedSlots& slots, SlotSweeper& sweeper,
+                   std::function<void(const Error&)> onStoreError)
     : env_(env),
       store_(store),
       chunks_(chunks),
@@ -35,6 +36,7 @@ Recovery::Recovery(Env& env, Store& store, ChunkTable& chunks, MapState& map, Gr
       membership_(membership),
       replicator_(replicator),
       sharer_(sharer),
+      salvager_(salvager),
       slots_(slots),
       sweeper_(sweeper),
       onStoreError_(std::move(onStoreError)),
@@ -290,6 +292,7 @@ Task<void> Recovery::tidy() {
   co_await tidyStaged();
   auto known = store_.groups();
   if (!known) co_return;
+  std::set<OsdId> silent;
   for (GroupId id : *known) {
     if (stopped_) co_return;
     const PlacementGroup* lists = groups_.lists(onWire(id));
@@ -306,20 +309,41 @@ Task<void> Recovery::tidy() {
       if (auto done = co_await drop(id); !done) onStoreError_(done.error());
       continue;
     }
-    if (lists->inSync() < groups_.pool(id)->width() || !lists->joining.empty()) {
+    const bool full = hasFullRedundancy(*lists, id);
+    if (!full) {
       left_.erase(id);
       settled_.erase(id);
-      continue;
     }
-    if (std::ranges::count(lists->osds, map_.self()) == 0 ||
-        lists->shardOf(map_.self()) != shardOf(id)) {
-      co_await dropIfLeft(id);
-    } else if (left_.erase(id) != 0) {
-      continue;
-    } else if (!forgetRemovals(id)) {
+    if (hasLeft(*lists, id))
+      co_await offerOrDrop(id, silent);
+    else if (full && left_.erase(id) == 0 && !forgetRemovals(id))
       co_return;
-    }
   }
+}
+
+bool Recovery::hasLeft(const PlacementGroup& lists, GroupId stored) const {
+  const bool member = std::ranges::count(lists.osds, map_.self()) != 0 ||
+                      std::ranges::count(lists.joining, map_.self()) != 0;
+  return !member || lists.shardOf(map_.self()) != shardOf(stored);
+}
+
+bool Recovery::hasFullRedundancy(const PlacementGroup& lists, GroupId stored) const {
+  return lists.inSync() >= groups_.pool(stored)->width() && lists.joining.empty();
+}
+
+// `silent` collects the primaries that did not answer, so that each delays a round only once.
+Task<void> Recovery::offerOrDrop(GroupId stored, std::set<OsdId>& silent) {
+  const PlacementGroup before = *groups_.lists(onWire(stored));
+  if (before.osds.empty()) co_return;
+  const OsdId primary = before.osds.front();
+  const OsdEntry* entry = map_.map()->osd(primary);
+  if (entry == nullptr || !entry->up || silent.contains(primary)) co_return;
+  const auto needed = co_await salvager_.offer(onWire(stored), shardOf(stored));
+  if (!needed) silent.insert(primary);
+  const PlacementGroup* lists = groups_.lists(onWire(stored));
+  if (stopped_ || needed.value_or(true) || lists == nullptr || lists->epoch != before.epoch)
+    co_return;
+  if (hasFullRedundancy(*lists, stored)) co_await dropIfLeft(stored);
 }
 
 // Trims up to the number that was committed kLeftFor ago. Every member has received that number, or
@@ -349,6 +373,7 @@ Task<Result<void>> Recovery::drop(GroupId stored) {
       {{"pool", group.pool.value}, {"group", group.pg.value}, {"shard", shardOf(stored)}});
   dropping_.insert(stored);
   co_await replicator_.applied(group);
+  co_await salvager_.drain();
   auto done = co_await store_.dropGroup(stored);
   dropping_.erase(stored);
   left_.erase(stored);

@@ -1,6 +1,6 @@
 // Brings joiners up to date in the groups of which this OSD is the primary. A joiner is a member
 // that is new, or was away, or failed to apply a mutation. Recovery also frees the local data of
-// groups that this OSD has left.
+// groups that this OSD has left, unless their primary may need it (salvager.h).
 //
 // A group's changes are numbered. Each member stores a *committed number*: each change up to that
 // number had the same outcome on all in-sync members. The primary recovers a joiner in four steps:
@@ -32,6 +32,7 @@
 #include "osd/service/group_table.h"
 #include "osd/service/membership.h"
 #include "osd/service/replicator.h"
+#include "osd/service/salvager.h"
 #include "osd/service/sharer.h"
 
 namespace cairn::osd {
@@ -41,7 +42,7 @@ class Recovery {
   // The references must outlive this object.
   Recovery(Env& env, Store& store, ChunkTable& chunks, MapState& map, GroupTable& groups,
            MemberCalls& members, Peers& peers, Membership& membership, Replicator& replicator,
-           Sharer& sharer, const StagedSlots& slots, SlotSweeper& sweeper,
+           Sharer& sharer, Salvager& salvager, const StagedSlots& slots, SlotSweeper& sweeper,
            std::function<void(const Error&)> onStoreError);
   Recovery(const Recovery&) = delete;
   Recovery& operator=(const Recovery&) = delete;
@@ -76,6 +77,9 @@ class Recovery {
   Task<Result<void>> work(GroupRef group, JoinerRef joiner);
   Task<void> tidyOnce();
   Task<void> tidy();
+  [[nodiscard]] bool hasLeft(const PlacementGroup& lists, GroupId stored) const;
+  [[nodiscard]] bool hasFullRedundancy(const PlacementGroup& lists, GroupId stored) const;
+  Task<void> offerOrDrop(GroupId stored, std::set<OsdId>& silent);
   Result<void> forgetRemovals(GroupId id);
   Task<void> dropIfLeft(GroupId stored);
   Task<Result<void>> drop(GroupId stored);
@@ -92,6 +96,7 @@ class Recovery {
   Membership& membership_;
   Replicator& replicator_;
   Sharer& sharer_;
+  Salvager& salvager_;
   const StagedSlots& slots_;
   SlotSweeper& sweeper_;
   const std::function<void(const Error&)> onStoreError_;

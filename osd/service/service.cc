@@ -48,21 +48,23 @@ Service::Service(Env& env, ServiceOptions options, Store& store, MapState& map, 
       members_(env, options.memberTimeout, groups_, peers_, probe_),
       membership_(env, map, groups_, source),
       damage_(env, store, chunks_, map, groups_, members_, throttle_),
-      healer_(env, store, groups_, members_, probe_, onStoreError_,
+      shards_(env, store, map, groups_, members_),
+      salvager_(env, store, chunks_, map, groups_, members_, shards_, damage_,
+                [this](GroupId stored) { return recovery_.dropping(stored); }),
+      healer_(env, store, groups_, members_, salvager_, probe_, onStoreError_,
               [this](GroupId group, ChunkId chunk, BlockRange blocks) {
                 damage_.suspect(group, chunk, blocks);
               }),
       equalizer_(env, store, chunks_, map, members_, healer_),
       replicator_(env, store, map, groups_, source, members_, membership_, equalizer_,
                   onStoreError_),
-      shards_(env, store, map, groups_, members_),
       sweeper_(env, groups_, replicator_, slots_),
       replicated_(poolParts(), healer_),
       erasure_(poolParts(), shards_, slots_, sweeper_, onStoreError_),
       sharer_(env, store, chunks_, map, groups_, members_, equalizer_, shards_, throttle_),
       peering_(env, store, map, groups_, source, members_, membership_, replicator_, onStoreError_),
       recovery_(env, store, chunks_, map, groups_, members_, peers_, membership_, replicator_,
-                sharer_, slots_, sweeper_, onStoreError_),
+                sharer_, salvager_, slots_, sweeper_, onStoreError_),
       scrubber_(env, options.scrub, store, map, groups_, members_, damage_),
       quiet_(env.reactor),
       named_(env.reactor),
@@ -72,8 +74,8 @@ Service::Service(Env& env, ServiceOptions options, Store& store, MapState& map, 
 }
 
 PoolParts Service::poolParts() {
-  return {env_,        store_,     chunks_,     map_,      groups_, gate_, members_,
-          membership_, equalizer_, replicator_, throttle_, damage_, probe_};
+  return {env_,        store_,     chunks_,     map_,      groups_, gate_,     members_,
+          membership_, equalizer_, replicator_, throttle_, damage_, salvager_, probe_};
 }
 
 Service::~Service() {
@@ -347,6 +349,11 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
     case schema::OsdRequest::PLACES:
       co_return co_await timed(probe_.places, clock,
                                fromStore(places(ctx, body.getPlaces(), peer.identity())));
+    case schema::OsdRequest::OFFER:
+      co_return offer(ctx, body.getOffer(), peer.identity());
+    case schema::OsdRequest::SALVAGE:
+      co_return co_await timed(probe_.fetch, clock,
+                               fromStore(salvage(ctx, body.getSalvage(), peer.identity())));
     case schema::OsdRequest::AWAITED:
       co_return awaited(ctx);
     case schema::OsdRequest::RECENT_READS: {

@@ -141,6 +141,10 @@ class Service final : public RpcHandler {
   // kStaleEpoch if the sender is not the group's primary, or if the sender is this OSD.
   Result<void> checkPrimary(const Placement& at, const Identity& sender) const;
 
+  // ---- Requests between the primary and an OSD that need not be a member (salvager.h) ----
+  Result<OutMessage> offer(const Context& ctx, uint8_t shard, Identity sender);
+  Task<Result<OutMessage>> salvage(Context ctx, schema::Salvage::Reader request, Identity sender);
+
   // ---- Requests from any sender ----
   Task<Result<OutMessage>> stat(Context ctx, schema::Stat::Reader of);
   Result<OutMessage> list(schema::Inventory::Reader what);
@@ -171,10 +175,11 @@ class Service final : public RpcHandler {
   MemberCalls members_;
   Membership membership_;
   DamageList damage_;
+  ShardReader shards_;
+  Salvager salvager_;
   Healer healer_;
   Equalizer equalizer_;
   Replicator replicator_;
-  ShardReader shards_;
   StagedSlots slots_;
   SlotSweeper sweeper_;
   ReplicatedPool replicated_;

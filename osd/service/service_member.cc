@@ -1,4 +1,5 @@
-// Requests from a group's primary to this OSD as a member. Administrators may also request digests.
+// Requests between a group's primary and its members, present or former. Administrators may also
+// request digests.
 #include <algorithm>
 #include <cstring>
 
@@ -12,6 +13,15 @@ namespace cairn::osd {
 namespace {
 constexpr uint32_t kMaxChanges = 4096;
 constexpr uint32_t kMaxSizes = 256;  // each needs a lookup of a chunk header
+
+Result<void> checkSalvage(const Pool* pool, uint8_t shard, const Identity& sender) {
+  if (sender.role != schema::Hello::Role::OSD)
+    return fail(Errc::kPermission, "only OSDs may offer or request old data");
+  if (pool == nullptr) return fail(Errc::kStaleEpoch, "the pool is not in the map");
+  if (shard >= (pool->erasureCoded() ? pool->width() : 1))
+    return fail(Errc::kInvalid, "the pool has no shard " + std::to_string(shard));
+  return {};
+}
 }  // namespace
 
 Result<void> Service::checkPrimary(const Placement& at, const Identity& sender) const {
@@ -213,6 +223,34 @@ Task<Result<OutMessage>> Service::shardExtents(Context ctx, ChunkId chunk, uint3
   CO_TRY(checkPrimary(served->at, sender));
   const ChunkId stored = inStore(chunk, served->at.group->shardOf(map_.self()));
   co_return answerExtents(gate_.reply(ctx.target), store_, stored, offset);
+}
+
+Result<OutMessage> Service::offer(const Context& ctx, uint8_t shard, Identity sender) {
+  const GroupId group{ctx.target.pool, ctx.target.pg};
+  TRY(checkSalvage(groups_.pool(group), shard, sender));
+  const Holder from(OsdId{static_cast<uint32_t>(sender.peer)}, shard);
+  OutMessage out;
+  out.body<schema::OsdReply>().setNeeded(salvager_.offered(group, ctx.target.epoch, from));
+  return out;
+}
+
+// Needs neither a lease nor the sender's epoch: the sender verifies the data.
+Task<Result<OutMessage>> Service::salvage(Context ctx, schema::Salvage::Reader request,
+                                          Identity sender) {
+  const GroupId group{ctx.target.pool, ctx.target.pg};
+  const ChunkId chunk{request.getChunk()};
+  CO_TRY(checkSalvage(groups_.pool(group), request.getShard(), sender));
+  CO_TRY(MapState::checkChunk({map_.map(), nullptr}, ctx.target, chunk));
+  if (request.getBlock() >= kBlocksPerChunk)
+    co_return fail(Errc::kInvalid, "the block is not within a chunk");
+  auto held = co_await salvager_.serve(group, chunk, request.getShard(), request.getBlock());
+  CO_TRY(held);
+  OutMessage out;
+  if (held->data)
+    fillRead(out, std::move(*held->data));
+  else
+    out.body<schema::OsdReply>().setChecksum(held->checksum);
+  co_return out;
 }
 
 }  // namespace cairn::osd

@@ -18,6 +18,23 @@ def flip(cluster, name, block):
         store.flush()
 
 
+def holders(cluster, block):
+    """The OSDs that store the block."""
+    found = []
+    for name in cluster.osd_names():
+        with open(os.path.join(cluster.data, name, "block"), "r+b") as f, mmap.mmap(f.fileno(), 0) as store:
+            if store.find(block) > 0:
+                found.append(name)
+    return found
+
+
+def stored(path):
+    """The file's contents, not from a cache. None if they are lost."""
+    read = subprocess.run(["dd", f"if={path}", "iflag=direct", "bs=1M"], capture_output=True, timeout=60, check=False)
+    check(read.returncode == 0 or b"Input/output error" in read.stderr, read.stderr)
+    return read.stdout if read.returncode == 0 else None
+
+
 def cairn(cluster, *words):
     told = subprocess.run([CAIRN, *words, "--data", cluster.data], text=True, capture_output=True, timeout=120, check=False)
     return told.returncode, told.stdout + told.stderr
@@ -95,4 +112,27 @@ with Cluster("disk_damage", osds=2, replicas=2, osd_size="512MiB") as c:
     c.up()
     with open(path, "rb") as f:
         check(f.read() == data, "the file is whole")
+
+with Cluster("disk_damage", osds=4, replicas=2, osd_size="512MiB") as c:
+    c.admin("pool", "create", "stripes", "--ec", "2+1")
+    os.mkdir(os.path.join(c.mount, "stripes"))
+    c.cairn("layout", "set", os.path.join(c.mount, "stripes"), "--pool", "stripes")
+    # With copies, two OSDs hold the first block. With stripes, a second shard holds the same row one unit later.
+    for name, other in (("copies", 0), ("stripes/file", 64 << 10)):
+        say(f"{name}: a group is rebuilt from damaged data, and then its former member returns")
+        path = os.path.join(c.mount, name)
+        data = random.Random(name).randbytes(1 << 20)
+        write(path, data)
+        damaged, away = holders(c, data[:4096])[0], holders(c, data[other:other + 4096])[-1]
+        c.kill(away)
+        flip(c, damaged, data[:4096])
+        c.admin("osd", "out", away[3:])
+        eventually(lambda: c.status()["scrub"]["unrepairable"] == 1 and c.whole(), "the rebuild finds the damage", 60)
+        check(stored(path) is None, "the file cannot be read")
+        c.up()
+        eventually(lambda p=path: stored(p) is not None, "the block is repaired", 30)
+        check(stored(path) == data, "the file is whole")
+        eventually(lambda: c.status()["scrub"]["unrepairable"] == 0, "the block is not counted as lost", 30)
+        c.admin("osd", "in", away[3:])
+        eventually(c.whole, "the OSD is a member again", 60)
 say("nothing was lost, and the administrator was told")

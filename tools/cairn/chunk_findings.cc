@@ -74,7 +74,7 @@ bool isTooLong(const Pool& pool, const PlacementGroup& pg, const KnownChunk& kno
   });
 }
 
-// In a clean group only members hold chunks: other OSDs remove theirs when it becomes clean.
+// In a clean group only members hold chunks: other OSDs remove theirs, unless it has lost blocks.
 std::vector<OsdId> strays(const ClusterMap& map, const Pool& pool, const PlacementGroup& pg,
                           const std::vector<StoredChunk>& stored) {
   std::vector<OsdId> ids;

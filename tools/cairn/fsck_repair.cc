@@ -28,7 +28,9 @@ Repair untouched(Trouble trouble) {
     case Trouble::kUnclear:
       return {false, "the finding could not be confirmed: run cairn fsck again"};
     case Trouble::kStray:
-      return {false, "the OSD has not removed the copy yet: run cairn fsck again later"};
+      return {false,
+              "the OSD has not removed the copy yet, and keeps it while the group has damaged "
+              "data: run cairn fsck again later"};
     case Trouble::kDiffers:
       return {false, "no scrub of the group has made the copies equal yet: run cairn fsck again"};
     case Trouble::kLeaked:

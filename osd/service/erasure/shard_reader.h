@@ -45,11 +45,11 @@ class ShardReader {
   [[nodiscard]] const ErasureCode& code(const ShardLayout& layout);
   // The group's pool in the current map. Null if the pool is gone or is not erasure-coded.
   [[nodiscard]] const Pool* pool(const GroupId& group) const;
-
- private:
+  // Adds the shards in `missing` to `rows`. Requires: `rows` has enough shards, of `blocks` rows.
   Result<void> decode(const ShardLayout& layout, ShardSet missing, uint32_t blocks,
                       ShardRows& rows);
 
+ private:
   Env& env_;
   Store& store_;
   const MapState& map_;

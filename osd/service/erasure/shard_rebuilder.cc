@@ -230,13 +230,23 @@ Task<Result<uint64_t>> ShardRebuilder::heal(GroupRef group, ChunkId chunk, Block
     CO_TRY(high);
     co_return *low + *high;
   }
+  uint64_t written = 0;
+  if (!read) {
+    const ShardRows salvaged = co_await salvager_.salvage(group, chunk, rows.from);
+    for (const auto& [shard, data] : salvaged) {
+      auto done = co_await writeBlocks(group, chunk, shard, rows, data);
+      CO_TRY(done);
+      written += *done;
+    }
+    if (written != 0) read = co_await reader_.rows(group, chunk, held, rows);
+    if (!read && read.error().code != Errc::kCorrupt) co_return fail(read.error());
+  }
   if (!read) {
     ++probe_.unhealed;
     env_.log.error("a row is damaged on more shards than can be rebuilt",
                    {{"chunk", chunk.value}, {"row", rows.from}});
     co_return fail(read.error());
   }
-  uint64_t written = 0;
   for (const auto& [shard, data] : read->rows) {
     if ((read->damaged & ShardSet{1} << shard) == 0) continue;
     auto done = co_await writeBlocks(group, chunk, shard, rows, data);

@@ -13,6 +13,7 @@
 #include "osd/service/erasure/shard_reader.h"
 #include "osd/service/probe.h"
 #include "osd/service/replicator.h"
+#include "osd/service/salvager.h"
 #include "osd/service/throttle.h"
 
 namespace cairn::osd {
@@ -22,7 +23,7 @@ class ShardRebuilder {
   // The references must outlive this object.
   ShardRebuilder(Env& env, Store& store, ChunkTable& chunks, const MapState& map,
                  const GroupTable& groups, MemberCalls& members, Equalizer& equalizer,
-                 Replicator& replicator, ShardReader& reader, Probe& probe)
+                 Replicator& replicator, ShardReader& reader, Salvager& salvager, Probe& probe)
       : env_(env),
         store_(store),
         chunks_(chunks),
@@ -32,6 +33,7 @@ class ShardRebuilder {
         equalizer_(equalizer),
         replicator_(replicator),
         reader_(reader),
+        salvager_(salvager),
         probe_(probe) {}
 
   // Brings the shard on `member` up to date: the shard's blocks in `rows`, and the shard's chunk
@@ -88,6 +90,7 @@ class ShardRebuilder {
   Equalizer& equalizer_;
   Replicator& replicator_;
   ShardReader& reader_;
+  Salvager& salvager_;
   Probe& probe_;
 };
 

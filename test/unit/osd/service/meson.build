@@ -12,6 +12,7 @@ osd_tests += files(
   'recent_changes_test.cc',
   'recovery_test.cc',
   'replication_test.cc',
+  'salvager_test.cc',
   'scrub_test.cc',
   'service_test.cc',
   'sharer_test.cc',
