@@ -198,9 +198,12 @@ signal.pause()"""], stdout=subprocess.PIPE, text=True)
 
         say("a schedule")
         os.mkdir(disks)
-        for every in ("15m", "1d"):
-            c.cairn("snapshot", "schedule", disks, "--every", every)
-            check(every in c.admin("snapshot", "schedule", "ls"), f"every {every}")
+        check("--every" in refused("snapshot", "schedule", disks, "--keep", "5y"), "a new schedule needs an interval")
+        for option, value, stored in (("--every", "15m", ["15m", "24h7d4w"]), ("--keep", "12M5y", ["15m", "12M5y"]),
+                                      ("--every", "1d", ["1d", "12M5y"])):
+            c.cairn("snapshot", "schedule", disks, option, value)
+            listed = c.admin("snapshot", "schedule", "ls")
+            check(listed.split()[-3:-1] == stored, f"{option} changes only its own value: {listed}")
         eventually(lambda: os.listdir(f"{disks}/.snap"), "the first is taken at once")
         c.cairn("snapshot", "schedule", "rm", disks)
         c.cairn("snapshot", "rm", disks, *os.listdir(f"{disks}/.snap"))

@@ -20,6 +20,7 @@ namespace {
 
 // Allows time for clients to write back their buffered data, and for a silent client to expire.
 constexpr Duration kSnapshotPatience = 90s;
+constexpr const char* kDefaultKeep = "24h7d4w";
 
 struct SnapshotOptions {
   Target target;
@@ -27,7 +28,7 @@ struct SnapshotOptions {
   std::string dir, file;         // the parts of `path`; `file` is empty for a directory
   std::optional<Error> missing;  // `path` does not exist, but a file there may have snapshots
   std::vector<std::string> names;
-  std::string every, keep = "24h7d4w";
+  std::optional<std::string> every, keep;  // empty: not given
   uint32_t everySec = 0;
   bool json = false, size = false;
 };
@@ -251,17 +252,32 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
   co_return Result<void>{};
 }
 
+// An option that is not given keeps its stored value. Without any option, the schedule ends.
 Task<Result<void>> setSchedule(Env&, MdsConnection& mds, const SnapshotOptions& o, InodeId dir) {
   if (o.missing) co_return fail(*o.missing);
   if (!o.file.empty())
     co_return fail(
         Errc::kNotDirectory,
         quotedName(o.path) + " is not a directory; schedule snapshots of " + quotedName(o.dir));
+  uint32_t everySec = o.everySec;
+  std::string keep = o.keep.value_or(kDefaultKeep);
+  if (o.every.has_value() != o.keep.has_value()) {
+    auto stored = co_await mds.ask([](schema::MdsRequest::Builder b) { b.setSnapshotSchedules(); });
+    if (!stored) co_return fail(explained(std::move(stored).error()));
+    for (auto s : stored->body<schema::MdsReply>().getSchedules()) {
+      if (s.getDir() != dir.value) continue;
+      if (!o.every) everySec = s.getEverySec();
+      if (!o.keep) keep = s.getKeep().cStr();
+    }
+    if (everySec == 0)
+      co_return fail(Errc::kNotFound,
+                     quotedName(o.path) + " has no schedule yet; give --every too");
+  }
   auto reply = co_await mds.ask([&](schema::MdsRequest::Builder b) {
     auto s = b.initMutate().initSnapshotSchedule();
     s.setDir(dir.value);
-    s.setEverySec(o.everySec);
-    if (o.everySec != 0) s.setKeep(o.keep);
+    s.setEverySec(everySec);
+    if (everySec != 0) s.setKeep(keep);
   });
   if (reply) co_return Result<void>{};
   Error error = explained(std::move(reply).error());
@@ -356,11 +372,12 @@ Result<Duration> parseInterval(const std::string& text) {
 }
 
 int runSetSchedule(SnapshotOptions& o) {
-  auto every = parseInterval(o.every);
+  if (!o.every) return runSnapshot(o, setSchedule);
+  auto every = parseInterval(*o.every);
   if (!every || *every < 1s || *every > 366 * 24h || *every % 1s != 0s) {
     printError(Error(
         Errc::kInvalid,
-        "--every takes whole seconds up to a year, like 15m, 1h or 1d, not '" + o.every + "'"));
+        "--every takes whole seconds up to a year, like 15m, 1h or 1d, not '" + *o.every + "'"));
     return 2;
   }
   o.everySec = static_cast<uint32_t>(*every / 1s);
@@ -373,10 +390,14 @@ void addScheduleCommands(CLI::App& snapshot, int& exitCode) {
   auto o = std::make_shared<SnapshotOptions>();
   addTargetOptions(*schedule, o->target);
   schedule->add_option("DIR", o->path, "Directory on a mount");
-  schedule->add_option("--every", o->every, "How often: 15m, 1h, 1d")->type_name("TIME");
   schedule
-      ->add_option("--keep", o->keep,
-                   "How many hourly, daily and weekly snapshots to keep (default: 24h7d4w)")
+      ->add_option_function<std::string>(
+          "--every", [o](const std::string& text) { o->every = text; }, "How often: 15m, 1h, 1d")
+      ->type_name("TIME");
+  schedule
+      ->add_option_function<std::string>(
+          "--keep", [o](const std::string& text) { o->keep = text; },
+          "How many hourly, daily and weekly snapshots to keep (default: as before, or 24h7d4w)")
       ->type_name("KEEP");
   auto* ls = schedule->add_subcommand("ls", "List all schedules");
   auto l = std::make_shared<SnapshotOptions>();
@@ -390,7 +411,7 @@ void addScheduleCommands(CLI::App& snapshot, int& exitCode) {
   rm->callback([r, &exitCode] { exitCode = runSnapshot(*r, setSchedule); });
   schedule->callback([schedule, o, &exitCode] {
     if (!schedule->get_subcommands().empty()) return;
-    if (!o->path.empty() && !o->every.empty()) {
+    if (!o->path.empty() && (o->every || o->keep)) {
       exitCode = runSetSchedule(*o);
       return;
     }
