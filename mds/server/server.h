@@ -252,7 +252,12 @@ class Server final : public RpcHandler {
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   Event stopped_, snapshotRemoved_;
   Caller scheduler_;
-  std::map<InodeId, TimePoint> notBefore_;  // earliest retry of each failed schedule
+  // The latest attempts of a snapshot schedule since this server started.
+  struct ScheduleRun {
+    WallNs takenNs = 0;   // the clock at the last success
+    TimePoint notBefore;  // earliest retry after a failure
+  };
+  std::map<InodeId, ScheduleRun> scheduleRuns_;
   TaskScope scope_;
 };
 

@@ -318,16 +318,24 @@ Task<void> Server::keepSchedules() {
   constexpr Duration kLook = 1s, kAfterFailure = 1min;
   while (!co_await stopped_.waitFor(kLook)) {
     const auto all = state_.schedules();
-    std::erase_if(notBefore_, [&](const auto& entry) { return !all.contains(entry.first); });
+    std::erase_if(scheduleRuns_, [&](const auto& entry) { return !all.contains(entry.first); });
     for (const auto& [dir, schedule] : all) {
       const int64_t every = int64_t{schedule.everySec} * 1'000'000'000;
-      if (env_.reactor.wallNow() / every == schedule.lastNs / every) continue;
-      if (auto it = notBefore_.find(dir); it != notBefore_.end() && env_.reactor.now() < it->second)
+      ScheduleRun& run = scheduleRuns_[dir];
+      const WallNs now = env_.reactor.wallNow();
+      // Command times never go backwards. So after the clock was set back, `lastNs` lies in the
+      // future, even for a new snapshot. To wait for that time could stop the schedule for years.
+      if (now / every == schedule.lastNs / every ||
+          (schedule.lastNs > now && now / every == run.takenNs / every))
         continue;
+      if (env_.reactor.now() < run.notBefore) continue;
       auto done = co_await keepSchedule(dir, schedule);
       if (stopped_.isSet()) co_return;
-      if (done) continue;
-      notBefore_[dir] = env_.reactor.now() + kAfterFailure;
+      if (done) {
+        run = {.takenNs = now, .notBefore = {}};
+        continue;
+      }
+      run.notBefore = env_.reactor.now() + kAfterFailure;
       env_.log.warning("a scheduled snapshot was not taken",
                        {{"inode", dir.value}, {"reason", done.error().text()}});
     }

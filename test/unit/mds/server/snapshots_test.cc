@@ -18,6 +18,23 @@ struct World : LeaseWorld {
     admin.start(snapshot(ofDir, name), slot, 100s);
     return slot;
   }
+  void schedule(uint32_t everySec, const char* keep) {
+    const auto set = admin.call([&](auto r) {
+      auto s = r.initMutate().initSnapshotSchedule();
+      s.setDir(dir.value);
+      s.setEverySec(everySec);
+      s.setKeep(keep);
+    });
+    REQUIRE(set.code() == Errc::kOk);
+  }
+  // Sets the clock of the MDS to that time after a midnight in its future, and lets it look.
+  void setClock(Duration time) {
+    auto& reactor = rig.node->reactor();
+    reactor.simClock().setWallOffset(0s);
+    reactor.simClock().setWallOffset(48h - Duration(reactor.wallNow()) % 24h + time);
+    rig.world.run(4s);
+  }
+  uint64_t newest() { return rig.state().snapshots().back().number; }
   Peer admin;
 };
 
@@ -125,6 +142,18 @@ TEST_CASE("nothing in a snapshot can be changed, and removed ones are purged") {
   CHECK(gone.code() == Errc::kOk);
   CHECK(w.a.getattr(file).code() == Errc::kStale);
   CHECK(w.rig.until([&] { return w.rig.state().snapshots().empty(); }, 5s));
+}
+
+TEST_CASE("a schedule keeps its interval when the clock is set back") {
+  World w;
+  w.setClock(2h + 10min);
+  w.schedule(3600, "24h");
+  w.rig.world.run(2s);
+  REQUIRE(w.newest() == 1);
+  w.setClock(10min);
+  CHECK(w.newest() == 2);
+  w.setClock(1h + 10min);
+  CHECK(w.newest() == 3);
 }
 
 }  // namespace cairn::mds::test::snapshots_test
