@@ -444,6 +444,8 @@ Result<OutMessage> Server::status() {
   if (!backups_.problem().empty()) health.problems.push_back(backups_.problem());
   if (!space_.problem().empty()) health.problems.push_back(space_.problem());
   for (const std::string& problem : auditor_->problems()) health.problems.push_back(problem);
+  for (const auto& [dir, run] : scheduleRuns_)
+    if (!run.problem.empty()) health.problems.push_back(run.problem);
   if (auto why = osds_.whyNotOut(); !why.empty()) health.problems.push_back(std::move(why));
   const auto disks = osds_.damagedDisks();
   if (auto unreached = unreached_.problems(map, state_.sessions()); !unreached.empty()) {

@@ -177,7 +177,8 @@ class Server final : public RpcHandler {
   Answer schedules();
   Task<void> keepSchedules();
   Task<void> fillParents();
-  Task<Result<void>> keepSchedule(InodeId dir, Schedule schedule);
+  Task<Result<void>> keepSchedule(InodeId dir);
+  Task<Result<void>> pruneSnapshots(InodeId dir);
   std::vector<Snapshot> snapshotsOfSource(InodeId dir);  // if `dir` is zero, returns all snapshots
   // `pageFrom`: see MdsRequest.snapshotsFrom. A page requires `all` to be sorted by number.
   Answer snapshots(std::vector<Snapshot> all, uint64_t pageFrom = 0);
@@ -256,6 +257,7 @@ class Server final : public RpcHandler {
   struct ScheduleRun {
     WallNs takenNs = 0;   // the clock at the last success
     TimePoint notBefore;  // earliest retry after a failure
+    std::string problem;  // for `cairn status`; empty unless the last attempt failed
   };
   std::map<InodeId, ScheduleRun> scheduleRuns_;
   TaskScope scope_;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <ctime>
 
+#include "common/base/text.h"
 #include "common/cluster/capacity.h"
 #include "common/logging/log.h"
 #include "common/reactor/pulse.h"
@@ -326,16 +327,21 @@ Task<void> Server::keepSchedules() {
       // Command times never go backwards. So after the clock was set back, `lastNs` lies in the
       // future, even for a new snapshot. To wait for that time could stop the schedule for years.
       if (now / every == schedule.lastNs / every ||
-          (schedule.lastNs > now && now / every == run.takenNs / every))
+          (schedule.lastNs > now && now / every == run.takenNs / every)) {
+        run.problem.clear();
         continue;
+      }
       if (env_.reactor.now() < run.notBefore) continue;
-      auto done = co_await keepSchedule(dir, schedule);
+      auto done = co_await keepSchedule(dir);
       if (stopped_.isSet()) co_return;
       if (done) {
-        run = {.takenNs = now, .notBefore = {}};
+        run = {.takenNs = now, .notBefore = {}, .problem = {}};
         continue;
       }
       run.notBefore = env_.reactor.now() + kAfterFailure;
+      run.problem = "the snapshot schedule of " +
+                    quotedName(PathFinder(state_).of(dir).value_or("a directory")) +
+                    " fails, and tries again each minute: " + done.error().text();
       env_.log.warning("a scheduled snapshot was not taken",
                        {{"inode", dir.value}, {"reason", done.error().text()}});
     }
@@ -344,7 +350,7 @@ Task<void> Server::keepSchedules() {
 
 // Takes a snapshot and removes those past their retention. Deletes the schedule if its directory is
 // gone.
-Task<Result<void>> Server::keepSchedule(InodeId dir, Schedule schedule) {
+Task<Result<void>> Server::keepSchedule(InodeId dir) {
   auto there = state_.inode(dir);
   if ((!there && there.error().code == Errc::kStale) || (there && there->nlink == 0)) {
     Draft draft;
@@ -352,8 +358,18 @@ Task<Result<void>> Server::keepSchedule(InodeId dir, Schedule schedule) {
     CO_TRY(co_await proposer_.propose(std::move(draft)));
     co_return Result<void>{};
   }
-  CO_TRY(co_await takeSnapshot({dir, {}, true}, scheduler_));
-  auto retention = parseRetention(schedule.keep);
+  const auto taken = co_await takeSnapshot({dir, {}, true}, scheduler_);
+  // Also after a failure: removing snapshots may be what frees the space for the next one.
+  if (!stopped_.isSet()) CO_TRY(co_await pruneSnapshots(dir));
+  CO_TRY(taken);
+  co_return Result<void>{};
+}
+
+// Retention counts only periods that have a snapshot. So no snapshot ages out while none is taken.
+Task<Result<void>> Server::pruneSnapshots(InodeId dir) {
+  const auto schedule = state_.schedules().find(dir);
+  if (schedule == state_.schedules().end()) co_return Result<void>{};  // it was ended meanwhile
+  auto retention = parseRetention(schedule->second.keep);
   CO_TRY(retention);
   auto taken = state_.snapshots();
   std::erase_if(taken,
@@ -363,7 +379,9 @@ Task<Result<void>> Server::keepSchedule(InodeId dir, Schedule schedule) {
     auto remove = draft.mutation().initSnapshotRemove();
     remove.setDir(dir.value);
     remove.setName(bytesOf(s.name));
-    CO_TRY(co_await proposer_.propose(std::move(draft)));
+    auto removed = co_await proposer_.propose(std::move(draft));
+    // A user may have removed it meanwhile.
+    if (!removed && removed.error().code != Errc::kNotFound) co_return fail(removed.error());
   }
   co_return Result<void>{};
 }

@@ -156,4 +156,30 @@ TEST_CASE("a schedule keeps its interval when the clock is set back") {
   CHECK(w.newest() == 3);
 }
 
+TEST_CASE("on a full pool a schedule prunes, keeps the last snapshots, and is a problem") {
+  World w;
+  auto reported = [&] {
+    const auto status = w.admin.call([](auto r) { r.setStatus(); });
+    for (auto problem : status.reply().getStatus().getProblems())
+      if (std::string_view(problem.cStr()).contains("schedule of /dir fails")) return true;
+    return false;
+  };
+  w.setClock(10min);
+  w.schedule(3600, "24h");
+  w.rig.world.run(2s);
+  for (auto hour : {1h, 2h}) w.setClock(hour + 10min);
+  REQUIRE(w.rig.state().snapshots().size() == 3);
+  for (auto& osd : w.rig.osds) osd->bytesUsed = osd->bytesTotal;
+  w.schedule(3600, "2h");
+  w.rig.world.run(1s);
+  w.setClock(1000h + 10min);
+  CHECK(w.rig.state().snapshots().size() == 2);
+  CHECK(w.newest() == 3);
+  CHECK(reported());
+  for (auto& osd : w.rig.osds) osd->bytesUsed = 0;
+  CHECK(w.rig.until([&] { return w.newest() == 4; }, 2min));
+  w.rig.world.run(1s);
+  CHECK_FALSE(reported());
+}
+
 }  // namespace cairn::mds::test::snapshots_test
