@@ -64,6 +64,19 @@ def removal(c, second):
     print(c.admin("audit", "search", "--op", "rename,rmdir"), end="")
 
 
+def paths(c):
+    say("--path in a directory whose name looks like a pattern, and through symbolic links")
+    photos = c.mount + "/Photos [2024]"
+    os.makedirs(photos + "/a")
+    os.symlink("a", photos + "/b")
+    os.symlink(c.mount, c.root + "/to-mount")
+    os.symlink(photos, c.root + "/to-photos")
+    for here, pattern, names in ((photos, ".", ["/b", "/a", ""]), (photos + "/a", "../[b]", ["/b"]),
+                                 (c.root, "./to-photos/b", ["/b"]), ("/", c.root + "/to-mount/Photos*/a/", ["/a"])):
+        found = sh([CAIRN, "audit", "search", "--json", "--path", pattern, "--data", c.data], cwd=here).splitlines()
+        check([json.loads(r)["path"] for r in found] == ["/Photos [2024]" + n for n in names], (pattern, found))
+
+
 def changes(c):
     say("rights, data, failures, odd names and administration")
     sh("umask 22; mkdir d; echo x >d/f; chmod 600 d/f; chown 5:6 d/f; setfacl -m u:7:r d/f; ln d/f d/g; rm d/f;"
@@ -202,6 +215,7 @@ def main():
         c.cairn("mount", c.status()["mds"][0]["addr"], second)
         try:
             removal(c, second)
+            paths(c)
             changes(c)
             reads(c, second)
         finally:

@@ -43,20 +43,61 @@ Result<uint32_t> auditUid(const std::string& user) {
   return fail(Errc::kInvalid, "--user: this machine has no user '" + user + "'; give the uid");
 }
 
-// The path is not looked up, because searches are often for deleted files.
-std::string auditPattern(std::string path, Target& target) {
-  std::error_code ec;
-  if ((path + "/").starts_with("./") || (path + "/").starts_with("../"))
-    path = std::filesystem::current_path(ec) / path;
-  path = std::filesystem::path(path).lexically_normal();
-  client::MountLine best;
-  for (client::MountLine& m : client::mountTable())
+// The pattern that matches exactly `text`.
+std::string literalPattern(std::string_view text) {
+  std::string pattern;
+  for (char c : text) {
+    if (std::string_view("*?[\\").contains(c)) pattern += '\\';
+    pattern += c;
+  }
+  return pattern;
+}
+
+// The innermost Cairn mount that contains `path`, or null.
+const client::MountLine* cairnMountOf(const std::vector<client::MountLine>& mounts,
+                                      const std::string& path) {
+  const client::MountLine* best = nullptr;
+  for (const client::MountLine& m : mounts)
     if (m.isCairn() && (path + "/").starts_with(m.directory + "/") &&
-        m.directory.size() >= best.directory.size())
-      best = std::move(m);
-  if (best.isCairn()) {
-    path.replace(0, best.directory.size(), best.root == "/" ? "" : best.root);
-    if (target.cluster.empty() && target.data.empty()) target.cluster = best.source;
+        (best == nullptr || m.directory.size() >= best->directory.size()))
+      best = &m;
+  return best;
+}
+
+// If the pattern `rest` in `directory` lies on a mount, returns it as a pattern from the root of the
+// filesystem. Symbolic links are followed only up to the mount. Names on the mount are not looked
+// up, because searches are often for deleted files.
+std::optional<std::string> patternOnMount(std::filesystem::path directory, std::string rest,
+                                          Target& target) {
+  const auto mounts = client::mountTable();
+  while (!rest.empty()) {
+    const std::string name = rest.substr(0, rest.find('/'));
+    const client::MountLine* inside = cairnMountOf(mounts, directory);
+    if (name == "..") {
+      directory = directory.parent_path();
+    } else if (name != ".") {
+      if (inside != nullptr && inside == cairnMountOf(mounts, directory / rest)) break;
+      directory /= name;
+      if (cairnMountOf(mounts, directory) == nullptr) directory = resolved(directory);
+    }
+    rest.erase(0, name.size() + 1);
+  }
+  const client::MountLine* mount = cairnMountOf(mounts, directory);
+  if (mount == nullptr) return std::nullopt;
+  if (target.cluster.empty() && target.data.empty()) target.cluster = mount->source;
+  const std::string fixed =
+      (mount->root == "/" ? "" : mount->root) + directory.string().substr(mount->directory.size());
+  return literalPattern(fixed) + "/" + rest;
+}
+
+std::string auditPattern(const std::string& typed, Target& target) {
+  std::string path = std::filesystem::path(typed).lexically_normal();
+  if ((typed + "/").starts_with("./") || (typed + "/").starts_with("../")) {
+    std::error_code ec;
+    const std::filesystem::path here = std::filesystem::current_path(ec);
+    path = patternOnMount(here, path, target).value_or((here / path).lexically_normal());
+  } else if (path.starts_with('/')) {
+    path = patternOnMount("/", path.substr(1), target).value_or(path);
   }
   if (path.ends_with('/')) path.pop_back();
   if (path.empty()) return "*";
