@@ -223,8 +223,28 @@ class Describer {
     for (const auto& [number, snapshot] : state_.snapshots.all)
       if (snapshot.view == viewOf(ino)) say("in snapshot " + snapshot.name);
     TRY(byNumber(m.isRead() ? "read" : "unlink", liveOf(ino).value));
+    TRY(pathInSnapshot(ino));
     const std::string_view below = nameOf(m.isRead() ? m.getRead() : m.getUnlinked());
-    if (!below.empty()) r_.path.append("/").append(below);
+    for (std::string* path : {&r_.path, &r_.newPath})
+      if (!below.empty() && !path->empty()) path->append("/").append(below);
+    return {};
+  }
+
+  // Replaces the live path by the path in the snapshot. A different live path becomes the new path,
+  // so that a search finds the record under both.
+  Result<void> pathInSnapshot(InodeId ino) {
+    SnapshotPaths& paths = state_.trail.snapshotPaths();
+    const Snapshot* snapshot = paths.snapshotOf(ino);
+    if (snapshot == nullptr) return {};
+    auto then = paths.pathOf(*snapshot, liveOf(ino));
+    TRY(then);
+    // If the old name is unknown, a live path below the same directory says more.
+    const size_t nameAt = then->rfind('/') + 1;
+    if (then->substr(nameAt) == "#" + std::to_string(r_.ino) &&
+        r_.path.starts_with(then->substr(0, nameAt)))
+      return {};
+    if (r_.path != *then && !r_.path.starts_with('#')) r_.newPath = r_.path;
+    r_.path = std::move(*then);
     return {};
   }
 

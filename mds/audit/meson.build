@@ -1,2 +1,2 @@
 mds_sources += files('archive.cc', 'auditor.cc', 'describe.cc', 'fields.cc', 'forwarder.cc', 'name_index.cc',
-  'origin.cc', 'requests.cc', 'sealing_key.cc', 'trail.cc')
+  'origin.cc', 'requests.cc', 'sealing_key.cc', 'snapshot_paths.cc', 'trail.cc')

@@ -176,9 +176,14 @@ bool AuditTrail::belowWatch(InodeId directory) {
   return answer->second;
 }
 
-// A file of a snapshot counts as lying in the live directory.
+// A file of a snapshot is watched if any directory above it in the snapshot is watched now.
 bool AuditTrail::watched(const Inode& inode) {
   if (watches_.empty() || !on_) return false;
+  if (const Snapshot* snapshot = snapshotPaths_.snapshotOf(inode.ino)) {
+    auto above = snapshotPaths_.above(*snapshot, liveOf(inode.ino));
+    if (!above || std::ranges::any_of(*above, [this](InodeId dir) { return belowWatch(dir); }))
+      return true;
+  }
   if (inode.isDirectory()) return belowWatch(liveOf(inode.ino));
   if (liveOf(inode.parent)) return belowWatch(liveOf(inode.parent));
   auto names = names_.namesOf(liveOf(inode.ino));

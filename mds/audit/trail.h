@@ -12,12 +12,13 @@
 #include "common/audit/record.h"
 #include "common/schema/mds.capnp.h"
 #include "mds/audit/name_index.h"
+#include "mds/audit/snapshot_paths.h"
 
 namespace cairn::mds {
 
 class AuditTrail {
  public:
-  explicit AuditTrail(State& state) : state_(state), names_(state) {}
+  explicit AuditTrail(State& state) : state_(state), names_(state), snapshotPaths_(state, names_) {}
   Result<void> load();
 
   // ---- inside apply() ----
@@ -38,6 +39,7 @@ class AuditTrail {
   // The newest seal, encoded; empty if there is none yet.
   [[nodiscard]] const std::string& seal() const { return seal_; }
   [[nodiscard]] NameIndex& names() { return names_; }
+  [[nodiscard]] SnapshotPaths& snapshotPaths() { return snapshotPaths_; }
   [[nodiscard]] const std::set<InodeId>& watches() const { return watches_; }
   // True if the trail records reads of the inode. Also returns true if the answer cannot be
   // determined, for example after a database error.
@@ -62,6 +64,7 @@ class AuditTrail {
 
   State& state_;
   NameIndex names_;
+  SnapshotPaths snapshotPaths_;
   bool on_ = false;
   uint64_t last_ = 0, archived_ = 0;
   audit::Digest head_{};

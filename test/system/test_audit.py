@@ -119,6 +119,16 @@ def reads(c, second):
     check(found == [("/d/late", "cat", 0, None), ("/d/g", "cat", 0, "in snapshot first")] + [("/d/g", "cat", 0, None)] * 2,
           found)
 
+    say("watched reads through snapshots, of files that were removed or moved since")
+    sh("mkdir -p w/gone w/moved; touch w/gone/a w/moved/b w/c", cwd=c.mount)
+    for source, name in (("/w", "s"), ("/w/c", "one")):
+        c.cairn("snapshot", "create", c.mount + source, name)
+    c.cairn("audit", "watch", c.mount + "/w", "--reads")
+    sh("rm -r w/gone w/c; mv w/moved out", cwd=c.mount)
+    sh("cat w/.snap/s/gone/a w/.snap/s/moved/b w/.snap/one/c out/b", cwd=second)
+    found = [(r["path"], r.get("new_path")) for r in search(c, "--op", "read", "--path", c.mount + "/w")]
+    check(found == [("/w/c", None), ("/w/moved/b", "/out/b"), ("/w/gone/a", None)], search(c, "--op", "read", "-n", "3"))
+
 
 def receivers(c):
     say("kill -9, export, and a syslog server that drops its connection")
