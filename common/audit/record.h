@@ -15,6 +15,8 @@ namespace cairn::audit {
 inline constexpr uint32_t kUnknownId = UINT32_MAX;
 // If Record::op has this value, Record::detail is an encoded Seal.
 inline constexpr std::string_view kSealOp = "seal";
+// The first record after a restore. Its number and later ones may have been used before.
+inline constexpr std::string_view kRestoreOp = "mds-restore";
 
 struct Record {
   uint64_t number = 0;  // from 1, without gaps

@@ -8,9 +8,11 @@ namespace {
 constexpr size_t kMostHeads = 1u << 20;
 }  // namespace
 
-void Verifier::expect(const std::string& holder, uint64_t number, const std::string& name) {
-  std::string& holders = expected_[{number, name}];
-  holders += (holders.empty() ? "" : ", ") + holder;
+void Verifier::expect(const std::string& holder, uint64_t number, const std::string& name,
+                      int64_t timeUs) {
+  Expected& seal = expected_[{number, name}];
+  seal.holders += (seal.holders.empty() ? "" : ", ") + holder;
+  seal.timeUs = std::max(seal.timeUs, timeUs);
 }
 
 void Verifier::interrupt() {
@@ -63,6 +65,8 @@ Result<void> Verifier::addBlock(const Block& block, const ReadAt& read) {
       verdict_.first = record.number;
       verdict_.oldestUs = record.timeUs;
     }
+    // A restore is never record 1. So a check of the whole trail excuses no seal.
+    if (from_ > 1 && record.number == from_ && record.op == kRestoreOp) restoredUs_ = record.timeUs;
     verdict_.last = record.number;
     verdict_.newestUs = record.timeUs;
     if (record.op == kSealOp) addSeal(record);
@@ -99,10 +103,10 @@ Verdict Verifier::finish() {
   const uint64_t kept = std::max(from_, std::min(seal ? seal->first : 1, verdict_.first));
   for (auto [first, last] : gaps_)
     if (last >= kept) problems.push_back("missing: " + recordsText(std::max(first, kept), last));
-  for (const auto& [wanted, holders] : expected_) {
+  for (const auto& [wanted, copy] : expected_) {
     const std::string held =
-        "the seal of record " + std::to_string(wanted.first) + " (kept by " + holders + ")";
-    if (wanted.first < kept)
+        "the seal of record " + std::to_string(wanted.first) + " (kept by " + copy.holders + ")";
+    if (wanted.first < kept || copy.timeUs < restoredUs_)
       verdict_.expiredSeal = held;
     else if (wanted.first + 1 >= next_)
       problems.push_back("the trail is cut after record " + std::to_string(next_ - 1) +

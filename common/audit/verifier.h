@@ -20,7 +20,8 @@ struct Verdict {
   std::optional<Seal> newestSeal;
   // Describes the newest seal that was given to Verifier::expect() but could not be checked; empty
   // if there is none. A seal cannot be checked if record Seal::number has expired from the trail,
-  // or lies before the `from` of Verifier's constructor.
+  // or lies before the `from` of Verifier's constructor, or if record `from` is a restore that is
+  // newer than the seal.
   std::string expiredSeal;
 };
 
@@ -31,8 +32,9 @@ class Verifier {
 
   // Declares that the trail must contain the seal with this Seal::number and this Seal::name().
   // `holder` says, for use in messages, where a copy of the seal is kept. Call expect() before the
-  // first addFile().
-  void expect(const std::string& holder, uint64_t number, const std::string& name);
+  // first addFile(). `timeUs` is Seal::timeUs, if it is known.
+  void expect(const std::string& holder, uint64_t number, const std::string& name,
+              int64_t timeUs = INT64_MAX);
   // `first` is the number of the file's first record. Add the files in ascending order of `first`.
   void addFile(uint64_t first, std::string_view bytes);
   Verdict finish();
@@ -51,9 +53,13 @@ class Verifier {
   std::optional<Seal> previous_;
   // The first and last number of each range of missing records.
   std::vector<std::pair<uint64_t, uint64_t>> gaps_;
-  // The expected seals that were not found yet. Maps a seal's (number, name) to the holders that
-  // were given to expect().
-  std::map<std::pair<uint64_t, std::string>, std::string> expected_;
+  struct Expected {
+    std::string holders;
+    int64_t timeUs = INT64_MIN;
+  };
+  // The expected seals that were not found yet, by number and name.
+  std::map<std::pair<uint64_t, std::string>, Expected> expected_;
+  int64_t restoredUs_ = INT64_MIN;  // the time of record `from_`, if it is a restore
   Verdict verdict_;
 };
 

@@ -11,6 +11,7 @@
 namespace cairn::mds {
 namespace {
 constexpr uint8_t kTrailVersion = 1;
+constexpr uint8_t kTrailOn = 1, kTrailRestored = 2;  // flags, in the second byte of the header
 constexpr size_t kMaxWatches = 128, kCachedWatchAnswers = 65536;
 }  // namespace
 
@@ -21,7 +22,9 @@ Result<void> AuditTrail::load() {
   Decoder in(**header);
   if (in.u8() > kTrailVersion)
     return fail(Errc::kVersion, "the audit trail was written by a later release: update cairn-mds");
-  on_ = in.u8() != 0;
+  const uint8_t flags = in.u8();
+  on_ = (flags & kTrailOn) != 0;
+  restored_ = (flags & kTrailRestored) != 0;
   last_ = in.varint();
   archived_ = in.varint();
   head_ = audit::digestIn(in.bytes());
@@ -40,6 +43,12 @@ Result<void> AuditTrail::load() {
                         return true;
                       }));
   return names_.load();
+}
+
+std::string AuditTrail::restoredHeader(std::string_view value) {
+  std::string header(value);
+  if (header.size() > 1) header[1] = static_cast<char>(header[1] | kTrailRestored);
+  return header;
 }
 
 void AuditTrail::append(audit::Record record) {
@@ -81,7 +90,8 @@ Result<void> AuditTrail::apply(schema::AuditChange::Reader change, int64_t timeN
       return fail(Errc::kNotSupported, "this MDS does not know that change of the audit trail");
   }
   Encoder out;
-  out.u8(kTrailVersion).u8(on_ ? 1 : 0).varint(last_).varint(archived_);
+  out.u8(kTrailVersion).u8((on_ ? kTrailOn : 0) | (restored_ ? kTrailRestored : 0));
+  out.varint(last_).varint(archived_);
   state_.txn.put(keys::kAuditHeader, out.bytes(audit::rawOf(head_)).bytes(seal_).take());
   return {};
 }
@@ -95,8 +105,14 @@ void AuditTrail::start(schema::AuditChange::Start::Reader args, int64_t timeNs) 
     last_ = archived_ = args.getLast();
     head_ = audit::digestIn(head);
     seal_ = seal;
-    note("mds-restore", "the changes of " + undone + " are undone", timeNs);
+    note(audit::kRestoreOp, "the changes of " + undone + " are undone", timeNs);
+  } else if (restored_) {
+    note(audit::kRestoreOp,
+         "any changes after record " + std::to_string(last_) +
+             " are undone, and their records are lost",
+         timeNs);
   }
+  restored_ = false;
   if (args.getOn()) note("mds-start", settings, timeNs);
   if (args.getOn() && !on_) names_.beginFill();
   if (!args.getOn() && on_) note("audit-off", "", timeNs);

@@ -20,6 +20,8 @@ class AuditTrail {
  public:
   explicit AuditTrail(State& state) : state_(state), names_(state), snapshotPaths_(state, names_) {}
   Result<void> load();
+  // Returns the stored header `value` as a restore writes it. The next start then records the restore.
+  static std::string restoredHeader(std::string_view value);
 
   // ---- inside apply() ----
   Result<void> apply(schema::AuditChange::Reader change, int64_t timeNs);
@@ -66,6 +68,7 @@ class AuditTrail {
   NameIndex names_;
   SnapshotPaths snapshotPaths_;
   bool on_ = false;
+  bool restored_ = false;  // the database comes from a dump, and no record says so yet
   uint64_t last_ = 0, archived_ = 0;
   audit::Digest head_{};
   std::string seal_;

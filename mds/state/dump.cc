@@ -6,6 +6,8 @@
 #include <optional>
 
 #include "common/kv/record_file.h"
+#include "mds/audit/keys.h"
+#include "mds/audit/trail.h"
 #include "mds/state/codec.h"
 #include "mds/state/keys.h"
 #include "mds/state/record_check.h"
@@ -134,6 +136,7 @@ Result<std::optional<std::string>> restored(std::string_view key, std::string_vi
   if (key == kFirstKey || key == kLastKey || key[0] == keys::kSession || key[0] == keys::kReply)
     return std::nullopt;
   if (key[0] == keys::kOrphan) return encodeOrphan({});
+  if (key == keys::kAuditHeader) return AuditTrail::restoredHeader(value);
   if (key != keys::counters()) return std::string(value);
   auto counters = decodeCounters(key, value);
   TRY(counters);

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The audit trail on real mounts: users, paths, rights, watched reads, receivers, bounds, and tampering."""
 import base64
+import contextlib
 import glob
 import json
 import os
@@ -141,23 +142,39 @@ def receivers(c):
         with server.accept()[0] as connection, connection.makefile(encoding="utf-8") as stream:
             connection.settimeout(60)
             check([json.loads(stream.readline().split(" ", 7)[7]) for _ in before] == before, "syslog got other records")
+
+
+@contextlib.contextmanager
+def following(c):
+    """Runs `export --follow`. Yields a function that waits until the export has the newest record of an operation."""
     copy = pathlib.Path(c.root, "copy.jsonl")
+    copy.write_bytes(b"")
+
+    def exported(op):
+        line = c.admin("audit", "export", "--op", op).splitlines()[-1]
+        eventually(lambda: line.encode() in copy.read_bytes(), f"the export follows to {line}")
     with subprocess.Popen([CAIRN, "audit", "export", "--follow", "--to", copy, "--data", c.data]) as follower:
         try:
-            eventually(copy.exists, "the export begins")
-            os.mkdir(c.mount + "/followed")
-            eventually(lambda: b'"/followed"' in copy.read_bytes(), "the export follows")
+            exported("mds-start")
+            yield exported
         finally:
             follower.kill()
 
 
 def restore(c):
-    say("a restore keeps the trail")
+    say("a restore after kill -9 keeps the trail, and an export misses no new record")
     c.admin("mds", "dump", c.root + "/dump")
     os.mkdir(c.mount + "/undone")
-    c.down()
-    c.admin("mds", "restore", c.root + "/dump")
-    c.up()
+    whole(c)
+    with following(c) as exported:
+        os.mkdir(c.mount + "/followed")
+        exported("mkdir")
+        sh(["umount", c.mount])
+        c.kill("mds")
+        c.down()
+        c.admin("mds", "restore", c.root + "/dump")
+        c.up()
+        exported("mds-restore")
     check(not os.path.exists(c.mount + "/undone") and search(c, "--path", "/undone"), "the record is gone")
     check("undone" in search(c, "--op", "mds-restore")[0]["detail"], "the restore is not recorded")
     whole(c)
@@ -217,6 +234,20 @@ def tampering(c):
     check(any("osd.1" in p for p in verify(c)["problems"]), "the OSD's seal does not show it")
 
 
+def lost_disk(c):
+    say("a restore without the files of the trail")
+    with following(c) as exported:
+        c.down()
+        shutil.rmtree(c.data + "/mds")
+        c.admin("mds", "restore", c.root + "/dump")
+        c.up()
+        found = search(c, "--op", "mds-restore")
+        check(len(found) == 1 and "lost" in found[0]["detail"], f"the restore is not recorded: {found}")
+        exported("mds-restore")
+    check(any("osd.1" in p for p in verify(c)["problems"]), "the OSD's seal does not show the loss")
+    whole(c, "--from", str(found[0]["number"]))
+
+
 def main():
     need("setfacl")
     with Cluster("audit", osds=1, replicas=1) as c:
@@ -234,6 +265,7 @@ def main():
         restore(c)
         bounds(c)
         tampering(c)
+        lost_disk(c)
 
 
 main()

@@ -25,7 +25,7 @@ class AuditReader {
     audit::Sink sink(env, to);
     bool answered = false, damaged = false;
     while (left_ != 0) {
-      auto reply = co_await askAudit(mds, [this](auto request) { fill(request.initSearch()); });
+      auto reply = co_await nextPage(mds);
       if (!reply && reply.error().retryable() && arguments_.follow && answered) {
         co_await sleepFor(env.reactor, 1s);  // the server restarts
         continue;
@@ -53,6 +53,53 @@ class AuditReader {
   }
 
  private:
+  Task<Result<InMessage>> nextPage(MdsConnection& mds) {
+    while (true) {
+      auto reply = co_await askAudit(mds, [this](auto request) { fill(request.initSearch()); });
+      if (!reply || !arguments_.follow || mds.connections() == checkedConnection_) co_return reply;
+      CO_TRY(co_await goBackToRestore(mds));
+    }
+  }
+
+  // A restore reuses the numbers of lost records, beginning with the record of the restore.
+  Task<Result<void>> goBackToRestore(MdsConnection& mds) {
+    const uint64_t connection = mds.connections();
+    auto newest = co_await findRecord(mds, [](auto) {});
+    CO_TRY(newest);
+    if (checkedConnection_ != 0) {
+      auto restore = co_await findRecord(mds, [this](auto s) {
+        s.initOps(1).set(0, std::string(audit::kRestoreOp));
+        s.setSinceNs((checkedUs_ + 1) * 1000);
+        s.setOldestFirst(true);
+      });
+      CO_TRY(restore);
+      if (restore->number != 0) next_ = std::min(next_, restore->number);
+    }
+    checkedConnection_ = connection;
+    checkedUs_ = newest->timeUs;
+    co_return Result<void>{};
+  }
+
+  // The first record that a search finds. Its number is 0 if there is none.
+  static Task<Result<audit::Record>> findRecord(
+      MdsConnection& mds, std::function<void(schema::AuditRequest::Search::Builder)> conditions) {
+    for (uint64_t from = 0;;) {
+      auto reply = co_await askAudit(mds, [&](auto request) {
+        auto s = request.initSearch();
+        conditions(s);
+        s.setFrom(from);
+        s.setLimit(1);
+      });
+      CO_TRY(reply);
+      auto page = reply->body<schema::MdsReply>().getAudit();
+      auto found = audit::decodeRun(auditBytes(page.getData()));
+      CO_TRY(found);
+      if (!found->empty()) co_return found->front();
+      if (page.getEnd()) co_return audit::Record();
+      from = page.getNext();
+    }
+  }
+
   void fill(schema::AuditRequest::Search::Builder s) const {
     s.setPath({reinterpret_cast<const kj::byte*>(query_.path.data()), query_.path.size()});
     s.setUid(query_.uid);
@@ -118,6 +165,9 @@ class AuditReader {
   const audit::Query query_;
   const bool exporting_;
   uint64_t next_, left_;
+  // The connection of the last check for a restore, and the time of the newest record then.
+  uint64_t checkedConnection_ = 0;
+  int64_t checkedUs_ = 0;
   std::map<uint32_t, std::string> users_;
 };
 

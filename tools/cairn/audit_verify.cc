@@ -102,7 +102,7 @@ class AuditCheck {
   void expect(const std::string& holder, std::string_view seals) {
     for (size_t at = 0; at < seals.size(); at += audit::Seal::kBytes)
       if (auto seal = audit::Seal::decode(seals.substr(at, audit::Seal::kBytes)))
-        verifier_.expect(holder, seal->number, seal->name());
+        verifier_.expect(holder, seal->number, seal->name(), seal->timeUs);
   }
 
   Task<Result<void>> askOsds(Env& env, MdsConnection& mds) {

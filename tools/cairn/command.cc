@@ -122,8 +122,14 @@ MdsConnection::MdsConnection(Env& env, std::vector<Endpoint> servers)
   for (const auto& s : servers_) {
     RpcClient::Options o;
     o.to = s;
+    o.onConnect = [this](RpcClient&) { return countConnection(); };
     clients_.push_back(std::make_unique<RpcClient>(env_, std::move(o)));
   }
+}
+
+Task<Result<void>> MdsConnection::countConnection() {
+  ++connections_;
+  co_return Result<void>{};
 }
 
 Task<Result<InMessage>> MdsConnection::ask(std::function<void(schema::MdsRequest::Builder)> fill,

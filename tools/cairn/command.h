@@ -66,9 +66,14 @@ class MdsConnection {
   Task<Result<InMessage>> ask(std::function<void(schema::MdsRequest::Builder)> fill,
                               Duration timeout = 5s);
   Task<void> close();
+  // The number of connections made so far. If it has grown, the server may have restarted.
+  [[nodiscard]] uint64_t connections() const { return connections_; }
 
  private:
+  Task<Result<void>> countConnection();
+
   Env& env_;
+  uint64_t connections_ = 0;
   std::vector<Endpoint> servers_;
   std::vector<std::unique_ptr<RpcClient>> clients_;
 };
