@@ -106,6 +106,9 @@ def gateway(cluster, there):
             status, why = prometheus_remote.write(f"{url}/api/v1/write", token, bad)
             check(status == 400 and b"1 refused" in why and b"milliseconds" in why, f"the bad sample is named: {status} {why}")
             check(lines(f"{there}/http/{{}}/latest") == [(str(NOON), "7")], "the good one is stored")
+            version2 = {"Content-Type": "application/x-protobuf;proto=io.prometheus.write.v2.Request"}
+            status, why = prometheus_remote.post(f"{url}/api/v1/write", prometheus_remote.snappy(b""), token, **version2)
+            check(status == 415 and b"protobuf_message" in why, f"remote write 2.0 is refused: {status} {why}")
             check(prometheus_remote.post(f"{url}/input.prom", f"text 4 {NOON}\n".encode(), token)[0] == 204, "text")
             check(lines(f"{there}/text/{{}}/latest") == [(str(NOON), "4")], "is in the file too")
             check(prometheus_remote.post(f"{url}/api/v1/read", b"x", token)[0] == 400, "what is no message")

@@ -2,6 +2,8 @@
 
 #include <snappy.h>
 
+#include <cctype>
+
 #include "client/views/timeseries/matcher.h"
 #include "client/views/timeseries/text_format.h"
 #include "tools/gateway/http_server.h"
@@ -120,6 +122,14 @@ struct SeriesReader {
 
 }  // namespace
 
+bool namesOtherMessage(std::string_view contentType) {
+  std::string plain;
+  for (const unsigned char c : contentType)
+    if (c != ' ' && c != '\t' && c != '"') plain.push_back(static_cast<char>(std::tolower(c)));
+  plain.push_back(';');
+  return plain.contains(";proto=") && !plain.contains(";proto=prometheus.writerequest;");
+}
+
 Result<Refusals> readWriteRequest(std::string_view body, Batch& to) {
   size_t length = 0;
   if (!snappy::GetUncompressedLength(body.data(), body.size(), &length))
@@ -137,6 +147,8 @@ Result<Refusals> readWriteRequest(std::string_view body, Batch& to) {
     while (request.next()) {
       if (request.tag() == 1)
         reader.read(view(request.get_view()));
+      else if (request.tag() == 4 || request.tag() == 5)  // the symbols and series of version 2.0
+        return fail(Errc::kInvalid, kOnlyRemoteWrite1);
       else
         request.skip();  // metadata
     }

@@ -180,6 +180,8 @@ Task<HttpAnswer> Service::answer(HttpHead head, std::string body) {
       !encoding.empty() && encoding != (path == kText ? "identity" : "snappy"))
     co_return says(415, path == kText ? "send the text uncompressed"
                                       : "the body must be a protobuf message in a Snappy block");
+  if (path == kWrite && namesOtherMessage(head.field("content-type")))
+    co_return says(415, kOnlyRemoteWrite1);
   auto database = co_await databaseOf(view->second);
   if (!database) co_return says(503, database.error().text());
   Result<HttpAnswer> done;

@@ -106,6 +106,29 @@ TEST_CASE("remote write: what is no message is refused as a whole") {
   CHECK_FALSE(readWriteRequest("\xff\xff\xff\xff\x0f", batch));
 }
 
+TEST_CASE("remote write: a message of version 2.0 is refused, and metadata of 1.0 is not") {
+  const auto readField = [](protozero::pbf_tag_type field) {
+    std::string message;
+    protozero::pbf_writer(message).add_string(field, "");
+    Batch batch;
+    return readWriteRequest(packed(message), batch);
+  };
+  CHECK(readField(3));
+  for (const auto& refused : {readField(4), readField(5)}) {
+    REQUIRE_FALSE(refused);
+    CHECK(refused.error().message.contains("protobuf_message"));
+  }
+}
+
+TEST_CASE("remote write: Content-Type may name the message") {
+  for (const char* type :
+       {"", "application/x-protobuf", "application/x-protobuf;proto=prometheus.WriteRequest",
+        "application/x-protobuf; proto=\"prometheus.WriteRequest\"; a=b"})
+    CHECK_FALSE(namesOtherMessage(type));
+  CHECK(namesOtherMessage("application/x-protobuf;proto=io.prometheus.write.v2.Request"));
+  CHECK(namesOtherMessage("application/x-protobuf; Proto=prometheus.WriteRequest2"));
+}
+
 TEST_CASE("remote: messages with flipped bits are refused, or are others") {
   std::string write;
   {
