@@ -12,6 +12,7 @@ namespace {
 
 constexpr uint64_t kMaxConnections = 512;  // Prometheus opens up to 200
 constexpr uint64_t kMaxBodiesBytes = 256 * kMiB;
+constexpr size_t kMaxIdleBufferBytes = 256 * kKiB;
 constexpr Duration kIdleTime = 5min, kRequestTime = 60s, kAcceptRetry = 1s;
 
 std::string_view trimmed(std::string_view text) {
@@ -246,6 +247,8 @@ class HttpServer::Connection final : Timer {
     co_await server_.memory_.acquire(reserved);
     std::string body;
     HttpAnswer answer = co_await readBody(*head, body);
+    // `memory_` does not count this buffer after the request, and the connection may stay idle.
+    if (in_.capacity() > kMaxIdleBufferBytes) in_.shrink_to_fit();
     bool goesOn = answer.status == 0 && head->keepAlive;
     if (answer.status == 0) {
       disarm();  // no timeout while the peer waits for the reply

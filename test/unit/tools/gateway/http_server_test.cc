@@ -2,8 +2,12 @@
 #include "tools/gateway/http_server.h"
 
 #include <doctest/doctest.h>
+#include <malloc.h>
 
 #include "common/sim/sim_world.h"
+
+// Null without a sanitizer. A sanitizer replaces the allocator that mallinfo2() describes.
+extern "C" [[gnu::weak]] size_t __sanitizer_get_current_allocated_bytes();
 
 using namespace cairn;
 using namespace cairn::gateway;
@@ -40,6 +44,7 @@ Task<std::string> talk(Env env, std::vector<std::string> pieces, size_t answers)
 }
 
 Task<HttpAnswer> echo(HttpHead head, std::string body) {
+  if (head.path == "/quiet") co_return HttpAnswer{.status = 200};
   co_return HttpAnswer{.status = 200, .body = head.path + " " + body + " end\n"};
 }
 
@@ -78,6 +83,26 @@ bool holds(const std::string& text, std::string_view part) {
   return text.find(part) != text.npos;
 }
 
+size_t heapBytes() {
+  if (__sanitizer_get_current_allocated_bytes) return __sanitizer_get_current_allocated_bytes();
+  const auto heap = ::mallinfo2();
+  return heap.uordblks + heap.hblkhd;
+}
+
+// Returns the size of the heap while the connection is idle after the request.
+Task<size_t> heapAfter(Env env, std::string& request) {
+  auto stream = co_await env.network.connect({"server", kPort}, 5s);
+  const iovec out{request.data(), request.size()};
+  if (!stream || !co_await (*stream)->write({&out, 1})) co_return SIZE_MAX;
+  std::string reply(512, 0);
+  const iovec in{reply.data(), reply.size()};
+  if (!co_await (*stream)->read({&in, 1}) || !holds(reply, "200 OK")) co_return SIZE_MAX;
+  co_await sleepFor(env.reactor, 1s);
+  const size_t bytes = heapBytes();
+  (*stream)->shutdown();
+  co_return bytes;
+}
+
 }  // namespace
 
 TEST_CASE("http: heads") {
@@ -105,6 +130,19 @@ TEST_CASE("http: bodies by length and in chunks, several requests on a connectio
   CHECK(holds(reply, "/1 hello end\n"));
   CHECK(holds(reply, "/2 abcde end\n"));
   CHECK(holds(reply, "/3  end\n"));
+}
+
+TEST_CASE("http: an idle connection does not keep the memory of its last body") {
+  const std::string body(0x200000, 'x');
+  for (const std::string& rest :
+       {"Content-Length: 2097152\r\n\r\n" + body,
+        "Transfer-Encoding: chunked\r\n\r\n200000\r\n" + body + "\r\n0\r\n\r\n"}) {
+    Served s;
+    std::string request = "POST /quiet HTTP/1.1\r\n" + rest;
+    const size_t before = heapBytes();
+    const auto idle = s.world.await(s.client, heapAfter(s.client.env(), request));
+    CHECK(idle.value() < before + body.size() / 2);
+  }
 }
 
 TEST_CASE("http: a peer that asks is told to go on") {
