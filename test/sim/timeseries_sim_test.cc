@@ -215,6 +215,33 @@ TEST_CASE("time series: a sample of an expiring day is refused or reaches the ro
   CHECK(hours.at(0).figures[timeseries::Rollup::kCount] == accepted);
 }
 
+TEST_CASE("time series: compact() erases and expires beside a busy writer, and ends") {
+  SeriesView view(1, {.osds = 1, .replicas = 1}, kTinyLogs);
+  Database& database = view.database(1);
+  const timeseries::Day yesterday = dayOf(kMidnightMs) - 1;
+  Content past{{seriesNamed("old", 0), {{kMidnightMs - 9 * kDayMs, 1}}}};
+  // One deleted series of 16 is too little for a compaction in the background.
+  for (uint64_t host = 0; host < 16; ++host) past[seriesNamed("up", host)][kMidnightMs - 1] = 1;
+  view.must(1, database.append(SeriesView::batchOf(past)));
+  view.must(1, database.compact());
+  view.must(1, removeDay(database, seriesNamed("up", 0), yesterday));
+  view.setSettings(R"({"retention": "5d"})");
+  const Content busy{{seriesNamed("busy", 0), {{kMidnightMs, 1}}}};
+  timeseries::Store& store = database.store();
+  const auto compacted = view.cluster.clientNode(1).start(database.compact());
+  for (int writes = 0; !compacted->has_value(); ++writes) {
+    REQUIRE(writes < 200);
+    view.must(1, database.append(SeriesView::batchOf(busy)));
+    if (const auto log = view.attempt(1, store.log.openLog()))
+      view.must(1, store.log.seal(*log));  // as if the log were full
+  }
+  REQUIRE(**compacted);
+  const timeseries::Catalog& catalog = store.catalog();
+  CHECK(catalog.firstRawDay == yesterday - 7);
+  CHECK(catalog.days.at(yesterday).windows.begin()->second.front().columns == 15);
+  CHECK(catalog.days.at(yesterday).rollups.deleted.isEmpty());
+}
+
 TEST_CASE("time series: blocks stay below their limit, and retention works in a full pool") {
   constexpr uint64_t kBlockLimit = 150 * kKiB;
   SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},

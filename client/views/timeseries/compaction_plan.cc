@@ -53,13 +53,19 @@ uint64_t excessBytes(const Catalog& catalog, const Settings& settings) {
          settings.maxBytes;
 }
 
-std::optional<Job> nextPurge(const Catalog& catalog, const Circumstances& now) {
+bool hasDeletions(const Run& run) {
+  return !run.deleted.isEmpty();
+}
+
+// The job that rewrites the first run for which `wanted` returns true.
+std::optional<Job> nextPurge(const Catalog& catalog, const Circumstances& now,
+                             std::predicate<const Run&> auto wanted) {
   for (const auto& [day, stored] : catalog.days) {
     if (now.damagedDays.contains(day)) continue;
     for (const auto& [window, runs] : stored.windows)
       for (size_t i = 0; i < runs.size(); ++i)
-        if (!runs[i].deleted.isEmpty()) return Job{Job::kMergeWindow, day, window, i};
-    if (!stored.rollups.deleted.isEmpty()) return Job{Job::kRollUp, day};
+        if (wanted(runs[i])) return Job{Job::kMergeWindow, day, window, i};
+    if (wanted(stored.rollups)) return Job{Job::kRollUp, day};
   }
   return {};
 }
@@ -92,7 +98,7 @@ bool expired(Day day, uint64_t ageMs, int64_t nowMs) {
 
 std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstances& now) {
   std::vector<TableId> tables;
-  uint64_t excess = nextPurge(catalog, now) ? 0 : excessBytes(catalog, now.settings);
+  uint64_t excess = nextPurge(catalog, now, hasDeletions) ? 0 : excessBytes(catalog, now.settings);
   const auto add = [&tables](const Run& run) {
     for (const Block& block : run.blocks) tables.push_back(block.table);
   };
@@ -123,14 +129,34 @@ std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances&
   if (auto job = nextExpiry(catalog, now.settings.retentionMs, now)) return job;
   if (excessBytes(catalog, now.settings) == 0) return {};
   // Deleted series give up their room before live ones do.
-  if (auto job = nextPurge(catalog, now)) return job;
+  if (auto job = nextPurge(catalog, now, hasDeletions)) return job;
   if (auto job = nextExpiry(catalog, 0, now)) return job;
   if (onlyRollups) return Job{Job::kDropDay, oldest};
   return {};
 }
 
-std::optional<Job> nextJob(const Catalog& catalog, const Circumstances& now) {
+std::set<TableId> runsWithDeletions(const Catalog& catalog) {
+  std::set<TableId> tables;
+  const auto note = [&tables](const Run& run) {
+    if (hasDeletions(run) && !run.blocks.empty()) tables.insert(run.blocks.front().table);
+  };
+  for (const auto& [day, stored] : catalog.days) {
+    note(stored.rollups);
+    for (const auto& [window, runs] : stored.windows) std::ranges::for_each(runs, note);
+  }
+  return tables;
+}
+
+std::optional<Job> nextRequiredJob(const Catalog& catalog, const Circumstances& now) {
   if (auto job = nextRetentionJob(catalog, now)) return job;
+  if (now.runsToPurge.empty()) return {};
+  return nextPurge(catalog, now, [&now](const Run& run) {
+    return !run.blocks.empty() && now.runsToPurge.contains(run.blocks.front().table);
+  });
+}
+
+std::optional<Job> nextJob(const Catalog& catalog, const Circumstances& now) {
+  if (auto job = nextRequiredJob(catalog, now)) return job;
   if (const auto first = firstIndexTableToMerge(catalog.indexBytes, now.thorough))
     return Job{.kind = Job::kMergeIndex, .first = *first};
   for (const auto& [day, stored] : catalog.days) {

@@ -41,6 +41,8 @@ struct Circumstances {
   // The days before `firstUnsettledDay` get no more samples: writers refuse samples for those days,
   // and no uncompacted log holds such samples.
   Day firstUnsettledDay = 0;
+  // Runs that must be rewritten, however few of their series are deleted. See runsWithDeletions().
+  std::set<TableId> runsToPurge = {};
 };
 
 // Returns how many bytes of Settings::maxBytes are reserved for the log to which writers append.
@@ -52,7 +54,11 @@ bool expired(Day day, uint64_t ageMs, int64_t nowMs);
 // must still be rolled up is not included.
 std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstances& now);
 std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now);
-// Returns a retention job if one is due; otherwise a merge or a roll-up, if one is due.
+// Returns the first table of each run that still holds deleted series.
+std::set<TableId> runsWithDeletions(const Catalog& catalog);
+// Returns a retention job if one is due; otherwise a job that rewrites one of `now.runsToPurge`.
+std::optional<Job> nextRequiredJob(const Catalog& catalog, const Circumstances& now);
+// Returns a required job if there is one; otherwise a merge or a roll-up, if one is due.
 std::optional<Job> nextJob(const Catalog& catalog, const Circumstances& now);
 
 }  // namespace cairn::client::views::timeseries

@@ -133,17 +133,27 @@ Task<Result<void>> Maintenance::pass(bool thorough) {
 }
 
 Task<Result<void>> Maintenance::workUnder(std::shared_ptr<Handle> lock, bool thorough) {
+  // A thorough pass would never end beside a busy writer. If a log fills up meanwhile, the pass
+  // only finishes retention, and erases what was deleted before the pass began.
+  bool overtaken = false;
+  std::set<TableId> runsToPurge;
+  const auto current = [&] {
+    Circumstances now = circumstances(thorough && !overtaken);
+    if (overtaken) now.runsToPurge = runsToPurge;
+    return now;
+  };
   for (bool firstRound = true;; firstRound = false) {
     CO_TRY(co_await store_.refresh());
-    if (!firstRound && hasSealedLog() && thorough) {
-      wake();  // a thorough pass would never end beside a busy writer
+    overtaken = overtaken || (thorough && !firstRound && hasSealedLog());
+    if (overtaken && !nextRequiredJob(store_.catalog(), current())) {
+      wake();
       co_return Result<void>{};
     }
     // A writer learns of closed days when it enters a log. Until then it accepts samples for them,
     // and those samples belong into the roll-ups.
     const Day firstOpenDay = store_.catalog().firstOpenDay;
     if (firstOpenDay > std::max(firstUnsettledDay_, store_.catalog().firstRawDay) ||
-        (firstRound && shouldSeal(circumstances(thorough)))) {
+        (firstRound && shouldSeal(current()))) {
       CO_TRY(co_await store_.log.seal(store_.log.position().log));
       CO_TRY(co_await store_.refresh());
     }
@@ -151,8 +161,9 @@ Task<Result<void>> Maintenance::workUnder(std::shared_ptr<Handle> lock, bool tho
     for (const uint64_t openLog = store_.log.position().log; store_.catalog().firstLog < openLog;)
       CO_TRY(co_await flushLog(lock));
     firstUnsettledDay_ = firstOpenDay;
+    if (thorough && firstRound) runsToPurge = runsWithDeletions(store_.catalog());
     CO_TRY(co_await own_.reloadSettings());
-    const Circumstances now = circumstances(thorough);
+    const Circumstances now = current();
     if (!nextJob(store_.catalog(), now)) co_return Result<void>{};
     CO_TRY(co_await runJobs(lock, now));
   }

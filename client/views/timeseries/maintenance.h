@@ -20,7 +20,9 @@ class Maintenance {
   // too many logs await compaction (LogLimits::maxLogs), this call waits for a compaction instead
   // of returning kBusyTryLater. If that compaction fails, the call returns the compaction's error.
   Task<Result<uint64_t>> openLog();
-  // Compacts everything that was written before the call, as far as possible.
+  // Compacts everything that was written before the call, as far as possible. If writers fill a
+  // log meanwhile, the call still applies retention and erases the samples that were deleted before
+  // the call, but leaves other merges to the background task.
   Task<Result<void>> compact();
   // Requires: `Store::closing` is set.
   Task<void> stop();

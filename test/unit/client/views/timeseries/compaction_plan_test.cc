@@ -64,6 +64,21 @@ TEST_CASE("plan: the size limit takes old samples, then roll-ups, and never the 
   CHECK(expendableBlocks(catalog, now).empty());
 }
 
+TEST_CASE("plan: later deletions do not add to the runs that must be purged") {
+  Circumstances now{.settings = {}, .nowMs = kToday * kDayMs};
+  Catalog catalog;
+  addRun(catalog, kToday - 1, kMiB);
+  addRun(catalog, kToday, kMiB);
+  Run& run = catalog.days[kToday].windows[kFirstWindow].front();
+  run.deleted.add(1);
+  CHECK_FALSE(nextRequiredJob(catalog, now));
+  now.runsToPurge = runsWithDeletions(catalog);
+  catalog.days[kToday - 1].windows.begin()->second.front().deleted.add(1);
+  CHECK(nextJob(catalog, now) == Job{Job::kMergeWindow, kToday, kFirstWindow});
+  run.blocks.front().table = 1;  // rewritten, and marked again
+  CHECK_FALSE(nextRequiredJob(catalog, now));
+}
+
 TEST_CASE("plan: in a full pool, a day without roll-ups does not hold back later days") {
   Catalog catalog;
   for (const Day age : {4, 3, 1}) {
