@@ -20,7 +20,7 @@ class AuditTrail {
  public:
   explicit AuditTrail(State& state) : state_(state), names_(state), snapshotPaths_(state, names_) {}
   Result<void> load();
-  // Returns the stored header `value` as a restore writes it. The next start then records the restore.
+  // Marks the stored header `value`, so that the next start records the restore.
   static std::string restoredHeader(std::string_view value);
 
   // ---- inside apply() ----

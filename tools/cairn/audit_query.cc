@@ -64,7 +64,7 @@ const client::MountLine* cairnMountOf(const std::vector<client::MountLine>& moun
   return best;
 }
 
-// If the pattern `rest` in `directory` lies on a mount, returns it as a pattern from the root of the
+// If the pattern `rest` in `directory` lies on a mount, returns a pattern from the root of the
 // filesystem. Symbolic links are followed only up to the mount. Names on the mount are not looked
 // up, because searches are often for deleted files.
 std::optional<std::string> patternOnMount(std::filesystem::path directory, std::string rest,
