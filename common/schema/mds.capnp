@@ -224,6 +224,7 @@ struct Scrub {
   oldestNs @4 :Int64;       # the oldest last-scrub time among the OSD's groups; 0: it is primary of none
   damaged @5 :List(GroupName);  # heartbeat: groups with chunks that are damaged on this OSD and for which no good copy
                                 # was found; at most 4096
+  kept @6 :List(GroupName);     # heartbeat: groups that the OSD has left, but whose primary may need its data; at most 4096
 }
 
 struct GroupName {

@@ -98,6 +98,9 @@ void OsdMonitor::note(Heard& heard, schema::Heartbeat::Reader beat) {
   heard.damaged.clear();
   for (auto group : scrub.getDamaged())
     heard.damaged.emplace(PoolId{group.getPool()}, PgIndex{group.getPg()});
+  heard.kept.clear();
+  for (auto group : scrub.getKept())
+    heard.kept.emplace(PoolId{group.getPool()}, PgIndex{group.getPg()});
 }
 
 Task<Result<void>> OsdMonitor::heartbeat(schema::Heartbeat::Reader beat) {
@@ -351,6 +354,13 @@ Result<std::set<OsdMonitor::GroupKey>> OsdMonitor::damaged(
         if (!pool.pgs[i].osds.empty() && pool.pgs[i].osds.front() == id)
           out.emplace(poolId, PgIndex{i});
   }
+  if (auto it = heard_.find(removed); it != heard_.end() && !removal.getLoseData())
+    if (std::ranges::any_of(it->second.kept, [&](GroupKey group) { return out.contains(group); }))
+      return fail(Errc::kBusy,
+                  nameOf(removed) +
+                      " keeps old data of damaged placement groups, and may have the last good "
+                      "copy: run it until `cairn fsck` lists no damage. If the damage stays, "
+                      "rewrite or delete the damaged files, or use --lose-data");
   if (removal.getForce()) return out;
   for (const auto& [poolId, pool] : map.pools)
     for (uint32_t i = 0; i < pool.pgs.size(); ++i) {

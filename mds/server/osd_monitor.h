@@ -119,7 +119,8 @@ class OsdMonitor {
   // `removal` names. The primary of an available group reports for all members. For an unavailable
   // group, the last reports of OSDs that are down count too. A restart of this server loses these
   // reports. So without OsdRemove.force, an unavailable group also counts if a member has not
-  // reported. Errors: kBusy if an OSD is up but has not sent a heartbeat yet.
+  // reported. Errors: kBusy if an OSD is up but has not sent a heartbeat yet, or if the
+  // removed OSD has reported old data of a damaged group and OsdRemove.loseData is not set.
   using GroupKey = std::pair<PoolId, PgIndex>;
   [[nodiscard]] Result<std::set<GroupKey>> damaged(schema::OsdRemove::Reader removal) const;
 
@@ -136,7 +137,7 @@ class OsdMonitor {
     bool told = false;  // set once the OSD's current process (`incarnation`) has sent a heartbeat
     uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0;
     ScrubProgress scrub;
-    std::set<GroupKey> damaged;
+    std::set<GroupKey> damaged, kept;
     DiskDamage disk;
     Activity activity;
   };

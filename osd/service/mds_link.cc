@@ -20,6 +20,14 @@ bool refused(const Error& error) {
   return error.code == Errc::kInvalid || error.code == Errc::kBusy;
 }
 
+void writeGroups(const std::set<GroupId>& groups, capnp::List<schema::GroupName>::Builder out) {
+  uint32_t i = 0;
+  for (const GroupId& group : groups) {
+    out[i].setPool(group.pool.value);
+    out[i++].setPg(group.pg.value);
+  }
+}
+
 RpcClient::Options clientOptions(Endpoint to, Uuid cluster, OsdId self) {
   RpcClient::Options options;
   options.to = std::move(to);
@@ -162,12 +170,8 @@ Task<Result<void>> MdsLink::beat() {
     s.setErrorsRepaired(now.errorsRepaired);
     s.setUnrepairable(now.unrepairable);
     s.setOldestNs(now.oldestNs);
-    auto damaged = s.initDamaged(static_cast<uint32_t>(now.damaged.size()));
-    uint32_t i = 0;
-    for (const GroupId& group : now.damaged) {
-      damaged[i].setPool(group.pool.value);
-      damaged[i++].setPg(group.pg.value);
-    }
+    writeGroups(now.damaged, s.initDamaged(static_cast<uint32_t>(now.damaged.size())));
+    writeGroups(now.kept, s.initKept(static_cast<uint32_t>(now.kept.size())));
   }
   if (activity_) activity_().write(h.initActivity());
   const Result<void> fit = options_.fit();

@@ -50,7 +50,8 @@ struct ScrubProgress {
   WallNs oldestNs = 0;  // last scrub of the least recently scrubbed group; 0: no groups
   // Groups with unrepairable chunks, or with chunks that gave a read error and are not checked yet.
   std::set<GroupId> damaged;
-  static constexpr size_t kMaxDamaged = 4096;
+  std::set<GroupId> kept;                      // as Recovery::kept()
+  static constexpr size_t kMaxDamaged = 4096;  // for each of the two sets
 };
 
 // The calls that the rest of the OSD makes to the MDS.

@@ -314,11 +314,23 @@ Task<void> Recovery::tidy() {
       left_.erase(id);
       settled_.erase(id);
     }
-    if (hasLeft(*lists, id))
+    if (hasLeft(*lists, id)) {
       co_await offerOrDrop(id, silent);
-    else if (full && left_.erase(id) == 0 && !forgetRemovals(id))
-      co_return;
+      continue;
+    }
+    declined_.erase(id);
+    if (full && left_.erase(id) == 0 && !forgetRemovals(id)) co_return;
   }
+}
+
+std::set<GroupId> Recovery::kept() const {
+  std::set<GroupId> out;
+  for (GroupId id : store_.groups().value_or(std::vector<GroupId>())) {
+    if (out.size() == ScrubProgress::kMaxDamaged) break;
+    const PlacementGroup* lists = groups_.lists(onWire(id));
+    if (lists != nullptr && hasLeft(*lists, id) && !declined_.contains(id)) out.insert(onWire(id));
+  }
+  return out;
 }
 
 bool Recovery::hasLeft(const PlacementGroup& lists, GroupId stored) const {
@@ -340,9 +352,11 @@ Task<void> Recovery::offerOrDrop(GroupId stored, std::set<OsdId>& silent) {
   if (entry == nullptr || !entry->up || silent.contains(primary)) co_return;
   const auto needed = co_await salvager_.offer(onWire(stored), shardOf(stored));
   if (!needed) silent.insert(primary);
+  declined_.erase(stored);
   const PlacementGroup* lists = groups_.lists(onWire(stored));
   if (stopped_ || needed.value_or(true) || lists == nullptr || lists->epoch != before.epoch)
     co_return;
+  declined_.insert(stored);
   if (hasFullRedundancy(*lists, stored)) co_await dropIfLeft(stored);
 }
 
@@ -376,6 +390,7 @@ Task<Result<void>> Recovery::drop(GroupId stored) {
   co_await salvager_.drain();
   auto done = co_await store_.dropGroup(stored);
   dropping_.erase(stored);
+  declined_.erase(stored);
   left_.erase(stored);
   if (!done)
     env_.log.warning("a group could not be removed",

@@ -54,6 +54,8 @@ class Recovery {
   void wake() { work_.set(); }
 
   [[nodiscard]] RecoveryProgress progress();
+  // The groups that this OSD has left, and whose primary has not declined its data.
+  [[nodiscard]] std::set<GroupId> kept() const;
   // True while the local data of the group is being removed and must not be used. `stored` is a
   // *store id*: the id of a group or chunk, combined with the shard number (erasure/shard_ids.h).
   [[nodiscard]] bool dropping(GroupId stored) const { return dropping_.contains(stored); }
@@ -105,6 +107,7 @@ class Recovery {
   // A *staged chunk* holds the slots for changes of stripes. This map has an entry for each staged
   // chunk, by store id: the chunk's version, and the time when we first saw that version.
   std::map<ChunkId, std::pair<ChunkVersion, TimePoint>> staged_;
+  std::set<GroupId> declined_;  // by store id: the primary's last answer was that it has no damage
   std::map<GroupId, TimePoint> left_;  // by store id: when we saw that we had left the group
   // For each group with full redundancy, by store id: the group's committed number, and the time
   // when we read that number. After a delay, the removals up to that number are trimmed.

@@ -42,6 +42,10 @@ Task<ShardRows> Salvager::salvage(GroupRef group, ChunkId chunk, uint32_t block)
   for (OsdId id : lists->osds) holders.emplace_back(id, lists->shardOf(id));
   const size_t inSync = holders.size();
   for (OsdId id : lists->joining) holders.emplace_back(id, lists->shardOf(id));
+  std::erase_if(group->formerMembers, [this](const auto& former) {
+    const OsdEntry* osd = map_.map()->osd(former.first);
+    return osd == nullptr || !osd->up;
+  });
   for (auto [id, shard] : group->formerMembers) holders.emplace_back(id, shard);
   if (holders.size() == inSync) co_return found;
 
@@ -86,6 +90,11 @@ Task<Result<HeldBlock>> Salvager::ask(GroupId group, ChunkId chunk, Holder holde
   Result<HeldBlock> held = fail(Errc::kBadMessage, "its answer is not readable");
   try {
     held = co_await members_.salvage(holder, group, chunk, block);
+    if (!held && held.error().code == Errc::kNotSupported) {  // a member of the first release
+      auto data = co_await members_.fetch(holder.id, group, chunk,
+                                          static_cast<uint32_t>(block * kBlockSize), kBlockSize);
+      if (data) held = HeldBlock{std::move(*data), 0};
+    }
   } catch (const kj::Exception&) {  // `held` already holds the error
   }
   co_return held;

@@ -121,6 +121,12 @@ std::vector<Service::Gauge> Service::gauges() {
   };
 }
 
+ScrubProgress Service::scrub() {
+  ScrubProgress progress = scrubber_.progress();
+  progress.kept = recovery_.kept();
+  return progress;
+}
+
 Activity Service::activity() const {
   Activity a = Activity::mine(env_.reactor.now());
   for (const OpMetrics* op : {&probe_.read, &probe_.write, &probe_.zero, &probe_.clone}) {

@@ -91,7 +91,7 @@ class Service final : public RpcHandler {
   [[nodiscard]] const GroupTable& groups() const { return groups_; }
   [[nodiscard]] const Throttle& throttle() const { return throttle_; }
   [[nodiscard]] RecoveryProgress recovery() { return recovery_.progress(); }
-  [[nodiscard]] ScrubProgress scrub() { return scrubber_.progress(); }
+  [[nodiscard]] ScrubProgress scrub();
   // Statistics of client requests.
   [[nodiscard]] Activity activity() const;
 

@@ -26,7 +26,7 @@ ErasurePool::ErasurePool(const PoolParts& parts, ShardReader& shards, StagedSlot
       stripes_(env_, store_, groups_, map_, membership_, parts.replicator, shards, slots, sweeper),
       resolver_(env_, store_, map_, groups_, members_, parts.replicator),
       rebuilder_(env_, store_, chunks_, map_, groups_, members_, parts.equalizer, parts.replicator,
-                 shards, parts.salvager, probe_) {}
+                 shards, parts.salvager, damage_, probe_) {}
 
 std::vector<ChunkId> ErasurePool::removedWith(std::vector<ChunkId> chunks) const {
   for (size_t i = 0, n = chunks.size(); i < n; ++i) chunks.push_back(staged(chunks[i]));

@@ -102,7 +102,9 @@ Task<Result<std::optional<Equalizer::Progress>>> ShardRebuilder::stretch(
   if (!good && good.error().code == Errc::kCorrupt) {
     guard.unlock();
     guard = co_await entry->lock.lock(rows.from, rows.to, true);
-    (void)co_await heal(group, chunk, rows);
+    const auto healed = co_await heal(group, chunk, rows);
+    if (!healed && healed.error().code == Errc::kCorrupt && !damage_.lost().contains(chunk))
+      damage_.suspect(group->id, chunk, {0, kBlocksPerChunk});
     good = co_await expected(group, chunk, member, rows);
   }
   auto some = good ? co_await equalizer_.level(group, chunk, member, rows, *good, version)

@@ -23,7 +23,8 @@ class ShardRebuilder {
   // The references must outlive this object.
   ShardRebuilder(Env& env, Store& store, ChunkTable& chunks, const MapState& map,
                  const GroupTable& groups, MemberCalls& members, Equalizer& equalizer,
-                 Replicator& replicator, ShardReader& reader, Salvager& salvager, Probe& probe)
+                 Replicator& replicator, ShardReader& reader, Salvager& salvager,
+                 DamageList& damage, Probe& probe)
       : env_(env),
         store_(store),
         chunks_(chunks),
@@ -34,6 +35,7 @@ class ShardRebuilder {
         replicator_(replicator),
         reader_(reader),
         salvager_(salvager),
+        damage_(damage),
         probe_(probe) {}
 
   // Brings the shard on `member` up to date: the shard's blocks in `rows`, and the shard's chunk
@@ -91,6 +93,7 @@ class ShardRebuilder {
   Replicator& replicator_;
   ShardReader& reader_;
   Salvager& salvager_;
+  DamageList& damage_;
   Probe& probe_;
 };
 

@@ -125,6 +125,18 @@ Agreement ReplicatedPool::agreement(const Pool& pool, const PlacementGroup& list
   return {copies.contains(map_.self()), agree(&ChunkCopy::version), agree(&ChunkCopy::blocks)};
 }
 
+Task<Result<void>> ReplicatedPool::healAlone(GroupRef group, ChunkId chunk) {
+  auto damaged = co_await unreadable(store_, chunks_, chunk, 0, throttle_);
+  CO_TRY(damaged);
+  auto entry = chunks_.use(chunk);
+  for (BlockRange range : *damaged) {
+    auto guard = co_await entry->lock.lock(range.from, range.to, true);
+    auto healed = co_await healer_.heal(group, chunk, range);
+    if (!healed && healed.error().code != Errc::kCorrupt) co_return fail(healed.error());
+  }
+  co_return Result<void>{};
+}
+
 Task<Result<Mended>> ReplicatedPool::mend(GroupRef group, ChunkId chunk) {
   const PlacementGroup* lists = groups_.lists(group->id);
   if (group->over || lists == nullptr)
@@ -157,8 +169,10 @@ Task<Result<Mended>> ReplicatedPool::mend(GroupRef group, ChunkId chunk) {
     lost |= !done;
     if (done) sent += *done;
   }
+  // Without other members there is no vote, which would have found and repaired our damage.
+  if (members.empty()) CO_TRY(co_await healAlone(group, chunk));
   std::vector<BlockRange> blocks;
-  if (members.empty() || lost || probe_.unhealed != unhealedBefore) {
+  if (lost || probe_.unhealed != unhealedBefore) {
     auto here = co_await unreadable(store_, chunks_, chunk, 0, throttle_);
     CO_TRY(here);
     blocks = std::move(*here);

@@ -57,6 +57,7 @@ class ReplicatedPool final : public PoolKind {
                                      const Locked& locked);
 
   // ---- replicated_pool.cc ----
+  Task<Result<void>> healAlone(GroupRef group, ChunkId chunk);
   Task<Result<void>> reconcileMember(GroupRef group, OsdId member, Backlog chunks);
   Task<Result<uint64_t>> equalize(GroupRef group, OsdId member, ChunkId chunk, BlockSet blocks);
 

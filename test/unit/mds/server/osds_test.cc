@@ -98,6 +98,18 @@ TEST_CASE("the last good copy is not removed while the OSD with the damaged copy
     CHECK(isKept(3, true));
     CHECK(remove(1, true) == "removed");
   }
+  SUBCASE("the old data of a former member counts") {
+    rig.osd(OsdId{2}).stopBeating();
+    auto beat = [](auto r) {
+      auto h = r.initHeartbeat();
+      h.setOsd(2);
+      h.setIncarnation(1);
+      h.initScrub().initKept(1)[0].setPool(1);
+    };
+    REQUIRE(rig.osd(OsdId{2}).call(beat).code() == Errc::kOk);
+    REQUIRE(rig.until([&] { return !rig.state().map().osd(OsdId{2})->up; }));
+    CHECK(remove(2, true).contains("keeps old data"));
+  }
   SUBCASE("a restarted server has no report, and needs force") {
     stop(2, false);
     rig.restartMds(Crash::kProcess);

@@ -103,11 +103,42 @@ TEST_CASE("salvage: a stale block is not used, and is kept until the loss is ove
     r.rebuild();
     r.c.restart(r.away);
     CHECK_FALSE(r.dropped());
+    CHECK(r.c.osd(r.away).service.scrub().kept.size() == 1);
     CHECK(r.c.readUntilDone(kChunk.value, r.damaged * kB, kB).error().code == Errc::kCorrupt);
     r.model.write(0, 16 * kB, 3);
+    CHECK(r.c.world.runUntil([&] { return r.c.osd(r.away).service.scrub().kept.empty(); }, 60s));
     CHECK(r.dropped());
     r.model.check();
   }
+}
+
+TEST_CASE("salvage: a former member repairs the only copy, without a client's read") {
+  Rebuilt r(false);
+  r.c.disk(1).chunks.at(kChunk).blocks.at(kRow).bytes[9] ^= 1;
+  r.c.setGroup({1});
+  CHECK(r.c.readUntilDone(kChunk.value, kRow * kB, kB).error().code == Errc::kCorrupt);
+  REQUIRE(r.losses(1));
+  r.c.restart(r.away);
+  REQUIRE(r.losses(0));
+  r.model.check();
+  CHECK_FALSE(r.dropped());  // the group lacks a copy
+}
+
+TEST_CASE("salvage: a former member frees a rebuild of stripes that waits for a lost row") {
+  Rebuilt r(true);
+  r.c.disk(1).chunks.at(kChunk).blocks.at(kRow).bytes[9] ^= 1;
+  // The joiner has other data in that row, which the primary must not overwrite with a loss.
+  const ChunkId parity = inStore(kChunk, 2);
+  r.c.disk(4).chunks[parity] = r.c.disk(3).chunks.at(parity);
+  auto& stale = r.c.disk(4).chunks.at(parity).blocks.at(kRow);
+  stale.bytes[9] ^= 1;
+  stale.crc = crc32c(stale.bytes);
+  r.c.mds.target.back() = OsdId{4};
+  r.c.mds.newEpoch();
+  REQUIRE_FALSE(r.c.waitForCopies(3, 10s));
+  r.c.restart(r.away);
+  REQUIRE(r.c.waitForCopies(3));
+  r.model.check();
 }
 
 TEST_CASE("salvage: a former member keeps its data while it cannot reach the primary") {
