@@ -30,6 +30,18 @@ def each_file_is_a_key(a, b):
     fails("EPERM", os.chmod, f"{a}/k", 0o600)
 
 
+def an_open_without_a_write_keeps_a_newer_value(a, b):
+    for redirection, value in (("<>", "new"), (">", "newer"), (">>", "newest")):
+        bash(a, f"[ {value} != newest ] || rm idle; exec 3{redirection} idle; echo {value} > {b}/idle; exec 3>&-")
+        equal(read(f"{a}/idle"), f"{value}\n".encode())
+    bash(a, ": > idle")
+    equal(read(f"{a}/idle"), b"")
+    with open(f"{a}/idle", "wb") as f:
+        save(f"{b}/idle", b"earlier")
+        f.truncate(0)
+    equal(read(f"{b}/idle"), b"")
+
+
 def a_version_fences_the_former_holder_of_a_lock(a, b):
     with open(f"{a}/.ttl/1h/lock", "xb", buffering=0) as lock:
         fails("EEXIST", save, f"{b}/lock", b"b", "xb")
@@ -67,7 +79,8 @@ def conditional_writes_lose_no_update(a, b):
     equal(read(f"{a}/n"), b"32")
 
 
-CASES = [each_file_is_a_key, a_version_fences_the_former_holder_of_a_lock, conditional_writes_lose_no_update]
+CASES = [each_file_is_a_key, an_open_without_a_write_keeps_a_newer_value,
+         a_version_fences_the_former_holder_of_a_lock, conditional_writes_lose_no_update]
 
 # Requests, and the lines of their replies. Of an error only the beginning counts.
 DIALOGUE = [

@@ -26,10 +26,18 @@ ValueDraft::ValueDraft(Env& env, Database& database, const OpenRequest& request,
       env_(env),
       database_(database),
       path_(std::move(path)),
-      appends_(onlyAppends(request)) {}
+      appends_(onlyAppends(request)),
+      openedVersion_(request.item ? request.item->version : 0) {}
 
 Task<Result<void>> ValueDraft::store(Keys& keys, std::string_view bytes, KeyInfo& stored) {
   CO_TRY(co_await path_.check(keys));
+  if (changes() == 0) {
+    // Only the open has created or truncated the key. This commit can follow the return of
+    // close(2), so it must not undo a change that was made after the open.
+    auto now = co_await keys.find(*path_.key);
+    CO_TRY(now);
+    if (now->version != openedVersion_) co_return {};
+  }
   Result<std::optional<std::string>> before;
   if (appends_) before = co_await keys.value(*path_.key);
   CO_TRY(before);
@@ -40,6 +48,7 @@ Task<Result<void>> ValueDraft::store(Keys& keys, std::string_view bytes, KeyInfo
 Task<Result<bool>> ValueDraft::commit(std::string_view bytes, bool) {
   KeyInfo stored;
   CO_TRY(co_await database_.write([&](Keys& keys) { return store(keys, bytes, stored); }));
+  if (!stored.exists()) co_return true;  // nothing was written
   // A condition on the key itself goes on to hold for the next commit of this open file.
   for (KeyPath::Condition& condition : path_.conditions)
     if (condition.key == path_.key) condition.version = stored.version;

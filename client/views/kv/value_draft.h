@@ -12,7 +12,7 @@ Item itemOf(const KeyInfo& info);
 
 class ValueDraft final : public Draft {
  public:
-  // Requires: `path` has a key.
+  // Requires: `path` has a key, and `request.item` is the key that the open has found, if any.
   ValueDraft(Env& env, Database& database, const OpenRequest& request, KeyPath path,
              std::string value);
 
@@ -28,6 +28,7 @@ class ValueDraft final : public Draft {
   KeyPath path_;
   // True if a commit appends the bytes to the key's latest value instead of replacing that value.
   const bool appends_;
+  const uint64_t openedVersion_;  // 0: the key was absent
   std::optional<Item> saved_;
 };
 
