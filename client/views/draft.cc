@@ -20,6 +20,7 @@ Draft::Draft(Reactor& reactor, const OpenRequest& request, Kind kind, uint64_t l
       bytes_(std::move(bytes)),
       unsaved_(!request.item || (request.flags & O_TRUNC) != 0) {
   *mountBytes_ += bytes_.size();
+  if (kind == Kind::kStream || (request.flags & O_TRUNC) == 0) appendedFrom_ = bytes_.size();
 }
 
 Draft::~Draft() {
@@ -71,6 +72,7 @@ Task<Result<void>> Draft::writeAt(uint64_t offset, Buffer data) {
 Task<Result<void>> Draft::change(std::optional<uint64_t> offset, Buffer data) {
   if (data.empty()) co_return {};
   auto guard = co_await busy_.lock();
+  if (offset) appendedFrom_.reset();
   const uint64_t at = offset.value_or(bytes_.size());
   CO_TRY(co_await setSize(std::max<uint64_t>(bytes_.size(), at + data.size())));
   std::memcpy(bytes_.data() + at, data.data(), data.size());
@@ -82,6 +84,7 @@ Task<Result<void>> Draft::change(std::optional<uint64_t> offset, Buffer data) {
 Task<Result<void>> Draft::resize(uint64_t size) {
   if (kind_ == Kind::kStream) co_return fail(Errc::kPermission, "the file is open for appending");
   auto guard = co_await busy_.lock();
+  appendedFrom_.reset();
   co_return co_await setSize(size);
 }
 
@@ -93,7 +96,9 @@ Task<Result<void>> Draft::save(bool final) {
   if (committed && !*committed) co_return {};
   unsaved_ = false;
   if (kind_ == Kind::kStream) dropBytes();
-  if (!committed) {
+  if (committed) {
+    appendedFrom_ = bytes_.size();
+  } else {
     // The error stays, because the close that gets it first can be a child's.
     outcome_ = fail(committed.error());
     broken_ = kind_ == Kind::kStream;

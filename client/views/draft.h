@@ -53,6 +53,9 @@ class Draft : public OpenItem {
 
   // The number of writes and truncations.
   [[nodiscard]] uint64_t changes() const { return changes_; }
+  // If every change since the open or the last successful commit was an append, the offset of the
+  // first appended byte in commit()'s `bytes`. Always 0 for a stream.
+  [[nodiscard]] std::optional<uint64_t> appendedFrom() const { return appendedFrom_; }
 
  private:
   Task<Result<void>> change(std::optional<uint64_t> offset, Buffer data);
@@ -66,6 +69,7 @@ class Draft : public OpenItem {
   const std::shared_ptr<uint64_t> mountBytes_;
   AsyncMutex busy_;
   std::string bytes_;
+  std::optional<uint64_t> appendedFrom_;
   uint64_t changes_ = 0, changesTried_ = 0;
   bool unsaved_;
   bool broken_ = false;   // true if an error has discarded written bytes; no commit follows

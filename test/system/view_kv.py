@@ -42,6 +42,19 @@ def an_open_without_a_write_keeps_a_newer_value(a, b):
     equal(read(f"{b}/idle"), b"")
 
 
+def appends_through_a_readable_file_lose_no_other_append(a, b):
+    save(f"{a}/list", b"0")
+    with open(f"{a}/list", "a+b", buffering=0) as f:
+        for other, own in ((b"1", b"2"), (b"3", b"4")):
+            save(f"{b}/list", other, "ab")
+            f.write(own)
+            os.fsync(f.fileno())
+        equal((read(f"{b}/list"), os.pread(f.fileno(), 9, 0)), (b"01234", b"024"))
+        f.truncate(1)
+        f.write(b"5")
+    equal(read(f"{b}/list"), b"05")
+
+
 def a_version_fences_the_former_holder_of_a_lock(a, b):
     with open(f"{a}/.ttl/1h/lock", "xb", buffering=0) as lock:
         fails("EEXIST", save, f"{b}/lock", b"b", "xb")
@@ -80,7 +93,8 @@ def conditional_writes_lose_no_update(a, b):
 
 
 CASES = [each_file_is_a_key, an_open_without_a_write_keeps_a_newer_value,
-         a_version_fences_the_former_holder_of_a_lock, conditional_writes_lose_no_update]
+         appends_through_a_readable_file_lose_no_other_append, a_version_fences_the_former_holder_of_a_lock,
+         conditional_writes_lose_no_update]
 
 # Requests, and the lines of their replies. Of an error only the beginning counts.
 DIALOGUE = [

@@ -26,7 +26,6 @@ ValueDraft::ValueDraft(Env& env, Database& database, const OpenRequest& request,
       env_(env),
       database_(database),
       path_(std::move(path)),
-      appends_(onlyAppends(request)),
       openedVersion_(request.item ? request.item->version : 0) {}
 
 Task<Result<void>> ValueDraft::store(Keys& keys, std::string_view bytes, KeyInfo& stored) {
@@ -39,15 +38,19 @@ Task<Result<void>> ValueDraft::store(Keys& keys, std::string_view bytes, KeyInfo
     if (now->version != openedVersion_) co_return {};
   }
   Result<std::optional<std::string>> before;
-  if (appends_) before = co_await keys.value(*path_.key);
+  if (appendedFrom()) before = co_await keys.value(*path_.key);
   CO_TRY(before);
+  bytes.remove_prefix(appendedFrom().value_or(0));
   CO_TRY(co_await keys.put(*path_.key, before->value_or("").append(bytes), path_.expiry(keys)));
   co_return co_await Store::assign(keys.find(*path_.key), stored);
 }
 
 Task<Result<bool>> ValueDraft::commit(std::string_view bytes, bool) {
   KeyInfo stored;
-  CO_TRY(co_await database_.write([&](Keys& keys) { return store(keys, bytes, stored); }));
+  if (appendedFrom()) CO_TRY(appended_);
+  auto done = co_await database_.write([&](Keys& keys) { return store(keys, bytes, stored); });
+  appended_ = appendedFrom() && changes() != 0 ? done : Result<void>{};
+  CO_TRY(done);
   if (!stored.exists()) co_return true;  // nothing was written
   // A condition on the key itself goes on to hold for the next commit of this open file.
   for (KeyPath::Condition& condition : path_.conditions)

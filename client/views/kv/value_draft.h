@@ -26,10 +26,10 @@ class ValueDraft final : public Draft {
   Env& env_;
   Database& database_;
   KeyPath path_;
-  // True if a commit appends the bytes to the key's latest value instead of replacing that value.
-  const bool appends_;
   const uint64_t openedVersion_;  // 0: the key was absent
   std::optional<Item> saved_;
+  // The result of the last append. A failed append may be stored, so no other append follows it.
+  Result<void> appended_;
 };
 
 }  // namespace cairn::client::views::kv
