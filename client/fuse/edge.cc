@@ -270,6 +270,13 @@ void FuseEdge::quit() {
   if (!std::exchange(refusing_, true)) scope_.spawn(disconnect());
 }
 
+std::vector<std::shared_ptr<Handle>> FuseEdge::unreleased() const {
+  std::vector<std::shared_ptr<Handle>> handles;
+  for (const auto& [address, file] : open_)
+    if (file->closed && !refusing_) handles.push_back(file->handle);
+  return handles;
+}
+
 Task<void> FuseEdge::notifyOnPool(std::function<void()> notify) {
   ++notifying_;
   co_await offloaded(reactor, std::move(notify));
@@ -293,7 +300,7 @@ Task<void> FuseEdge::disconnect() {
   (void)!::write(quit_, &one, sizeof one);
 }
 
-Task<void> FuseEdge::serve() {
+Task<void> FuseEdge::serve(std::function<void()> onGone) {
   scope_.spawn(dismissCallers());
   while (fuse_session_exited(session_) == 0) {
     if (takeRequests() == Taken::kGone) break;
@@ -302,6 +309,7 @@ Task<void> FuseEdge::serve() {
   }
   mounted_ = false;  // the kernel has taken it down
   gone_.set();
+  onGone();
   for (auto& [unique, say] : std::exchange(onGivenUp, {})) say();
   co_await scope_.join();
 }

@@ -89,7 +89,8 @@ struct OpenFile {
   std::shared_ptr<Handle> handle;
   const InodeId ino;
   const bool writable;
-  const bool direct;  // its reads bypass the page cache
+  const bool direct;    // its reads bypass the page cache
+  bool closed = false;  // a descriptor was closed, and no write has followed
   FailedWrites failed;
 };
 
@@ -124,11 +125,14 @@ class FuseEdge {
   // `arguments`: "-o" options for libfuse.
   Result<void> mount(const std::string& directory, const std::vector<std::string>& arguments);
   // Serves until the kernel ends the mount or quit() is called. Then completes every request that
-  // was already read.
-  Task<void> serve();
+  // was already read. Calls `onGone` between the two.
+  Task<void> serve(std::function<void()> onGone);
   // Ends the connection to the kernel. Programs that still use the mount get errors.
   void quit();
   [[nodiscard]] bool mounted() const { return mounted_; }
+  // The closed files whose RELEASE has not arrived. The kernel drops the queued RELEASEs when it
+  // ends the mount. Empty after quit(), because a program may still have another descriptor.
+  [[nodiscard]] std::vector<std::shared_ptr<Handle>> unreleased() const;
 
   // Call for each reply to the kernel. Returns true only for the first reply, which answers INIT.
   bool firstAnswer() { return std::exchange(unanswered_, false); }
@@ -287,7 +291,7 @@ class FuseEdge {
   UnderWay underWay_;
   size_t notifying_ = 0;  // calls of notifyOnPool() in progress
   Pulse notified_;        // fires when `notifying_` reaches 0
-  Event gone_;  // the mount has ended
+  Event gone_;            // the mount has ended
   TaskScope scope_;
   PageDrops drops_;
   KernelNames names_;

@@ -128,6 +128,7 @@ void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t of
                     .dropCapability = !fromMapping,
                     .flags = info->flags};
   const auto at = static_cast<uint64_t>(offset);
+  openFileOf(info).closed = false;
   auto written = e.fs.write(handleOf(info), at, e.takeWritten(data, size), how);
   if (auto file = e.find(info); !fromMapping && !intoPages && file)
     written = writeDirectly(e, e.taking(), static_cast<uint32_t>(fuse_req_ctx(r)->pid),
@@ -137,6 +138,7 @@ void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t of
 
 void flush(fuse_req_t r, fuse_ino_t, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
+  openFileOf(info).closed = true;
   e.run(r, "flush", flushFile(e, r, e.taking(), handleOf(info), info->lock_owner));
 }
 

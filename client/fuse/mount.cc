@@ -110,10 +110,19 @@ class Ending {
       scope_.spawn(giveUpAfter(std::max(*given.retry, kFirstTry)));
   }
 
-  // Writes buffered data back and ends the session.
-  Task<Result<void>> finish() {
+  // From now on, the mount is abandoned if its servers are unreachable for too long.
+  void limitWait() {
+    if (!std::exchange(limited_, true)) scope_.spawn(abandonAfter(kPatience));
+  }
+
+  // Releases the `closed` files, writes buffered data back and ends the session.
+  Task<Result<void>> finish(std::vector<std::shared_ptr<Handle>> closed) {
     edge_ = nullptr;
-    scope_.spawn(abandonAfter(kPatience));
+    limitWait();
+    // A view commits some changes at the release. If the filesystem is still mounted, `umount -f`
+    // has cut the connection, and a closed file can have a writer that has not begun.
+    if (!closed.empty() && whereMounted(device_).empty())
+      for (auto& handle : closed) co_await fs_.release(std::move(handle));
     Result<void> flushed = co_await fs_.unmount();
     ended_.set();
     stop_.set();
@@ -166,6 +175,7 @@ class Ending {
   FuseEdge* edge_ = nullptr;
   std::string device_;
   const Progress& progress_;
+  bool limited_ = false;
   Event ended_;
   TaskScope scope_;
 };
@@ -238,6 +248,7 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
 
   Ending ending(env, **fs, options.directory, stop, progress);
   Result<void> outcome;
+  std::vector<std::shared_ptr<Handle>> closed;
   {
     FuseEdge edge(env, reactor, **fs);
     outcome =
@@ -254,12 +265,13 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
       scope.spawn(watch.run());
       ending.watch(edge, given);
       onMounted();
-      co_await edge.serve();
+      co_await edge.serve([&ending] { ending.limitWait(); });
+      closed = edge.unreleased();
       watch.end();
       co_await scope.join();
     }
   }
-  Result<void> flushed = co_await ending.finish();
+  Result<void> flushed = co_await ending.finish(std::move(closed));
   if (!outcome) co_return outcome;
   co_return flushed;
 }

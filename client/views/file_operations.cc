@@ -231,7 +231,8 @@ Task<void> MountedViews::release(std::shared_ptr<Handle> h) {
   open_.erase(entry);
   AsyncMutex::Guard releasing;
   if (open->item->unsaved()) releasing = co_await open->place.view->releasing.lock();
-  co_await open->item->released();
+  static constexpr bool kGivenUp = false;  // the commit goes on if the mount ends meanwhile
+  co_await open->item->released().unless(kGivenUp);
 }
 
 // ---- Locks ----

@@ -8,7 +8,7 @@ import view_kv
 from harness import Cluster, need, say, sh
 from view_tools import another_mount, equal, fails, load, read, save
 
-need("jq", "vim", "rsync", "setfattr", "redis-cli", "redis-benchmark")
+need("jq", "pgrep", "vim", "rsync", "setfattr", "redis-cli", "redis-benchmark")
 with Cluster("data_views", osds=1, replicas=1) as c:
     a = c.mount
     for kind, name in (("documents", "docs"), ("kv", "kv"), ("kv", "redis")):
@@ -23,6 +23,9 @@ with Cluster("data_views", osds=1, replicas=1) as c:
         for case in view_kv.CASES:
             say(case.__name__.replace("_", " "))
             case(f"{a}/kv", f"{b}/kv")
+        say("the end of a mount commits only closed keys")
+        view_kv.the_end_of_a_mount_commits_only_closed_keys(c, f"{a}/kv")
+        view_kv.the_end_of_a_mount_does_not_cancel_a_last_line(c)
         say("Redis clients")
         view_kv.redis_clients(c, "/redis", f"{b}/redis")
     equal([v["kind"] for v in json.loads(c.admin("view", "ls", "--json"))], ["documents", "kv", "kv"])

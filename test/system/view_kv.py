@@ -2,11 +2,12 @@
 import concurrent.futures
 import errno
 import os
+import signal
 import socket
 import subprocess
 
-from harness import check, eventually, sh
-from view_tools import bash, equal, fails, gateway_command, last_refusal, lines, read, redis_gateway, save
+from harness import alive, check, eventually, sh
+from view_tools import another_mount, bash, equal, fails, gateway_command, last_refusal, lines, read, redis_gateway, save
 
 
 def version(file):
@@ -95,6 +96,41 @@ def conditional_writes_lose_no_update(a, b):
 CASES = [each_file_is_a_key, an_open_without_a_write_keeps_a_newer_value,
          appends_through_a_readable_file_lose_no_other_append, a_version_fences_the_former_holder_of_a_lock,
          conditional_writes_lose_no_update]
+
+
+def the_end_of_a_mount_commits_only_closed_keys(cluster, a):
+    save(f"{a}/last", b"old")
+    with another_mount(cluster, "forced") as mount:
+        process = int(sh(["pgrep", "-nf", mount]))
+        key = os.open(f"{mount}/kv/last", os.O_WRONLY | os.O_TRUNC)
+        os.close(os.dup(key))  # as a shell does before it starts the command
+        subprocess.run(["umount", "-f", mount], capture_output=True, check=False)
+        eventually(lambda: not alive(process), "the process of the mount ends")
+        fails("ENOTCONN", os.close, key)
+    equal(read(f"{a}/last"), b"old")
+    # A socket holds the last reference to the file, so that the RELEASE is sent while the mount cannot read it.
+    sender, holder = socket.socketpair()
+    with another_mount(cluster, "lazy") as mount, sender, open(f"{mount}/kv/last", "wb") as key:
+        process = int(sh(["pgrep", "-nf", mount]))
+        socket.send_fds(sender, [b"."], [key.fileno()])
+    os.kill(process, signal.SIGSTOP)
+    holder.close()
+    os.kill(process, signal.SIGCONT)
+    eventually(lambda: not alive(process), "the process of the mount ends")
+    equal(read(f"{a}/last"), b"")
+
+
+def the_end_of_a_mount_does_not_cancel_a_last_line(cluster):
+    cluster.cairn("view", "create", "timeseries", f"{cluster.mount}/series")
+    with another_mount(cluster, "lazy") as mount:
+        process = int(sh(["pgrep", "-nf", mount]))
+        lines_in = os.open(f"{mount}/series/input.prom", os.O_WRONLY | os.O_APPEND)
+    os.write(lines_in, b"up 1")
+    os.close(lines_in)
+    eventually(lambda: not alive(process), "the process of the mount ends")
+    check(os.path.exists(f"{cluster.mount}/series/up"), "the line without a newline is stored")
+    cluster.cairn("view", "rm", "--delete", f"{cluster.mount}/series")
+
 
 # Requests, and the lines of their replies. Of an error only the beginning counts.
 DIALOGUE = [
