@@ -13,13 +13,17 @@ with Cluster("data_views", osds=1, replicas=1) as c:
     a = c.mount
     for kind, name in (("documents", "docs"), ("kv", "kv"), ("kv", "redis")):
         c.cairn("view", "create", kind, f"{a}/{name}")
-    with another_mount(c, "second") as b:
+    with another_mount(c, "second") as b, another_mount(c, "raw", "-o", "noviews") as raw:
         say("a view that the kernel knows only from a listing hides its state")
         equal([os.listdir(entry.path) for entry in os.scandir(b)], [[], [], []])
         for case in view_documents.CASES:
             say(case.__name__.replace("_", " "))
             os.mkdir(f"{a}/docs/{case.__name__}")
             case(f"{a}/docs/{case.__name__}", f"{b}/docs/{case.__name__}")
+        for case in view_documents.RAW_CASES:
+            say(case.__name__.replace("_", " "))
+            os.mkdir(f"{a}/docs/{case.__name__}")
+            case(*(f"{mount}/docs/{case.__name__}" for mount in (a, b, raw)))
         for case in view_kv.CASES:
             say(case.__name__.replace("_", " "))
             case(f"{a}/kv", f"{b}/kv")
@@ -28,11 +32,10 @@ with Cluster("data_views", osds=1, replicas=1) as c:
         view_kv.the_end_of_a_mount_does_not_cancel_a_last_line(c)
         say("Redis clients")
         view_kv.redis_clients(c, "/redis", f"{b}/redis")
-    equal([v["kind"] for v in json.loads(c.admin("view", "ls", "--json"))], ["documents", "kv", "kv"])
+        equal([v["kind"] for v in json.loads(c.admin("view", "ls", "--json"))], ["documents", "kv", "kv"])
 
-    say("a damaged log gives errors, never older data; documents stay readable")
-    save(f"{a}/docs/d.json", {})
-    with another_mount(c, "raw", "-o", "noviews") as raw:
+        say("a damaged log gives errors, never older data; documents stay readable")
+        save(f"{a}/docs/d.json", {})
         for view in ("docs", "kv"):
             log = bytearray(read(f"{raw}/{view}/.cairn/log.1"))
             log[-1] ^= 1

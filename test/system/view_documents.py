@@ -172,6 +172,15 @@ def a_snapshot_has_the_index_of_its_time(a, b):
     os.rmdir(f"{a}/.snap/s")
 
 
+def a_restored_document_is_not_removed_again(a, b, raw):
+    save(f"{a}/d.json", [1])
+    os.remove(f"{a}/d.json")
+    save(f"{raw}/d.json", [2])
+    equal((os.listdir(b), load(f"{b}/d.json")), (["d.json"], [2]))
+
+
+# These cases also get the collection through a mount with -o noviews.
+RAW_CASES = [a_restored_document_is_not_removed_again]
 CASES = [ordinary_tools_save_documents, wrong_input_is_refused_with_its_cause, readers_see_whole_versions,
          several_documents_change_together, rules_change_while_writers_go_on, tail_follows_the_feed,
          private_documents_stay_private, a_snapshot_has_the_index_of_its_time]

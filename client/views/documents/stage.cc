@@ -6,8 +6,7 @@
 namespace cairn::client::views::documents {
 
 namespace {
-// The names of the last turn that had any. Repeating its removals is safe, because a later turn
-// that creates one of the names replaces the list.
+// The moves of the last turn that had any (FORMAT.md).
 constexpr const char* kIntentKey = "p";
 }  // namespace
 
@@ -47,10 +46,9 @@ Task<Result<void>> Stage::dropNote(std::string name, std::shared_ptr<Handle> loc
   co_return {};
 }
 
-Task<Result<void>> Stage::link(const Move& move, std::shared_ptr<Handle> lock) {
-  if (move.file)
-    CO_TRY(
-        co_await fs_.link(move.file, staged_, std::to_string(move.file.value), move.caller, lock));
+Task<Result<void>> Stage::prepareMove(Move& move, std::shared_ptr<Handle> lock) {
+  if (!move.file) co_return co_await kv::Store::assign(current(move.name), move.removed);
+  CO_TRY(co_await fs_.link(move.file, staged_, std::to_string(move.file.value), move.caller, lock));
   co_return {};
 }
 
@@ -65,17 +63,22 @@ Task<Result<void>> Stage::finish(const Move& move, std::shared_ptr<Handle> lock)
 
 Task<Result<void>> Stage::prepare(kv::Transaction& turn, std::shared_ptr<Handle> lock) {
   prepared_.clear();
-  std::string intent;
-  for (auto& [name, move] : std::exchange(added_, {})) {
-    storage::putString(intent, name);
-    storage::putVarint(intent, move.file.value);
-    prepared_.push_back(std::move(move));
-  }
+  for (auto& [name, move] : std::exchange(added_, {})) prepared_.push_back(std::move(move));
   if (prepared_.empty()) co_return {};
-  turn.put(kIntentKey, std::move(intent));
   CO_TRY(co_await findDirectory());
-  co_return co_await forEach(reactor_, prepared_.size(),
-                             [&](size_t i) { return link(prepared_[i], lock); });
+  CO_TRY(co_await forEach(reactor_, prepared_.size(),
+                          [&](size_t i) { return prepareMove(prepared_[i], lock); }));
+  std::erase_if(prepared_, [](const Move& move) { return !move.file && !move.removed; });
+  std::string intent;
+  for (const Move& move : prepared_) {
+    storage::putString(intent, move.name);
+    storage::putVarint(intent, move.file.value);
+    if (move.file) continue;
+    storage::putString(intent, "");
+    storage::putVarint(intent, move.removed.value);
+  }
+  turn.put(kIntentKey, std::move(intent));
+  co_return {};
 }
 
 // New names come first: a snapshot in the middle of a rename still has the document.
@@ -88,6 +91,32 @@ Task<Result<void>> Stage::apply(std::shared_ptr<Handle> lock) {
                              [&](size_t i) { return finish(removals[i], lock); });
 }
 
+Task<Result<std::vector<Stage::Move>>> Stage::unfinished(kv::Transaction& stored,
+                                                         std::set<std::string>& staged) {
+  auto intent = co_await stored.get(kIntentKey);
+  CO_TRY(intent);
+  std::vector<Move> listed, moves;
+  for (storage::Decoder in(*intent); !in.atEnd();) {
+    Move move{std::string(in.string()), InodeId(in.varint()), {}};
+    if (!move.name.empty())
+      listed.push_back(std::move(move));
+    else if (!listed.empty())
+      listed.back().removed = move.file;
+  }
+  for (Move& move : listed) {
+    if (move.file) {
+      if (staged.erase(std::to_string(move.file.value)) == 0) continue;
+    } else {
+      // A mount with -o noviews can have given the name to another file.
+      auto named = co_await current(move.name);
+      CO_TRY(named);
+      if (!*named || (move.removed && move.removed != *named)) continue;
+    }
+    moves.push_back(std::move(move));
+  }
+  co_return moves;
+}
+
 Task<Result<void>> Stage::recover(kv::Transaction& stored, std::shared_ptr<Handle> lock) {
   CO_TRY(co_await findDirectory());
   auto entries = co_await namesIn(fs_, staged_);
@@ -95,17 +124,7 @@ Task<Result<void>> Stage::recover(kv::Transaction& stored, std::shared_ptr<Handl
   std::set<std::string> left;
   for (DirEntry& entry : *entries)
     (entry.name.ends_with(".json") ? notes_ : left).insert(std::move(entry.name));
-  auto intent = co_await stored.get(kIntentKey);
-  CO_TRY(intent);
-  prepared_.clear();
-  for (storage::Decoder in(*intent); !in.atEnd();) {
-    Move move{std::string(in.string()), InodeId(in.varint()), {}};
-    Result<InodeId> toRemove;
-    if (!move.file) toRemove = co_await current(move.name);
-    CO_TRY(toRemove);
-    if (*toRemove || left.erase(std::to_string(move.file.value)) != 0)
-      prepared_.push_back(std::move(move));
-  }
+  CO_TRY(co_await kv::Store::assign(unfinished(stored, left), prepared_));
   for (const std::string& name : left) CO_TRY(co_await fs_.unlink(staged_, name, {}, lock));
   co_return co_await apply(std::move(lock));
 }

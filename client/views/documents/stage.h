@@ -49,12 +49,17 @@ class Stage final : public kv::SideEffects {
     std::string name;
     InodeId file;
     Caller caller;
+    InodeId removed = {};  // for a removal, the file that had the name; 0 if it is not known
   };
   Task<Result<void>> prepare(kv::Transaction& turn, std::shared_ptr<Handle> lock) override;
   Task<Result<void>> apply(std::shared_ptr<Handle> lock) override;
   Task<Result<void>> recover(kv::Transaction& stored, std::shared_ptr<Handle> lock) override;
+  // The moves of the last stored turn that are not carried out yet. `staged`: the names in
+  // `.cairn/staged`. The names that these moves need are erased from it.
+  Task<Result<std::vector<Move>>> unfinished(kv::Transaction& stored,
+                                             std::set<std::string>& staged);
   Task<Result<void>> findDirectory();
-  Task<Result<void>> link(const Move& move, std::shared_ptr<Handle> lock);
+  Task<Result<void>> prepareMove(Move& move, std::shared_ptr<Handle> lock);
   Task<Result<void>> finish(const Move& move, std::shared_ptr<Handle> lock);
 
   Reactor& reactor_;
