@@ -273,8 +273,14 @@ TEST_CASE("view store: a full pool refuses a save, and lets documents be removed
   const auto refused = view.attempt(0, commitTexts(view.on(0), {{"a.json", R"({"v":2})"}}));
   REQUIRE_FALSE(refused);
   CHECK(refused.error().code == Errc::kNoSpace);
-  for (const auto& [name, text] : removed) view.must(0, view.on(0).remove(name, {}));
+  const InodeId staged = view.must(0, fs.lookup(view.state, "staged")).ino;
+  for (const auto& [name, text] : removed) {
+    // The other mount has read the whole log before the first note is made.
+    if (view.must(0, client::views::namesIn(fs, staged)).empty()) view.must(1, view.on(1).settle());
+    view.must(0, view.on(0).remove(name, {}));
+  }
   CHECK(view.must(0, view.on(0).settle()).documents > 1);  // the catalog is behind
+  view.cluster.world.run(10s);                             // this mount gives up
   REQUIRE(view.cluster.world.await(view.cluster.clientNode(0), fs.release(filler.handle)));
   view.must(0, fs.unlink(kRootInode, "filler"));
   view.cluster.world.run(30s);

@@ -8,6 +8,7 @@ namespace cairn::client::views::documents {
 namespace {
 // The moves of the last turn that had any (FORMAT.md).
 constexpr const char* kIntentKey = "p";
+constexpr Duration kNotesInterval = 5s;
 }  // namespace
 
 void Stage::add(const std::string& name, InodeId file, Caller caller) {
@@ -27,6 +28,24 @@ Task<Result<void>> Stage::findDirectory() {
   auto attr = co_await findOrMakeDirectory(fs_, state_, "staged", 0700, owner_);
   CO_TRY(attr);
   staged_ = attr->ino;
+  co_return {};
+}
+
+Task<Result<std::set<std::string>>> Stage::listDirectory() {
+  nextRefresh_ = reactor_.now() + kNotesInterval;
+  CO_TRY(co_await findDirectory());
+  auto entries = co_await namesIn(fs_, staged_);
+  CO_TRY(entries);
+  std::set<std::string> files;
+  for (DirEntry& entry : *entries)
+    (entry.name.ends_with(".json") ? notes_ : files).insert(std::move(entry.name));
+  co_return files;
+}
+
+// A note does not change the log, so it causes no call of recover(). `staged_` is known as soon as
+// the catalog has a document.
+Task<Result<void>> Stage::refreshNotes() {
+  if (staged_ && reactor_.now() >= nextRefresh_) CO_TRY(co_await listDirectory());
   co_return {};
 }
 
@@ -118,14 +137,10 @@ Task<Result<std::vector<Stage::Move>>> Stage::unfinished(kv::Transaction& stored
 }
 
 Task<Result<void>> Stage::recover(kv::Transaction& stored, std::shared_ptr<Handle> lock) {
-  CO_TRY(co_await findDirectory());
-  auto entries = co_await namesIn(fs_, staged_);
-  CO_TRY(entries);
-  std::set<std::string> left;
-  for (DirEntry& entry : *entries)
-    (entry.name.ends_with(".json") ? notes_ : left).insert(std::move(entry.name));
-  CO_TRY(co_await kv::Store::assign(unfinished(stored, left), prepared_));
-  for (const std::string& name : left) CO_TRY(co_await fs_.unlink(staged_, name, {}, lock));
+  auto left = co_await listDirectory();
+  CO_TRY(left);
+  CO_TRY(co_await kv::Store::assign(unfinished(stored, *left), prepared_));
+  for (const std::string& name : *left) CO_TRY(co_await fs_.unlink(staged_, name, {}, lock));
   co_return co_await apply(std::move(lock));
 }
 

@@ -42,6 +42,9 @@ class Stage final : public kv::SideEffects {
   // document.
   Task<Result<void>> removeUnlogged(std::string name, Caller caller, std::shared_ptr<Handle> lock);
   [[nodiscard]] const std::set<std::string>& notes() const { return notes_; }
+  // Adds the notes of other mounts to notes(), unless that was tried in the last few seconds. Needs
+  // no lock.
+  Task<Result<void>> refreshNotes();
   Task<Result<void>> dropNote(std::string name, std::shared_ptr<Handle> lock);
 
  private:
@@ -59,6 +62,8 @@ class Stage final : public kv::SideEffects {
   Task<Result<std::vector<Move>>> unfinished(kv::Transaction& stored,
                                              std::set<std::string>& staged);
   Task<Result<void>> findDirectory();
+  // Returns the names of the staged files, and adds the notes to `notes_`.
+  Task<Result<std::set<std::string>>> listDirectory();
   Task<Result<void>> prepareMove(Move& move, std::shared_ptr<Handle> lock);
   Task<Result<void>> finish(const Move& move, std::shared_ptr<Handle> lock);
 
@@ -70,6 +75,7 @@ class Stage final : public kv::SideEffects {
   std::map<std::string, Move> added_;
   std::vector<Move> prepared_;
   std::set<std::string> notes_;
+  TimePoint nextRefresh_{};
 };
 
 }  // namespace cairn::client::views::documents

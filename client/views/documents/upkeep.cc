@@ -44,6 +44,7 @@ bool Collection::expiryDue(const Totals& totals) const {
 Task<Result<Totals>> Collection::settle(Step reading) {
   auto now = co_await totals(reading);
   if (!now || store_.readOnly() || upkeep_.size() != 0) co_return now;
+  (void)co_await stage_.refreshNotes();  // a later call tries again
   if (expiryDue(*now) && co_await expire()) now = co_await totals(reading);
   if (now && (now->survey.running || expiryDue(*now) || !stage_.notes().empty()) &&
       upkeep_.size() == 0 && !closing_.isSet())
