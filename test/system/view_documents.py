@@ -160,6 +160,9 @@ def private_documents_stay_private(a, b):
 
 
 def a_snapshot_has_the_index_of_its_time(a, b):
+    os.mkdir(f"{a}/.snap/empty")
+    equal(os.listdir(f"{b}/.snap/empty"), [])
+    os.rmdir(f"{a}/.snap/empty")
     save(f"{a}/.settings.json", {"index": ["v"]})
     save(f"{a}/d.json", {"v": 1})
     os.mkdir(f"{a}/.snap/s")
@@ -179,8 +182,23 @@ def a_restored_document_is_not_removed_again(a, b, raw):
     equal((os.listdir(b), load(f"{b}/d.json")), (["d.json"], [2]))
 
 
+def a_snapshot_in_the_middle_of_a_commit_shows_all_of_it(a, b, raw):
+    save(f"{a}/.settings.json", {"index": ["v"]})
+    bash(a, f"""echo '{{"v": 1}}' | tee changed.json > gone.json; (cd {raw}; ln changed.json changed; ln gone.json gone)
+             mkdir .batch/t; echo '{{"v": 2}}' | tee .batch/t/changed.json > .batch/t/new.json
+             touch .batch/t/gone.json.delete; mv .batch/t .batch/commit""")
+    # Back to the moment after the append to the log.
+    bash(raw, """for name in changed new; do mv $name.json .cairn/staged/$(stat -c %i $name.json); done
+                 mv changed changed.json; mv gone gone.json; mkdir .snap/s""")
+    for path in (f"{b}/.snap/s", b):
+        equal({name: load(f"{path}/{name}") for name in os.listdir(path)}, {"changed.json": {"v": 2}, "new.json": {"v": 2}})
+        equal((lines(f"{path}/.all.jsonl"), load(f"{path}/.by/v/2/changed.json")), ([{"v": 2}] * 2, {"v": 2}))
+        fails("ENOENT", read, f"{path}/gone.json")
+    os.rmdir(f"{a}/.snap/s")
+
+
 # These cases also get the collection through a mount with -o noviews.
-RAW_CASES = [a_restored_document_is_not_removed_again]
+RAW_CASES = [a_restored_document_is_not_removed_again, a_snapshot_in_the_middle_of_a_commit_shows_all_of_it]
 CASES = [ordinary_tools_save_documents, wrong_input_is_refused_with_its_cause, readers_see_whole_versions,
          several_documents_change_together, rules_change_while_writers_go_on, tail_follows_the_feed,
          private_documents_stay_private, a_snapshot_has_the_index_of_its_time]

@@ -63,7 +63,9 @@ class LinesReader final : public ReadOnlyItem {
   }
 
   Task<Result<void>> loadLine(std::string name, const Attr& parent, std::string& line) {
-    auto found = co_await readNamed(collection_.fs, parent.ino, name, caller_);
+    const auto place = collection_.stage().locate(name);
+    if (!place) co_return {};
+    auto found = co_await readNamed(collection_.fs, place->first, place->second, caller_);
     CO_TRY(found);
     if (!*found) co_return {};
     const Content& content = **found;

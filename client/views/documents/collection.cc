@@ -57,6 +57,7 @@ Task<void> Collection::close() {
 }
 
 Task<Result<void>> Collection::runStep(kv::Transaction& t, const Step& step) {
+  if (store_.readOnly()) CO_TRY(co_await stage_.readPending(t));
   auto catalog = co_await Catalog::of(t);
   CO_TRY(catalog);
   if (catalog->totals.rulesId != rules_->id) {

@@ -79,6 +79,7 @@ class Collection {
   Task<void> compute(size_t bytes, std::function<void()> work);
 
   kv::Store& store() { return store_; }
+  [[nodiscard]] const Stage& stage() const { return stage_; }
   Task<void> close();
 
  private:

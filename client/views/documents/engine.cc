@@ -36,7 +36,8 @@ class CollectionFiles final : public Engine {
     return {kSchemaName, kSettingsName, kBatchName};
   }
   bool hides(std::string_view name) const override {
-    return isRulesName(name) || name == kBatchName;
+    // list() adds the pending names that exist.
+    return isRulesName(name) || name == kBatchName || collection_.stage().pending().contains(name);
   }
   bool mayMakeDirectory(std::string_view) const override { return true; }
   bool nests(std::string_view name) const override { return !name.starts_with('.'); }
@@ -72,6 +73,8 @@ class CollectionFiles final : public Engine {
     std::vector<Listed> all;
     if (path.empty() || path == ".merge") {
       CO_TRY(co_await settleNames());
+      for (const auto& [name, file] : collection_.stage().pending())
+        if (path.empty() && file && isDocumentName(name)) all.push_back({name});
       co_return all;
     }
     if (path == ".by") {
@@ -136,7 +139,9 @@ class CollectionFiles final : public Engine {
   }
 
   Task<Result<Item>> stored(std::string name) {
-    auto attr = co_await fs_.lookup(collection_.directory, std::move(name));
+    const auto place = collection_.stage().locate(std::move(name));
+    if (!place) co_return fail(Errc::kNotFound);
+    auto attr = co_await fs_.lookup(place->first, place->second);
     CO_TRY(attr);
     co_return Item{.takesInput = true, .size = attr->size, .file = *attr};
   }

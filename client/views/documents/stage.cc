@@ -9,6 +9,11 @@ namespace {
 // The moves of the last turn that had any (FORMAT.md).
 constexpr const char* kIntentKey = "p";
 constexpr Duration kNotesInterval = 5s;
+
+// The number that the inode has in the live filesystem (see inSnapshot()).
+InodeId outsideSnapshot(InodeId ino) {
+  return InodeId(ino.value & ((1ull << 48) - 1));
+}
 }  // namespace
 
 void Stage::add(const std::string& name, InodeId file, Caller caller) {
@@ -129,11 +134,30 @@ Task<Result<std::vector<Stage::Move>>> Stage::unfinished(kv::Transaction& stored
       // A mount with -o noviews can have given the name to another file.
       auto named = co_await current(move.name);
       CO_TRY(named);
-      if (!*named || (move.removed && move.removed != *named)) continue;
+      if (!*named || (move.removed && move.removed != outsideSnapshot(*named))) continue;
     }
     moves.push_back(std::move(move));
   }
   co_return moves;
+}
+
+Task<Result<void>> Stage::readPending(kv::Transaction& stored) {
+  if (pendingRead_) co_return {};
+  auto staged = co_await listDirectory();
+  if (!staged && staged.error().code == Errc::kReadOnly) staged.emplace();  // no such directory
+  CO_TRY(staged);
+  auto moves = co_await unfinished(stored, *staged);
+  CO_TRY(moves);
+  for (const Move& move : *moves) pending_[move.name] = move.file;
+  pendingRead_ = true;
+  co_return {};
+}
+
+std::optional<std::pair<InodeId, std::string>> Stage::locate(std::string name) const {
+  const auto change = pending_.find(name);
+  if (change == pending_.end()) return std::pair(collection_, std::move(name));
+  if (!change->second) return std::nullopt;
+  return std::pair(staged_, std::to_string(change->second.value));
 }
 
 Task<Result<void>> Stage::recover(kv::Transaction& stored, std::shared_ptr<Handle> lock) {

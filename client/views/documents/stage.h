@@ -36,6 +36,17 @@ class Stage final : public kv::SideEffects {
   // of this turn's earlier steps.
   Task<Result<InodeId>> current(std::string name);
 
+  // A snapshot can hold a commit whose renames and unlinks are missing, and cannot be changed. Its
+  // readers therefore treat these *pending* changes as done. readPending() finds them at its first
+  // call. Requires: the collection is in a snapshot.
+  Task<Result<void>> readPending(kv::Transaction& stored);
+  // The new file of each name with a pending change, or 0 for a removal.
+  [[nodiscard]] const std::map<std::string, InodeId, std::less<>>& pending() const {
+    return pending_;
+  }
+  // The directory and the name under which the file `name` is stored. Null after a pending removal.
+  [[nodiscard]] std::optional<std::pair<InodeId, std::string>> locate(std::string name) const;
+
   // Removes a document without appending to the log. Use this function when the append fails
   // because the pool is full. The function leaves a *note*: an empty file in `.cairn/staged` with
   // the document's name. The note means that the catalog (catalog.h) may still list the removed
@@ -76,6 +87,8 @@ class Stage final : public kv::SideEffects {
   std::vector<Move> prepared_;
   std::set<std::string> notes_;
   TimePoint nextRefresh_{};
+  std::map<std::string, InodeId, std::less<>> pending_;
+  bool pendingRead_ = false;
 };
 
 }  // namespace cairn::client::views::documents
