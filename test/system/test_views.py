@@ -181,6 +181,17 @@ with Cluster("views", osds=2, replicas=2) as c:
         check("milliseconds" in reasons[1]["reason"], f"and the reason: {reasons[1]}")
         refused(f"printf 'up 1\\n' | iconv -t UTF-16 | cat >> {ts}/input.prom", "Invalid argument")
 
+        say("refused lines do not stop a stream")
+        bad = "old 1 176631840\n"  # 16 bytes: each write ends with a newline
+        for size, text in {4096: f"{bad * 512}stream 1\n", 16: f"stream 0000000\n\n{bad}stream 2\n",
+                           20: f"{bad}stream 3\n"}.items():
+            with open(f"{c.root}/text", "w", encoding="ascii") as f:
+                f.write(text)
+            refused(f"dd if={c.root}/text of={ts}/input.prom bs={size} oflag=append conv=notrunc", "Invalid argument")
+            check(lines(f"{there}/stream/{{}}/latest")[0][1] == text[-2], f"the last line, in writes of {size} bytes")
+        refused(f"bash -c 'echo bad >> {ts}/input.prom'", "Invalid argument")
+        sh(f"rm -r {ts}/stream")
+
         say("tools")
         sh(f"for h in 1 2 3; do echo \"disk_used{{host=\\\"h$h\\\"}} $h {NOON}\"; done >> {ts}/input.prom")
         check(sh(f"awk '{{s+=$2}} END{{print s/NR}}' {there}/disk_used/*/{DAY}").strip() == "2", "awk")

@@ -6,6 +6,9 @@ namespace cairn::client::views::timeseries {
 
 namespace {
 
+// The smallest buffer in which stdio, curl and cat pass on a longer stream.
+constexpr size_t kStreamBufferBytes = 4 * kKiB;
+
 class InputFile final : public OpenItem {
  public:
   explicit InputFile(Database& database) : database_(database), writing_(database.env().reactor) {}
@@ -21,9 +24,13 @@ class InputFile final : public OpenItem {
     // Of a line that is too long, only enough is kept to refuse it.
     std::string rest = text.substr(end, kMaxLineBytes + 2);
     text.resize(end);
-    auto taken = co_await take(std::move(text));
-    // After a failure of the store, the program may repeat the write.
-    if (taken || taken.error().code == Errc::kInvalid) rest_ = std::move(rest);
+    // A program stops at a failed write, and the good lines behind it would be lost. But shells
+    // ignore a failed close. So refused lines fail only a write that looks like a whole `echo`.
+    const bool wholeInput = !begun_ && rest.empty() && data.size() < kStreamBufferBytes;
+    auto taken = co_await take(std::move(text), wholeInput);
+    begun_ = true;
+    // After a failure, the program may repeat the write.
+    if (taken) rest_ = std::move(rest);
     failed_ = !taken;
     co_return taken;
   }
@@ -40,14 +47,15 @@ class InputFile final : public OpenItem {
   Task<void> released() override {
     auto guard = co_await writing_.lock();
     if (rest_.empty() || failed_) co_return;
-    if (auto taken = co_await take(rest_); !taken && taken.error().code != Errc::kInvalid)
+    if (auto taken = co_await take(rest_, false); !taken)
       database_.env().log.warning("the last line of an input.prom is lost",
                                   {{"reason", taken.error().text()}});
     rest_.clear();
   }
 
  private:
-  Task<Result<void>> take(std::string text) {
+  // Errors: kInvalid if `wholeInput` is set and all lines are refused; those of the store.
+  Task<Result<void>> take(std::string text, bool wholeInput) {
     Batch batch;
     Refusals refusals;
     parseText(text, database_.env().reactor.wallNow() / 1'000'000, batch, refusals);
@@ -57,8 +65,8 @@ class InputFile final : public OpenItem {
     refusals.add(*more);
     if (refusals.count == 0) co_return Result<void>{};
     co_await database_.ownFiles().report(refusals);
-    // curl stops at a failed write, and the good lines behind it would be lost.
-    if (refusals.count == lines) co_return fail(Errc::kInvalid, refusals.first.front().reason);
+    if (wholeInput && refusals.count == lines)
+      co_return fail(Errc::kInvalid, refusals.first.front().reason);
     refused_ += refusals.count;
     co_return Result<void>{};
   }
@@ -67,6 +75,7 @@ class InputFile final : public OpenItem {
   AsyncMutex writing_;
   std::string rest_;
   size_t refused_ = 0;
+  bool begun_ = false;   // true after the first write
   bool failed_ = false;  // the last write
 };
 
