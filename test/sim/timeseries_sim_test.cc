@@ -242,6 +242,45 @@ TEST_CASE("time series: compact() erases and expires beside a busy writer, and e
   CHECK(catalog.days.at(yesterday).rollups.deleted.isEmpty());
 }
 
+TEST_CASE("time series: max_size drops no day for the names of removed series") {
+  SeriesView view(1, {.osds = 1, .replicas = 1}, {.logs = {.logBytes = 64 * kKiB}});
+  Database& database = view.database(1);
+  const auto addJunk = [&](int64_t timeMs) {
+    Content junk;
+    while (junk.size() < 30) {
+      std::string metric = "junk";
+      while (metric.size() < 1900) metric += std::to_string(view.cluster.world.random().next());
+      for (int host = 0; host < 2; ++host) junk[seriesNamed(metric, host)][timeMs] = 1;
+    }
+    view.must(0, view.database(0).append(SeriesView::batchOf(junk)));
+    return junk;
+  };
+  Content model;
+  for (int64_t day = 1; day <= 3; ++day)
+    model[seriesNamed("up", 0)][kMidnightMs - day * kDayMs] = 1;
+  view.must(0, view.database(0).append(SeriesView::batchOf(model)));
+  const Content junk = addJunk(kMidnightMs);
+  for (const auto& [name, samples] : junk)
+    view.must(1, removeDay(database, name, dayOf(kMidnightMs)));
+  view.must(1, database.compact());
+  REQUIRE(database.store().catalog().sizeBytes() > 16 * kKiB);
+  view.setSettings(R"({"max_size": "16KiB"})");
+  view.must(1, database.compact());
+  CHECK(view.content(1) == model);
+  CHECK(database.store().catalog().sizeBytes() < 4 * kKiB);
+
+  // The other mount has cached the number of this series.
+  const Content revived{*junk.begin()};
+  view.must(0, view.database(0).append(SeriesView::batchOf(revived)));
+  model.insert(*junk.begin());
+  CHECK(view.content(1) == model);
+
+  // The names of live series count.
+  addJunk(kMidnightMs);
+  view.must(1, database.compact());
+  CHECK_FALSE(view.content(1).contains(seriesNamed("up", 0)));
+}
+
 TEST_CASE("time series: blocks stay below their limit, and retention works in a full pool") {
   constexpr uint64_t kBlockLimit = 150 * kKiB;
   SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},

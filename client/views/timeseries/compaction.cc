@@ -13,6 +13,8 @@ Task<Result<void>> Compaction::run(Job job) {
   switch (job.kind) {
     case Job::kMergeIndex:
       co_return co_await mergeIndex(job.first);
+    case Job::kShrinkIndex:
+      co_return co_await mergeIndex(0);
     case Job::kMergeWindow:
       co_return co_await mergeWindow(job);
     case Job::kRollUp:

@@ -1,5 +1,7 @@
 #include "client/views/timeseries/compaction_plan.h"
 
+#include <numeric>
+
 #include "client/views/storage/shared_log.h"
 #include "client/views/timeseries/rollup.h"
 
@@ -53,6 +55,14 @@ uint64_t excessBytes(const Catalog& catalog, const Settings& settings) {
          settings.maxBytes;
 }
 
+// The part of the excess that Job::kShrinkIndex cannot remove.
+uint64_t certainExcessBytes(const Catalog& catalog, const Circumstances& now) {
+  const uint64_t excess = excessBytes(catalog, now.settings);
+  if (!now.indexMayShrink) return excess;
+  return excess -
+         std::min(excess, std::reduce(catalog.indexBytes.begin(), catalog.indexBytes.end()));
+}
+
 bool hasDeletions(const Run& run) {
   return !run.deleted.isEmpty();
 }
@@ -98,7 +108,7 @@ bool expired(Day day, uint64_t ageMs, int64_t nowMs) {
 
 std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstances& now) {
   std::vector<TableId> tables;
-  uint64_t excess = nextPurge(catalog, now, hasDeletions) ? 0 : excessBytes(catalog, now.settings);
+  uint64_t excess = nextPurge(catalog, now, hasDeletions) ? 0 : certainExcessBytes(catalog, now);
   const auto add = [&tables](const Run& run) {
     for (const Block& block : run.blocks) tables.push_back(block.table);
   };
@@ -130,9 +140,10 @@ std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances&
   if (excessBytes(catalog, now.settings) == 0) return {};
   // Deleted series give up their room before live ones do.
   if (auto job = nextPurge(catalog, now, hasDeletions)) return job;
-  if (auto job = nextExpiry(catalog, 0, now)) return job;
-  if (onlyRollups) return Job{Job::kDropDay, oldest};
-  return {};
+  auto job = nextExpiry(catalog, 0, now);
+  if (!job && onlyRollups) job = Job{Job::kDropDay, oldest};
+  if (job && certainExcessBytes(catalog, now) == 0) return Job{Job::kShrinkIndex};
+  return job;
 }
 
 std::set<TableId> runsWithDeletions(const Catalog& catalog) {

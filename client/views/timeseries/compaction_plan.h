@@ -22,6 +22,9 @@ struct Job {
     kMergeIndex,
     kMergeWindow,
     kRollUp,
+    // Drops the names of retired series (Catalog::retired) from the index. Requires: the logs that
+    // may need these names are compacted; otherwise the names stay.
+    kShrinkIndex,
   };
   Kind kind;
   Day day = 0;
@@ -43,6 +46,7 @@ struct Circumstances {
   Day firstUnsettledDay = 0;
   // Runs that must be rewritten, however few of their series are deleted. See runsWithDeletions().
   std::set<TableId> runsToPurge = {};
+  bool indexMayShrink = false;  // true if the index may hold names of retired series
 };
 
 // Returns how many bytes of Settings::maxBytes are reserved for the log to which writers append.

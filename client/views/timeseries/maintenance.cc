@@ -95,7 +95,8 @@ Circumstances Maintenance::circumstances(bool thorough) const {
           .nowMs = env_.reactor.wallNow() / 1'000'000,
           .thorough = thorough,
           .damagedDays = damagedDays_,
-          .firstUnsettledDay = firstUnsettledDay_};
+          .firstUnsettledDay = firstUnsettledDay_,
+          .indexMayShrink = store_.catalog().retirements != shrunkRetirements_};
 }
 
 bool Maintenance::hasSealedLog() const {
@@ -137,9 +138,14 @@ Task<Result<void>> Maintenance::workUnder(std::shared_ptr<Handle> lock, bool tho
   // only finishes retention, and erases what was deleted before the pass began.
   bool overtaken = false;
   std::set<TableId> runsToPurge;
+  // Steady deletions must not put off the size limit for ever. So a pass shrinks the index again
+  // only after the oldest day has gone.
+  std::optional<Day> oldestDayAtShrink;
   const auto current = [&] {
     Circumstances now = circumstances(thorough && !overtaken);
     if (overtaken) now.runsToPurge = runsToPurge;
+    if (oldestDayAtShrink && store_.catalog().days.contains(*oldestDayAtShrink))
+      now.indexMayShrink = false;
     return now;
   };
   for (bool firstRound = true;; firstRound = false) {
@@ -164,8 +170,14 @@ Task<Result<void>> Maintenance::workUnder(std::shared_ptr<Handle> lock, bool tho
     if (thorough && firstRound) runsToPurge = runsWithDeletions(store_.catalog());
     CO_TRY(co_await own_.reloadSettings());
     const Circumstances now = current();
-    if (!nextJob(store_.catalog(), now)) co_return Result<void>{};
-    CO_TRY(co_await runJobs(lock, now));
+    const auto job = nextJob(store_.catalog(), now);
+    if (!job) co_return Result<void>{};
+    if (job->kind == Job::kShrinkIndex) {
+      oldestDayAtShrink = store_.catalog().days.begin()->first;
+      CO_TRY(co_await shrinkIndex(lock));
+    } else {
+      CO_TRY(co_await runJobs(lock, now));
+    }
   }
 }
 
@@ -176,11 +188,36 @@ Task<Result<void>> Maintenance::flushLog(std::shared_ptr<Handle> lock) {
   co_return co_await store_.refresh();
 }
 
+// The index keeps a retired name for up to LogLimits::maxLogs more logs. A quiet view takes days to
+// use them, so they are sealed here, even if they are empty.
+Task<Result<void>> Maintenance::shrinkIndex(std::shared_ptr<Handle> lock) {
+  const uint64_t retirements = store_.catalog().retirements;
+  const uint64_t untilLog =
+      store_.catalog().retired.empty() ? 0 : store_.catalog().retired.rbegin()->first;
+  while (store_.catalog().firstLog < untilLog) {
+    if (hasSealedLog()) {
+      CO_TRY(co_await flushLog(lock));
+      continue;
+    }
+    const uint64_t log = store_.log.position().log;
+    CO_TRY(co_await store_.files.findOrCreate(storage::logName(log)));
+    CO_TRY(co_await store_.log.seal(log));
+    CO_TRY(co_await store_.refresh());
+  }
+  Compaction compaction(store_, std::move(lock));
+  auto done = co_await compaction.run({Job::kShrinkIndex});
+  if (done) done = co_await compaction.publish();
+  // A damaged index cannot shrink. The next pass applies the size limit without that.
+  if (done || failedWith(done, Errc::kCorrupt)) shrunkRetirements_ = retirements;
+  co_return done;
+}
+
 Task<Result<void>> Maintenance::runJobs(std::shared_ptr<Handle> lock, Circumstances now) {
   Compaction compaction(store_, std::move(lock));
   const TimePoint deadline = env_.reactor.now() + kPublishInterval;
   bool changed = false;
   while (const auto job = nextJob(compaction.catalog(), now)) {
+    if (job->kind == Job::kShrinkIndex) break;  // see workUnder()
     auto done = co_await compaction.run(*job);
     if (job->kind != Job::kMergeIndex &&
         (failedWith(done, Errc::kCorrupt) || failedWith(done, Errc::kStale))) {
@@ -194,6 +231,7 @@ Task<Result<void>> Maintenance::runJobs(std::shared_ptr<Handle> lock, Circumstan
     if (changed && failedWith(done, Errc::kNoSpace)) break;  // the jobs so far may free room
     CO_TRY(done);
     changed = true;
+    if (job->kind == Job::kDropDay) now.indexMayShrink = true;  // publish() may retire series
     if (job->kind == Job::kCloseDays || env_.reactor.now() > deadline) break;
   }
   co_return co_await compaction.publish();

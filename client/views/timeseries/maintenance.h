@@ -33,6 +33,7 @@ class Maintenance {
   Task<Result<void>> pass(bool thorough);
   Task<Result<void>> workUnder(std::shared_ptr<Handle> lock, bool thorough);
   Task<Result<void>> flushLog(std::shared_ptr<Handle> lock);
+  Task<Result<void>> shrinkIndex(std::shared_ptr<Handle> lock);
   Task<Result<void>> runJobs(std::shared_ptr<Handle> lock, Circumstances now);
   [[nodiscard]] Circumstances circumstances(bool thorough) const;
   [[nodiscard]] bool hasSealedLog() const;
@@ -47,7 +48,9 @@ class Maintenance {
   bool scheduled_ = false;
   std::set<Day> damagedDays_;
   Day firstUnsettledDay_ = 0;  // see Circumstances
-  uint64_t failures_ = 0;      // the number of background passes that have failed
+  // The series of this many Catalog::retirements are known to have left the index.
+  uint64_t shrunkRetirements_ = 0;
+  uint64_t failures_ = 0;  // the number of background passes that have failed
   Error lastFailure_;
 };
 

@@ -64,6 +64,22 @@ TEST_CASE("plan: the size limit takes old samples, then roll-ups, and never the 
   CHECK(expendableBlocks(catalog, now).empty());
 }
 
+TEST_CASE("plan: the index shrinks before the size limit takes a day, if that can suffice") {
+  Circumstances now{
+      .settings = {.maxBytes = kMiB}, .nowMs = kToday * kDayMs, .indexMayShrink = true};
+  Catalog catalog;
+  catalog.indexBytes = {2 * kMiB};
+  addRun(catalog, kToday - 1, kKiB);
+  catalog.days[kToday - 1].rolledUp = true;
+  CHECK(nextRetentionJob(catalog, now) == Job{Job::kShrinkIndex});
+  CHECK(expendableBlocks(catalog, now).empty());
+  now.indexMayShrink = false;
+  CHECK(nextRetentionJob(catalog, now) == Job{Job::kCloseDays, kToday - 1});
+  now.indexMayShrink = true;
+  addRun(catalog, kToday, kMiB);
+  CHECK(nextRetentionJob(catalog, now) == Job{Job::kCloseDays, kToday - 1});
+}
+
 TEST_CASE("plan: later deletions do not add to the runs that must be purged") {
   Circumstances now{.settings = {}, .nowMs = kToday * kDayMs};
   Catalog catalog;
