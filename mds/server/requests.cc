@@ -14,6 +14,7 @@ namespace cairn::mds {
 namespace {
 
 constexpr size_t kMaxClientsBytes = 128u << 10;
+constexpr size_t kFailingSchedulesShown = 5;
 
 using schema::MdsRequest;
 
@@ -444,8 +445,13 @@ Result<OutMessage> Server::status() {
   if (!backups_.problem().empty()) health.problems.push_back(backups_.problem());
   if (!space_.problem().empty()) health.problems.push_back(space_.problem());
   for (const std::string& problem : auditor_->problems()) health.problems.push_back(problem);
+  size_t failing = 0;
   for (const auto& [dir, run] : scheduleRuns_)
-    if (!run.problem.empty()) health.problems.push_back(run.problem);
+    if (!run.problem.empty() && ++failing <= kFailingSchedulesShown)
+      health.problems.push_back(run.problem);
+  if (failing > kFailingSchedulesShown)
+    health.problems.push_back("and " + std::to_string(failing - kFailingSchedulesShown) +
+                              " more failing snapshot schedules; the log names each");
   if (auto why = osds_.whyNotOut(); !why.empty()) health.problems.push_back(std::move(why));
   const auto disks = osds_.damagedDisks();
   if (auto unreached = unreached_.problems(map, state_.sessions()); !unreached.empty()) {

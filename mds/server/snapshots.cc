@@ -317,9 +317,12 @@ Task<void> Server::fillParents() {
 // outage only one is taken.
 Task<void> Server::keepSchedules() {
   constexpr Duration kLook = 1s, kAfterFailure = 1min;
+  // Finding a path lists directories, and status() shows only the first few failures.
+  constexpr size_t kPathsFound = 5;
   while (!co_await stopped_.waitFor(kLook)) {
     const auto all = state_.schedules();
     std::erase_if(scheduleRuns_, [&](const auto& entry) { return !all.contains(entry.first); });
+    size_t failing = 0;
     for (const auto& [dir, schedule] : all) {
       const int64_t every = int64_t{schedule.everySec} * 1'000'000'000;
       ScheduleRun& run = scheduleRuns_[dir];
@@ -331,7 +334,10 @@ Task<void> Server::keepSchedules() {
         run.problem.clear();
         continue;
       }
-      if (env_.reactor.now() < run.notBefore) continue;
+      if (env_.reactor.now() < run.notBefore) {
+        if (!run.problem.empty()) ++failing;
+        continue;
+      }
       auto done = co_await keepSchedule(dir);
       if (stopped_.isSet()) co_return;
       if (done) {
@@ -339,11 +345,15 @@ Task<void> Server::keepSchedules() {
         continue;
       }
       run.notBefore = env_.reactor.now() + kAfterFailure;
+      const std::string path =
+          failing++ < kPathsFound ? PathFinder(state_).of(dir).value_or("") : "";
       run.problem = "the snapshot schedule of " +
-                    quotedName(PathFinder(state_).of(dir).value_or("a directory")) +
+                    (path.empty() ? "inode " + std::to_string(dir.value) : quotedName(path)) +
                     " fails, and tries again each minute: " + done.error().text();
       env_.log.warning("a scheduled snapshot was not taken",
                        {{"inode", dir.value}, {"reason", done.error().text()}});
+      co_await yield(env_.reactor);  // an attempt can fail without suspending
+      if (stopped_.isSet()) co_return;
     }
   }
 }

@@ -18,10 +18,10 @@ struct World : LeaseWorld {
     admin.start(snapshot(ofDir, name), slot, 100s);
     return slot;
   }
-  void schedule(uint32_t everySec, const char* keep) {
+  void schedule(uint32_t everySec, const char* keep, InodeId of = {}) {
     const auto set = admin.call([&](auto r) {
       auto s = r.initMutate().initSnapshotSchedule();
-      s.setDir(dir.value);
+      s.setDir(of ? of.value : dir.value);
       s.setEverySec(everySec);
       s.setKeep(keep);
     });
@@ -180,6 +180,24 @@ TEST_CASE("on a full pool a schedule prunes, keeps the last snapshots, and is a 
   CHECK(w.rig.until([&] { return w.newest() == 4; }, 2min));
   w.rig.world.run(1s);
   CHECK_FALSE(reported());
+}
+
+TEST_CASE("status names only the first few of many failing schedules") {
+  World w;
+  std::vector<InodeId> directories;
+  for (int i = 0; i < 12; ++i)
+    directories.push_back(inoOf(w.a.makeDirectory(w.dir, "d" + std::to_string(i))));
+  for (auto& osd : w.rig.osds) osd->bytesUsed = osd->bytesTotal;
+  w.setClock(10min);
+  for (InodeId directory : directories) w.schedule(3600, "24h", directory);
+  w.setClock(1h + 10min);
+  const auto status = w.admin.call([](auto r) { r.setStatus(); });
+  std::vector<std::string> lines;
+  for (auto problem : status.reply().getStatus().getProblems())
+    if (std::string_view(problem.cStr()).contains("schedule")) lines.emplace_back(problem.cStr());
+  REQUIRE(lines.size() == 6);
+  CHECK(lines[4].contains("schedule of /dir/d"));
+  CHECK(lines[5].starts_with("and 7 more"));
 }
 
 }  // namespace cairn::mds::test::snapshots_test
