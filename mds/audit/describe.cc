@@ -236,15 +236,17 @@ class Describer {
     SnapshotPaths& paths = state_.trail.snapshotPaths();
     const Snapshot* snapshot = paths.snapshotOf(ino);
     if (snapshot == nullptr) return {};
-    auto then = paths.pathOf(*snapshot, liveOf(ino));
-    TRY(then);
+    auto found = paths.pathsOf(*snapshot, liveOf(ino), state_.trail.watches());
+    TRY(found);
+    auto& [then, now] = *found;
     // If the old name is unknown, a live path below the same directory says more.
-    const size_t nameAt = then->rfind('/') + 1;
-    if (then->substr(nameAt) == "#" + std::to_string(r_.ino) &&
-        r_.path.starts_with(then->substr(0, nameAt)))
+    const size_t nameAt = then.rfind('/') + 1;
+    if (then.substr(nameAt) == "#" + std::to_string(r_.ino) &&
+        r_.path.starts_with(then.substr(0, nameAt)))
       return {};
-    if (r_.path != *then && !r_.path.starts_with('#')) r_.newPath = r_.path;
-    r_.path = std::move(*then);
+    if (!r_.path.starts_with('#')) now = r_.path;
+    if (now != then && !now.starts_with('#')) r_.newPath = now;
+    r_.path = then;
     return {};
   }
 

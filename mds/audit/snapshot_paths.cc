@@ -1,14 +1,13 @@
 #include "mds/audit/snapshot_paths.h"
 
-#include "mds/state/keys.h"
+#include <utility>
+
 #include "mds/state/state.h"
 #include "mds/state/versions.h"
 
 namespace cairn::mds {
 namespace {
-// Bounds of the work and the space for one path.
-constexpr size_t kMostAbove = 1u << 16, kEntriesSearched = 1u << 16, kSnapshotPathBytes = 4096;
-constexpr size_t kCachedEntries = 4 * kEntriesSearched;
+constexpr size_t kSnapshotPathBytes = 4096;
 }  // namespace
 
 const Snapshot* SnapshotPaths::snapshotOf(InodeId ino) const {
@@ -24,9 +23,8 @@ Result<std::vector<InodeId>> SnapshotPaths::above(const Snapshot& snapshot, Inod
   while (ino != snapshot.source) {
     auto then = state_.inodeAt(ino, snapshot.number);
     TRY(then);
-    if (!*then || !(*then)->parent || ino == kRootInode || directories.size() == kMostAbove)
-      return std::vector{snapshot.home()};
-    ino = (*then)->parent;
+    if (!*then || !(*then)->parent || ino == kRootInode) return std::vector{snapshot.home()};
+    ino = directories.size() == kMostAbove ? snapshot.home() : (*then)->parent;
     directories.push_back(ino);
   }
   return directories;
@@ -35,7 +33,6 @@ Result<std::vector<InodeId>> SnapshotPaths::above(const Snapshot& snapshot, Inod
 Result<std::string> SnapshotPaths::nameIn(const Snapshot& snapshot, InodeId directory,
                                           InodeId ino) {
   if (snapshot.isOfFile()) return snapshot.file;
-  // Most inodes still have their name, which spares the listing.
   auto live = names_.namesOf(ino);
   TRY(live);
   for (const NameIndex::Name& name : *live) {
@@ -43,36 +40,37 @@ Result<std::string> SnapshotPaths::nameIn(const Snapshot& snapshot, InodeId dire
     TRY(entry);
     if (*entry && (*entry)->ino == ino) return name.name;
   }
-  const std::pair key(snapshot.number, directory);
-  if (!listings_.contains(key)) {
-    auto entries = state_.dentriesAt(directory, snapshot.number, kCookieDotDot, kEntriesSearched);
-    TRY(entries);
-    if (listed_ >= kCachedEntries) {
-      listings_.clear();
-      listed_ = 0;
-    }
-    listed_ += 1 + entries->size();
-    auto& listing = listings_[key];
-    for (Dentry& entry : *entries) listing.try_emplace(entry.ino, std::move(entry.name));
-  }
-  const auto& listing = listings_.at(key);
-  const auto found = listing.find(ino);
-  return found != listing.end() ? found->second : "#" + std::to_string(ino.value);
+  return "#" + std::to_string(ino.value);
 }
 
-Result<std::string> SnapshotPaths::pathOf(const Snapshot& snapshot, InodeId ino) {
+Result<SnapshotPaths::Paths> SnapshotPaths::pathsOf(const Snapshot& snapshot, InodeId ino,
+                                                    const std::set<InodeId>& watches) {
   auto directories = above(snapshot, ino);
   TRY(directories);
-  if (directories->empty()) return names_.pathOf(ino);
-  std::string path;
-  for (InodeId directory : *directories) {
-    if (path.size() > kSnapshotPathBytes) return "#" + std::to_string(ino.value) + path;
-    auto name = nameIn(snapshot, directory, ino);
-    TRY(name);
-    path.insert(0, "/" + *name);
-    ino = directory;
+  if (directories->empty()) {
+    auto path = names_.pathOf(ino);
+    TRY(path);
+    return Paths{*path, *path};
   }
-  return names_.pathOf(ino, std::string_view(path).substr(1));
+  Paths paths;
+  std::string below;
+  for (InodeId child = ino; InodeId directory : *directories) {
+    auto name = nameIn(snapshot, directory, std::exchange(child, directory));
+    TRY(name);
+    below = below.empty() ? *name : *name + "/" + below;
+    if (below.size() > kSnapshotPathBytes) below = "#" + std::to_string(ino.value);
+    auto names = names_.namesOf(directory);
+    TRY(names);
+    if (names->empty() && directory != snapshot.home()) continue;
+    const bool last = directory == snapshot.home() || watches.contains(directory);
+    if (!last && !paths.now.empty()) continue;
+    auto path = names_.pathOf(directory, below);
+    TRY(path);
+    if (paths.now.empty()) paths.now = *path;
+    paths.then = std::move(*path);
+    if (last) break;
+  }
+  return paths;
 }
 
 }  // namespace cairn::mds

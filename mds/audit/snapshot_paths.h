@@ -1,8 +1,8 @@
-// Finds where an inode was when a snapshot was taken. Part of the state machine: every answer
-// depends only on the database, not on what is cached. One thread.
+// Finds where an inode was when a snapshot was taken. Part of the state machine, so it reads
+// only single records, and a bounded number of them. One thread.
 #pragma once
 
-#include <map>
+#include <set>
 
 #include "mds/audit/name_index.h"
 
@@ -12,6 +12,12 @@ struct Snapshot;
 
 class SnapshotPaths {
  public:
+  static constexpr size_t kMostAbove = 256;
+  struct Paths {
+    std::string then;  // follows the snapshot up to the nearest watched directory, or to home()
+    std::string now;   // follows the snapshot up to the nearest directory that still has a name
+  };
+
   // `state` and `names` must outlive this object.
   SnapshotPaths(State& state, NameIndex& names) : state_(state), names_(names) {}
 
@@ -19,19 +25,18 @@ class SnapshotPaths {
   [[nodiscard]] const Snapshot* snapshotOf(InodeId ino) const;
   // The directories above `ino` in the snapshot, from its parent up to Snapshot::home(). If the
   // parent is not recorded, as with hard links, the result is only home(). All numbers are live.
+  // If there are more than kMostAbove, the result is the nearest kMostAbove followed by home().
   Result<std::vector<InodeId>> above(const Snapshot& snapshot, InodeId ino);
-  // The present path of Snapshot::home(), followed by the path of the live number `ino` in the
-  // snapshot. A name that is not found is "#INODE". NameIndex::pathOf() says when to call it.
-  Result<std::string> pathOf(const Snapshot& snapshot, InodeId ino);
+  // Each path is the present path of a directory above the live number `ino`, followed by names in
+  // the snapshot. A name that has changed since is "#INODE". NameIndex::pathOf() says when to call
+  // this function.
+  Result<Paths> pathsOf(const Snapshot& snapshot, InodeId ino, const std::set<InodeId>& watches);
 
  private:
   Result<std::string> nameIn(const Snapshot& snapshot, InodeId directory, InodeId ino);
 
   State& state_;
   NameIndex& names_;
-  // A cache of directories, by snapshot number and inode. Snapshots do not change.
-  std::map<std::pair<uint64_t, InodeId>, std::unordered_map<InodeId, std::string>> listings_;
-  size_t listed_ = 0;
 };
 
 }  // namespace cairn::mds

@@ -145,7 +145,7 @@ Result<void> AuditTrail::attached(InodeId directory, std::string_view name, cons
 }
 
 Result<void> AuditTrail::detached(InodeId directory, std::string_view name, const Inode& child) {
-  if (child.isDirectory() && !belowWatch_.empty()) belowWatch_.clear();
+  if (child.isDirectory()) forgetAnswers();
   if (!on_) return {};
   return names_.remove(child, {directory, std::string(name)});
 }
@@ -176,30 +176,53 @@ Result<void> AuditTrail::watch(InodeId directory, bool on) {
     state_.txn.put(keys::numbered(keys::kAuditWatch, ino.value),
                    Encoder().u8(kTrailVersion).take());
   watches_ = std::move(kept);
-  belowWatch_.clear();
+  forgetAnswers();
   return {};
 }
 
-bool AuditTrail::belowWatch(InodeId directory) {
-  if (belowWatch_.size() == kCachedWatchAnswers) belowWatch_.clear();
-  auto [answer, isNew] = belowWatch_.try_emplace(directory, true);
-  while (isNew && !watches_.contains(directory)) {
-    if (directory == kRootInode) return answer->second = false;
-    auto inode = state_.inode(directory);
-    if (!inode || !*inode) break;
-    directory = (*inode)->parent;
-  }
-  return answer->second;
+void AuditTrail::forgetAnswers() {
+  if (!belowWatch_.empty()) belowWatch_.clear();  // clear() visits every bucket
+  belowWatchIn_.clear();
 }
 
-// A file of a snapshot is watched if any directory above it in the snapshot is watched now.
+// A directory that was removed counts as watched, because its last place is unknown.
+bool AuditTrail::belowWatch(InodeId directory) {
+  std::vector<InodeId> passed;
+  bool answer = true;
+  while (!watches_.contains(directory)) {
+    const auto cached = belowWatch_.find(directory);
+    if (cached != belowWatch_.end() || directory == kRootInode) {
+      answer = cached != belowWatch_.end() && cached->second;
+      break;
+    }
+    auto inode = state_.inode(directory);
+    if (!inode) return true;
+    if (passed.size() < kCachedWatchAnswers) passed.push_back(directory);
+    if (!*inode || (*inode)->nlink == 0) break;
+    directory = (*inode)->parent;
+  }
+  if (belowWatch_.size() + passed.size() > kCachedWatchAnswers) forgetAnswers();
+  for (InodeId ino : passed) belowWatch_.emplace(ino, answer);
+  return answer;
+}
+
+// True if any directory above the inode in the snapshot is watched now, or if there are too many.
+bool AuditTrail::belowWatchIn(const Snapshot& snapshot, const Inode& inode) {
+  if (inode.isDirectory() && liveOf(inode.ino) == snapshot.source) return false;
+  const std::pair key(snapshot.number, liveOf(inode.parent));
+  if (auto cached = belowWatchIn_.find(key); cached != belowWatchIn_.end()) return cached->second;
+  auto above = snapshotPaths_.above(snapshot, liveOf(inode.ino));
+  if (!above) return true;
+  const bool answer = above->size() > SnapshotPaths::kMostAbove ||
+                      std::ranges::any_of(*above, [this](InodeId dir) { return belowWatch(dir); });
+  if (belowWatchIn_.size() == kCachedWatchAnswers) belowWatchIn_.clear();
+  return belowWatchIn_[key] = answer;
+}
+
 bool AuditTrail::watched(const Inode& inode) {
   if (watches_.empty() || !on_) return false;
-  if (const Snapshot* snapshot = snapshotPaths_.snapshotOf(inode.ino)) {
-    auto above = snapshotPaths_.above(*snapshot, liveOf(inode.ino));
-    if (!above || std::ranges::any_of(*above, [this](InodeId dir) { return belowWatch(dir); }))
-      return true;
-  }
+  const Snapshot* snapshot = snapshotPaths_.snapshotOf(inode.ino);
+  if (snapshot != nullptr && belowWatchIn(*snapshot, inode)) return true;
   if (inode.isDirectory()) return belowWatch(liveOf(inode.ino));
   if (liveOf(inode.parent)) return belowWatch(liveOf(inode.parent));
   auto names = names_.namesOf(liveOf(inode.ino));

@@ -7,6 +7,7 @@
 // transaction as those commands. One thread.
 #pragma once
 
+#include <map>
 #include <set>
 
 #include "common/audit/record.h"
@@ -63,6 +64,8 @@ class AuditTrail {
   void note(std::string_view op, std::string detail, int64_t timeNs);
   void dropThrough(uint64_t number);
   bool belowWatch(InodeId directory);
+  bool belowWatchIn(const Snapshot& snapshot, const Inode& inode);
+  void forgetAnswers();
 
   State& state_;
   NameIndex names_;
@@ -73,7 +76,9 @@ class AuditTrail {
   audit::Digest head_{};
   std::string seal_;
   std::set<InodeId> watches_;
-  std::unordered_map<InodeId, bool> belowWatch_;  // a cache
+  // Caches: by live directory, and by snapshot number and parent in that snapshot.
+  std::unordered_map<InodeId, bool> belowWatch_;
+  std::map<std::pair<uint64_t, InodeId>, bool> belowWatchIn_;
 };
 
 }  // namespace cairn::mds

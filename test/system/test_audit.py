@@ -125,10 +125,12 @@ def reads(c, second):
     for source, name in (("/w", "s"), ("/w/c", "one")):
         c.cairn("snapshot", "create", c.mount + source, name)
     c.cairn("audit", "watch", c.mount + "/w", "--reads")
+    gone, a, moved = (os.stat(f"{c.mount}/w/{name}").st_ino for name in ("gone", "gone/a", "moved"))
     sh("rm -r w/gone w/c; mv w/moved out", cwd=c.mount)
     sh("cat w/.snap/s/gone/a w/.snap/s/moved/b w/.snap/one/c out/b", cwd=second)
     found = [(r["path"], r.get("new_path")) for r in search(c, "--op", "read", "--path", c.mount + "/w")]
-    check(found == [("/w/c", None), ("/w/moved/b", "/out/b"), ("/w/gone/a", None)], search(c, "--op", "read", "-n", "3"))
+    check(found == [("/w/c", None), (f"/w/#{moved}/b", "/out/b"), (f"/w/#{gone}/#{a}", None)],
+          search(c, "--op", "read", "-n", "3"))
 
 
 def receivers(c):

@@ -1,5 +1,6 @@
 #include "mds/audit/trail.h"
 
+#include "mds/state/versions.h"
 #include "test/unit/mds/state/model.h"
 
 namespace cairn::mds::statetest {
@@ -88,6 +89,62 @@ TEST_CASE("audit trail: a very deep path begins with an inode") {
   for (int i = 0; i < 30; ++i) at = mds.dir(std::string(255, 'x'), at);
   CHECK(newestRecord(mds).path.starts_with('#'));
   CHECK(newestRecord(mds).path.size() < 5000);
+}
+
+// A snapshot of the root, and a watch that is set after it.
+struct WatchedSnapshot {
+  WatchedSnapshot() { mds.run(turn(true)); }
+  void take(InodeId watched) {
+    REQUIRE(mds.run([](auto m) {
+                 auto s = m.initSnapshotCreate();
+                 s.setDir(kRootInode.value);
+                 s.setName(asData("s"));
+               })
+                .ok());
+    REQUIRE(mds.run([&](auto m) {
+                 m.initAudit().setIno(watched.value);
+                 m.getAudit().setWatch(true);
+               })
+                .ok());
+  }
+  InodeId then(InodeId ino) { return inView(mds->snapshots().at(0).view, ino); }
+  bool watched(InodeId ino) { return mds->trail().watched(mds.inode(then(ino))); }
+  audit::Record read(InodeId ino) {
+    mds.run([&](auto m) {
+      m.initAudit().setIno(then(ino).value);
+      m.getAudit().setRead(asData(""));
+    });
+    return newestRecord(mds);
+  }
+  Mds mds;
+};
+
+TEST_CASE("audit trail: a file that is only in a snapshot has a path below its watch") {
+  WatchedSnapshot w;
+  const InodeId top = w.mds.dir("w"), inside = w.mds.dir("in", top), outside = w.mds.dir("out");
+  const InodeId a = w.mds.file("a", inside), b = w.mds.file("b", outside);
+  w.take(top);
+  CHECK(w.read(a).path == "/w/in/a");
+  REQUIRE(w.mds.remove(inside, "a", false).ok());
+  REQUIRE(w.mds.remove(outside, "b", false).ok());
+  CHECK_FALSE(w.watched(b));
+  REQUIRE(w.mds.rename(kRootInode, "w", kRootInode, "x").ok());
+  REQUIRE(w.mds.rename(kRootInode, "out", top, "out").ok());
+  CHECK(w.watched(b));
+  CHECK(w.read(a).path == "/x/in/#" + std::to_string(a.value));
+  CHECK(w.read(b).newPath == "/x/out/#" + std::to_string(b.value));
+}
+
+TEST_CASE("audit trail: a very deep file of a snapshot is watched, whatever is cached") {
+  WatchedSnapshot w;
+  std::vector chain{kRootInode};
+  while (chain.size() < 300) chain.push_back(w.mds.dir("d", chain.back()));
+  w.take(w.mds.dir("w"));
+  CHECK(w.watched(chain.back()));
+  for (size_t depth = 0; depth < chain.size(); ++depth)
+    CHECK(w.watched(chain[depth]) == (depth > SnapshotPaths::kMostAbove));
+  CHECK_FALSE(w.mds->trail().watched(w.mds.inode(chain.back())));
+  CHECK(w.read(chain.back()).path.starts_with("/#"));
 }
 
 }  // namespace
