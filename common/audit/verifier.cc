@@ -106,13 +106,19 @@ Verdict Verifier::finish() {
   for (const auto& [wanted, copy] : expected_) {
     const std::string held =
         "the seal of record " + std::to_string(wanted.first) + " (kept by " + copy.holders + ")";
-    if (wanted.first < kept || copy.timeUs < restoredUs_)
+    if (wanted.first < kept || copy.timeUs < std::min(restoredUs_, acceptedUs_)) {
       verdict_.expiredSeal = held;
-    else if (wanted.first + 1 >= next_)
+      continue;
+    }
+    if (wanted.first + 1 >= next_)
       problems.push_back("the trail is cut after record " + std::to_string(next_ - 1) +
                          ", before " + held);
     else
       problems.push_back("the trail lacks " + held);
+    if (copy.timeUs < restoredUs_)
+      problems.back() +=
+          "; record " + std::to_string(from_) +
+          " claims a later restore: if you made it, give its time with --restored-at";
   }
   if (!seal) problems.emplace_back("the trail has no seal");
   // The record of the seal itself does not count.

@@ -20,8 +20,7 @@ struct Verdict {
   std::optional<Seal> newestSeal;
   // Describes the newest seal that was given to Verifier::expect() but could not be checked; empty
   // if there is none. A seal cannot be checked if record Seal::number has expired from the trail,
-  // or lies before the `from` of Verifier's constructor, or if record `from` is a restore that is
-  // newer than the seal.
+  // or lies before the `from` of Verifier's constructor, or if Verifier::acceptRestore() excuses it.
   std::string expiredSeal;
 };
 
@@ -35,6 +34,10 @@ class Verifier {
   // first addFile(). `timeUs` is Seal::timeUs, if it is known.
   void expect(const std::string& holder, uint64_t number, const std::string& name,
               int64_t timeUs = INT64_MAX);
+  // Declares that the administrator restored the metadata at `timeUs`. If record `from` is a
+  // restore, the trail may lack the seals that are older than both that record and `timeUs`. The
+  // record alone excuses no seal, because an intruder on the MDS can forge it.
+  void acceptRestore(int64_t timeUs) { acceptedUs_ = timeUs; }
   // `first` is the number of the file's first record. Add the files in ascending order of `first`.
   void addFile(uint64_t first, std::string_view bytes);
   Verdict finish();
@@ -60,6 +63,7 @@ class Verifier {
   // The expected seals that were not found yet, by number and name.
   std::map<std::pair<uint64_t, std::string>, Expected> expected_;
   int64_t restoredUs_ = INT64_MIN;  // the time of record `from_`, if it is a restore
+  int64_t acceptedUs_ = INT64_MIN;
   Verdict verdict_;
 };
 

@@ -9,6 +9,7 @@ import pathlib
 import shutil
 import socket
 import subprocess
+import time
 
 from harness import CAIRN, Cluster, check, eventually, need, say, sh, write
 
@@ -247,7 +248,11 @@ def lost_disk(c):
         check(len(found) == 1 and "lost" in found[0]["detail"], f"the restore is not recorded: {found}")
         exported("mds-restore")
     check(any("osd.1" in p for p in verify(c)["problems"]), "the OSD's seal does not show the loss")
-    whole(c, "--from", str(found[0]["number"]))
+    since = ["--from", str(found[0]["number"])]
+    check(any("--restored-at" in p for p in verify(c, *since)["problems"]), "the record alone excuses the seal")
+    check(not verify(c, *since, "--restored-at", "1d")["whole"], "a seal after the given time is excused")
+    check(run(c, "verify", *since, "--restored-at", "soon").returncode == 2, "a wrong time is accepted")
+    whole(c, *since, "--restored-at", time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() + 1)))
 
 
 def main():

@@ -161,6 +161,10 @@ void addAuditCommand(CLI::App& app, int& exitCode) {
   c->add_option("--seal", a->seals, "A seal from an earlier run, which the trail must contain")
       ->type_name("SEAL");
   c->add_option("--from", a->from, "Check from this record on")->check(positive)->type_name("N");
+  c->add_option("--restored-at", a->restoredAt,
+                "When you made the restore that --from names; older seals may be missing")
+      ->needs("--from")
+      ->type_name("WHEN");
   c->add_option("--dir", a->directory, "Check a copy of the files, without a cluster")
       ->type_name("DIR");
   c->add_flag("--json", a->json, "Print JSON");

@@ -18,23 +18,6 @@ constexpr std::string_view kAuditOps =
     "setxattr "
     "removexattr write read mount unmount seal ";
 
-Result<int64_t> auditTimeUs(const std::string& flag, const std::string& text) {
-  const int64_t nowUs = std::chrono::system_clock::now().time_since_epoch() / 1us;
-  if (auto age = parseDuration(text)) return nowUs - *age / 1us;
-  for (const char* form :
-       {"%Y-%m-%dT%H:%M:%S", "%Y-%m-%dT%H:%M", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d"}) {
-    std::tm tm{};
-    const char* rest = ::strptime(text.c_str(), form, &tm);
-    if (rest == nullptr || (*rest != '\0' && std::string_view(rest) != "Z")) continue;
-    const int day = tm.tm_mday;
-    const int64_t seconds = ::timegm(&tm);
-    if (tm.tm_mday == day) return std::clamp<int64_t>(seconds * 1'000'000, 1, INT64_MAX / 1000);
-  }
-  return fail(Errc::kInvalid,
-              flag + ": '" + text +
-                  "' is not a time; write an age like 30min or 2d, or UTC like 2026-01-31T12:00");
-}
-
 Result<uint32_t> auditUid(const std::string& user) {
   uint32_t uid = 0;
   const auto [end, error] = std::from_chars(user.data(), user.data() + user.size(), uid);
@@ -105,6 +88,23 @@ std::string auditPattern(const std::string& typed, Target& target) {
 }
 
 }  // namespace
+
+Result<int64_t> auditTimeUs(const std::string& flag, const std::string& text) {
+  const int64_t nowUs = std::chrono::system_clock::now().time_since_epoch() / 1us;
+  if (auto age = parseDuration(text)) return nowUs - *age / 1us;
+  for (const char* form :
+       {"%Y-%m-%dT%H:%M:%S", "%Y-%m-%dT%H:%M", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d"}) {
+    std::tm tm{};
+    const char* rest = ::strptime(text.c_str(), form, &tm);
+    if (rest == nullptr || (*rest != '\0' && std::string_view(rest) != "Z")) continue;
+    const int day = tm.tm_mday;
+    const int64_t seconds = ::timegm(&tm);
+    if (tm.tm_mday == day) return std::clamp<int64_t>(seconds * 1'000'000, 1, INT64_MAX / 1000);
+  }
+  return fail(Errc::kInvalid,
+              flag + ": '" + text +
+                  "' is not a time; write an age like 30min or 2d, or UTC like 2026-01-31T12:00");
+}
 
 Result<audit::Query> auditQueryOf(AuditArguments& a) {
   audit::Query query{.host = a.host, .ops = a.ops, .ino = a.inode};

@@ -6,6 +6,10 @@
 
 namespace cairn::tools {
 
+// Parses `text`, an age or a time in UTC, which was given to the option `flag`.
+// Errors: kInvalid.
+Result<int64_t> auditTimeUs(const std::string& flag, const std::string& text);
+
 // If `arguments.target` names no cluster and `arguments.path` lies in a Cairn mount, sets the
 // target to that mount's cluster.
 // Errors: kInvalid.

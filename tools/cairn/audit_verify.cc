@@ -11,7 +11,7 @@
 #include "common/audit/verifier.h"
 #include "common/base/text.h"
 #include "common/kv/kv.h"
-#include "tools/cairn/audit.h"
+#include "tools/cairn/audit_query.h"
 #include "tools/cairn/osd_calls.h"
 #include "tools/cairn/output.h"
 
@@ -23,7 +23,12 @@ class AuditCheck {
   explicit AuditCheck(const AuditArguments& a)
       : arguments_(a), verifier_(std::max<uint64_t>(a.from, 1)) {}
 
-  Result<void> expectTypedSeals() {
+  Result<void> takeArguments() {
+    if (!arguments_.restoredAt.empty()) {
+      auto timeUs = auditTimeUs("--restored-at", arguments_.restoredAt);
+      TRY(timeUs);
+      verifier_.acceptRestore(*timeUs);
+    }
     for (const std::string& name : arguments_.seals) {
       uint64_t number = 0;
       const std::string_view rest =
@@ -197,7 +202,7 @@ class AuditCheck {
 
 int verifyAudit(const AuditArguments& arguments) {
   AuditCheck check(arguments);
-  if (auto typed = check.expectTypedSeals(); !typed) {
+  if (auto typed = check.takeArguments(); !typed) {
     printError(typed.error());
     return 2;
   }

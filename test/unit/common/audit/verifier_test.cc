@@ -12,6 +12,7 @@ struct TrailWriter {
   void add(std::string_view op, std::string detail = "") {
     Record r;
     r.number = ++last;
+    r.timeUs = nowUs;
     r.op = op;
     r.detail = std::move(detail);
     appendToRun(run, r.encode());
@@ -42,6 +43,7 @@ struct TrailWriter {
   }
 
   uint64_t last = 0;
+  int64_t nowUs = 0;
   Digest before{}, head{}, secret{1};
   Seal newest;
   std::string run;
@@ -85,6 +87,26 @@ TEST_CASE("audit verifier: a file is missing unless a seal says that it has expi
   trail.seal(3);
   CHECK(without(1) == "");
   CHECK(without(3) != "");
+}
+
+TEST_CASE("audit verifier: a restore excuses seals only up to the time that the caller gives") {
+  const Seal lost = trailOf({"mkdir", "unlink"}).newest;
+  TrailWriter trail = trailOf({"mkdir"});
+  trail.nowUs = 200;
+  trail.add(kRestoreOp);
+  trail.seal();
+  auto problems = [&](uint64_t from, int64_t sealedUs, std::optional<int64_t> restoredUs) {
+    Verifier verifier(from);
+    verifier.expect("osd.1", lost.number, lost.name(), sealedUs);
+    if (restoredUs) verifier.acceptRestore(*restoredUs);
+    for (const auto& [first, bytes] : trail.files) verifier.addFile(first, bytes);
+    return verifier.finish().problems;
+  };
+  CHECK(problems(3, 100, {}).at(0).contains("--restored-at"));
+  CHECK(problems(3, 100, 150).empty());
+  CHECK(problems(3, 100, 50).size() == 1);
+  CHECK(problems(3, 250, 300).size() == 1);
+  CHECK(problems(2, 100, 150).size() == 1);
 }
 
 TEST_CASE("audit verifier: forgeries with correct checksums are found") {
