@@ -101,7 +101,7 @@ Task<Result<void>> Draft::save(bool final) {
   } else {
     // The error stays, because the close that gets it first can be a child's.
     outcome_ = fail(committed.error());
-    broken_ = kind_ == Kind::kStream;
+    if (kind_ == Kind::kStream) broken_ = true;
     co_await refused(committed.error());
   }
   co_return outcome_;

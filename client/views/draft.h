@@ -56,6 +56,9 @@ class Draft : public OpenItem {
   // If every change since the open or the last successful commit was an append, the offset of the
   // first appended byte in commit()'s `bytes`. Always 0 for a stream.
   [[nodiscard]] std::optional<uint64_t> appendedFrom() const { return appendedFrom_; }
+  // Makes all later writes and truncations fail with the error of this commit. Requires: the caller
+  // is a commit() that fails.
+  void refuseLaterChanges() { broken_ = true; }
 
  private:
   Task<Result<void>> change(std::optional<uint64_t> offset, Buffer data);

@@ -56,6 +56,19 @@ def appends_through_a_readable_file_lose_no_other_append(a, b):
     equal(read(f"{b}/list"), b"05")
 
 
+def no_write_succeeds_after_a_failed_append(a, b):
+    for access in (os.O_WRONLY, os.O_RDWR):
+        save(f"{a}/journal", b"0")
+        fd = os.open(f"{a}/.if/fence=0/journal", access | os.O_APPEND)
+        os.write(fd, b"1")
+        save(f"{b}/fence", b"up")
+        fails("ESTALE", os.fsync, fd)
+        os.remove(f"{b}/fence")
+        fails("ESTALE", os.write, fd, b"2")
+        fails("ESTALE", os.close, fd)
+        equal(read(f"{b}/journal"), b"0")
+
+
 def a_version_fences_the_former_holder_of_a_lock(a, b):
     with open(f"{a}/.ttl/1h/lock", "xb", buffering=0) as lock:
         fails("EEXIST", save, f"{b}/lock", b"b", "xb")
@@ -95,7 +108,7 @@ def conditional_writes_lose_no_update(a, b):
 
 CASES = [each_file_is_a_key, an_open_without_a_write_keeps_a_newer_value,
          appends_through_a_readable_file_lose_no_other_append, a_version_fences_the_former_holder_of_a_lock,
-         conditional_writes_lose_no_update]
+         no_write_succeeds_after_a_failed_append, conditional_writes_lose_no_update]
 
 
 def the_end_of_a_mount_commits_only_closed_keys(cluster, a):

@@ -47,9 +47,9 @@ Task<Result<void>> ValueDraft::store(Keys& keys, std::string_view bytes, KeyInfo
 
 Task<Result<bool>> ValueDraft::commit(std::string_view bytes, bool) {
   KeyInfo stored;
-  if (appendedFrom()) CO_TRY(appended_);
   auto done = co_await database_.write([&](Keys& keys) { return store(keys, bytes, stored); });
-  appended_ = appendedFrom() && changes() != 0 ? done : Result<void>{};
+  // A failed append may be stored, so it can be neither repeated nor skipped.
+  if (!done && appendedFrom() && changes() != 0) refuseLaterChanges();
   CO_TRY(done);
   if (!stored.exists()) co_return true;  // nothing was written
   // A condition on the key itself goes on to hold for the next commit of this open file.

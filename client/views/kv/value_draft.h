@@ -28,8 +28,6 @@ class ValueDraft final : public Draft {
   KeyPath path_;
   const uint64_t openedVersion_;  // 0: the key was absent
   std::optional<Item> saved_;
-  // The result of the last append. A failed append may be stored, so no other append follows it.
-  Result<void> appended_;
 };
 
 }  // namespace cairn::client::views::kv
