@@ -4,6 +4,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <unordered_set>
 
 #include "client/views/state_directory.h"
 
@@ -192,9 +193,11 @@ Task<Result<std::vector<DirEntry>>> MountedViews::listing(Place place, InodeId d
   if (place.path.empty()) {
     auto files = co_await namesIn(*below_, dir);
     CO_TRY(files);
+    std::unordered_set<std::string_view> derivedNames;
+    for (const Listed& l : *derived) derivedNames.insert(l.name);
     std::erase_if(*files, [&](const DirEntry& e) {
       return e.name == kStateName || place.view->engine->hides(e.name) ||
-             std::ranges::any_of(*derived, [&](const Listed& l) { return l.name == e.name; });
+             derivedNames.contains(e.name);
     });
     out = std::move(*files);
   }
