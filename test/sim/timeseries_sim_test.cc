@@ -242,6 +242,40 @@ TEST_CASE("time series: compact() erases and expires beside a busy writer, and e
   CHECK(catalog.days.at(yesterday).rollups.deleted.isEmpty());
 }
 
+TEST_CASE("time series: compact() ends above max_size beside steady deletions") {
+  SeriesView view(1, {.osds = 1, .replicas = 1}, kTinyLogs);
+  Database& database = view.database(1);
+  timeseries::Store& store = database.store();
+  constexpr uint64_t kHosts = 60;
+  Content today;
+  // With many runs, a purge takes longer than the next deletion.
+  for (uint64_t host = 0; host < kHosts; ++host)
+    for (int64_t hour = 0; hour < 24; hour += 2)
+      today[seriesNamed("up", host)][kMidnightMs + hour * kHourMs] = 1;
+  view.must(1, database.append(SeriesView::batchOf(today)));
+  view.must(1, database.compact());
+  view.setSettings(R"({"max_size": "1KiB"})");
+  uint64_t removed = 0;
+  const auto removeOne = [&] {
+    REQUIRE(removed < kHosts - 1);
+    view.must(1, removeDay(database, seriesNamed("up", removed++), dayOf(kMidnightMs)));
+    view.must(1, store.refresh());
+    view.must(1, store.log.seal(store.log.position().log));  // as if the log were full
+    view.must(1, store.refresh());
+  };
+  // A writer that runs out of logs sleeps, and the pass would end meanwhile.
+  const auto caughtUp = [&] { return store.catalog().firstLog + 1 >= store.log.position().log; };
+  for (int call = 0; call < 2; ++call) {  // the second call meets a background pass
+    removeOne();
+    const auto compacted = view.cluster.clientNode(1).start(database.compact());
+    while (!compacted->has_value()) {
+      removeOne();
+      REQUIRE(view.cluster.world.runUntil(caughtUp, 1min));
+    }
+    REQUIRE(**compacted);
+  }
+}
+
 TEST_CASE("time series: max_size drops no day for the names of removed series") {
   SeriesView view(1, {.osds = 1, .replicas = 1}, {.logs = {.logBytes = 64 * kKiB}});
   Database& database = view.database(1);
@@ -279,6 +313,42 @@ TEST_CASE("time series: max_size drops no day for the names of removed series") 
   addJunk(kMidnightMs);
   view.must(1, database.compact());
   CHECK_FALSE(view.content(1).contains(seriesNamed("up", 0)));
+}
+
+TEST_CASE("time series: an index rewrite that has filled the pool is put off") {
+  SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},
+                  {.logs = {.logBytes = kMiB}});
+  Database& database = view.database(0);
+  timeseries::Store& store = database.store();
+  Content model{{seriesNamed("up", 0), {{kMidnightMs - kDayMs, 1}}}};
+  while (model.size() < 600) {
+    std::string metric = "junk";
+    while (metric.size() < 1900) metric += std::to_string(view.cluster.world.random().next());
+    model[seriesNamed(metric, 0)][kMidnightMs] = 1;
+  }
+  view.must(0, database.append(SeriesView::batchOf(model)));
+  view.must(0, removeDay(database, model.begin()->first, dayOf(kMidnightMs)));
+  view.must(0, database.compact());
+  auto& files = store.files;
+  view.must(0, files.replace("spare", std::string(256 * kKiB, 'x')));
+  size_t fillers = 0;
+  for (const size_t size : {kMiB, 64 * kKiB, 64 * kKiB}) {
+    view.cluster.world.run(10s);  // removed files give up their room
+    while (
+        view.attempt(0, files.replace("filler" + std::to_string(fillers), std::string(size, 'x'))))
+      ++fillers;
+  }
+  view.must(0, files.remove("spare"));
+  view.cluster.world.run(10s);
+  const auto index = store.catalog().index;
+  view.setSettings(R"({"max_size": "256KiB"})");
+  view.cluster.world.run(20s);
+  for (size_t i = 0; i < 4; ++i) view.must(0, files.remove("filler" + std::to_string(i)));
+  view.cluster.world.run(30s);
+  CHECK(store.catalog().index == index);
+  CHECK(view.content(0).contains(seriesNamed("up", 0)));
+  view.must(0, database.compact());
+  CHECK(store.catalog().index != index);
 }
 
 TEST_CASE("time series: blocks stay below their limit, and retention works in a full pool") {

@@ -55,10 +55,9 @@ uint64_t excessBytes(const Catalog& catalog, const Settings& settings) {
          settings.maxBytes;
 }
 
-// The part of the excess that Job::kShrinkIndex cannot remove.
-uint64_t certainExcessBytes(const Catalog& catalog, const Circumstances& now) {
-  const uint64_t excess = excessBytes(catalog, now.settings);
-  if (!now.indexMayShrink) return excess;
+// The part of the excess that Job::kShrinkIndex can never remove.
+uint64_t certainExcessBytes(const Catalog& catalog, const Settings& settings) {
+  const uint64_t excess = excessBytes(catalog, settings);
   return excess -
          std::min(excess, std::reduce(catalog.indexBytes.begin(), catalog.indexBytes.end()));
 }
@@ -96,6 +95,26 @@ std::optional<Job> nextExpiry(const Catalog& catalog, uint64_t ageMs, const Circ
   return Job{ready ? Job::kDropSamples : Job::kRollUp, day};
 }
 
+std::optional<Job> nextAgeJob(const Catalog& catalog, const Circumstances& now) {
+  if (catalog.days.empty()) return {};
+  const Day oldest = catalog.days.begin()->first;
+  if (oldest < catalog.firstRawDay && expired(oldest, now.settings.rollupRetentionMs, now.nowMs))
+    return Job{Job::kDropDay, oldest};
+  return nextExpiry(catalog, now.settings.retentionMs, now);
+}
+
+std::optional<Job> nextSizeJob(const Catalog& catalog, const Circumstances& now) {
+  if (catalog.days.empty() || excessBytes(catalog, now.settings) == 0) return {};
+  // Deleted series give up their room before live ones do.
+  if (auto job = nextPurge(catalog, now, hasDeletions)) return job;
+  const Day oldest = catalog.days.begin()->first;
+  auto job = nextExpiry(catalog, 0, now);
+  if (!job && oldest < catalog.firstRawDay) job = Job{Job::kDropDay, oldest};
+  if (!job || !now.indexMayShrink || certainExcessBytes(catalog, now.settings) != 0) return job;
+  if (now.noRoomToShrink) return {};
+  return Job{Job::kShrinkIndex};
+}
+
 }  // namespace
 
 uint64_t logAllowance(const Settings& settings) {
@@ -108,7 +127,9 @@ bool expired(Day day, uint64_t ageMs, int64_t nowMs) {
 
 std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstances& now) {
   std::vector<TableId> tables;
-  uint64_t excess = nextPurge(catalog, now, hasDeletions) ? 0 : certainExcessBytes(catalog, now);
+  // The next pass must drop these days too, even if it finds that the index may shrink.
+  uint64_t excess =
+      nextPurge(catalog, now, hasDeletions) ? 0 : certainExcessBytes(catalog, now.settings);
   const auto add = [&tables](const Run& run) {
     for (const Block& block : run.blocks) tables.push_back(block.table);
   };
@@ -131,19 +152,8 @@ std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstance
 }
 
 std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now) {
-  if (catalog.days.empty()) return {};
-  const Day oldest = catalog.days.begin()->first;
-  const bool onlyRollups = oldest < catalog.firstRawDay;
-  if (onlyRollups && expired(oldest, now.settings.rollupRetentionMs, now.nowMs))
-    return Job{Job::kDropDay, oldest};
-  if (auto job = nextExpiry(catalog, now.settings.retentionMs, now)) return job;
-  if (excessBytes(catalog, now.settings) == 0) return {};
-  // Deleted series give up their room before live ones do.
-  if (auto job = nextPurge(catalog, now, hasDeletions)) return job;
-  auto job = nextExpiry(catalog, 0, now);
-  if (!job && onlyRollups) job = Job{Job::kDropDay, oldest};
-  if (job && certainExcessBytes(catalog, now) == 0) return Job{Job::kShrinkIndex};
-  return job;
+  if (auto job = nextAgeJob(catalog, now)) return job;
+  return nextSizeJob(catalog, now);
 }
 
 std::set<TableId> runsWithDeletions(const Catalog& catalog) {
@@ -159,15 +169,18 @@ std::set<TableId> runsWithDeletions(const Catalog& catalog) {
 }
 
 std::optional<Job> nextRequiredJob(const Catalog& catalog, const Circumstances& now) {
-  if (auto job = nextRetentionJob(catalog, now)) return job;
-  if (now.runsToPurge.empty()) return {};
-  return nextPurge(catalog, now, [&now](const Run& run) {
+  if (auto job = nextAgeJob(catalog, now)) return job;
+  const auto listed = [&now](const Run& run) {
     return !run.blocks.empty() && now.runsToPurge.contains(run.blocks.front().table);
-  });
+  };
+  if (auto job = nextPurge(catalog, now, listed)) return job;
+  if (nextPurge(catalog, now, hasDeletions)) return {};
+  return nextSizeJob(catalog, now);
 }
 
 std::optional<Job> nextJob(const Catalog& catalog, const Circumstances& now) {
   if (auto job = nextRequiredJob(catalog, now)) return job;
+  if (auto job = nextSizeJob(catalog, now)) return job;
   if (const auto first = firstIndexTableToMerge(catalog.indexBytes, now.thorough))
     return Job{.kind = Job::kMergeIndex, .first = *first};
   for (const auto& [day, stored] : catalog.days) {

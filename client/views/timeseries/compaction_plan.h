@@ -47,6 +47,7 @@ struct Circumstances {
   // Runs that must be rewritten, however few of their series are deleted. See runsWithDeletions().
   std::set<TableId> runsToPurge = {};
   bool indexMayShrink = false;  // true if the index may hold names of retired series
+  bool noRoomToShrink = false;  // if true, Job::kShrinkIndex and the drops behind it are put off
 };
 
 // Returns how many bytes of Settings::maxBytes are reserved for the log to which writers append.
@@ -55,14 +56,15 @@ uint64_t logAllowance(const Settings& settings);
 bool expired(Day day, uint64_t ageMs, int64_t nowMs);
 
 // Returns the blocks that are due to be dropped under the retention settings. A block whose samples
-// must still be rolled up is not included.
+// must still be rolled up is not included. The index does not count towards the size limit here.
 std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstances& now);
 std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now);
 // Returns the first table of each run that still holds deleted series.
 std::set<TableId> runsWithDeletions(const Catalog& catalog);
-// Returns a retention job if one is due; otherwise a job that rewrites one of `now.runsToPurge`.
+// Returns a retention job or a job that rewrites one of `now.runsToPurge`. The size limit requires
+// no job while other runs hold deleted series, because steady deletions would never let it finish.
 std::optional<Job> nextRequiredJob(const Catalog& catalog, const Circumstances& now);
-// Returns a required job if there is one; otherwise a merge or a roll-up, if one is due.
+// Returns a required job if there is one; otherwise any other job that is due.
 std::optional<Job> nextJob(const Catalog& catalog, const Circumstances& now);
 
 }  // namespace cairn::client::views::timeseries

@@ -11,6 +11,7 @@ namespace {
 constexpr const char* kCompactionLock = "lock";
 constexpr Duration kPollInterval = 5s, kIdleInterval = 1h, kLockRetry = 50ms;
 constexpr Duration kMaxLogAge = 2h;
+constexpr Duration kShrinkRetry = 1h;      // an attempt without enough room fills the pool
 constexpr Duration kPublishInterval = 1s;  // many small jobs share a manifest
 
 bool failedWith(const Result<void>& result, Errc code) {
@@ -96,7 +97,8 @@ Circumstances Maintenance::circumstances(bool thorough) const {
           .thorough = thorough,
           .damagedDays = damagedDays_,
           .firstUnsettledDay = firstUnsettledDay_,
-          .indexMayShrink = store_.catalog().retirements != shrunkRetirements_};
+          .indexMayShrink = store_.catalog().retirements != shrunkRetirements_,
+          .noRoomToShrink = !thorough && env_.reactor.now() < noShrinkBefore_};
 }
 
 bool Maintenance::hasSealedLog() const {
@@ -116,7 +118,9 @@ bool Maintenance::shouldSeal(const Circumstances& now) const {
 }
 
 Task<Result<void>> Maintenance::pass(bool thorough) {
+  ++waitingPasses_;
   auto guard = co_await working_.lock();
+  --waitingPasses_;
   CO_TRY(co_await store_.refresh());
   const Circumstances now = circumstances(thorough);
   if (!thorough && !hasSealedLog() && !shouldSeal(now) && !nextJob(store_.catalog(), now))
@@ -148,13 +152,12 @@ Task<Result<void>> Maintenance::workUnder(std::shared_ptr<Handle> lock, bool tho
       now.indexMayShrink = false;
     return now;
   };
+  const auto finished = [&] { return overtaken && !nextRequiredJob(store_.catalog(), current()); };
   for (bool firstRound = true;; firstRound = false) {
     CO_TRY(co_await store_.refresh());
     overtaken = overtaken || (thorough && !firstRound && hasSealedLog());
-    if (overtaken && !nextRequiredJob(store_.catalog(), current())) {
-      wake();
-      co_return Result<void>{};
-    }
+    // A background pass may not end beside a busy writer either, so it gives way to compact().
+    if (finished() || (!thorough && !firstRound && waitingPasses_ != 0)) break;
     // A writer learns of closed days when it enters a log. Until then it accepts samples for them,
     // and those samples belong into the roll-ups.
     const Day firstOpenDay = store_.catalog().firstOpenDay;
@@ -169,6 +172,7 @@ Task<Result<void>> Maintenance::workUnder(std::shared_ptr<Handle> lock, bool tho
     firstUnsettledDay_ = firstOpenDay;
     if (thorough && firstRound) runsToPurge = runsWithDeletions(store_.catalog());
     CO_TRY(co_await own_.reloadSettings());
+    if (finished()) break;  // the logs have brought new deletions
     const Circumstances now = current();
     const auto job = nextJob(store_.catalog(), now);
     if (!job) co_return Result<void>{};
@@ -179,6 +183,8 @@ Task<Result<void>> Maintenance::workUnder(std::shared_ptr<Handle> lock, bool tho
       CO_TRY(co_await runJobs(lock, now));
     }
   }
+  wake();
+  co_return Result<void>{};
 }
 
 Task<Result<void>> Maintenance::flushLog(std::shared_ptr<Handle> lock) {
@@ -209,6 +215,8 @@ Task<Result<void>> Maintenance::shrinkIndex(std::shared_ptr<Handle> lock) {
   if (done) done = co_await compaction.publish();
   // A damaged index cannot shrink. The next pass applies the size limit without that.
   if (done || failedWith(done, Errc::kCorrupt)) shrunkRetirements_ = retirements;
+  noShrinkBefore_ =
+      failedWith(done, Errc::kNoSpace) ? env_.reactor.now() + kShrinkRetry : TimePoint{};
   co_return done;
 }
 

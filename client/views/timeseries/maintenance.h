@@ -22,7 +22,8 @@ class Maintenance {
   Task<Result<uint64_t>> openLog();
   // Compacts everything that was written before the call, as far as possible. If writers fill a
   // log meanwhile, the call still applies retention and erases the samples that were deleted before
-  // the call, but leaves other merges to the background task.
+  // the call, but leaves other merges to the background task. It also leaves the size limit to that
+  // task if later deletions must be erased first.
   Task<Result<void>> compact();
   // Requires: `Store::closing` is set.
   Task<void> stop();
@@ -45,12 +46,14 @@ class Maintenance {
   TaskScope task_;
   Event woken_;
   AsyncMutex working_;
+  size_t waitingPasses_ = 0;  // the passes that wait for `working_`
   bool scheduled_ = false;
   std::set<Day> damagedDays_;
   Day firstUnsettledDay_ = 0;  // see Circumstances
   // The series of this many Catalog::retirements are known to have left the index.
   uint64_t shrunkRetirements_ = 0;
-  uint64_t failures_ = 0;  // the number of background passes that have failed
+  TimePoint noShrinkBefore_ = {};  // applies to background passes
+  uint64_t failures_ = 0;          // the number of background passes that have failed
   Error lastFailure_;
 };
 

@@ -73,8 +73,11 @@ TEST_CASE("plan: the index shrinks before the size limit takes a day, if that ca
   catalog.days[kToday - 1].rolledUp = true;
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kShrinkIndex});
   CHECK(expendableBlocks(catalog, now).empty());
+  now.noRoomToShrink = true;
+  CHECK_FALSE(nextRetentionJob(catalog, now));
   now.indexMayShrink = false;
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kCloseDays, kToday - 1});
+  CHECK(expendableBlocks(catalog, now).empty());  // the next pass may shrink the index instead
   now.indexMayShrink = true;
   addRun(catalog, kToday, kMiB);
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kCloseDays, kToday - 1});
@@ -93,6 +96,22 @@ TEST_CASE("plan: later deletions do not add to the runs that must be purged") {
   CHECK(nextJob(catalog, now) == Job{Job::kMergeWindow, kToday, kFirstWindow});
   run.blocks.front().table = 1;  // rewritten, and marked again
   CHECK_FALSE(nextRequiredJob(catalog, now));
+}
+
+TEST_CASE("plan: above the size limit, later deletions require no job") {
+  Circumstances now{.settings = {.maxBytes = kMiB}, .nowMs = kToday * kDayMs};
+  Catalog catalog;
+  addRun(catalog, kToday - 1, kMiB);
+  addRun(catalog, kToday, kMiB);
+  CHECK(nextRequiredJob(catalog, now) == Job{Job::kCloseDays, kToday - 1});
+  Run& run = catalog.days[kToday].windows[kFirstWindow].front();
+  run.deleted.add(1);
+  now.runsToPurge = runsWithDeletions(catalog);
+  catalog.days[kToday - 1].windows.begin()->second.front().deleted.add(1);
+  CHECK(nextJob(catalog, now) == Job{Job::kMergeWindow, kToday, kFirstWindow});
+  run.blocks.front().table = 1;  // rewritten, and marked again
+  CHECK_FALSE(nextRequiredJob(catalog, now));
+  CHECK(nextJob(catalog, now) == Job{Job::kMergeWindow, kToday - 1, kFirstWindow - kWindowsPerDay});
 }
 
 TEST_CASE("plan: in a full pool, a day without roll-ups does not hold back later days") {
