@@ -20,7 +20,7 @@ struct Verdict {
   std::optional<Seal> newestSeal;
   // Describes the newest seal that was given to Verifier::expect() but could not be checked; empty
   // if there is none. A seal cannot be checked if record Seal::number has expired from the trail,
-  // or lies before the `from` of Verifier's constructor, or if Verifier::acceptRestore() excuses it.
+  // or lies before the `from` of Verifier's constructor. See also Verifier::acceptRestore().
   std::string expiredSeal;
 };
 
