@@ -1,0 +1,190 @@
+// The part of FuseEdge that fills and invalidates the kernel's cache: attributes, names, sizes and
+// pages. The rules are in edge.h.
+#include <linux/fuse.h>
+#include <sys/mman.h>
+#include <sys/uio.h>
+
+#include <cerrno>
+
+#include "client/fuse/edge.h"
+
+namespace cairn::client {
+
+namespace {
+
+// Returns an address that neither this process nor the kernel on its behalf can read.
+void* unreadable() {
+  static void* const page = ::mmap(nullptr, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  return page;
+}
+
+double seconds(Duration d) {
+  return std::chrono::duration<double>(d).count();
+}
+
+}  // namespace
+
+timespec FuseEdge::timeOf(int64_t ns) {
+  timespec t;
+  t.tv_sec = ns / 1'000'000'000;
+  t.tv_nsec = ns % 1'000'000'000;
+  if (t.tv_nsec < 0) {
+    t.tv_nsec += 1'000'000'000;
+    --t.tv_sec;
+  }
+  return t;
+}
+
+struct stat FuseEdge::statOf(const Attr& a) {
+  struct stat st{};
+  st.st_ino = a.ino.value;
+  st.st_mode = a.mode;
+  st.st_nlink = a.nlink;
+  st.st_uid = a.uid;
+  st.st_gid = a.gid;
+  st.st_rdev = a.rdev;
+  st.st_size = static_cast<off_t>(S_ISDIR(a.mode) ? kBlockSize : a.size);
+  // readdir(3) uses a buffer of this size, and Linux allocates as much for each request to fill it.
+  // With 1 MiB, listing a small directory took twice as long.
+  st.st_blksize = static_cast<blksize_t>(S_ISDIR(a.mode) ? kBlockSize : kMiB);
+  st.st_blocks = static_cast<blkcnt_t>(a.blocks512);
+  st.st_atim = timeOf(a.atimeNs);
+  st.st_mtim = timeOf(a.mtimeNs);
+  st.st_ctim = timeOf(a.ctimeNs);
+  return st;
+}
+
+double FuseEdge::attrTimeout(InodeId ino) {
+  return dropping(ino) ? 0 : seconds(cache.mayCache(ino));
+}
+
+fuse_entry_param FuseEdge::entryOf(const Attr& attr) {
+  fuse_entry_param e{};  // with a timeout of zero for the name
+  e.ino = attr.ino.value;
+  e.generation = attr.generation;
+  e.attr = statOf(attr);
+  e.attr_timeout = attrTimeout(attr.ino);
+  return e;
+}
+
+fuse_entry_param FuseEdge::entryOf(fuse_req_t request, InodeId dir, const std::string& name,
+                                   const Attr& attr) {
+  fuse_entry_param e = entryOf(attr);
+  const Duration longest = cache.mayCacheName(dir, name, attr.ino);
+  if (longest == KernelCache::kPermanentName)
+    e.entry_timeout = seconds(KernelNames::kTimeout);
+  else if (longest >= KernelNames::kTimeout)
+    e.entry_timeout = seconds(names_.give(dir, threadOf(request).pid));
+  return e;
+}
+
+Task<void> FuseEdge::nameMoves(InodeId from, InodeId to, std::string newName) {
+  if (from == to) co_return;
+  if (cache.mayCacheName(to, newName, {}) >= KernelNames::kTimeout)
+    names_.moved(from, to);
+  else
+    co_await names_.runOut(from);
+}
+
+Task<Result<Attr>> FuseEdge::settledAttr(InodeId ino, bool toRead) {
+  while (true) {
+    auto attr = co_await fs.getattr(ino, toRead);
+    if (!attr) co_return attr;
+    if (dropping(ino)) {
+      co_await dropped(ino);
+    } else if (files_.writeWaits(ino)) {
+      co_await files_.writesAdmitted(ino);
+    } else if (const auto doubt = files_.sizeDoubt(ino); doubt.growth != 0 && doubt.size != 0) {
+      co_await raiseSize(ino, doubt.size);
+      files_.sizeRaised(ino, doubt);
+    } else {
+      co_return attr;
+    }
+  }
+}
+
+Task<void> FuseEdge::writeFailed(InodeId ino, OpenFile& file, uint32_t caller, uint64_t end) {
+  auto attr = co_await fs.getattr(ino);
+  const uint64_t size = attr ? attr->size : 0;
+  if (size != 0) co_await raiseSize(ino, size);
+  file.failed.failed(caller, size, end, reactor.now());
+}
+
+// Asks the kernel to store the file's last byte from an unreadable address. The kernel raises the
+// size before it reads the byte. In between it waits for the page, which a request may have locked.
+Task<void> FuseEdge::raiseSize(InodeId ino, uint64_t size) {
+  if (!mounted_) co_return;
+  co_await notifyOnPool([session = session_, ino, size] {
+    struct {
+      fuse_out_header header;
+      fuse_notify_store_out store;
+    } told{{sizeof told + 1, FUSE_NOTIFY_STORE, 0}, {ino.value, size - 1, 1, 0}};
+    const iovec parts[] = {{&told, sizeof told}, {unreadable(), 1}};
+    (void)::writev(fuse_session_fd(session), parts, std::size(parts));  // EFAULT is expected
+  });
+}
+
+// ---- Forgetting ----
+
+void FuseEdge::entriesForgotten(uint64_t ino, uint64_t count) {
+  auto it = known_.find(InodeId(ino));
+  if (it == known_.end()) return;  // the root has no lookup count
+  if (it->second > count) {
+    it->second -= count;
+    return;
+  }
+  known_.erase(it);
+  cache.forgotten(InodeId(ino));
+}
+
+void FuseEdge::doubtAllAttrs() {
+  forgetAgain_ = true;
+  if (!std::exchange(forgettingAll_, true)) scope_.spawn(forgetAllAttrs());
+}
+
+Task<void> FuseEdge::forgetAllAttrs() {
+  while (std::exchange(forgetAgain_, false) && mounted_) {
+    std::vector<InodeId> all;
+    all.reserve(known_.size());
+    for (const auto& [ino, entries] : known_) all.push_back(ino);
+    co_await notifyOnPool([session = session_, all = std::move(all)] {
+      for (InodeId ino : all) fuse_lowlevel_notify_inval_inode(session, ino.value, -1, 0);
+    });
+  }
+  forgettingAll_ = false;
+}
+
+bool FuseEdge::forgetAttr(InodeId ino) {
+  return !mounted_ || fuse_lowlevel_notify_inval_inode(session_, ino.value, -1, 0) != -ENOENT;
+}
+
+Task<void> FuseEdge::attrForgotten(InodeId ino) {
+  constexpr Duration kPause = 100us;  // the process only has to wake up
+  while (!forgetAttr(ino) && known_.contains(ino)) co_await sleepFor(reactor, kPause);
+}
+
+void FuseEdge::startDrop(InodeId ino) {
+  if (mounted_) scope_.spawn(drops_.drop(ino));
+}
+
+Task<void> FuseEdge::dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> walk) {
+  return notifyOnPool([session = session_, ino, walk = std::move(walk)] {
+    for (const PageDrops::Span& span : walk->spans) {
+      if (walk->superseded) return;
+      fuse_lowlevel_notify_inval_inode(
+          session, ino.value, static_cast<off_t>(span.from),
+          span.to == UINT64_MAX ? 0 : static_cast<off_t>(span.to - span.from));
+    }
+  });
+}
+
+Task<void> FuseEdge::forget(InodeId ino, KernelCache::Cached what) {
+  // An invalidation makes the kernel ignore replies that are not yet consumed (edge.h).
+  if (what == KernelCache::Cached::kUntold && !dropping(ino)) co_return;
+  co_await names_.runOut(ino);
+  co_await attrForgotten(ino);
+  const bool pages = what == KernelCache::Cached::kPages || what == KernelCache::Cached::kUntold;
+  if (pages && mounted_) co_await drops_.drop(ino);
+}
+
+}  // namespace cairn::client
