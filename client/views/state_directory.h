@@ -19,10 +19,16 @@ inline bool isTimeSeriesKind(std::string_view mark) {
   return mark == kTimeSeriesKind || mark == "timeseries 1";
 }
 
+inline constexpr unsigned kSnapshotShift = 48;
+
 // The upper 16 bits of an inode number identify the snapshot that the inode belongs to, and are 0
 // outside snapshots (mds/state/versions.h).
 inline bool inSnapshot(InodeId ino) {
-  return (ino.value >> 48) != 0;
+  return (ino.value >> kSnapshotShift) != 0;
+}
+// The number that the inode has in the live filesystem.
+inline InodeId outsideSnapshot(InodeId ino) {
+  return InodeId(ino.value & ((uint64_t{1} << kSnapshotShift) - 1));
 }
 
 // Returns the owner of the view's `directory`. The files that a view creates for itself get this

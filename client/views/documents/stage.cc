@@ -9,11 +9,6 @@ namespace {
 // The moves of the last turn that had any (FORMAT.md).
 constexpr const char* kIntentKey = "p";
 constexpr Duration kNotesInterval = 5s;
-
-// The number that the inode has in the live filesystem (see inSnapshot()).
-InodeId outsideSnapshot(InodeId ino) {
-  return InodeId(ino.value & ((1ull << 48) - 1));
-}
 }  // namespace
 
 void Stage::add(const std::string& name, InodeId file, Caller caller) {
