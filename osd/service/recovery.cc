@@ -351,7 +351,11 @@ Task<void> Recovery::offerOrDrop(GroupId stored, std::set<OsdId>& silent) {
   const OsdEntry* entry = map_.map()->osd(primary);
   if (entry == nullptr || !entry->up || silent.contains(primary)) co_return;
   const auto needed = co_await salvager_.offer(onWire(stored), shardOf(stored));
-  if (!needed) silent.insert(primary);
+  if (!needed) {
+    silent.insert(primary);
+    env_.log.debug("old data is kept until the group's primary answers",
+                   {{"osd", primary.value}, {"reason", needed.error().text()}});
+  }
   declined_.erase(stored);
   const PlacementGroup* lists = groups_.lists(onWire(stored));
   if (stopped_ || needed.value_or(true) || lists == nullptr || lists->epoch != before.epoch)
