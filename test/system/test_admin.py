@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import pathlib
 import pty
 import signal
 import subprocess
@@ -11,6 +12,7 @@ from harness import CAIRN, CAIRN_MDS, Cluster, check, eventually, say, sh, write
 
 # Not UTF-8, a command to a terminal, a line feed, a quote.
 STRANGE = b"caf\xe9 \x1b[31m\nit's"
+PACKAGING = pathlib.Path(__file__).resolve().parents[2] / "packaging"
 
 
 def on_terminal(command):
@@ -146,7 +148,7 @@ def load(c):
 
 def completion():
     say("bash completes commands and options")
-    script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../packaging/completion/cairn.bash")
+    script = PACKAGING / "completion/cairn.bash"
 
     def completed(*words):
         ask = 'source "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _cairn 2>/dev/null; echo "${COMPREPLY[*]}"'
@@ -155,6 +157,12 @@ def completion():
     check("status" in completed("st") and "stat" in completed("st"), "commands")
     check(completed("osd", "reb") == ["rebalance"] and completed("osd", "rebalance", "") == ["pause", "resume"], "commands of commands")
     check("--check" in completed("status", "--"), "options")
+
+
+def address_families():
+    say("the service of an OSD may list the addresses of its host")
+    unit = (PACKAGING / "systemd/cairn-osd@.service.in").read_text().splitlines()
+    check(all("AF_NETLINK" in line for line in unit if line.startswith("RestrictAddressFamilies=")), "getifaddrs(3) needs AF_NETLINK")
 
 
 def killed_mount(c):
@@ -173,6 +181,7 @@ with Cluster("admin", osds=1, replicas=1, osd_size="512MiB") as cluster_here:
     found(cluster_here)
     monitoring(cluster_here)
     completion()
+    address_families()
     hopeless_service()
     load(cluster_here)
     killed_mount(cluster_here)
