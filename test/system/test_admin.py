@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import pty
+import re
 import signal
 import subprocess
 
@@ -165,6 +166,22 @@ def address_families():
     check(all("AF_NETLINK" in line for line in unit if line.startswith("RestrictAddressFamilies=")), "getifaddrs(3) needs AF_NETLINK")
 
 
+def purge(c):
+    if os.geteuid() != 0:  # only root may mount
+        return
+    say("a purge removes empty directories, and leaves other filesystems alone")
+    for daemon in ("gateway", "mds", "nbd", "osd", "tierd"):
+        # The script's paths become relative to a scratch directory.
+        script = re.sub(r" /(etc|usr|var)/", r" \1/", (PACKAGING / f"debian/cairn-{daemon}.postrm").read_text())
+        os.mkdir(f"{c.root}/purge-{daemon}")
+        left = sh(["unshare", "-m", "sh", "-ec", """
+            mkdir -p var/lib/cairn/empty var/lib/cairn/disk etc/cairn
+            for disk in var/lib/cairn/disk etc/cairn; do mount -t tmpfs none $disk; mkdir $disk/lost+found; done
+            sh -c "$0" postrm purge
+            find etc/cairn var/lib/cairn -mindepth 1""", script], cwd=f"{c.root}/purge-{daemon}").split()
+        check(left == ["etc/cairn/lost+found", "var/lib/cairn/disk", "var/lib/cairn/disk/lost+found"], f"{daemon}: {left}")
+
+
 def killed_mount(c):
     say("a mount whose process was killed is replaced")
     write(f"{c.mount}/kept", b"kept")
@@ -182,6 +199,7 @@ with Cluster("admin", osds=1, replicas=1, osd_size="512MiB") as cluster_here:
     monitoring(cluster_here)
     completion()
     address_families()
+    purge(cluster_here)
     hopeless_service()
     load(cluster_here)
     killed_mount(cluster_here)
