@@ -1,4 +1,5 @@
 // Attributes and extended attributes. Those of ordinary files are handed on.
+#include "client/views/acl.h"
 #include "client/views/mounted_views.h"
 
 namespace cairn::client::views {
@@ -56,11 +57,29 @@ Task<Result<void>> MountedViews::truncate(InodeId ino, AttrChange change) {
   co_return done;
 }
 
+Task<Result<std::string>> MountedViews::derivedAcl(InodeId ino) {
+  auto place = placeOf(ino);
+  CO_TRY(place);
+  View& view = *place->view;
+  auto directory = co_await directoryOf(view);
+  CO_TRY(directory);
+  if (!cacheBelow_.stillTrue(view.directory, view.aclStamp)) {
+    const Stamp before = cacheBelow_.stamp(view.directory);
+    auto acl = co_await readAcl(*below_, view.directory, kAccessAcl);
+    CO_TRY(acl);
+    view.acl = std::move(*acl);
+    view.aclStamp = before;
+  }
+  if (view.acl.empty()) co_return fail(Errc::kNoAttribute);
+  co_return aclWithMode(view.acl, describe(ino, place->item, *directory).mode);
+}
+
 Task<Result<std::string>> MountedViews::getxattr(InodeId ino, std::string name) {
   if (!isShown(ino)) co_return co_await below_->getxattr(ino, std::move(name));
   if (!isDerived(ino))
     co_return co_await onStored<std::string>(ino,
                                              [&](InodeId i) { return below_->getxattr(i, name); });
+  if (name == kAccessAcl) co_return co_await derivedAcl(ino);
   auto place = placeOf(ino);
   CO_TRY(place);
   co_return co_await place->view->engine->attribute(place->path, place->item, std::move(name));
@@ -80,6 +99,12 @@ Task<Result<std::vector<std::string>>> MountedViews::listxattr(InodeId ino) {
 
 Task<Result<void>> MountedViews::setDerivedAttribute(InodeId ino, std::string name,
                                                      std::optional<std::string> value) {
+  if (name == kAccessAcl) {
+    // Tools repeat the ACL that a file has.
+    const auto acl = co_await derivedAcl(ino);
+    if (acl && *acl == value) co_return {};
+    if (acl) co_return fail(Errc::kNotSupported, "a derived file has the ACL of its view");
+  }
   auto place = placeOf(ino);
   CO_TRY(place);
   co_return co_await place->view->engine->setAttribute(place->path, std::move(name),
@@ -106,8 +131,10 @@ Task<Result<void>> MountedViews::removexattr(InodeId ino, std::string name, Call
   if (name == kViewMark && viewAt(ino))
     co_return fail(Errc::kPermission,
                    "a view can only be removed with its directory: use cairn view rm");
-  co_return co_await onStored<void>(
-      ino, [&](InodeId i) { return below_->removexattr(i, name, caller); });
+  auto removed =
+      co_await onStored<void>(ino, [&](InodeId i) { return below_->removexattr(i, name, caller); });
+  co_await forgetDerived(ino);
+  co_return removed;
 }
 
 }  // namespace cairn::client::views

@@ -97,6 +97,10 @@ class MountedViews final : public Filesystem, private KernelCache {
     const std::string kind;
     std::unique_ptr<Engine> engine;      // null if the kind or version is unknown to this program
     std::unordered_set<InodeId> cached;  // derived directories whose attributes the kernel may keep
+    // The directory's access ACL (acl.h), valid while `aclStamp` is. The kernel asks for the ACL of
+    // a derived file at each check of rights.
+    std::string acl;
+    Stamp aclStamp;
     // release() holds this mutex while it commits a *draft*, that is, an open file's unsaved writes
     // (draft.h). close(2) can return before that commit ends. Lookups and listings therefore wait
     // for the mutex, so that they see the result of the commit.
@@ -208,6 +212,7 @@ class MountedViews final : public Filesystem, private KernelCache {
 
   // attribute_operations.cc
   Task<Result<void>> truncate(InodeId ino, AttrChange change);
+  Task<Result<std::string>> derivedAcl(InodeId ino);
   Task<Result<void>> setDerivedAttribute(InodeId ino, std::string name,
                                          std::optional<std::string> value);
 

@@ -8,7 +8,7 @@ import view_kv
 from harness import Cluster, need, say, sh
 from view_tools import another_mount, equal, fails, load, read, save
 
-need("jq", "pgrep", "vim", "rsync", "setfattr", "redis-cli", "redis-benchmark")
+need("jq", "pgrep", "vim", "rsync", "setfacl", "setfattr", "redis-cli", "redis-benchmark")
 with Cluster("data_views", osds=1, replicas=1) as c:
     a = c.mount
     for kind, name in (("documents", "docs"), ("kv", "kv"), ("kv", "redis")):

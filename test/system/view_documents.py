@@ -6,7 +6,7 @@ import os
 import subprocess
 
 from harness import check, eventually
-from view_tools import bash, equal, fails, last_refusal, lines, load, read, save
+from view_tools import allowed, bash, equal, fails, last_refusal, lines, load, read, save
 
 ORDER = {"type": "object", "required": ["total"], "properties": {"total": {"type": "number"}}}
 
@@ -159,6 +159,17 @@ def private_documents_stay_private(a, b):
     equal(os.listdir(f"{b}/.batch/private"), ["q.json"])
 
 
+def the_acl_of_a_collection_covers_its_derived_files(a, b):
+    bash(a, "chgrp 50 .; chmod 2750 .; ls .batch; setfacl -m u:1234:rwx .")
+    for script in ("mkdir .batch/$UID", "/bin/echo {} > .merge/$UID.json", """/bin/echo '{"id": "n"}' >> .all.jsonl"""):
+        equal((script, allowed(b, script, 1235, 50), allowed(b, script, 1234)), (script, False, True))
+    equal(os.stat(f"{a}/n.json").st_mode & 0o777, 0o640)
+    check(allowed(b, "ls .merge", 1234), "the named user lists a derived directory")
+    bash(b, "setfattr -x system.posix_acl_access .; chmod 2751 .")
+    equal([allowed(b, script, 1234) for script in ("ls .merge", "ls .batch")], [False, False])
+    fails("ENODATA", os.getxattr, f"{b}/.batch", "system.posix_acl_access")
+
+
 def a_snapshot_has_the_index_of_its_time(a, b):
     os.mkdir(f"{a}/.snap/empty")
     equal(os.listdir(f"{b}/.snap/empty"), [])
@@ -201,4 +212,5 @@ def a_snapshot_in_the_middle_of_a_commit_shows_all_of_it(a, b, raw):
 RAW_CASES = [a_restored_document_is_not_removed_again, a_snapshot_in_the_middle_of_a_commit_shows_all_of_it]
 CASES = [ordinary_tools_save_documents, wrong_input_is_refused_with_its_cause, readers_see_whole_versions,
          several_documents_change_together, rules_change_while_writers_go_on, tail_follows_the_feed,
-         private_documents_stay_private, a_snapshot_has_the_index_of_its_time]
+         private_documents_stay_private, the_acl_of_a_collection_covers_its_derived_files,
+         a_snapshot_has_the_index_of_its_time]

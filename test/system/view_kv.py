@@ -7,7 +7,8 @@ import socket
 import subprocess
 
 from harness import alive, check, eventually, sh
-from view_tools import another_mount, bash, equal, fails, gateway_command, last_refusal, lines, read, redis_gateway, save
+from view_tools import (allowed, another_mount, bash, equal, fails, gateway_command, last_refusal, lines, read,
+                        redis_gateway, save)
 
 
 def version(file):
@@ -106,7 +107,21 @@ def conditional_writes_lose_no_update(a, b):
     equal(read(f"{a}/n"), b"32")
 
 
-CASES = [each_file_is_a_key, an_open_without_a_write_keeps_a_newer_value,
+def keys_have_the_acl_of_their_view(a, b):
+    def rights(mount, *user):
+        return [allowed(mount, script, *user) for script in ("cat k", "/bin/echo 2 > k")]
+    bash(a, "echo 1 > k; chgrp 50 .; chmod 750 .; setfacl -m u:1234:rwx .")
+    for mount in (a, b):
+        equal((rights(mount, 1235, 50), rights(mount, 1234)), ([True, False], [True, True]))
+    equal(bash(a, "sed -i s/2/3/ k 2>&1; cat k"), "3\n")
+    for change, wanted in (("setfacl -m u:1234:rx,g::rwx .", [True, False]), ("setfacl -m u:1234:rwx .", [True, True]),
+                           ("chmod g-w .", [True, False])):
+        bash(a, change)
+        equal((change, rights(a, 1234), rights(b, 1234)), (change, wanted, wanted))
+    bash(a, "setfacl -b .; chmod 755 .")
+
+
+CASES = [each_file_is_a_key, keys_have_the_acl_of_their_view, an_open_without_a_write_keeps_a_newer_value,
          appends_through_a_readable_file_lose_no_other_append, a_version_fences_the_former_holder_of_a_lock,
          no_write_succeeds_after_a_failed_append, conditional_writes_lose_no_update]
 

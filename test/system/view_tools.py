@@ -31,6 +31,11 @@ def bash(directory, script, **more):
     return sh(["bash", "-euo", "pipefail", "-c", script], cwd=directory, stdin=subprocess.DEVNULL, timeout=120, **more)
 
 
+def allowed(directory, script, user, *groups):
+    """Whether the script succeeds for a user whose primary group has the user's number."""
+    return bash(directory, f"if {{ {script}; }} > /dev/null; then echo yes; fi", user=user, group=user, extra_groups=groups) != ""
+
+
 def equal(found, wanted):
     check(found == wanted, f"found {str(found)[:500]}, expected {str(wanted)[:500]}")
 

@@ -4,6 +4,7 @@
 #include <cinttypes>
 #include <cstdio>
 
+#include "client/views/acl.h"
 #include "client/views/documents/json_text.h"
 #include "client/views/documents/operations.h"
 #include "client/views/draft.h"
@@ -132,8 +133,11 @@ class LinesDraft final : public Draft {
     if (!changes) co_return fail(Errc::kInvalid, changes.error().reason);
     auto parent = co_await collection_.fs.getattr(collection_.directory);
     CO_TRY(parent);
+    auto acl = co_await readAcl(collection_.fs, parent->ino, kAccessAcl);
+    CO_TRY(acl);
+    const uint32_t umask = withheldFromGroup(*acl);
     CO_TRY(co_await forEach(collection_.env.reactor, changes->size(),
-                            [&](size_t i) { return complete((*changes)[i], *parent); }));
+                            [&](size_t i) { return complete((*changes)[i], *parent, umask); }));
     CO_TRY(co_await collection_.commit(*changes, caller_));
     co_return true;
   }
@@ -147,11 +151,11 @@ class LinesDraft final : public Draft {
     return name;
   }
 
-  Task<Result<void>> complete(Change& change, const Attr& parent) {
+  Task<Result<void>> complete(Change& change, const Attr& parent, uint32_t umask) {
     constexpr uint32_t kNobody = 65534;  // for a caller outside the mount's PID namespace
     const bool known = caller_.uid != Caller::kUnknown;
     change.metadata = {parent.mode & 0664, known ? caller_.uid : kNobody,
-                       known ? caller_.gid : kNobody};
+                       known ? caller_.gid : kNobody, umask};
     if (change.name.empty()) {
       change.name = newName();
       co_return {};

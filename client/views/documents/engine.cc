@@ -1,6 +1,7 @@
 // The paths in a collection.
 #include "client/views/documents/engine.h"
 
+#include "client/views/acl.h"
 #include "client/views/documents/operations.h"
 #include "client/views/kv/feed.h"
 #include "client/views/kv/names.h"
@@ -146,7 +147,19 @@ class CollectionFiles final : public Engine {
     co_return Item{.takesInput = true, .size = attr->size, .file = *attr};
   }
 
-  // It gives the right to change documents, so it follows the owner and mode of the collection.
+  Task<Result<void>> copyAcl(InodeId from, InodeId to, const char* name) {
+    auto wanted = co_await readAcl(fs_, from, name);
+    CO_TRY(wanted);
+    auto present = co_await readAcl(fs_, to, name);
+    CO_TRY(present);
+    if (*present == *wanted) co_return {};
+    if (!wanted->empty()) co_return co_await fs_.setxattr(to, name, *wanted, 0, false);
+    auto removed = co_await fs_.removexattr(to, name);
+    if (!removed && removed.error().code != Errc::kNoAttribute) co_return removed;
+    co_return {};
+  }
+
+  // It gives the right to change documents, so it has the collection's owner, mode and ACLs.
   Task<Result<Item>> batchDirectory() {
     auto parent = co_await fs_.getattr(collection_.directory);
     CO_TRY(parent);
@@ -154,6 +167,8 @@ class CollectionFiles final : public Engine {
     auto attr = co_await findOrMakeDirectory(fs_, parent->ino, kBatchName, parent->mode & 07777,
                                              ownerOf(*parent));
     CO_TRY(attr);
+    for (const char* name : {kAccessAcl, kDefaultAcl})
+      CO_TRY(co_await copyAcl(parent->ino, attr->ino, name));
     if (attr->mode != parent->mode || attr->uid != parent->uid || attr->gid != parent->gid) {
       AttrChange change;
       change.mode = parent->mode & 07777;

@@ -1,0 +1,49 @@
+#include "client/views/acl.h"
+
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
+
+#include <bit>
+#include <cstring>
+
+namespace cairn::client::views {
+
+namespace {
+
+static_assert(std::endian::native == std::endian::little);
+using AclEntry = posix_acl_xattr_entry;
+constexpr size_t kAclHeaderBytes = sizeof(posix_acl_xattr_header);
+
+std::vector<AclEntry> entriesOf(std::string_view acl) {
+  std::vector<AclEntry> entries;
+  for (size_t at = kAclHeaderBytes; at + sizeof(AclEntry) <= acl.size(); at += sizeof(AclEntry))
+    std::memcpy(&entries.emplace_back(), acl.data() + at, sizeof(AclEntry));
+  return entries;
+}
+
+}  // namespace
+
+Task<Result<std::string>> readAcl(Filesystem& fs, InodeId ino, const char* name) {
+  auto acl = co_await fs.getxattr(ino, name);
+  if (!acl && acl.error().code == Errc::kNoAttribute) co_return "";
+  co_return acl;
+}
+
+std::string aclWithMode(std::string_view acl, uint32_t mode) {
+  std::string changed(acl.substr(0, kAclHeaderBytes));
+  for (AclEntry entry : entriesOf(acl)) {
+    if (entry.e_tag == ACL_USER_OBJ) entry.e_perm = mode >> 6 & 7;
+    if (entry.e_tag == ACL_MASK) entry.e_perm = mode >> 3 & 7;
+    if (entry.e_tag == ACL_OTHER) entry.e_perm = mode & 7;
+    changed.append(reinterpret_cast<const char*>(&entry), sizeof entry);
+  }
+  return changed;
+}
+
+uint32_t withheldFromGroup(std::string_view acl) {
+  for (const AclEntry& entry : entriesOf(acl))
+    if (entry.e_tag == ACL_GROUP_OBJ) return (~entry.e_perm & 7) << 3;
+  return 0;
+}
+
+}  // namespace cairn::client::views

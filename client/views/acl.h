@@ -1,0 +1,25 @@
+// Access control lists, acl(5), in the format of Linux's extended attributes. An empty string means
+// that the file has no list. An access list has a mask: the MDS stores none without one.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "client/core/filesystem.h"
+
+namespace cairn::client::views {
+
+inline constexpr const char* kAccessAcl = "system.posix_acl_access";
+inline constexpr const char* kDefaultAcl = "system.posix_acl_default";
+
+// `name`: kAccessAcl or kDefaultAcl.
+Task<Result<std::string>> readAcl(Filesystem& fs, InodeId ino, const char* name);
+
+// Returns the list as chmod(2) to `mode` would leave it.
+std::string aclWithMode(std::string_view acl, uint32_t mode);
+// The mode of a file with a list shows the list's mask in place of the rights of the file's group.
+// Returns the group bits (within 0070) that the list withholds from that group.
+uint32_t withheldFromGroup(std::string_view acl);
+
+}  // namespace cairn::client::views
