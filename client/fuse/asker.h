@@ -5,8 +5,7 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
-#include <vector>
+#include <string>
 
 #include "client/fuse/edge.h"
 
@@ -24,11 +23,13 @@ class Asker {
   [[nodiscard]] bool isRoot() const { return is(0); }
   [[nodiscard]] bool is(uint32_t uid) const;
   [[nodiscard]] bool inGroup(uint32_t gid) const;  // always true for root
+  // True if the process has CAP_SYS_ADMIN in the mount's user namespace. If proc(5) does not show
+  // the process, true unless the request names a user other than root.
+  [[nodiscard]] bool mayBeAdmin() const;
 
  private:
   static constexpr uint32_t kUnsaid = UINT32_MAX;
-  // The numbers that follow `key` in /proc/PID/status.
-  [[nodiscard]] std::vector<uint32_t> status(std::string_view key) const;
+  [[nodiscard]] std::string procDirectory() const { return "/proc/" + std::to_string(pid_); }
   uint32_t uid_, gid_;
   pid_t pid_;
 };

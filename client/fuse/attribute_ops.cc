@@ -1,4 +1,5 @@
 // getattr, setattr, xattrs, statfs.
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <limits>
@@ -44,6 +45,10 @@ Task<Result<void>> replyXattrNames(fuse_req_t request, size_t size,
                                    Task<Result<std::vector<std::string>>> task) {
   auto names = co_await std::move(task);
   CO_TRY(names);
+  // As on local filesystems, these names are listed only for a process that can read their values.
+  const auto trusted = [](const std::string& name) { return name.starts_with("trusted."); };
+  if (std::ranges::any_of(*names, trusted) && !Asker(request).mayBeAdmin())
+    std::erase_if(*names, trusted);
   std::string all;
   for (const auto& n : *names) all.append(n).push_back('\0');
   co_return replyValue(request, all, size);

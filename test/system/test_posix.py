@@ -11,7 +11,7 @@ import struct
 import subprocess
 import sys
 
-from harness import CAIRN, Cluster, check, eventually, say, sh, skip
+from harness import CAIRN, Cluster, check, eventually, need, say, sh, skip
 
 libc = ctypes.CDLL(None, use_errno=True)
 AT_FDCWD = -100
@@ -114,6 +114,11 @@ def xattrs(d):
         check(name in os.listxattr(path), f"{name} is listed")
         os.removexattr(path, name)
         fails(errno.ENODATA, "replacing none", lambda n=name: os.setxattr(path, n, b"", os.XATTR_REPLACE))
+    for name in ("user.x", "trusted.x"):
+        os.setxattr(path, name, b"")
+    for other in ("setpriv --reuid 1000", "setpriv --bounding-set -sys_admin", "unshare --map-root-user"):
+        listed = sh([*other.split(), "getfattr", "-m", "-", "xattrs"], cwd=d)
+        check("user.x" in listed and "trusted.x" not in listed, f"{other} lists no trusted name: {listed}")
     os.symlink("xattrs", f"{d}/xattrs-link")
     fails(errno.EPERM, "user. on a symbolic link", lambda: os.setxattr(f"{d}/xattrs-link", "user.x", b"", follow_symlinks=False))
 
@@ -137,6 +142,11 @@ def renames(d):
         rename(two, three, 4)
         st = os.stat(two)
         check(stat.S_ISCHR(st.st_mode) and st.st_rdev == 0 and os.path.isfile(three), "a whiteout is left behind")
+        os.chmod(d, 0o777)
+        sh(["python3", "-c", "import ctypes; ctypes.CDLL(None).renameat2(-100, b'three', -100, b'four', 4)"],
+           user=1000, group=1001, cwd=d)
+        st = os.stat(three)
+        check((st.st_uid, st.st_gid) == (1000, 1001), f"a whiteout belongs to its maker: {st}")
 
 
 def unnamed(d, elsewhere):
@@ -436,6 +446,7 @@ def handles(d, mount, remount):
 
 
 def main():
+    need("getfattr", "setpriv")
     if os.getuid() != 0:
         skip("only root may open files by handle")
     with Cluster("posix", osds=3, replicas=2, osd_size="512MiB") as c:
