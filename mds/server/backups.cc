@@ -32,8 +32,11 @@ std::string_view dayOf(const Backup& backup) {
   return std::string_view(backup.name).substr(0, 10);
 }
 
+// True if `name` has the form of backupName().
 bool isBackupName(std::string_view name) {
-  return name.ends_with(kSuffix) && name.find('/') == name.npos && !name.starts_with('.');
+  return std::ranges::equal(name, backupName(0), [](char c, char model) {
+    return model >= '0' && model <= '9' ? c >= '0' && c <= '9' : c == model;
+  });
 }
 
 }  // namespace
@@ -72,10 +75,10 @@ void Backups::stop() {
 Task<void> Backups::run() {
   if (options_.directory.empty() || options_.interval == Duration::zero()) co_return;
   do {
-    auto all = co_await list();
     const std::string due =
         backupName(env_.reactor.wallNow() - std::chrono::nanoseconds(options_.interval).count());
-    if (all && !all->empty() && all->back().name > due) continue;
+    auto recent = co_await list(due);
+    if (recent && !recent->empty()) continue;
     (void)co_await make();
   } while (!co_await stopped_.waitFor(std::min(kLookInterval, options_.interval)));
 }
@@ -134,14 +137,15 @@ Task<Result<Backup>> Backups::makeAlone() {
   co_return backup;
 }
 
-Task<Result<std::vector<Backup>>> Backups::list() {
+Task<Result<std::vector<Backup>>> Backups::list(std::string after) {
   leveldb::Env& files = env_.kv.files();
+  const std::string now = backupName(env_.reactor.wallNow());
   std::vector<Backup> all;
   co_await offloaded(env_.reactor, [&] {
     std::vector<std::string> names;
     static_cast<void>(files.GetChildren(options_.directory, &names));  // fails if it is missing
     for (std::string& name : names) {
-      if (!isBackupName(name)) continue;
+      if (!isBackupName(name) || name <= after || name > now) continue;
       uint64_t bytes = 0;
       if (files.GetFileSize(at(name), &bytes).ok()) all.push_back({std::move(name), bytes});
     }
@@ -151,7 +155,7 @@ Task<Result<std::vector<Backup>>> Backups::list() {
 }
 
 Task<void> Backups::prune() {
-  auto all = co_await list();
+  auto all = co_await list("");
   if (!all) co_return;
   const std::vector<Backup> gone = outdated(std::move(*all), options_.bytes);
   co_await offloaded(env_.reactor, [&] {

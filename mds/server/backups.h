@@ -55,7 +55,9 @@ class Backups {
 
  private:
   Task<Result<Backup>> makeAlone();
-  Task<Result<std::vector<Backup>>> list();
+  // The dumps that count for the schedule and may be deleted, sorted, with names above `after`.
+  // Leaves out files that were named by hand, and names that are dated in the future.
+  Task<Result<std::vector<Backup>>> list(std::string after);
   Task<void> prune();
   void note(const Result<Backup>& made);
   [[nodiscard]] std::string at(const std::string& name) const {

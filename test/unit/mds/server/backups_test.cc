@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include "common/sim/sim_machine.h"
+#include "leveldb/env.h"
 #include "test/unit/mds/server/fixture.h"
 
 using namespace cairn;
@@ -32,6 +33,39 @@ std::vector<std::string> kept(const std::vector<Backup>& all, uint64_t bytes) {
   for (const Backup& b : outdated(all, bytes)) std::erase(names, b.name);
   return names;
 }
+
+// Dumps every 10 s, and has room only for the newest dump.
+struct DumpingRig : Rig {
+  explicit DumpingRig(Uuid cluster = {1, 1}) {
+    stopMds();
+    options.directory = "new";
+    options.create = true;
+    options.cluster = cluster;
+    options.server.backup = {.directory = "backup", .interval = 10s, .bytes = 1};
+    startMds();
+    REQUIRE(until([&] { return names().size() == 1; }));
+  }
+  std::vector<std::string> names() {
+    std::vector<std::string> all;
+    static_cast<void>(env->kv.files().GetChildren("backup", &all));
+    std::erase_if(all, [](const std::string& name) { return !name.ends_with(".dump"); });
+    std::ranges::sort(all);
+    return all;
+  }
+  std::string read(const std::string& name) {
+    std::string bytes;
+    REQUIRE(leveldb::ReadFileToString(&env->kv.files(), "backup/" + name, &bytes).ok());
+    return bytes;
+  }
+  // Adds a file. Checks that it stays, and that the server's dumps go on beside it.
+  void checkLeftAlone(const std::string& name, const std::string& bytes) {
+    const std::string first = names().front();
+    REQUIRE(leveldb::WriteStringToFile(&env->kv.files(), bytes, "backup/" + name).ok());
+    CHECK(until([&] { return std::ranges::count(names(), first) == 0; }));
+    CHECK(names().size() == 2);
+    CHECK(std::ranges::count(names(), name) == 1);
+  }
+};
 
 }  // namespace
 
@@ -97,4 +131,13 @@ TEST_CASE("backups: a dump comes in parts, and what damage it meets the status n
   REQUIRE(damaged != 0);
   CHECK(admin.call([](auto r) { r.initDump(); }).code() == Errc::kCorrupt);
   CHECK(problems().find("the metadata is damaged") != std::string::npos);
+}
+
+TEST_CASE("backups: a dump that is named by hand or dated in the future is left alone") {
+  for (const std::string name : {"before-upgrade.dump", "1.dump", "2020-01-01T00-00-00Z-good.dump",
+                                 "2999-01-01T00-00-00Z.dump"}) {
+    CAPTURE(name);
+    DumpingRig rig;
+    rig.checkLeftAlone(name, rig.read(rig.names().front()));
+  }
 }
