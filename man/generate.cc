@@ -103,9 +103,14 @@ A setting can be given without a file too, as
 .BI \-\-set\  section . key = value \fR,
 which wins over the file; for a mount also as
 .BI \-o\  key = value \fR.
-A value that is not given has its default; an empty text
-.RB ( \(dq\(dq )
-unsets one.
+A value that is not given has its default.
+So has a number, a size, a time, a flag or a choice whose value is empty
+.RB ( \(dq\(dq );
+to turn such a setting off, write
+.B 0
+or
+.BR false .
+An empty text, path or address is unset, even if it has a default.
 .PP
 An unknown key, a bad unit or a value out of bounds stops the program before it touches
 anything, with one line that names the file, the line, the key, the reason and what is allowed.

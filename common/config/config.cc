@@ -97,6 +97,13 @@ Result<void> checkBounds(const Setting& s, int64_t value) {
   return fail(Errc::kInvalid, "out of bounds; allowed is " + formatBounds(s));
 }
 
+// True if a setting of this unit can be without a value. A number or a flag would read as 0 then,
+// which may be out of bounds or turn a protection off.
+bool canBeUnset(Unit unit) {
+  return unit != Unit::kCount && unit != Unit::kBytes && unit != Unit::kDuration &&
+         unit != Unit::kBool && unit != Unit::kChoice;
+}
+
 // Converts a setting's text to a number, or normalizes the text.
 Result<void> convert(const Setting& s, const Entry& e, std::string& text, int64_t& number) {
   text = e.text;
@@ -288,12 +295,13 @@ Result<Config> Config::load(std::span<const Setting> table, std::optional<std::s
     entries.push_back(std::move(e));
   }
 
-  for (const Entry& e : entries) {
+  for (Entry& e : entries) {
     const Setting* setting = findAnywhere(table, e.name);
     if (setting == nullptr && std::ranges::find(kGone, e.name) != kGone.end()) continue;
     if (setting == nullptr)
       return fail(Errc::kInvalid, e.where + ": " + e.name + ": " + unknownKey(table, e.name));
     if (!e.problem.empty()) return fail(Errc::kInvalid, e.where + ": " + e.name + ": " + e.problem);
+    if (e.text.empty() && !canBeUnset(setting->unit)) e.text = setting->defaultValue;
     Value value;
     if (!e.text.empty()) {  // an empty text unsets
       auto converted = convert(*setting, e, value.text, value.number);

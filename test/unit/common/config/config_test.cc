@@ -95,6 +95,18 @@ TEST_CASE("a file overrides defaults and flags override the file") {
   CHECK_FALSE(c->isSet("box.at"));  // an empty text unsets, a default too
 }
 
+TEST_CASE("an empty number, size, time, flag or choice has its default") {
+  TempDir dir;
+  auto file = dir.file("[box]\ncount = ''\nsize = 4096\nage = ''\nflag = ''\nkind = ''\n");
+  auto c = Config::load(kTable, file, {{"box.size", ""}});
+  REQUIRE(c.has_value());
+  CHECK(c->integer("box.count") == 3);
+  CHECK(c->bytes("box.size") == 64 * kMiB);
+  CHECK(c->duration("box.age") == 2s);
+  CHECK(c->boolean("box.flag"));
+  CHECK(c->text("box.kind") == "red");
+}
+
 TEST_CASE("relative paths start at the file that holds them, or at the working directory") {
   TempDir dir;
   auto c = Config::load(kTable, dir.file("box.path = 'data/../store'"));
