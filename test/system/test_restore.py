@@ -32,6 +32,14 @@ with Cluster("restore", osds=3, replicas=2, osd_size="512MiB") as c:
     say("a dump")
     check("all metadata" in c.admin("mds", "dump", dump), "it says what it has done")
     check(os.listdir(f"{c.data}/backup"), "the server keeps it, too")
+    os.mkfifo(f"{c.root}/fifo")
+    os.symlink(dump, f"{c.root}/link")
+    os.symlink(dump, f"{c.root}/other.new")
+    for name, node in (("fifo", "fifo"), ("link", "link"), ("other", "other.new")):
+        mode = os.lstat(f"{c.root}/{node}").st_mode
+        told = subprocess.run([CAIRN, "mds", "dump", f"{c.root}/{name}", "--data", c.data], capture_output=True, text=True, check=False)
+        check(told.returncode == 1 and f"{node}: not a regular file" in told.stderr, f"only a regular file is replaced: {told}")
+        check(os.lstat(f"{c.root}/{node}").st_mode == mode, f"{node} stays")
 
     say("one OSD is away from now on, and what it has gets old")
     c.kill("osd1")

@@ -1,5 +1,6 @@
 // `cairn mds dump` and `cairn mds restore`: save the metadata to one file, and restore it.
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -31,6 +32,12 @@ class WholeFile {
     ::unlink(fresh_.c_str());
   }
   Result<void> open() {
+    // The rename would replace a device node, a FIFO or a link such as /dev/stdout.
+    for (const std::string& name : {path_, fresh_})
+      if (struct stat st{}; ::lstat(name.c_str(), &st) == 0 && !S_ISREG(st.st_mode))
+        return fail(Errc::kInvalid, quotedName(name) +
+                                        ": not a regular file; write the dump to a new file, "
+                                        "then copy or send that file");
     fd_ = ::open(fresh_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd_ < 0) return fail(errnoError(errno, fresh_));
     return {};
@@ -136,7 +143,7 @@ void addDump(CLI::App& mds, int& exitCode) {
   };
   auto o = std::make_shared<Options>();
   auto* c = mds.add_subcommand("dump", "Write all metadata to a file, and verify it while writing");
-  c->add_option("FILE", o->path, "Output file; an existing file is replaced")->required();
+  c->add_option("FILE", o->path, "Output file; an existing regular file is replaced")->required();
   addTargetOptions(*c, o->target);
   c->callback([o, &exitCode] {
     auto servers = o->target.endpoints();
