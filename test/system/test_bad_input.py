@@ -101,6 +101,14 @@ with Cluster("bad-input", osds=1, replicas=1, osd_size="512MiB") as c:
     refused([CAIRN, "status", "--cluster", "127.0.0.1:1"], "127.0.0.1:1")
     refused([CAIRN, "status", "--data", f"{d}/nowhere"], "nowhere", "cairn up")
 
+    say("a mount that would hide the cluster's own files")
+    os.symlink(d, f"{d}/same")
+    for data, point in (("own/data", "own/data"), ("own/data", "own"), ("own/data", "same/own/"), ("same/own/data", "own"),
+                        ("own", "own/osd1")):
+        refused([CAIRN, "up", "--data", f"{d}/{data}", "--mount", f"{d}/{point}", "--osds", "1", "--osd-size", "512MiB"], "hide", "--mount")
+        check(not os.path.exists(f"{d}/own"), "nothing is made")
+    os.unlink(f"{d}/same")
+
     say("ports and directories in use, of others, of the future")
     refused([CAIRN_MDS, *FLAT, "--set", f"mds.data={d}/mds2", "--set", f"mds.listen={mds}"], mds.split(":")[1], "in use")
     check(not os.path.exists(f"{d}/mds2/log"), "a daemon that could not listen leaves nothing behind")

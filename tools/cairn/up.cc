@@ -90,6 +90,29 @@ std::vector<std::filesystem::path> contents(const Embedded& e) {
   return paths;
 }
 
+// Like resolved(), for an absolute path whose last parts may not exist yet.
+std::filesystem::path resolvedSoFar(const std::filesystem::path& path) {
+  if (!path.has_relative_path()) return path;
+  return resolved(resolvedSoFar(path.parent_path()) / path.filename());
+}
+
+// Refuses a mount point that would hide the cluster's directory, or a directory of its daemons.
+Result<void> checkHidesNothing(const std::string& mount, const std::filesystem::path& directory) {
+  const std::filesystem::path point = resolvedSoFar(mount);
+  const std::string name = point.filename();
+  const std::string stem = name.substr(0, name.find_last_not_of("0123456789") + 1);
+  bool hides = point.parent_path() == resolvedSoFar(directory) &&
+               (name == "backup" || name == "log" || name == "mds" || name == "nbd" ||
+                name == "run" || (stem == "osd" && name != stem));
+  // The mount may also hide a symbolic link on the way to the directory.
+  for (auto above = directory; above.has_relative_path(); above = above.parent_path())
+    hides = hides || std::ranges::mismatch(point, resolvedSoFar(above)).in1 == point.end();
+  if (!hides) return {};
+  return fail(Errc::kInvalid,
+              quotedName(mount) + ": a mount here would hide the cluster's files in " +
+                  quotedName(directory.string()) + "; choose another directory with --mount");
+}
+
 // The cluster that `options` ask for: the one in the directory, or a new one.
 Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
   if (o.mds != 1)
@@ -379,6 +402,7 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
   auto plan = planned(o, directory);
   TRY(plan);
   Embedded e = std::move(*plan);
+  if (!e.mount.empty()) TRY(checkHidesNothing(e.mount, directory));  // it may be the stored one
   const bool fresh = !Embedded::exists(directory);
   if (!fresh) TRY(e.checkMetadata());
   auto mounted = isMounted(e);
@@ -433,6 +457,7 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
 
 Result<void> up(const UpOptions& o) {
   std::string directory = normalPath(o.data.empty() ? defaultDataDirectory() : o.data);
+  if (!o.mount.empty()) TRY(checkHidesNothing(normalPath(o.mount), directory));
   while (true) {
     std::error_code ec;
     const bool made = std::filesystem::create_directories(directory, ec);
