@@ -69,6 +69,10 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     told = refused([cairn, "volume", "rm", "vm1", *here])
     check(f"process {pid}" in told, f"the owner is named: {told}")
 
+    say("a refused down leaves the exports running")
+    with open(f"{c.mount}/held", "wb"):
+        check("in use" in refused([cairn, "down", *here]) and alive(pid), "the volume is still served")
+
     say("an export takes nothing that belongs to another file")
     c.admin("volume", "create", "small", "1MiB")
     precious = f"{c.mount}/vm1"

@@ -59,8 +59,9 @@ Result<void> down(const std::string& data) {
   auto loaded = Embedded::load(directory);
   TRY(loaded);
   const Embedded& e = *loaded;
-  TRY(volume::stopExports(e));
+  // Unmount first: if the mount is in use, the command must stop nothing.
   TRY(unmountAt(e.mount, DaemonProcess(e, "mount")));
+  TRY(volume::stopExports(e));
   TRY(DaemonProcess(e, "tierd").stop(SIGTERM, kStopSec));
   // Stop the MDS first, or it would hand the groups of each stopped OSD to those that stop next.
   DaemonProcess mds(e, "mds");
