@@ -89,6 +89,25 @@ std::string judgePool(const ClusterMap& map, const Pool& pool, const PgCounts& n
   return usableDomains(map, pool) < pool.width() ? text + "; it" + needsMore(map, pool) : text;
 }
 
+// Reports each pool that has too few other OSDs to take the data of an OSD that was put out.
+// `cairn osd out` finds these sentences by their beginning.
+void judgeMoves(const ClusterMap& map, const OsdEntry& osd, Health& out) {
+  if (osd.in || osd.autoOut) return;
+  for (const auto& [id, pool] : map.pools) {
+    if (!pool.anyClass && osd.deviceClass != pool.deviceClass) continue;
+    // An OSD that is down has left its groups, so any group that lacks a member may be one of them.
+    const bool held = std::ranges::any_of(pool.pgs, [&](const PlacementGroup& pg) {
+      return std::ranges::count(pg.osds, osd.id) != 0 ||
+             (!osd.up && !pg.osds.empty() && pg.inSync() < pool.width());
+    });
+    if (!held || usableDomains(map, pool) >= pool.width()) continue;
+    out.problems.push_back(
+        osdName(osd.id) + " is out, but its data cannot move: pool " + pool.name +
+        needsMore(map, pool) + " (in an embedded cluster: cairn osd add)" +
+        (osd.up ? ", or take it back: cairn osd in " + std::to_string(osd.id.value) : ""));
+  }
+}
+
 void judgeOsds(const ClusterMap& map, const std::function<Duration(OsdId)>& downFor,
                const std::map<OsdId, UnfitOsds::Unfit>& unfit, Health& out) {
   constexpr uint64_t kNearlyFullPercent = 90;
@@ -104,6 +123,7 @@ void judgeOsds(const ClusterMap& map, const std::function<Duration(OsdId)>& down
       text += u->second.rests ? " is handing its work over to other OSDs"
                               : " keeps serving, because groups would take no writes without it";
     if (!osd.up || u != unfit.end()) out.problems.push_back(std::move(text));
+    judgeMoves(map, osd, out);
     if (osd.up && isFull(osd))
       out.problems.push_back(
           osdName(id) +

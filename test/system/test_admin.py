@@ -108,6 +108,13 @@ def monitoring(c):
 
     # A busy machine may have an OSD called down for a moment.
     eventually(fine, "all is well", 60)
+    told = c.admin("osd", "out", "1")
+    check("cannot move" in told and "cairn osd in 1" in told, f"no other OSD can take the data: {told}")
+    with subprocess.Popen([CAIRN, "status", "--watch", "--data", c.data], stdout=subprocess.PIPE, text=True) as watch:
+        watched = watch.stdout.readline()
+        watch.terminate()
+    check(told.strip() in watched and told.strip() in look().stdout, f"the status says so, too: {watched}")
+    c.admin("osd", "in", "1")
     c.kill("osd1")
     eventually(lambda: "osd.1" in look().stdout, "that an OSD is down is noticed when its lease is over", 60)
     wrong = look()

@@ -33,7 +33,7 @@ Task<Result<void>> mutateMds(Env& env, std::vector<Endpoint> servers, FillMutati
   co_return Result<void>{};
 }
 
-// Sends a mutation to the MDS, and prints `done` if it succeeds.
+// Sends a mutation to the MDS, and prints `done`, unless it is empty, if it succeeds.
 int changeCluster(const Target& target, const FillMutation& fill, const std::string& done) {
   auto servers = target.endpoints();
   if (!servers) {
@@ -42,7 +42,7 @@ int changeCluster(const Target& target, const FillMutation& fill, const std::str
   }
   const int code = runInWorld(
       [&](Env& env, UringReactor&) { return mutateMds(env, *servers, fill); }, target.keyFile());
-  if (code == 0) std::cout << done << "\n";
+  if (code == 0 && !done.empty()) std::cout << done << "\n";
   return code;
 }
 
@@ -50,8 +50,23 @@ std::string osdName(uint32_t id) {
   return "osd." + std::to_string(id);
 }
 
+// Says whether the data of an OSD that is out can move. The MDS judges that (mds/server/status.cc).
+Result<void> printOut(const ClusterView& v, uint32_t id) {
+  bool moves = true;
+  for (const std::string& problem : v.problems) {
+    if (!problem.starts_with(osdName(id) + " is out, but")) continue;
+    step(problem);
+    moves = false;
+  }
+  if (moves)
+    step(osdName(id) +
+         " is out: its data moves to other OSDs, and it serves until the move is done; watch "
+         "with: cairn status --watch");
+  return {};
+}
+
 int setIn(const OsdOptions& o, bool in) {
-  return changeCluster(
+  const int code = changeCluster(
       o.target,
       [&](schema::Mutation::Builder m) {
         auto set = m.initOsdSet();
@@ -62,9 +77,9 @@ int setIn(const OsdOptions& o, bool in) {
       in ? osdName(o.id) +
                " is in: its share of the data moves to it; watch with: cairn status "
                "--watch"
-         : osdName(o.id) +
-               " is out: its data moves to other OSDs, and it serves until the move is done; watch "
-               "with: cairn status --watch");
+         : "");
+  if (code != 0 || in) return code;
+  return withClusterView(o.target, [&](const ClusterView& v) { return printOut(v, o.id); });
 }
 
 // A weight of 1 corresponds to an OSD of 1 TiB.

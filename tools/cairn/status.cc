@@ -229,7 +229,11 @@ int watchStatus(const ShowOptions& o) {
           sum.degraded += p.pgs.degraded;
           sum.unavailable += p.pgs.unavailable;
         }
-        std::cout << v.health << ", " << groups(sum) << ", " << progress(v, most) << std::endl;
+        std::cout << v.health << ", " << groups(sum) << ", " << progress(v, most);
+        // "ok" alone would not show a problem such as data that cannot move.
+        if (v.health == "ok")
+          for (const auto& p : v.problems) std::cout << "; " << printable(p);
+        std::cout << std::endl;
       }
       return {};
     });

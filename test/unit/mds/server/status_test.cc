@@ -136,6 +136,23 @@ TEST_CASE("a pool that could not be placed says what it needs") {
   CHECK(h.problems[0] == "pool default needs 2 hosts and has 1: start more cairn-osd");
 }
 
+TEST_CASE("an OSD that is out is named if its data cannot move") {
+  ClusterMap map = cluster();
+  map.osds[OsdId{3}].in = map.osds[OsdId{4}].in = false;
+  CHECK(judged(map).problems.empty());
+  map.osds[OsdId{2}].in = false;
+  Health h = judged(map);
+  CHECK(h.text == "ok");            // all copies are there
+  REQUIRE(h.problems.size() == 2);  // osd.4 holds no data
+  CHECK(h.problems[0] ==
+        "osd.2 is out, but its data cannot move: pool default needs 2 OSDs and has 1: start more "
+        "cairn-osd (in an embedded cluster: cairn osd add), or take it back: cairn osd in 2");
+  // An OSD that is down has left its groups, and its data cannot be rebuilt either.
+  map.osds[OsdId{2}].up = false;
+  map.pools[PoolId{1}].pgs[0].osds = {OsdId{1}};
+  CHECK(judged(map).problems[1].starts_with("osd.2 is out, but its data cannot move"));
+}
+
 TEST_CASE("an almost full OSD is named") {
   ClusterMap map = cluster();
   map.osds[OsdId{1}].bytesUsed = 95 * kGiB;
