@@ -1,13 +1,12 @@
 #include "client/core/name_cache.h"
 
 #include <algorithm>
+#include "common/base/snapshot_inodes.h"
 
 namespace cairn::client {
 
 namespace {
 constexpr size_t kNodeBytes = 80;  // of an element of a hash table, with a short string
-// Inodes in snapshots (mds/FORMAT.md) end with their snapshot, without a recall.
-constexpr uint64_t kFirstSnapshotInode = uint64_t{1} << 48;
 
 // The MDS answers other names without an entry of the directory, or with an error.
 bool isEntryName(const std::string& name) {
@@ -52,7 +51,8 @@ const std::vector<DirEntry>* NameCache::listing(InodeId dir) {
 
 NameCache::Entry* NameCache::toFill(InodeId ino) {
   const uint64_t since = leases_.since(ino);
-  if (since == 0 || ino.value >= kFirstSnapshotInode) return nullptr;
+  // Inodes in snapshots end with their snapshot, without a recall.
+  if (since == 0 || inSnapshot(ino)) return nullptr;
   // Entries that are not used go with their leases within seconds, so this is rare.
   if (bytes_ > limitBytes_) {
     entries_.clear();

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "client/core/filesystem.h"
+#include "common/base/snapshot_inodes.h"
 
 namespace cairn::client::views {
 
@@ -17,18 +18,6 @@ inline constexpr std::string_view kKeyValueKind = "kv 1";
 
 inline bool isTimeSeriesKind(std::string_view mark) {
   return mark == kTimeSeriesKind || mark == "timeseries 1";
-}
-
-inline constexpr unsigned kSnapshotShift = 48;
-
-// The upper 16 bits of an inode number identify the snapshot that the inode belongs to, and are 0
-// outside snapshots (mds/state/versions.h).
-inline bool inSnapshot(InodeId ino) {
-  return (ino.value >> kSnapshotShift) != 0;
-}
-// The number that the inode has in the live filesystem.
-inline InodeId outsideSnapshot(InodeId ino) {
-  return InodeId(ino.value & ((uint64_t{1} << kSnapshotShift) - 1));
 }
 
 // Returns the owner of the view's `directory`. The files that a view creates for itself get this

@@ -23,8 +23,8 @@ inline constexpr uint32_t kEcStripeUnit = 64 * 1024;  // default
 inline constexpr uint32_t kMinStripeUnit = 4 * 1024, kMaxStripeUnit = 1024 * 1024;
 inline constexpr uint32_t kMaxPools = 1024;
 // Each snapshot is shown under its own range of inode numbers, called a view. Snapshots can use
-// only the views from 1 to kListView - 1 (mds/state/versions.h). So kMaxSnapshots must stay below
-// kListView.
+// only the views from 1 to kListView - 1 (common/base/snapshot_inodes.h). So kMaxSnapshots must
+// stay below kListView.
 inline constexpr size_t kMaxSnapshots = 16384;
 
 }  // namespace cairn::mds::ops

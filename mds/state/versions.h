@@ -1,6 +1,6 @@
-// Inodes in snapshots have numbers of their own, so that queries can treat them like live inodes.
-// The upper 16 bits of such a number are the *view*, which selects the snapshot (0: the live
-// filesystem). The other bits are the live inode's number. Pure functions.
+// How snapshots and the old versions of records are numbered. An inode in a snapshot has a number
+// of its own, so that queries can treat it like a live inode. That number contains the snapshot's
+// *view* (common/base/snapshot_inodes.h).
 //
 // Besides its view, each snapshot has a *snapshot number*. These numbers count the snapshots of the
 // whole filesystem in creation order. Taking a snapshot changes no live record. A snapshot *sees* a
@@ -24,24 +24,11 @@
 // State::newestOf reads that field too.
 #pragma once
 
-#include "common/base/ids.h"
+#include "common/base/snapshot_inodes.h"
 
 namespace cairn::mds {
 
-inline constexpr uint32_t kViewShift = 48;
-// Snapshots use view numbers from 1 upwards. All `.snap` directories use the view number kListView.
-inline constexpr uint32_t kListView = 0x7fff;
 inline constexpr const char* kSnapshotsName = ".snap";
-
-inline uint32_t viewOf(InodeId ino) {
-  return static_cast<uint32_t>(ino.value >> kViewShift);
-}
-inline InodeId inView(uint32_t view, InodeId live) {
-  return InodeId(uint64_t{view} << kViewShift | live.value);
-}
-inline InodeId liveOf(InodeId ino) {
-  return InodeId(ino.value & ((uint64_t{1} << kViewShift) - 1));
-}
 
 // A snapshot may be of a single file. If the files DIR/a and DIR/b each have such a snapshot called
 // NAME, both appear in the one directory DIR/.snap/NAME. Like `.snap`, that directory belongs to no

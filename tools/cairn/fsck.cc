@@ -17,6 +17,7 @@
 #include <unordered_map>
 
 #include "common/base/interval_set.h"
+#include "common/base/snapshot_inodes.h"
 #include "common/base/units.h"
 #include "common/reactor/sync.h"
 #include "tools/cairn/chunk_findings.h"
@@ -212,15 +213,12 @@ struct DirectoryStep {
 
 using Paths = std::unordered_map<uint64_t, std::string>;  // by inode; empty: none is found yet
 
-// Inodes in snapshots have their own numbers: the upper bits (the view) identify the snapshot.
-constexpr unsigned kViewShift = 48;
-constexpr uint64_t kListView = 0x7fff;  // of the directories `.snap`
-
 // Whether an inode of the findings may lie below the directory.
 bool mayHoldSome(uint64_t directory, const Paths& paths) {
-  const uint64_t view = directory >> kViewShift;
-  return view == kListView ||
-         std::ranges::any_of(paths, [&](const auto& p) { return p.first >> kViewShift == view; });
+  const uint32_t view = viewOf(InodeId(directory));
+  return view == kListView || std::ranges::any_of(paths, [&](const auto& p) {
+           return viewOf(InodeId(p.first)) == view;
+         });
 }
 
 // Reads one page; directories of it are left in `step.below`.
@@ -263,11 +261,11 @@ Task<Result<Paths>> pathsOf(MdsConnection& connection, const std::vector<Finding
     if (f.file) paths[f.file->ino.value];
   size_t missing = paths.size();
   std::vector<DirectoryStep> way;
-  if (std::ranges::any_of(paths, [](const auto& p) { return p.first >> kViewShift != 0; })) {
+  if (std::ranges::any_of(paths, [](const auto& p) { return inSnapshot(InodeId(p.first)); })) {
     auto all = co_await fetchSnapshots(connection, {});
     CO_TRY(all);
     for (auto s : all->entries) {
-      const InodeId list(kListView << kViewShift | s.getDir());
+      const InodeId list = inView(kListView, InodeId(s.getDir()));
       const std::string dir(s.getPath().asChars().begin(), s.getPath().size());
       if (std::ranges::count(way, list, &DirectoryStep::ino) == 0)
         way.push_back({list, (dir == "/" ? "" : dir) + "/.snap", 0, false, {}});
@@ -293,10 +291,8 @@ std::string pathText(const Finding& f, const Paths& paths) {
   if (!f.file) return "no file";
   const std::string& path = paths.at(f.file->ino.value);
   if (!path.empty()) return shownName(path);
-  constexpr uint64_t kLive = (uint64_t{1} << kViewShift) - 1;
-  const uint64_t ino = f.file->ino.value;
-  if (ino > kLive) return "inode " + std::to_string(ino & kLive) + " in a snapshot";
-  return "inode " + std::to_string(ino) + ", which has no name";
+  return "inode " + std::to_string(liveOf(f.file->ino).value) +
+         (inSnapshot(f.file->ino) ? " in a snapshot" : ", which has no name");
 }
 
 void printText(const KnownChunks& known, const Checked& c, const Paths& paths) {

@@ -129,7 +129,7 @@ Task<Result<std::vector<Stage::Move>>> Stage::unfinished(kv::Transaction& stored
       // A mount with -o noviews can have given the name to another file.
       auto named = co_await current(move.name);
       CO_TRY(named);
-      if (!*named || (move.removed && move.removed != outsideSnapshot(*named))) continue;
+      if (!*named || (move.removed && move.removed != liveOf(*named))) continue;
     }
     moves.push_back(std::move(move));
   }
