@@ -50,6 +50,11 @@ Result<void> checkReplaceable(OpContext& ctx, const Inode& source, const Inode& 
   return {};
 }
 
+// Mounts of release 392fbea do not name their callers.
+uint32_t rootIfUnknown(uint32_t id) {
+  return id == UINT32_MAX ? 0 : id;
+}
+
 }  // namespace
 
 Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
@@ -93,8 +98,9 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
   if (exchange) ctx.attach(from, name, *target);
   if ((flags & kWhiteout) != 0) {
     // Overlay filesystems mark a deleted entry with a character device 0:0.
-    const uint32_t gid = (from.mode & S_ISGID) != 0 ? from.gid : 0;
-    Inode& whiteout = ctx.newInode(S_IFCHR, 0, gid, from.pool);
+    const auto caller = ctx.command().getCaller();
+    const uint32_t gid = (from.mode & S_ISGID) != 0 ? from.gid : rootIfUnknown(caller.getGid());
+    Inode& whiteout = ctx.newInode(S_IFCHR, rootIfUnknown(caller.getUid()), gid, from.pool);
     TRY(inheritAcl(ctx, from, whiteout, 0));
     ctx.attach(from, name, whiteout);
   }

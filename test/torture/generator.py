@@ -215,8 +215,6 @@ class Generator:
             if what == "link":
                 return (what, mount, user, path, new, d.random() < 0.2)
             flags = d.choices([0, RENAME_NOREPLACE, RENAME_EXCHANGE, RENAME_WHITEOUT, 3, 5], [6, 1, 3, 0.3, 0.1, 0.1])[0]
-            if flags & RENAME_WHITEOUT:
-                user = 0  # known: a whiteout of Cairn is of root, and not of whom makes it
             return (what, mount, user, path, new, flags)
         return (what, mount, user, path)
 
