@@ -38,28 +38,38 @@ Result<OutMessage> Service::list(schema::Inventory::Reader what) {
   const size_t limit = std::clamp<size_t>(what.getLimit(), 1, kMaxListed);
   const ChunkId first{what.getAfter()};
   const uint8_t shard = what.getShard();
-  auto found = store_.list(inStore(what.getStaged() ? staged(first) : first, shard), limit);
-  TRY(found);
-  const bool more = found->size() == limit;
-  // Store ids sort by staged bit and shard, so the requested chunks are contiguous.
-  const size_t all = found->size();
-  std::erase_if(*found, [&](const ListedChunk& c) {
-    if (shardOf(c.info.group) != shard || isStaged(c.id) != what.getStaged()) return true;
-    const PlacementGroup* lists = groups_.lists(onWire(c.info.group));
-    return lists != nullptr && isGivenUp(store_, *lists, c.info.group).value_or(false);
-  });
+  ChunkId after = inStore(what.getStaged() ? staged(first) : first, shard);
+  std::vector<ListedChunk> found;
+  bool more = true;
+  // An empty page ends the caller's listing, so read on while only given-up chunks are found.
+  while (more && found.empty()) {
+    auto page = store_.list(after, limit);
+    TRY(page);
+    more = page->size() == limit;
+    for (const ListedChunk& c : *page) {
+      // Store ids sort by staged bit and shard, so the requested chunks are contiguous.
+      if (shardOf(c.info.group) != shard || isStaged(c.id) != what.getStaged()) {
+        more = false;
+        break;
+      }
+      after = c.id;
+      const PlacementGroup* lists = groups_.lists(onWire(c.info.group));
+      if (lists == nullptr || !isGivenUp(store_, *lists, c.info.group).value_or(false))
+        found.push_back(c);
+    }
+  }
   OutMessage out;
   auto l = out.body<schema::OsdReply>().initList();
-  auto chunks = l.initChunks(static_cast<uint32_t>(found->size()));
-  for (uint32_t i = 0; i < found->size(); ++i) {
-    const ListedChunk& c = (*found)[i];
+  auto chunks = l.initChunks(static_cast<uint32_t>(found.size()));
+  for (uint32_t i = 0; i < found.size(); ++i) {
+    const ListedChunk& c = found[i];
     chunks[i].setChunk(unstaged(onWire(c.id)).value);
     chunks[i].setVersion(c.info.version.value);
     chunks[i].setBlocks(c.info.blocks);
     chunks[i].setPool(c.info.group.pool.value);
     chunks[i].setPg(onWire(c.info.group).pg.value);
   }
-  l.setMore(more && found->size() == all);
+  l.setMore(more);
   return out;
 }
 

@@ -117,6 +117,30 @@ TEST_CASE("a group whose data was given up has nothing of what others still have
   CHECK(c.everywhere(43, 0, kB) == bytesOf(kB, 3));
 }
 
+TEST_CASE("a listing goes on past the chunks of a group that was given up") {
+  TestCluster c(2);
+  for (uint64_t chunk : {41, 42, 43}) REQUIRE(c.writeUntilDone(chunk, 0, bytesOf(kB, 1)));
+  FakeDisk::Chunk other = c.disk(1).chunks.at(ChunkId{41});
+  other.group.pg = PgIndex{1};
+  for (uint64_t chunk : {44, 45}) c.disk(1).chunks[ChunkId{chunk}] = other;
+  c.lose(2);
+  PlacementGroup& group = c.mds.map.pools[kPool].pgs[0];
+  c.mds.target = group.osds = {OsdId{2}};
+  group.emptied = MapEpoch{c.mds.map.epoch.value + 1};
+  c.mds.newEpoch();
+  c.waitForMap();
+
+  OutMessage request = c.request();
+  request.body<schema::OsdRequest>().initList().setLimit(2);
+  auto reply = c.ask(1, std::move(request), schema::Hello::Role::ADMIN);
+  REQUIRE(reply);
+  REQUIRE(c.disk(1).chunks.size() == 5);
+  auto page = reply->body<schema::OsdReply>().getList();
+  REQUIRE(page.getChunks().size() == 1);
+  CHECK(page.getChunks()[0].getChunk() == 44);
+  CHECK(page.getMore());
+}
+
 TEST_CASE("a joiner that restarts on an old copy of its store gets its data again") {
   TestCluster copies(3), stripes(TestCluster::Stripes{2, 1, 4});
   for (TestCluster* c : {&copies, &stripes}) {
