@@ -54,6 +54,7 @@ Result<SnapshotPaths::Paths> SnapshotPaths::pathsOf(const Snapshot& snapshot, In
   }
   Paths paths;
   std::string below;
+  bool watched = false;  // whether `paths.then` begins with a watched directory
   for (InodeId child = ino; InodeId directory : *directories) {
     auto name = nameIn(snapshot, directory, std::exchange(child, directory));
     TRY(name);
@@ -62,13 +63,14 @@ Result<SnapshotPaths::Paths> SnapshotPaths::pathsOf(const Snapshot& snapshot, In
     auto names = names_.namesOf(directory);
     TRY(names);
     if (names->empty() && directory != snapshot.home()) continue;
-    const bool last = directory == snapshot.home() || watches.contains(directory);
-    if (!last && !paths.now.empty()) continue;
+    const bool watch = watches.contains(directory);
+    const bool better = watch || (!watched && directory == snapshot.home());
+    if (!better && !paths.now.empty()) continue;
     auto path = names_.pathOf(directory, below);
     TRY(path);
     if (paths.now.empty()) paths.now = *path;
     paths.then = std::move(*path);
-    if (last) break;
+    watched = watched || watch;
   }
   return paths;
 }

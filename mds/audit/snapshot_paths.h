@@ -14,7 +14,7 @@ class SnapshotPaths {
  public:
   static constexpr size_t kMostAbove = 256;
   struct Paths {
-    std::string then;  // follows the snapshot up to the nearest watched directory, or to home()
+    std::string then;  // follows the snapshot up to the topmost watched directory, or to home()
     std::string now;   // follows the snapshot up to the nearest directory that still has a name
   };
 

@@ -101,6 +101,9 @@ struct WatchedSnapshot {
                  s.setName(asData("s"));
                })
                 .ok());
+    watch(watched);
+  }
+  void watch(InodeId watched) {
     REQUIRE(mds.run([&](auto m) {
                  m.initAudit().setIno(watched.value);
                  m.getAudit().setWatch(true);
@@ -133,6 +136,17 @@ TEST_CASE("audit trail: a file that is only in a snapshot has a path below its w
   CHECK(w.watched(b));
   CHECK(w.read(a).path == "/x/in/#" + std::to_string(a.value));
   CHECK(w.read(b).newPath == "/x/out/#" + std::to_string(b.value));
+}
+
+TEST_CASE("audit trail: a read in a snapshot has a path below each of two nested watches") {
+  WatchedSnapshot w;
+  const InodeId outer = w.mds.dir("outer"), inner = w.mds.dir("inner", outer);
+  const InodeId file = w.mds.file("f", inner);
+  w.take(outer);
+  w.watch(inner);
+  REQUIRE(w.mds.rename(outer, "inner", kRootInode, "inner").ok());
+  CHECK(w.read(file).path == "/outer/inner/f");
+  CHECK(w.read(file).newPath == "/inner/f");
 }
 
 TEST_CASE("audit trail: a very deep file of a snapshot is watched, whatever is cached") {
