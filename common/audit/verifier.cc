@@ -118,7 +118,9 @@ Verdict Verifier::finish() {
     if (copy.timeUs < restoredUs_)
       problems.back() +=
           "; record " + std::to_string(from_) +
-          " claims a later restore: if you made it, give its time with --restored-at";
+          (acceptedUs_ == INT64_MIN
+               ? " claims a later restore: if you made it, give its time with --restored-at"
+               : " claims a later restore, but the seal is newer than the time of --restored-at");
   }
   if (!seal) problems.emplace_back("the trail has no seal");
   // The record of the seal itself does not count.

@@ -104,7 +104,7 @@ TEST_CASE("audit verifier: a restore excuses seals only up to the time that the 
   };
   CHECK(problems(3, 100, {}).at(0).contains("--restored-at"));
   CHECK(problems(3, 100, 150).empty());
-  CHECK(problems(3, 100, 50).size() == 1);
+  CHECK(problems(3, 100, 50).at(0).contains("the seal is newer"));
   CHECK(problems(3, 250, 300).size() == 1);
   CHECK(problems(2, 100, 150).size() == 1);
 }
