@@ -121,7 +121,8 @@ Task<Result<void>> MountedViews::setxattr(InodeId ino, std::string name, std::st
     co_await forgetDerived(ino);  // an access control list changes the mode
     co_return set;
   }
-  if (!value.empty()) co_return co_await makeView(ino, std::move(value), caller);
+  if (value.empty()) co_return fail(Errc::kInvalid, "the kind of view is missing");
+  if (value != kDeleteView) co_return co_await makeView(ino, std::move(value), caller);
   if (!viewAt(ino)) co_return fail(Errc::kInvalid, "the directory is not a view");
   co_return co_await removeView(ino, caller);
 }

@@ -12,9 +12,10 @@ namespace cairn::client {
 
 // Setting this attribute on an empty directory turns the directory into a view. The value is the
 // kind of view and the version of that kind's format, such as "timeseries 2". Setting the value to
-// "" removes the view and its data. In contrast, removexattr(2) of the attribute fails with
-// kPermission.
+// kDeleteView removes the view and its data. An empty value fails with kInvalid, and removexattr(2)
+// of the attribute fails with kPermission.
 inline constexpr std::string_view kViewMark = "user.cairn.kind";
+inline constexpr std::string_view kDeleteView = "delete";
 // The filesystem's root directory has one extended attribute for each view, so that tools can find
 // the views. The attribute's name is this prefix, followed by the inode number of the view's
 // directory. A nested view, which mkdir(2) creates inside another view (Engine::nests()), has no

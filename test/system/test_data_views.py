@@ -47,6 +47,7 @@ with Cluster("data_views", osds=1, replicas=1) as c:
     equal((load(f"{a}/docs/d.json"), read(f"{a}/redis/counter")), ({}, b"200"))
 
     say("views go")
+    fails("EINVAL", os.setxattr, f"{a}/redis", "user.cairn.kind", b"")
     fails("ENOTEMPTY", os.rmdir, f"{a}/redis")
     sh(f"rm -r {a}/redis {a}/docs/ordinary_tools_save_documents")
     for name in ("docs", "kv"):

@@ -51,7 +51,11 @@ Result<void> deleteData(const std::string& directory) {
       return fail(errnoError(errno, quotedName(path)));
   }
   // A view that is too damaged for a listing can still be deleted.
-  if (::setxattr(directory.c_str(), kMark, "", 0, 0) != 0)
+  const auto mark = [&directory](std::string_view value) {
+    return ::setxattr(directory.c_str(), kMark, value.data(), value.size(), 0) == 0;
+  };
+  // A mount of an earlier release takes kDeleteView for a kind, and deletes on an empty value.
+  if (!mark(client::kDeleteView) && (errno != EOPNOTSUPP || !mark("")))
     return fail(errnoError(errno, quotedName(directory)));
   return {};
 }
