@@ -6,7 +6,6 @@
 #include <filesystem>
 #include <fstream>
 #include <sstream>
-#include <vector>
 
 namespace cairn::client {
 
@@ -57,6 +56,19 @@ bool Asker::mayBeAdmin() const {
          (std::filesystem::equivalent(procDirectory() + "/ns/user", "/proc/self/ns/user",
                                       unknown) ||
           (unknown && isRoot()));
+}
+
+// A Caller can name the process in place of the thread. The threads of a file server act for
+// different users, so the uid selects the thread.
+std::optional<std::vector<uint32_t>> supplementaryGroups(const Caller& caller) {
+  const std::string process = "/proc/" + std::to_string(caller.pid);
+  if (hasFilesystemId(process, "Uid:", caller.uid)) return statusNumbers(process, "Groups:");
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(process + "/task", error), end; !error && at != end;
+       at.increment(error))
+    if (hasFilesystemId(at->path(), "Uid:", caller.uid))
+      return statusNumbers(at->path(), "Groups:");
+  return std::nullopt;
 }
 
 }  // namespace cairn::client

@@ -5,7 +5,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "client/fuse/edge.h"
 
@@ -33,5 +35,9 @@ class Asker {
   uint32_t uid_, gid_;
   pid_t pid_;
 };
+
+// The supplementary groups of `caller`, which must be waiting for a reply. Null if proc(5) shows no
+// thread of that process with the caller's uid.
+std::optional<std::vector<uint32_t>> supplementaryGroups(const Caller& caller);
 
 }  // namespace cairn::client

@@ -18,6 +18,7 @@
 #include <fstream>
 
 #include "client/fuse/access_options.h"
+#include "client/fuse/asker.h"
 #include "client/fuse/edge.h"
 #include "client/fuse/mount_table.h"
 #include "common/logging/log.h"
@@ -244,7 +245,7 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
       env, std::move(wanted), {options.directory, host, static_cast<uint32_t>(::getpid())});
   CO_TRY(fs);
   const GivenOptions& given = options.given;
-  if (options.inFront) *fs = options.inFront(env, std::move(*fs));
+  if (options.inFront) *fs = options.inFront(env, std::move(*fs), supplementaryGroups);
 
   Ending ending(env, **fs, options.directory, stop, progress);
   Result<void> outcome;

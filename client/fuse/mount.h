@@ -21,8 +21,10 @@ struct MountOptions {
   GivenOptions given;
   uint64_t kernelReadaheadBytes = 8 * kMiB;
   // If set, this function is called with the filesystem and returns a wrapper around it, such as
-  // the layer that shows views. The kernel's requests then go to the wrapper.
-  std::function<std::unique_ptr<Filesystem>(Env&, std::unique_ptr<Filesystem>)> inFront;
+  // the layer that shows views. The kernel's requests then go to the wrapper. The last argument is
+  // supplementaryGroups() (asker.h).
+  using GroupsOf = std::optional<std::vector<uint32_t>> (*)(const Caller&);
+  std::function<std::unique_ptr<Filesystem>(Env&, std::unique_ptr<Filesystem>, GroupsOf)> inFront;
 };
 
 // Checks that `directory` is a directory and not already a Cairn mount, and that /dev/fuse works.

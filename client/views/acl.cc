@@ -3,6 +3,7 @@
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
 
+#include <algorithm>
 #include <bit>
 #include <cstring>
 
@@ -44,6 +45,28 @@ uint32_t withheldFromGroup(std::string_view acl) {
   for (const AclEntry& entry : entriesOf(acl))
     if (entry.e_tag == ACL_GROUP_OBJ) return (~entry.e_perm & 7) << 3;
   return 0;
+}
+
+// See ACCESS CHECK ALGORITHM in acl(5).
+bool permits(uint32_t uid, uint32_t gid, uint32_t mode, std::string_view acl,
+             const Credentials& user, uint32_t right) {
+  if (user.caller.uid == 0) return true;
+  if (user.caller.uid == uid) return (mode >> 6 & right) != 0;
+  std::vector<AclEntry> entries = entriesOf(acl);
+  if (entries.empty()) entries.push_back({ACL_GROUP_OBJ, 7, 0});
+  bool member = false, granted = false, mayBeRefused = false;
+  for (const AclEntry& entry : entries) {
+    const bool grants = (entry.e_perm & mode >> 3 & right) != 0;
+    if (entry.e_tag == ACL_USER && entry.e_id == user.caller.uid) return grants;
+    if (entry.e_tag != ACL_GROUP_OBJ && entry.e_tag != ACL_GROUP) continue;
+    const uint32_t group = entry.e_tag == ACL_GROUP ? entry.e_id : gid;
+    if (group == user.caller.gid || (user.groups && std::ranges::count(*user.groups, group) != 0)) {
+      member = true;
+      granted |= grants;
+    }
+    mayBeRefused |= !user.groups && !grants;
+  }
+  return member ? granted : !mayBeRefused && (mode & right) != 0;
 }
 
 }  // namespace cairn::client::views

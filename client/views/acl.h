@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "client/core/filesystem.h"
+#include "client/views/credentials.h"
 
 namespace cairn::client::views {
 
@@ -21,5 +22,10 @@ std::string aclWithMode(std::string_view acl, uint32_t mode);
 // The mode of a file with a list shows the list's mask in place of the rights of the file's group.
 // Returns the group bits (within 0070) that the list withholds from that group.
 uint32_t withheldFromGroup(std::string_view acl);
+
+// True if `user` has `right` (R_OK or W_OK) on a file with this owner, group, mode and access list.
+// If the user's groups are not known, true only if the user has the right with any groups.
+bool permits(uint32_t uid, uint32_t gid, uint32_t mode, std::string_view acl,
+             const Credentials& user, uint32_t right);
 
 }  // namespace cairn::client::views

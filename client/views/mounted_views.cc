@@ -10,8 +10,9 @@
 
 namespace cairn::client {
 
-std::unique_ptr<Filesystem> withViews(Env& env, std::unique_ptr<Filesystem> below) {
-  return std::make_unique<views::MountedViews>(env, std::move(below));
+std::unique_ptr<Filesystem> withViews(Env& env, std::unique_ptr<Filesystem> below,
+                                      views::GroupsOf groupsOf) {
+  return std::make_unique<views::MountedViews>(env, std::move(below), groupsOf);
 }
 
 namespace views {
@@ -28,10 +29,11 @@ uint64_t cookieOf(std::string_view name) {
 
 }  // namespace
 
-MountedViews::MountedViews(Env& env, std::unique_ptr<Filesystem> below)
+MountedViews::MountedViews(Env& env, std::unique_ptr<Filesystem> below, GroupsOf groupsOf)
     : env_(env),
       below_(std::move(below)),
       cacheBelow_(below_->kernelCache()),
+      groupsOf_(groupsOf),
       closing_(env.reactor) {
   cacheBelow_.onForget = [this](InodeId ino, Cached what) { return forget(ino, what); };
   below_->describeCaller = [this](Caller c) {

@@ -13,7 +13,7 @@ namespace cairn::client::views {
 
 class MountedViews final : public Filesystem, private KernelCache {
  public:
-  MountedViews(Env& env, std::unique_ptr<Filesystem> below);
+  MountedViews(Env& env, std::unique_ptr<Filesystem> below, GroupsOf groupsOf);
 
   Task<Result<void>> unmount() override;
   Task<void> abandon() override;
@@ -228,6 +228,7 @@ class MountedViews final : public Filesystem, private KernelCache {
   Env& env_;
   const std::unique_ptr<Filesystem> below_;
   KernelCache& cacheBelow_;
+  const GroupsOf groupsOf_;
   std::unordered_map<InodeId, ViewPtr> views_;
   std::list<ViewPtr> retired_;                 // unloaded views that are still in use
   std::unordered_map<InodeId, Place> places_;  // the shown items that the kernel may ask for

@@ -79,7 +79,7 @@ Task<Result<void>> MountedViews::load(Attr directory) {
   if (series)
     view->engine = makeTimeSeries(env_, *below_, directory.ino, *state, owner);
   else if (*kind == kDocumentsKind)
-    view->engine = documents::makeEngine(env_, *below_, directory.ino, *state, owner);
+    view->engine = documents::makeEngine(env_, *below_, directory.ino, *state, owner, groupsOf_);
   else if (*kind == kKeyValueKind)
     view->engine = kv::makeEngine(env_, *below_, *state, owner);
   co_return {};

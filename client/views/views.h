@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "client/core/filesystem.h"
+#include "client/views/credentials.h"
 
 namespace cairn::client {
 
@@ -24,6 +25,7 @@ inline constexpr std::string_view kViewRecord = "trusted.cairn.view.";
 
 // Wraps `below` and shows its views. Calls for ordinary files and directories are passed to
 // `below`. One reactor thread.
-std::unique_ptr<Filesystem> withViews(Env& env, std::unique_ptr<Filesystem> below);
+std::unique_ptr<Filesystem> withViews(Env& env, std::unique_ptr<Filesystem> below,
+                                      views::GroupsOf groupsOf);
 
 }  // namespace cairn::client

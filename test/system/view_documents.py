@@ -159,6 +159,16 @@ def private_documents_stay_private(a, b):
     equal(os.listdir(f"{b}/.batch/private"), ["q.json"])
 
 
+def exports_and_patches_respect_groups_and_acls(a, b):
+    bash(a, """chmod 2777 .; echo '{"id": "d"}' > d.json; chgrp 50 . d.json""")
+    scripts = ("cat .all.jsonl", "/bin/echo {} > .merge/d.json", """/bin/echo '{"id": "d"}' >> .all.jsonl""")
+    for change, member, stranger in (("chmod 660", [True] * 3, [False] * 3), ("chmod 606", [False] * 3, [True] * 3),
+                                     ("setfacl -m g::r,u:1234:rw,o::-", [True, False, False], [True] * 3)):
+        bash(a, f"{change} d.json")
+        equal((change, [[allowed(b, script, *user) for script in scripts] for user in ((1235, 7, 50), (1234,))]),
+              (change, [member, stranger]))
+
+
 def the_acl_of_a_collection_covers_its_derived_files(a, b):
     bash(a, "chgrp 50 .; chmod 2750 .; ls .batch; setfacl -m u:1234:rwx .")
     for script in ("mkdir .batch/$UID", "/bin/echo {} > .merge/$UID.json", """/bin/echo '{"id": "n"}' >> .all.jsonl"""):
@@ -213,4 +223,4 @@ RAW_CASES = [a_restored_document_is_not_removed_again, a_snapshot_in_the_middle_
 CASES = [ordinary_tools_save_documents, wrong_input_is_refused_with_its_cause, readers_see_whole_versions,
          several_documents_change_together, rules_change_while_writers_go_on, tail_follows_the_feed,
          private_documents_stay_private, the_acl_of_a_collection_covers_its_derived_files,
-         a_snapshot_has_the_index_of_its_time]
+         exports_and_patches_respect_groups_and_acls, a_snapshot_has_the_index_of_its_time]

@@ -18,8 +18,8 @@ namespace {
 // once, whatever the writers do. A seek counts with the lengths in the catalog.
 class LinesReader final : public ReadOnlyItem {
  public:
-  LinesReader(Collection& collection, Caller caller)
-      : collection_(collection), caller_(std::move(caller)), reading_(collection.env.reactor) {}
+  LinesReader(Collection& collection, Credentials user)
+      : collection_(collection), user_(std::move(user)), reading_(collection.env.reactor) {}
 
   Task<Result<std::string>> read(uint64_t offset, uint32_t length) override {
     auto guard = co_await reading_.lock();
@@ -51,26 +51,23 @@ class LinesReader final : public ReadOnlyItem {
     if (end <= wanted) {
       next.offset = end;
     } else {
-      auto parent = co_await collection_.fs.getattr(collection_.directory);
-      CO_TRY(parent);
       std::vector<std::string> lines(records->size());
-      CO_TRY(co_await forEach(collection_.env.reactor, lines.size(), [&](size_t i) {
-        return loadLine((*records)[i].first, *parent, lines[i]);
-      }));
+      CO_TRY(co_await forEach(collection_.env.reactor, lines.size(),
+                              [&](size_t i) { return loadLine((*records)[i].first, lines[i]); }));
       for (const std::string& line : lines) next.lines += line;
     }
     page_ = std::move(next);
     co_return true;
   }
 
-  Task<Result<void>> loadLine(std::string name, const Attr& parent, std::string& line) {
+  Task<Result<void>> loadLine(std::string name, std::string& line) {
     const auto place = collection_.stage().locate(name);
     if (!place) co_return {};
-    auto found = co_await readNamed(collection_.fs, place->first, place->second, caller_);
+    auto found = co_await readNamed(collection_.fs, place->first, place->second, user_.caller);
     CO_TRY(found);
     if (!*found) co_return {};
     const Content& content = **found;
-    if (!mayAccess(caller_, content.attr, parent, R_OK)) co_return fail(Errc::kAccess, name);
+    if (!mayAccess(user_, content.metadata, R_OK)) co_return fail(Errc::kAccess, name);
     co_await collection_.compute(content.text.size(), [&] { line = asOneLine(content.text); });
     co_return {};
   }
@@ -80,7 +77,7 @@ class LinesReader final : public ReadOnlyItem {
     std::string lines, lastName;
   };
   Collection& collection_;
-  const Caller caller_;
+  const Credentials user_;
   AsyncMutex reading_;
   Page page_;
 };
@@ -118,10 +115,10 @@ std::expected<std::vector<Change>, JsonError> splitLines(std::string_view bytes,
 
 class LinesDraft final : public Draft {
  public:
-  LinesDraft(Collection& collection, const OpenRequest& request)
+  LinesDraft(Collection& collection, const OpenRequest& request, Credentials user)
       : Draft(collection.env.reactor, request, Kind::kStream, kMaxDocumentBytes),
         collection_(collection),
-        caller_(request.maker.caller) {}
+        user_(std::move(user)) {}
 
  private:
   Task<Result<bool>> commit(std::string_view bytes, bool final) override {
@@ -138,7 +135,7 @@ class LinesDraft final : public Draft {
     const uint32_t umask = withheldFromGroup(*acl);
     CO_TRY(co_await forEach(collection_.env.reactor, changes->size(),
                             [&](size_t i) { return complete((*changes)[i], *parent, umask); }));
-    CO_TRY(co_await collection_.commit(*changes, caller_));
+    CO_TRY(co_await collection_.commit(*changes, user_.caller));
     co_return true;
   }
 
@@ -153,9 +150,9 @@ class LinesDraft final : public Draft {
 
   Task<Result<void>> complete(Change& change, const Attr& parent, uint32_t umask) {
     constexpr uint32_t kNobody = 65534;  // for a caller outside the mount's PID namespace
-    const bool known = caller_.uid != Caller::kUnknown;
-    change.metadata = {parent.mode & 0664, known ? caller_.uid : kNobody,
-                       known ? caller_.gid : kNobody, umask};
+    const bool known = user_.caller.uid != Caller::kUnknown;
+    change.metadata = {parent.mode & 0664, known ? user_.caller.uid : kNobody,
+                       known ? user_.caller.gid : kNobody, umask};
     if (change.name.empty()) {
       change.name = newName();
       co_return {};
@@ -164,11 +161,11 @@ class LinesDraft final : public Draft {
       auto old = co_await collection_.fs.lookup(parent.ino, change.name);
       if (!old && old.error().code == Errc::kNotFound) co_return {};
       CO_TRY(old);
-      if (!mayAccess(caller_, *old, parent, W_OK))
-        co_return fail(Errc::kAccess,
-                       change.label + "the mode of " + change.name + " does not allow the change");
       auto taken =
           co_await kv::Store::assign(metadataOf(collection_.fs, old->ino), change.metadata);
+      if (taken && !mayAccess(user_, change.metadata, W_OK))
+        co_return fail(Errc::kAccess,
+                       change.label + "the mode of " + change.name + " does not allow the change");
       if (taken || taken.error().code != Errc::kStale || old->ino == replaced) co_return taken;
       replaced = old->ino;
     }
@@ -179,15 +176,16 @@ class LinesDraft final : public Draft {
   }
 
   Collection& collection_;
-  const Caller caller_;
+  const Credentials user_;
   int64_t lastUs_ = 0;
 };
 
 }  // namespace
 
-std::shared_ptr<OpenItem> openAllLines(Collection& collection, const OpenRequest& request) {
-  if (request.writes()) return std::make_shared<LinesDraft>(collection, request);
-  return std::make_shared<LinesReader>(collection, request.maker.caller);
+std::shared_ptr<OpenItem> openAllLines(Collection& collection, const OpenRequest& request,
+                                       const Credentials& user) {
+  if (request.writes()) return std::make_shared<LinesDraft>(collection, request, user);
+  return std::make_shared<LinesReader>(collection, user);
 }
 
 }  // namespace cairn::client::views::documents

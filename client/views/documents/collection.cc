@@ -216,24 +216,23 @@ Task<Result<void>> Collection::listMisfit(Catalog& catalog, const Change& change
 }
 
 Task<Result<void>> Collection::merge(std::string name, const Json& patch, Metadata ifNew,
-                                     Caller caller) {
+                                     Credentials user) {
   Change change{.name = std::move(name), .metadata = std::move(ifNew)};
-  auto done = co_await write([&](Catalog& c) { return enterMerged(c, patch, change, caller); });
+  auto done = co_await write([&](Catalog& c) { return enterMerged(c, patch, change, user); });
   if (change.file.handle) co_await fs.release(change.file.handle);
   co_return done;
 }
 
 Task<Result<void>> Collection::enterMerged(Catalog& catalog, const Json& patch, Change& change,
-                                           Caller caller) {
+                                           const Credentials& user) {
+  const Caller& caller = user.caller;
   auto current = co_await stage_.current(change.name);
   CO_TRY(current);
   std::string text = "null";
   if (*current) {
     auto content = co_await readFile(fs, *current, caller);
     CO_TRY(content);
-    auto parent = co_await fs.getattr(directory);
-    CO_TRY(parent);
-    if (!mayAccess(caller, content->attr, *parent, W_OK))
+    if (!mayAccess(user, content->metadata, W_OK))
       co_return fail(Errc::kAccess, "the mode of " + change.name + " does not allow the change");
     text = std::move(content->text);
     change.metadata = std::move(content->metadata);
@@ -245,7 +244,7 @@ Task<Result<void>> Collection::enterMerged(Catalog& catalog, const Json& patch, 
   });
   change.text = text;
   CO_TRY(co_await writeFile(change, caller));
-  co_return co_await enter(catalog, {&change, 1}, std::move(caller));
+  co_return co_await enter(catalog, {&change, 1}, caller);
 }
 
 }  // namespace cairn::client::views::documents

@@ -53,7 +53,7 @@ class Collection {
   // Applies a JSON merge patch to the document's current version. The catalog's lock (kv::Store) is
   // held from the read to the commit, so no other writer can intervene. `ifNew` is the metadata to
   // use if the document does not exist.
-  Task<Result<void>> merge(std::string name, const Json& patch, Metadata ifNew, Caller caller);
+  Task<Result<void>> merge(std::string name, const Json& patch, Metadata ifNew, Credentials user);
 
   // A function that reads or changes the catalog within one transaction.
   using Step = std::function<Task<Result<void>>(Catalog&)>;
@@ -97,7 +97,7 @@ class Collection {
   Task<Result<bool>> mayMisfit(const Change& change);
   Task<Result<void>> listMisfit(Catalog& catalog, const Change& change);
   Task<Result<void>> enterMerged(Catalog& catalog, const Json& patch, Change& change,
-                                 Caller caller);
+                                 const Credentials& user);
 
   // upkeep.cc
   struct SurveyPage;

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include "client/views/acl.h"
 #include "client/views/documents/json.h"
 #include "client/views/storage/coding.h"
 
@@ -120,14 +121,10 @@ Task<Result<void>> writeUnnamed(Env& env, Filesystem& fs, InodeId directory, std
   co_return co_await fs.fsync(file.handle);
 }
 
-bool mayAccess(const Caller& caller, const Attr& file, const Attr& directory, uint32_t right) {
-  if (caller.uid == 0) return true;
-  if (caller.uid == file.uid) return (file.mode >> 6 & right) != 0;
-  // FUSE names no supplementary groups. A caller that only the directory's group admits is in it.
-  const bool inGroup =
-      caller.gid == file.gid ||
-      (file.gid == directory.gid && caller.uid != directory.uid && (directory.mode & right) == 0);
-  return (file.mode >> (inGroup ? 3 : 0) & right) != 0;
+bool mayAccess(const Credentials& user, const Metadata& file, uint32_t right) {
+  const auto acl = file.xattrs.find(kAccessAcl);
+  return permits(file.uid, file.gid, file.mode, acl == file.xattrs.end() ? "" : acl->second, user,
+                 right);
 }
 
 Task<Result<void>> forEach(Reactor& reactor, size_t count,

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "client/core/filesystem.h"
+#include "client/views/credentials.h"
 
 namespace cairn::client::views::documents {
 
@@ -48,14 +49,10 @@ inline bool isShared(const Attr& directory) {
   return (directory.mode & (S_IWGRP | S_IWOTH)) != 0;
 }
 
-// True if `caller` has the permission `right` (R_OK or W_OK) on `file`. The view opens files with
-// the rights of the mount, not those of `caller`. So the view must call this function whenever the
-// kernel has checked the caller's permission on `directory` alone.
-// Requires: `caller` has `right` on `directory`. FUSE does not pass on the caller's supplementary
-// groups, but from this requirement the function can sometimes infer such a group. Example: the
-// directory has mode 0770, and the caller is not its owner. Since the caller has `right` on the
-// directory, the caller must be in the directory's group.
-bool mayAccess(const Caller& caller, const Attr& file, const Attr& directory, uint32_t right);
+// True if `user` has the permission `right` (R_OK or W_OK) on `file`. The view opens files with the
+// rights of the mount, not those of `user`. So the view must call this function whenever the kernel
+// has checked the user's permission on the collection alone.
+bool mayAccess(const Credentials& user, const Metadata& file, uint32_t right);
 
 // Calls `job(i)` for each i from 0 to count - 1, several calls at a time. Stops at the first error,
 // and returns that error.

@@ -28,8 +28,9 @@ bool isMergePath(std::string_view path) {
 
 class CollectionFiles final : public Engine {
  public:
-  CollectionFiles(Env& env, Filesystem& fs, InodeId directory, InodeId state, Maker owner)
-      : fs_(fs), collection_(env, fs, directory, state, std::move(owner)) {}
+  CollectionFiles(Env& env, Filesystem& fs, InodeId directory, InodeId state, Maker owner,
+                  GroupsOf groupsOf)
+      : fs_(fs), groupsOf_(groupsOf), collection_(env, fs, directory, state, std::move(owner)) {}
 
   Task<void> close() override { return collection_.close(); }
   Task<Result<bool>> holdsData() override { co_return false; }  // documents are listed files
@@ -103,10 +104,12 @@ class CollectionFiles final : public Engine {
   Task<Result<OpenedItem>> openManaged(OpenRequest request) override {
     if (isStoredName(request.path))
       co_return co_await openDocument(collection_, std::move(request));
+    const Caller& caller = request.maker.caller;
+    const Credentials user{caller, caller.uid == 0 ? Groups{} : groupsOf_(caller)};
     if (isMergePath(request.path))
-      co_return OpenedItem{{.takesInput = true}, openMerge(collection_, request)};
+      co_return OpenedItem{{.takesInput = true}, openMerge(collection_, request, user)};
     if (request.path != kAllName || !request.item) co_return fail(Errc::kPermission);
-    co_return OpenedItem{*request.item, openAllLines(collection_, request)};
+    co_return OpenedItem{*request.item, openAllLines(collection_, request, user)};
   }
 
   Task<Result<void>> remove(std::string, bool) override { co_return fail(Errc::kPermission); }
@@ -222,14 +225,15 @@ class CollectionFiles final : public Engine {
   }
 
   Filesystem& fs_;
+  const GroupsOf groupsOf_;
   Collection collection_;
 };
 
 }  // namespace
 
 std::unique_ptr<Engine> makeEngine(Env& env, Filesystem& fs, InodeId directory, InodeId state,
-                                   Maker owner) {
-  return std::make_unique<CollectionFiles>(env, fs, directory, state, std::move(owner));
+                                   Maker owner, GroupsOf groupsOf) {
+  return std::make_unique<CollectionFiles>(env, fs, directory, state, std::move(owner), groupsOf);
 }
 
 }  // namespace cairn::client::views::documents

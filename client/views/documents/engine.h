@@ -1,6 +1,7 @@
 // A collection of JSON documents as a view. See cairn-documents(7).
 #pragma once
 
+#include "client/views/credentials.h"
 #include "client/views/engine.h"
 
 namespace cairn::client::views::documents {
@@ -8,6 +9,6 @@ namespace cairn::client::views::documents {
 // `directory` is the view's directory, and `state` is its hidden subdirectory `.cairn`. `env` and
 // `fs` outlive the engine.
 std::unique_ptr<Engine> makeEngine(Env& env, Filesystem& fs, InodeId directory, InodeId state,
-                                   Maker owner);
+                                   Maker owner, GroupsOf groupsOf);
 
 }  // namespace cairn::client::views::documents

@@ -93,10 +93,11 @@ class DocumentDraft final : public Draft {
 
 class MergeDraft final : public Draft {
  public:
-  MergeDraft(Collection& collection, const OpenRequest& request)
+  MergeDraft(Collection& collection, const OpenRequest& request, Credentials user)
       : Draft(collection.env.reactor, request, Kind::kFile, kMaxDocumentBytes),
         collection_(collection),
-        request_(request) {}
+        request_(request),
+        user_(std::move(user)) {}
 
  private:
   Task<Result<bool>> commit(std::string_view bytes, bool final) override {
@@ -110,7 +111,7 @@ class MergeDraft final : public Draft {
     const Maker& maker = request_.maker;
     CO_TRY(co_await collection_.merge(request_.path.substr(request_.path.find('/') + 1), *patch,
                                       {request_.mode & 0777, maker.uid, maker.gid, maker.umask},
-                                      maker.caller));
+                                      user_));
     applied_ = bytes;
     co_return true;
   }
@@ -121,6 +122,7 @@ class MergeDraft final : public Draft {
 
   Collection& collection_;
   const OpenRequest request_;
+  const Credentials user_;
   std::optional<std::string> applied_;
 };
 
@@ -151,8 +153,9 @@ Task<Result<OpenedItem>> openDocument(Collection& collection, OpenRequest reques
                                                              std::move(*text))};
 }
 
-std::shared_ptr<OpenItem> openMerge(Collection& collection, const OpenRequest& request) {
-  return std::make_shared<MergeDraft>(collection, request);
+std::shared_ptr<OpenItem> openMerge(Collection& collection, const OpenRequest& request,
+                                    const Credentials& user) {
+  return std::make_shared<MergeDraft>(collection, request, user);
 }
 
 }  // namespace cairn::client::views::documents

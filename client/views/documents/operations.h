@@ -14,8 +14,10 @@ inline constexpr const char* kBatchName = ".batch";
 Task<Result<OpenedItem>> openDocument(Collection& collection, OpenRequest request);
 // Opens `.merge/NAME`. The JSON written to this file is applied to the document NAME as a merge
 // patch (RFC 7396). A missing document is created.
-std::shared_ptr<OpenItem> openMerge(Collection& collection, const OpenRequest& request);
-std::shared_ptr<OpenItem> openAllLines(Collection& collection, const OpenRequest& request);
+std::shared_ptr<OpenItem> openMerge(Collection& collection, const OpenRequest& request,
+                                    const Credentials& user);
+std::shared_ptr<OpenItem> openAllLines(Collection& collection, const OpenRequest& request,
+                                       const Credentials& user);
 
 // Requires: the source or the target (or both) is a document or a rules file.
 Task<Result<void>> renameDocument(Collection& collection, RenameRequest request);
