@@ -157,7 +157,7 @@ void listxattr(fuse_req_t r, fuse_ino_t ino, size_t size) {
 }
 
 // Setting an access ACL acts like chmod(2): it clears setgid unless the caller is in the file's
-// group.
+// group. For a kernel that does not decide this (privileges.h), the mount does.
 Task<Result<void>> setAccessAcl(FuseEdge& edge, fuse_req_t request, InodeId ino, std::string name,
                                 std::string value, uint32_t flags) {
   auto attr = co_await edge.fs.getattr(ino);
@@ -174,9 +174,9 @@ void setxattr(fuse_req_t r, fuse_ino_t ino, const char* name, const char* value,
   std::string bytes(value, size);
   auto how = static_cast<uint32_t>(flags);
   e.run(r, "setxattr",
-        replyDone(r, std::strcmp(name, "system.posix_acl_access") == 0
+        replyDone(r, !e.longSetxattr() && std::strcmp(name, "system.posix_acl_access") == 0
                          ? setAccessAcl(e, r, InodeId(ino), name, std::move(bytes), how)
-                         : e.fs.setxattr(InodeId(ino), name, std::move(bytes), how, false,
+                         : e.fs.setxattr(InodeId(ino), name, std::move(bytes), how, e.clearsSuid(),
                                          e.callerOf(r))));
 }
 

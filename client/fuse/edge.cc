@@ -63,6 +63,7 @@ ssize_t writeToKernel(int fd, iovec* iov, int count, void* userdata) {
       std::memcpy(field, &flags, sizeof flags);
     };
     add(kInitFlags, kInitExt | FUSE_HANDLE_KILLPRIV_V2);
+    if (edge.longSetxattr()) add(kInitFlags, FUSE_SETXATTR_EXT);
     add(kInitFlags2, kDirectIoAllowMmap | kAllowIdmap);
   }
   return ::writev(fd, iov, count);
@@ -337,6 +338,13 @@ FuseEdge::Taken FuseEdge::takeRequests() {
     if (takeNewer(*this, {receive_.data(), buf.size})) continue;
     taking_ = header->unique;
     clearsSuid_ = flaggedToClearSuid({receive_.data(), buf.size});
+    if (header->opcode == FUSE_INIT)
+      longSetxattr_ = offersLongSetxattr({receive_.data(), buf.size});
+    if (header->opcode == FUSE_SETXATTR && longSetxattr_) {
+      const ShortSetxattr shortened = shortenSetxattr({receive_.data(), buf.size});
+      buf.size = shortened.sizeBytes;
+      clearsSuid_ = shortened.clearsSgid;
+    }
     fuse_session_process_buf(session_, &buf);
   }
   return Taken::kSome;

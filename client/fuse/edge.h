@@ -235,6 +235,8 @@ class FuseEdge {
   [[nodiscard]] uint64_t taking() const { return taking_; }
   // Whether the request being dispatched has the kernel's flag to clear set-id bits (privileges.h).
   [[nodiscard]] bool clearsSuid() const { return clearsSuid_; }
+  // Whether the kernel sends that flag with SETXATTR too.
+  [[nodiscard]] bool longSetxattr() const { return longSetxattr_; }
   // Waits until no pages of the inode are being dropped.
   Task<void> dropped(InodeId ino) { return drops_.ended(ino); }
   // Returns the attributes once they are safe to send to the kernel, that is, once they cannot make
@@ -286,7 +288,7 @@ class FuseEdge {
   Buffer receive_;                               // where the next request lands
   bool receiveTaken_ = false;
   uint64_t taking_ = 0;
-  bool clearsSuid_ = false;
+  bool clearsSuid_ = false, longSetxattr_ = false;
   Callers callers_;
   UnderWay underWay_;
   size_t notifying_ = 0;  // calls of notifyOnPool() in progress

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <cstring>
 
+#include "common/base/assert.h"
+
 namespace cairn::client {
 
 namespace {
@@ -30,6 +32,22 @@ bool flaggedToClearSuid(std::span<const uint8_t> request) {
     default:
       return false;
   }
+}
+
+bool offersLongSetxattr(std::span<const uint8_t> init) {
+  return (partAt<fuse_init_in>(init, sizeof(fuse_in_header)).flags & FUSE_SETXATTR_EXT) != 0;
+}
+
+ShortSetxattr shortenSetxattr(std::span<uint8_t> request) {
+  constexpr size_t kShortName = sizeof(fuse_in_header) + FUSE_COMPAT_SETXATTR_IN_SIZE;
+  constexpr size_t kLongName = sizeof(fuse_in_header) + sizeof(fuse_setxattr_in);
+  CAIRN_ASSERT(request.size() > kLongName, "the kernel sends the long form");
+  const auto body = partAt<fuse_setxattr_in>(request, sizeof(fuse_in_header));
+  auto header = partAt<fuse_in_header>(request, 0);
+  header.len -= kLongName - kShortName;
+  std::memcpy(request.data(), &header, sizeof header);
+  std::memmove(request.data() + kShortName, request.data() + kLongName, request.size() - kLongName);
+  return {header.len, (body.setxattr_flags & FUSE_SETXATTR_ACL_KILL_SGID) != 0};
 }
 
 }  // namespace cairn::client

@@ -1,4 +1,4 @@
-// Tells whether a FUSE request asks the mount to clear a file's set-id bits. Pure.
+// Tells whether a FUSE request asks the mount to clear a file's set-id bits.
 //
 // The mount promises to clear set-id bits and security.capability itself (FUSE_HANDLE_KILLPRIV_V2).
 // In return the kernel stops asking for security.capability before every write. If a write, a
@@ -6,6 +6,9 @@
 // libfuse 3.14 does not pass this flag on, so the function below reads it from the raw request.
 // FALLOCATE and COPY_FILE_RANGE have no such flag. For these requests the mount clears the bits
 // unless the caller is root.
+//
+// A new access ACL can clear the setgid bit. Since Linux 5.13 the kernel can flag that too, in a
+// longer form of SETXATTR (FUSE_SETXATTR_EXT) that libfuse 3.14 cannot parse.
 #pragma once
 
 #include <cstdint>
@@ -14,5 +17,14 @@
 namespace cairn::client {
 
 [[nodiscard]] bool flaggedToClearSuid(std::span<const uint8_t> request);
+
+// Requires: `init` is the INIT request.
+[[nodiscard]] bool offersLongSetxattr(std::span<const uint8_t> init);
+// Converts a SETXATTR of the long form to the short form, in place.
+struct ShortSetxattr {
+  size_t sizeBytes = 0;
+  bool clearsSgid = false;
+};
+[[nodiscard]] ShortSetxattr shortenSetxattr(std::span<uint8_t> request);
 
 }  // namespace cairn::client

@@ -399,6 +399,10 @@ def id_mapped(mount, root):
         os.chown(f"{view}/f", 101005, 101006)
         st = os.stat(f"{mount}/shared/f")
         check((st.st_uid, st.st_gid) == (1005, 1006), f"chown(2) is mapped back: {st}")
+        for user, groups, mode in ((101007, [101006], 0o2775), (101008, [1006], 0o775)):
+            os.chmod(f"{view}/f", 0o2775)
+            sh(f"setfacl -m u:{user}:r f", user=101005, group=101005, extra_groups=groups, cwd=view)
+            check(os.stat(f"{view}/f").st_mode & 0o7777 == mode, f"an ACL keeps setgid only for the mapped group: {groups}")
     finally:
         sh(["umount", view])
 
@@ -446,7 +450,7 @@ def handles(d, mount, remount):
 
 
 def main():
-    need("getfattr", "setpriv")
+    need("getfattr", "setfacl", "setpriv")
     if os.getuid() != 0:
         skip("only root may open files by handle")
     with Cluster("posix", osds=3, replicas=2, osd_size="512MiB") as c:
