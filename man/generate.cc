@@ -47,6 +47,8 @@ const char* kindOf(Unit unit) {
       return "one of";
     case Unit::kPath:
       return "path";
+    case Unit::kPathOrUrl:
+      return "path or URL";
     case Unit::kEndpoint:
       return "HOST:PORT";
     case Unit::kEndpoints:

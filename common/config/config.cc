@@ -146,6 +146,9 @@ Result<void> convert(const Setting& s, const Entry& e, std::string& text, int64_
       }
       return fail(Errc::kInvalid, "allowed is " + formatBounds(s));
     }
+    case Unit::kPathOrUrl:
+      if (text.contains("://")) return {};
+      [[fallthrough]];
     case Unit::kPath:
       text = (std::filesystem::path(e.directory) / text).lexically_normal().string();
       return {};

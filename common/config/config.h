@@ -27,6 +27,7 @@ enum class Unit : uint8_t {
   kText,       // any text
   kChoice,     // one of `choices`
   kPath,       // absolute, or relative to the file that sets it
+  kPathOrUrl,  // as kPath, unless it contains "://"
   kEndpoint,   // HOST:PORT
   kEndpoints,  // HOST:PORT[,HOST:PORT...]
 };

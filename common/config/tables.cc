@@ -85,7 +85,7 @@ constexpr Setting kMds[] = {
      8 * kMi, 1 * kTi},
     {"mds.reserve",
      "Free space kept on the file system of mds.data, so that the metadata store always has room. "
-     "With less free space, nothing new can be created; removals still work.",
+     "With less free space, no new files can be created; removals still work.",
      Unit::kBytes, "128MiB", 16 * kMi, 1 * kTi},
     {"mds.backup",
      "Directory for metadata dumps, preferably on another disk. Unset: the directory backup in "
@@ -110,7 +110,7 @@ constexpr Setting kMds[] = {
      Unit::kChoice, "drop", 0, 0, "drop|refuse"},
     {"mds.audit_forward",
      "Where each audit record is also sent as a JSON line: syslog://HOST:PORT (TCP), or a file.",
-     Unit::kText, ""},
+     Unit::kPathOrUrl, ""},
     {"mds.gc_interval", "How often deleted chunks are handed to the OSDs to be freed.",
      Unit::kDuration, "1s", 10 * kMs, kHour},
 };

@@ -54,7 +54,7 @@ with c:
     check([o["id"] for o in c.status()["osds"]] == [1, 3], "a new store is a new OSD")
 
     say("two commands at once")
-    c.admin("osd", "add")
+    sh([CAIRN, "osd", "add", "--data", "../data"], cwd=c.mount)  # the daemon must not keep the mount in use
     both = [subprocess.Popen([CAIRN, "osd", *words, "--data", c.data]) for words in (["rm", "3"], ["add"])]
     check([p.wait(180) for p in both] == [0, 0], "both are done")
     c.down()

@@ -40,6 +40,8 @@ int remainingMs(std::chrono::steady_clock::time_point deadline) {
 // In the child between fork and exec: only async-signal-safe calls.
 [[noreturn]] void becomeDaemon(int log, char* const* argv) {
   ::setsid();
+  // A daemon that kept the caller's working directory would keep its filesystem in use.
+  if (::chdir("/") != 0) ::_exit(127);
   sigset_t none;
   ::sigemptyset(&none);
   ::sigprocmask(SIG_SETMASK, &none, nullptr);

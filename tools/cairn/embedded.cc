@@ -215,7 +215,7 @@ Result<std::string> siblingBinary(const std::string& name) {
     }
   }
   for (const auto& p : places)
-    if (::access(p.c_str(), X_OK) == 0) return p.string();
+    if (::access(p.c_str(), X_OK) == 0) return fs::absolute(p).string();
   return fail(Errc::kNotFound, name + " is neither beside " + ownPath() +
                                    " nor on PATH; install the package " + name);
 }

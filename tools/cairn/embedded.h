@@ -89,7 +89,7 @@ class DaemonProcess {
   [[nodiscard]] std::optional<int> running() const;
   // Starts `argv` with setsid(2), and sends the process's output to its log file. Waits until the
   // process prints "ready ...". If the process exits before that, the error message is the last
-  // line of its output.
+  // line of its output. The process runs in "/", so all paths in `argv` must be absolute.
   [[nodiscard]] Result<void> start(const std::vector<std::string>& argv, int timeoutSec) const;
   // Sends `signal` and waits for the process to exit. Errors: kTimeout if it keeps running.
   [[nodiscard]] Result<void> stop(int signal, int timeoutSec) const;
@@ -104,6 +104,7 @@ class DaemonProcess {
 };
 
 // Finds another Cairn binary ("cairn-mds"): beside this program, in the build tree, or on PATH.
+// Returns an absolute path.
 Result<std::string> siblingBinary(const std::string& name);
 // This program's own path.
 std::string ownPath();

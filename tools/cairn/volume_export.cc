@@ -48,7 +48,7 @@ struct Exported {
 std::string machineBase() {
   if (::geteuid() == 0) return "/var/lib/cairn/exports";
   const char* home = std::getenv("HOME");
-  return std::string(home != nullptr ? home : "/tmp") + "/.local/state/cairn/exports";
+  return normalPath(std::string(home != nullptr ? home : "/tmp") + "/.local/state/cairn/exports");
 }
 
 std::string listOf(const std::vector<Endpoint>& endpoints) {

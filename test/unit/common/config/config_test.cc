@@ -107,6 +107,17 @@ TEST_CASE("an empty number, size, time, flag or choice has its default") {
   CHECK(c->text("box.kind") == "red");
 }
 
+TEST_CASE("the destination of the audit trail does not depend on the working directory") {
+  TempDir dir;
+  auto forward = [&](const std::string& to) {
+    auto c = Config::load(mdsSettings(), dir.file("mds.audit_forward = '" + to + "'"));
+    REQUIRE(c.has_value());
+    return c->text("mds.audit_forward");
+  };
+  CHECK(forward("audit.json") == (dir.path / "audit.json").string());
+  CHECK(forward("syslog://host:514") == "syslog://host:514");
+}
+
 TEST_CASE("relative paths start at the file that holds them, or at the working directory") {
   TempDir dir;
   auto c = Config::load(kTable, dir.file("box.path = 'data/../store'"));
