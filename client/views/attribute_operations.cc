@@ -111,6 +111,13 @@ Task<Result<void>> MountedViews::setDerivedAttribute(InodeId ino, std::string na
                                                        std::move(value));
 }
 
+Task<Result<void>> MountedViews::xattrChanged(InodeId ino, std::string name,
+                                              std::optional<std::string> value, Caller caller) {
+  for (const auto& open : openFilesOf(ino))
+    CO_TRY(co_await open->item->xattrChanged(name, value, caller));
+  co_return {};
+}
+
 Task<Result<void>> MountedViews::setxattr(InodeId ino, std::string name, std::string value,
                                           uint32_t flags, bool dropSgid, Caller caller) {
   if (isDerived(ino))
@@ -119,7 +126,8 @@ Task<Result<void>> MountedViews::setxattr(InodeId ino, std::string name, std::st
     auto set = co_await onStored<void>(
         ino, [&](InodeId i) { return below_->setxattr(i, name, value, flags, dropSgid, caller); });
     co_await forgetDerived(ino);  // an access control list changes the mode
-    co_return set;
+    CO_TRY(set);
+    co_return co_await xattrChanged(ino, std::move(name), std::move(value), std::move(caller));
   }
   if (value.empty()) co_return fail(Errc::kInvalid, "the kind of view is missing");
   if (value != kDeleteView) co_return co_await makeView(ino, std::move(value), caller);
@@ -135,7 +143,8 @@ Task<Result<void>> MountedViews::removexattr(InodeId ino, std::string name, Call
   auto removed =
       co_await onStored<void>(ino, [&](InodeId i) { return below_->removexattr(i, name, caller); });
   co_await forgetDerived(ino);
-  co_return removed;
+  CO_TRY(removed);
+  co_return co_await xattrChanged(ino, std::move(name), std::nullopt, std::move(caller));
 }
 
 }  // namespace cairn::client::views

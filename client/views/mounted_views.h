@@ -212,6 +212,8 @@ class MountedViews final : public Filesystem, private KernelCache {
 
   // attribute_operations.cc
   Task<Result<void>> truncate(InodeId ino, AttrChange change);
+  Task<Result<void>> xattrChanged(InodeId ino, std::string name, std::optional<std::string> value,
+                                  Caller caller);
   Task<Result<std::string>> derivedAcl(InodeId ino);
   Task<Result<void>> setDerivedAttribute(InodeId ino, std::string name,
                                          std::optional<std::string> value);

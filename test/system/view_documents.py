@@ -39,6 +39,31 @@ def ordinary_tools_save_documents(a, b):
     equal(lines(f"{b}/sub/.all.jsonl"), [{"total": 9}])
 
 
+def a_save_keeps_attributes_that_changed_since_the_open(a, b):
+    here, there = f"{a}/d.json", f"{b}/d.json"
+    for _ in ("a new document", "an old one"):
+        with open(here, "wb", buffering=0) as f:
+            os.fchmod(f.fileno(), 0o644)
+            os.setxattr(f.fileno(), "user.old", b"")
+            for path, mode in ((here, 0o640), (there, 0o600)):
+                f.write(b"1")
+                os.fsync(f.fileno())
+                os.chmod(path, mode)
+                f.write(b"2")
+                os.fsync(f.fileno())
+                equal(os.stat(there).st_mode & 0o777, mode)
+            os.setxattr(f.fileno(), "user.new", b"")
+            os.removexattr(f.fileno(), "user.old")
+        equal(os.listxattr(there), ["user.new"])
+        os.removexattr(there, "user.new")
+    for owner, wanted in ((0, 0o666), (1234, 0o600)):
+        os.chmod(here, 0o600)
+        with open(here, "wb", buffering=0) as f:
+            bash(b, f"echo 1 > t; chown {owner} t; chmod 666 t; mv t d.json")
+            f.write(b"2")
+        equal((os.stat(there).st_uid, os.stat(there).st_mode & 0o777), (0, wanted))
+
+
 def wrong_input_is_refused_with_its_cause(a, b):
     for good in (b"[" * 100 + b"]" * 100, '{\r\n "é": 1.10\r\n}\r\n'.encode()):
         save(f"{a}/d.json", good)
@@ -220,7 +245,8 @@ def a_snapshot_in_the_middle_of_a_commit_shows_all_of_it(a, b, raw):
 
 # These cases also get the collection through a mount with -o noviews.
 RAW_CASES = [a_restored_document_is_not_removed_again, a_snapshot_in_the_middle_of_a_commit_shows_all_of_it]
-CASES = [ordinary_tools_save_documents, wrong_input_is_refused_with_its_cause, readers_see_whole_versions,
+CASES = [ordinary_tools_save_documents, a_save_keeps_attributes_that_changed_since_the_open,
+         wrong_input_is_refused_with_its_cause, readers_see_whole_versions,
          several_documents_change_together, rules_change_while_writers_go_on, tail_follows_the_feed,
          private_documents_stay_private, the_acl_of_a_collection_covers_its_derived_files,
          exports_and_patches_respect_groups_and_acls, a_snapshot_has_the_index_of_its_time]

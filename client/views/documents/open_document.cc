@@ -44,10 +44,12 @@ class DocumentDraft final : public Draft {
       mtimeNs_ = change.mtime->now ? std::nullopt : std::optional(change.mtime->ns);
       mtimeSetAt_ = changes();
     }
-    if (!committed_ || committed_ == base_.attr.ino) co_return {};
-    auto changed = co_await collection_.fs.setattr(committed_, std::move(change));
-    if (!changed && changed.error().code != Errc::kStale) co_return fail(changed.error());
-    co_return {};
+    co_return co_await onLatest([&](InodeId ino) { return repeatChange(ino, change); });
+  }
+
+  Task<Result<void>> xattrChanged(std::string name, std::optional<std::string> value,
+                                  Caller caller) override {
+    co_return co_await onLatest([&](InodeId ino) { return repeatXattr(ino, name, value, caller); });
   }
 
   Task<void> released() override {
@@ -56,6 +58,38 @@ class DocumentDraft final : public Draft {
   }
 
  private:
+  // Calls `operation` with the inode whose metadata the next commit takes. That is the document's
+  // current version, which changes by path have reached. It is `base_` if the name is gone, or if a
+  // file of another owner has replaced the document: that owner must not get this content.
+  Task<Result<void>> onLatest(std::function<Task<Result<void>>(InodeId)> operation) {
+    for (InodeId replaced; !baseUnused_;) {
+      auto now = co_await collection_.fs.lookup(collection_.directory, name_);
+      if (!now && now.error().code == Errc::kNotFound) break;
+      CO_TRY(now);
+      if (now->ino == replaced || (now->ino != committed_ && now->uid != base_.attr.uid)) break;
+      auto done = co_await operation(now->ino);
+      if (done || done.error().code != Errc::kStale) co_return done;
+      replaced = now->ino;
+    }
+    co_return co_await operation(base_.attr.ino);
+  }
+
+  // A change through the descriptor has reached only `base_`.
+  Task<Result<void>> repeatChange(InodeId ino, AttrChange change) {
+    if (ino != base_.attr.ino) CO_TRY(co_await collection_.fs.setattr(ino, std::move(change)));
+    co_return {};
+  }
+
+  Task<Result<void>> repeatXattr(InodeId ino, std::string name, std::optional<std::string> value,
+                                 Caller caller) {
+    if (ino == base_.attr.ino) co_return {};
+    Filesystem& fs = collection_.fs;
+    auto done = co_await (value ? fs.setxattr(ino, name, *value, 0, false, caller)
+                                : fs.removexattr(ino, name, caller));
+    if (!done && done.error().code != Errc::kNoAttribute) co_return done;
+    co_return {};
+  }
+
   Task<Result<bool>> commit(std::string_view bytes, bool final) override {
     Change change{.name = name_, .text = bytes};
     if (exclusive_ && !committed_) change.expected = InodeId{};
@@ -64,8 +98,9 @@ class DocumentDraft final : public Draft {
       CO_TRY(co_await kv::Store::assign(
           collection_.fs.open(base_.attr.ino, O_WRONLY, false, caller_), change.file));
     else
-      CO_TRY(
-          co_await kv::Store::assign(metadataOf(collection_.fs, base_.attr.ino), change.metadata));
+      CO_TRY(co_await onLatest([&](InodeId ino) {
+        return kv::Store::assign(metadataOf(collection_.fs, ino), change.metadata);
+      }));
     if (mtimeSetAt_ == changes()) change.metadata.mtimeNs = mtimeNs_;
     auto done = co_await collection_.commit({&change, 1}, caller_);
     baseUnused_ = change.file.handle != nullptr;
