@@ -315,21 +315,20 @@ TEST_CASE("time series: max_size drops no day for the names of removed series") 
   CHECK_FALSE(view.content(1).contains(seriesNamed("up", 0)));
 }
 
-TEST_CASE("time series: an index rewrite that has filled the pool is put off") {
-  SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},
-                  {.logs = {.logBytes = kMiB}});
-  Database& database = view.database(0);
-  timeseries::Store& store = database.store();
-  Content model{{seriesNamed("up", 0), {{kMidnightMs - kDayMs, 1}}}};
-  while (model.size() < 600) {
+// Each of these series takes about 2 KiB in the index.
+Content longNames(SeriesView& view, size_t count) {
+  Content junk;
+  while (junk.size() < count) {
     std::string metric = "junk";
     while (metric.size() < 1900) metric += std::to_string(view.cluster.world.random().next());
-    model[seriesNamed(metric, 0)][kMidnightMs] = 1;
+    junk[seriesNamed(metric, 0)][kMidnightMs] = 1;
   }
-  view.must(0, database.append(SeriesView::batchOf(model)));
-  view.must(0, removeDay(database, model.begin()->first, dayOf(kMidnightMs)));
-  view.must(0, database.compact());
-  auto& files = store.files;
+  return junk;
+}
+
+// Leaves about 256 KiB free. makeRoom() frees 4 MiB more.
+void fillPool(SeriesView& view) {
+  auto& files = view.database(0).store().files;
   view.must(0, files.replace("spare", std::string(256 * kKiB, 'x')));
   size_t fillers = 0;
   for (const size_t size : {kMiB, 64 * kKiB, 64 * kKiB}) {
@@ -340,11 +339,52 @@ TEST_CASE("time series: an index rewrite that has filled the pool is put off") {
   }
   view.must(0, files.remove("spare"));
   view.cluster.world.run(10s);
+}
+
+void makeRoom(SeriesView& view) {
+  for (size_t i = 0; i < 4; ++i)
+    view.must(0, view.database(0).store().files.remove("filler" + std::to_string(i)));
+  view.cluster.world.run(30s);
+}
+
+TEST_CASE("time series: an index merge that has filled the pool is put off") {
+  SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},
+                  {.logs = {.logBytes = 4 * kMiB}});
+  Database& database = view.database(0);
+  timeseries::Store& store = database.store();
+  view.must(0, database.append(SeriesView::batchOf(longNames(view, 560))));
+  view.must(0, database.compact());
+  view.must(0, database.append(SeriesView::batchOf(longNames(view, 600))));
+  view.must(0, store.files.replace("table", std::string(kMiB, 'x')));
+  fillPool(view);
+  view.must(0, store.files.remove("table"));  // room for the log's table, but not for a merge
+  view.cluster.world.run(10s);
+  view.must(0, store.refresh());
+  view.must(0, store.log.seal(store.log.position().log));
+  view.setSettings(R"({"retention": "5d"})");
+  view.cluster.world.run(20s);
+  REQUIRE(store.catalog().index.size() == 2);
+  makeRoom(view);
+  CHECK(store.catalog().index.size() == 2);
+  view.must(0, database.compact());
+  CHECK(store.catalog().index.size() == 1);
+}
+
+TEST_CASE("time series: an index rewrite that has filled the pool is put off") {
+  SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},
+                  {.logs = {.logBytes = kMiB}});
+  Database& database = view.database(0);
+  timeseries::Store& store = database.store();
+  Content model = longNames(view, 599);
+  model[seriesNamed("up", 0)][kMidnightMs - kDayMs] = 1;
+  view.must(0, database.append(SeriesView::batchOf(model)));
+  view.must(0, removeDay(database, model.begin()->first, dayOf(kMidnightMs)));
+  view.must(0, database.compact());
+  fillPool(view);
   const auto index = store.catalog().index;
   view.setSettings(R"({"max_size": "256KiB"})");
   view.cluster.world.run(20s);
-  for (size_t i = 0; i < 4; ++i) view.must(0, files.remove("filler" + std::to_string(i)));
-  view.cluster.world.run(30s);
+  makeRoom(view);
   CHECK(store.catalog().index == index);
   CHECK(view.content(0).contains(seriesNamed("up", 0)));
   view.must(0, database.compact());

@@ -111,7 +111,7 @@ std::optional<Job> nextSizeJob(const Catalog& catalog, const Circumstances& now)
   auto job = nextExpiry(catalog, 0, now);
   if (!job && oldest < catalog.firstRawDay) job = Job{Job::kDropDay, oldest};
   if (!job || !now.indexMayShrink || certainExcessBytes(catalog, now.settings) != 0) return job;
-  if (now.noRoomToShrink) return {};
+  if (now.noRoomForIndex) return {};
   return Job{Job::kShrinkIndex};
 }
 
@@ -181,7 +181,8 @@ std::optional<Job> nextRequiredJob(const Catalog& catalog, const Circumstances& 
 std::optional<Job> nextJob(const Catalog& catalog, const Circumstances& now) {
   if (auto job = nextRequiredJob(catalog, now)) return job;
   if (auto job = nextSizeJob(catalog, now)) return job;
-  if (const auto first = firstIndexTableToMerge(catalog.indexBytes, now.thorough))
+  if (const auto first = firstIndexTableToMerge(catalog.indexBytes, now.thorough);
+      first && !now.noRoomForIndex)
     return Job{.kind = Job::kMergeIndex, .first = *first};
   for (const auto& [day, stored] : catalog.days) {
     if (now.damagedDays.contains(day)) continue;

@@ -47,7 +47,8 @@ struct Circumstances {
   // Runs that must be rewritten, however few of their series are deleted. See runsWithDeletions().
   std::set<TableId> runsToPurge = {};
   bool indexMayShrink = false;  // true if the index may hold names of retired series
-  bool noRoomToShrink = false;  // if true, Job::kShrinkIndex and the drops behind it are put off
+  // If true, Job::kMergeIndex, Job::kShrinkIndex and the drops behind the latter are put off.
+  bool noRoomForIndex = false;
 };
 
 // Returns how many bytes of Settings::maxBytes are reserved for the log to which writers append.

@@ -11,7 +11,7 @@ namespace {
 constexpr const char* kCompactionLock = "lock";
 constexpr Duration kPollInterval = 5s, kIdleInterval = 1h, kLockRetry = 50ms;
 constexpr Duration kMaxLogAge = 2h;
-constexpr Duration kShrinkRetry = 1h;      // an attempt without enough room fills the pool
+constexpr Duration kIndexRetry = 1h;       // an attempt without enough room fills the pool
 constexpr Duration kPublishInterval = 1s;  // many small jobs share a manifest
 
 bool failedWith(const Result<void>& result, Errc code) {
@@ -98,7 +98,7 @@ Circumstances Maintenance::circumstances(bool thorough) const {
           .damagedDays = damagedDays_,
           .firstUnsettledDay = firstUnsettledDay_,
           .indexMayShrink = store_.catalog().retirements != shrunkRetirements_,
-          .noRoomToShrink = !thorough && env_.reactor.now() < noShrinkBefore_};
+          .noRoomForIndex = !thorough && env_.reactor.now() < noIndexRewriteBefore_};
 }
 
 bool Maintenance::hasSealedLog() const {
@@ -215,15 +215,19 @@ Task<Result<void>> Maintenance::shrinkIndex(std::shared_ptr<Handle> lock) {
   if (done) done = co_await compaction.publish();
   // A damaged index cannot shrink. The next pass applies the size limit without that.
   if (done || failedWith(done, Errc::kCorrupt)) shrunkRetirements_ = retirements;
-  noShrinkBefore_ =
-      failedWith(done, Errc::kNoSpace) ? env_.reactor.now() + kShrinkRetry : TimePoint{};
+  noteIndexRewrite(done);
   co_return done;
+}
+
+void Maintenance::noteIndexRewrite(const Result<void>& outcome) {
+  noIndexRewriteBefore_ =
+      failedWith(outcome, Errc::kNoSpace) ? env_.reactor.now() + kIndexRetry : TimePoint{};
 }
 
 Task<Result<void>> Maintenance::runJobs(std::shared_ptr<Handle> lock, Circumstances now) {
   Compaction compaction(store_, std::move(lock));
   const TimePoint deadline = env_.reactor.now() + kPublishInterval;
-  bool changed = false;
+  bool changed = false, indexMerged = false;
   while (const auto job = nextJob(compaction.catalog(), now)) {
     if (job->kind == Job::kShrinkIndex) break;  // see workUnder()
     auto done = co_await compaction.run(*job);
@@ -237,12 +241,16 @@ Task<Result<void>> Maintenance::runJobs(std::shared_ptr<Handle> lock, Circumstan
       co_return Result<void>{};
     }
     if (changed && failedWith(done, Errc::kNoSpace)) break;  // the jobs so far may free room
+    if (job->kind == Job::kMergeIndex) noteIndexRewrite(done);
     CO_TRY(done);
     changed = true;
+    indexMerged |= job->kind == Job::kMergeIndex;
     if (job->kind == Job::kDropDay) now.indexMayShrink = true;  // publish() may retire series
     if (job->kind == Job::kCloseDays || env_.reactor.now() > deadline) break;
   }
-  co_return co_await compaction.publish();
+  auto published = co_await compaction.publish();
+  if (indexMerged) noteIndexRewrite(published);
+  co_return published;
 }
 
 }  // namespace cairn::client::views::timeseries

@@ -73,7 +73,7 @@ TEST_CASE("plan: the index shrinks before the size limit takes a day, if that ca
   catalog.days[kToday - 1].rolledUp = true;
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kShrinkIndex});
   CHECK(expendableBlocks(catalog, now).empty());
-  now.noRoomToShrink = true;
+  now.noRoomForIndex = true;
   CHECK_FALSE(nextRetentionJob(catalog, now));
   now.indexMayShrink = false;
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kCloseDays, kToday - 1});
