@@ -387,8 +387,18 @@ TEST_CASE("time series: an index rewrite that has filled the pool is put off") {
   makeRoom(view);
   CHECK(store.catalog().index == index);
   CHECK(view.content(0).contains(seriesNamed("up", 0)));
-  view.must(0, database.compact());
-  CHECK(store.catalog().index != index);
+
+  // compact() tries again, even if a log fills up while it erases a series.
+  view.must(0, removeDay(database, std::next(model.begin())->first, dayOf(kMidnightMs)));
+  const Content busy{{seriesNamed("busy", 0), {{kMidnightMs, 1}}}};
+  const auto compacted = view.cluster.clientNode(0).start(database.compact());
+  for (int writes = 0; !compacted->has_value(); ++writes) {
+    REQUIRE(writes < 200);
+    view.must(0, database.append(SeriesView::batchOf(busy)));
+    if (const auto log = view.attempt(0, store.log.openLog())) view.must(0, store.log.seal(*log));
+  }
+  REQUIRE(**compacted);
+  CHECK(store.catalog().index.front() != index.front());
 }
 
 TEST_CASE("time series: blocks stay below their limit, and retention works in a full pool") {

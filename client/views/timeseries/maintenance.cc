@@ -98,7 +98,7 @@ Circumstances Maintenance::circumstances(bool thorough) const {
           .damagedDays = damagedDays_,
           .firstUnsettledDay = firstUnsettledDay_,
           .indexMayShrink = store_.catalog().retirements != shrunkRetirements_,
-          .noRoomForIndex = !thorough && env_.reactor.now() < noIndexRewriteBefore_};
+          .noRoomForIndex = env_.reactor.now() < noIndexRewriteBefore_};
 }
 
 bool Maintenance::hasSealedLog() const {
@@ -121,6 +121,7 @@ Task<Result<void>> Maintenance::pass(bool thorough) {
   ++waitingPasses_;
   auto guard = co_await working_.lock();
   --waitingPasses_;
+  if (thorough) noIndexRewriteBefore_ = {};
   CO_TRY(co_await store_.refresh());
   const Circumstances now = circumstances(thorough);
   if (!thorough && !hasSealedLog() && !shouldSeal(now) && !nextJob(store_.catalog(), now))

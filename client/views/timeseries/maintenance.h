@@ -54,7 +54,7 @@ class Maintenance {
   Day firstUnsettledDay_ = 0;  // see Circumstances
   // The series of this many Catalog::retirements are known to have left the index.
   uint64_t shrunkRetirements_ = 0;
-  TimePoint noIndexRewriteBefore_ = {};  // applies to background passes
+  TimePoint noIndexRewriteBefore_ = {};  // compact() resets it
   uint64_t failures_ = 0;                // the number of background passes that have failed
   Error lastFailure_;
 };
