@@ -90,6 +90,7 @@ class ClusterKeys {
   [[nodiscard]] std::vector<TlsSecret> tlsSecrets() const;
 
   Connections connections;
+  bool warnedOfNoKey = false;  // this process has logged that it connects without the key
 
  private:
   // The key file's attributes when it was read, to detect changes.

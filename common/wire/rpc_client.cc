@@ -186,10 +186,18 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
   }
   const auto named = challenge.getKeyFile();
   const std::string file(named.begin(), named.size());
-  if (auto found = keys->adopt(file); !found)
-    co_return distrust("the cluster requires its key. " + found.error().message +
-                       ". Run this as a user that may read it, or name a copy of it: client.key "
-                       "or osd.key in the configuration, mount -o key=FILE, cairn --key FILE");
+  if (auto found = keys->adopt(file); !found) {
+    const std::string why = found.error().message +
+                            ". Run this as a user that may read it, or name a copy of it: "
+                            "client.key or osd.key in the configuration, mount -o key=FILE, "
+                            "cairn --key FILE";
+    if (challenge.getKeyRequired() || keys->required() || keys->hasMet())
+      co_return distrust("the cluster requires its key. " + why);
+    if (!std::exchange(keys->warnedOfNoKey, true))
+      env_.log.warning("connecting without the cluster's key, which is not required yet",
+                       {{"peer", options_.to.text()}, {"reason", why}});
+    co_return co_await exchange(conn, helloMessage(h.client, nullptr, {}), timeout);
+  }
   (void)keys->known();  // reloads the key file if it has changed
   auto matching = provenBy(challenge, h, *keys);
   if (!matching && !h.encrypt) {

@@ -85,6 +85,13 @@ void refused(const Result<void>& outcome, Errc code, const std::string& says) {
   CHECK(outcome.error().message.find(says) != std::string::npos);
 }
 
+size_t timesLogged(const SimWorld& world, std::string_view event) {
+  const std::string log = world.logText();
+  size_t times = 0;
+  for (size_t at = log.find(event); at != std::string::npos; at = log.find(event, at + 1)) ++times;
+  return times;
+}
+
 Task<void> passOn(Stream& from, Stream& to) {
   uint8_t bytes[4096];
   while (true) {
@@ -255,6 +262,26 @@ TEST_CASE("a key that is not required yet is proven by those that have it") {
   REQUIRE(rpc.start({"0.0.0.0", 7000}));
   CHECK(callOnce(world, with, {"server", 7000}));
   CHECK(callOnce(world, without, {"server", 7000}));
+  CHECK(echo.handled == 2);
+  world.await(server.node, rpc.close());
+}
+
+TEST_CASE("a client that cannot read the key goes on without it until the key is required") {
+  ScratchDir dir;
+  const std::string a = keyFile(dir, "a", keyLine('a'));
+  SimWorld world(1);
+  End server(world, "server", a, false), client(world, "client", ""), strict(world, "strict", "");
+  REQUIRE(::unlink(a.c_str()) == 0);
+  Echo echo;
+  RpcServer rpc(server.env, echo);
+  REQUIRE(rpc.start({"0.0.0.0", 7000}));
+  CHECK(callOnce(world, client, {"server", 7000}));
+  CHECK(callOnce(world, client, {"server", 7000}, 5));
+  CHECK(timesLogged(world, "connecting without the cluster's key") == 1);
+  strict.keys.met(true);
+  refused(callOnce(world, strict, {"server", 7000}), Errc::kPermission, "requires its key");
+  server.keys.met(true);
+  refused(callOnce(world, client, {"server", 7000}), Errc::kPermission, "requires its key");
   CHECK(echo.handled == 2);
   world.await(server.node, rpc.close());
 }
