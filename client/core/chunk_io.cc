@@ -7,6 +7,7 @@
 namespace cairn::client {
 
 namespace {
+// Starts again while data moves on a slow link (RpcClient::Options::waitsForSlowLink).
 constexpr Duration kAttemptTimeout = 10s;
 // Repeated damage is not a random transmission error.
 constexpr int kMaxDamaged = 5;

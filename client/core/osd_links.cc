@@ -39,6 +39,7 @@ Result<std::shared_ptr<RpcClient>> OsdLinks::to(const OsdEntry& osd) {
   options.to = *where;
   options.self = self_;
   options.silenceTimeout = kSilence;
+  options.waitsForSlowLink = true;
   link = {.addr = osd.addr, .client = std::make_shared<RpcClient>(env_, std::move(options))};
   return link.client;
 }

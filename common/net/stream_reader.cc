@@ -2,11 +2,15 @@
 
 #include <algorithm>
 #include <cstring>
+#include <optional>
+
+#include "common/reactor/clock.h"
 
 namespace cairn {
 
 namespace {
 constexpr size_t kStagingBytes = 64 * 1024;
+constexpr Duration kReportEvery = 250ms;
 }  // namespace
 
 StreamReader::StreamReader(Stream& stream, BufferPool& buffers)
@@ -16,6 +20,7 @@ Task<Result<void>> StreamReader::fill(MutBytes into) {
   size_t have = std::min(into.size(), to_ - from_);
   if (have != 0) std::memcpy(into.data(), staging_.data() + from_, have);
   from_ += have;
+  std::optional<TimePoint> reportAt;
   while (have < into.size()) {
     // The staging buffer is empty here. Bytes beyond `into` are received at its start.
     from_ = to_ = 0;
@@ -26,6 +31,11 @@ Task<Result<void>> StreamReader::fill(MutBytes into) {
     size_t mine = std::min(*n, into.size() - have);
     have += mine;
     to_ = *n - mine;
+    if (have == into.size() || !report_) continue;
+    const TimePoint now = clock_->now();
+    if (reportAt && now < *reportAt) continue;
+    if (reportAt) report_();
+    reportAt = now + kReportEvery;
   }
   co_return Result<void>{};
 }

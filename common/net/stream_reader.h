@@ -4,10 +4,14 @@
 // BufferPool must outlive the reader.
 #pragma once
 
+#include <functional>
+
 #include "common/base/buffer.h"
 #include "common/net/network.h"
 
 namespace cairn {
+
+class Clock;
 
 class StreamReader {
  public:
@@ -18,11 +22,19 @@ class StreamReader {
   Task<Result<uint8_t>> peek();
   // Bytes received but not consumed yet.
   [[nodiscard]] Bytes staged() const { return {staging_.data() + from_, to_ - from_}; }
+  // Calls `report` about every 250 ms while a fill() takes that long and bytes keep arriving.
+  // `clock` must outlive the reader.
+  void onSlowProgress(const Clock& clock, std::function<void()> report) {
+    clock_ = &clock;
+    report_ = std::move(report);
+  }
 
  private:
   Stream& stream_;
   Buffer staging_;
   size_t from_ = 0, to_ = 0;  // unread bytes of staging_
+  const Clock* clock_ = nullptr;
+  std::function<void()> report_;
 };
 
 }  // namespace cairn

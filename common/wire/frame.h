@@ -14,6 +14,8 @@
 namespace cairn {
 
 inline constexpr size_t kPreambleBytes = 16;
+// A response with this id says that a frame is still arriving. No request has this id.
+inline constexpr uint64_t kProgressId = 0;
 
 struct FrameLimits {
   size_t maxHeaderBytes;
@@ -33,6 +35,10 @@ class FrameReader {
   // Bytes that were read from the stream but that next() has not consumed yet.
   [[nodiscard]] Bytes staged() const { return in_.staged(); }
   void setLimits(FrameLimits limits) { limits_ = limits; }
+  // Calls `report` repeatedly while one frame arrives slowly. See StreamReader.
+  void onSlowProgress(const Clock& clock, std::function<void()> report) {
+    in_.onSlowProgress(clock, std::move(report));
+  }
 
  private:
   StreamReader in_;

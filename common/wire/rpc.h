@@ -55,6 +55,9 @@ class RpcClient {
     // If the peer sends nothing for this long while calls are waiting for replies, the peer is
     // considered dead. The connection is then closed, and the waiting calls fail.
     Duration silenceTimeout = 5s;
+    // If true, a call's timeout starts again whenever a frame makes progress on a slow link, in
+    // either direction. This ends once the peer has answered a much younger call.
+    bool waitsForSlowLink = false;
     RpcLimits limits;
     std::function<void(const InMessage&)> onPush;  // may be empty
     // Called for every new connection, after the handshake and before the waiting calls are sent.
@@ -71,7 +74,7 @@ class RpcClient {
   //   - the Error that the peer replied with;
   //   - kUnavailable if connecting failed or the connection broke. If the request was already sent,
   //     the peer may have executed it;
-  //   - kTimeout after `timeout`;
+  //   - kTimeout after `timeout` (but see Options::waitsForSlowLink);
   //   - kInvalid if the message exceeds Options::limits.
   Task<Result<InMessage>> call(OutMessage message, Duration timeout);
   // Like call(), but uses the connection that is being set up. Only onConnect may call this.

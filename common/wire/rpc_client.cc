@@ -25,13 +25,19 @@ struct RpcClient::Connection {
   Event dead;
   Error why;
   uint64_t nextId = 1;
-  TimePoint lastHeard, waitingSince;  // waitingSince: when `pending` became non-empty
+  TimePoint lastHeard, waitingSince;      // waitingSince: when `pending` became non-empty
+  TimePoint lastSlow = TimePoint::min();  // the latest progress of a slow frame
+  uint64_t newestAnswered = 0;            // the highest id of a call that was answered
   bool pinged = false;
   bool trusted = false;  // the server has proved the key, or does not have to
 
   void send(OutMessage message) {
     out.push_back(std::move(message));
     wake.set();
+  }
+  void heard(TimePoint now) {
+    lastHeard = now;
+    pinged = false;
   }
 };
 
@@ -106,6 +112,10 @@ Task<void> RpcClient::establish() {
 }
 
 namespace {
+
+// Replies come in any order. But if a call with an id this much higher was answered, a call is
+// stuck at the peer, not in the queue of a slow link.
+constexpr uint64_t kOvertaken = 64;
 
 Identity answeredIdentity(schema::Hello::Reader hello) {
   auto answer = hello.getAnswer();
@@ -298,7 +308,13 @@ Task<Result<InMessage>> RpcClient::exchange(std::shared_ptr<Connection> conn, Ou
   if (conn->pending.empty()) conn->waitingSince = env_.reactor.now();
   conn->pending.emplace(id, &call);
   conn->send(std::move(message));
-  if (!co_await call.done.waitFor(timeout)) {
+  for (Duration left = timeout; !co_await call.done.waitFor(left);) {
+    const TimePoint now = env_.reactor.now();
+    if (options_.waitsForSlowLink && conn->lastSlow > now - timeout &&
+        conn->newestAnswered < id + kOvertaken) {
+      left = conn->lastSlow + timeout - now;
+      continue;
+    }
     conn->pending.erase(id);
     co_return fail(Errc::kTimeout, "no answer from " + options_.to.text() + " in time");
   }
@@ -307,6 +323,10 @@ Task<Result<InMessage>> RpcClient::exchange(std::shared_ptr<Connection> conn, Ou
 
 Task<void> RpcClient::readLoop(std::shared_ptr<Connection> conn) {
   FrameReader reader(*conn->stream, env_.buffers, options_.limits.frame());
+  reader.onSlowProgress(env_.reactor.clock(), [this, &conn] {
+    conn->lastSlow = env_.reactor.now();
+    conn->heard(conn->lastSlow);
+  });
   while (!conn->dead.isSet()) {
     auto in = co_await reader.next();
     if (!in) {
@@ -315,8 +335,7 @@ Task<void> RpcClient::readLoop(std::shared_ptr<Connection> conn) {
       break;
     }
     if (conn->dead.isSet()) break;  // a late frame may contradict the next connection
-    conn->lastHeard = env_.reactor.now();
-    conn->pinged = false;
+    conn->heard(env_.reactor.now());
     auto header = in->header();
     if (header.getKind() == schema::RpcHeader::Kind::PUSH) {
       if (!options_.onPush || !conn->trusted) continue;
@@ -327,8 +346,10 @@ Task<void> RpcClient::readLoop(std::shared_ptr<Connection> conn) {
       }
       continue;
     }
+    if (header.getId() == kProgressId) conn->lastSlow = conn->lastHeard;
     auto it = conn->pending.find(header.getId());
-    if (it == conn->pending.end()) continue;  // a ping's answer, or one that came too late
+    if (it == conn->pending.end()) continue;  // progress, a ping's answer, or a late answer
+    conn->newestAnswered = std::max(conn->newestAnswered, it->first);
     Call* call = it->second;
     conn->pending.erase(it);
     if (header.getStatus() != 0) {

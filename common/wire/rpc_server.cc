@@ -50,6 +50,13 @@ struct RpcServer::Conn final : RpcPeer {
     out.push_back(std::move(message));
     wake.set();
   }
+  void sendEmptyResponse(uint64_t id) {
+    ++requests;
+    OutMessage response;
+    response.header().setKind(schema::RpcHeader::Kind::RESPONSE);
+    response.header().setId(id);
+    send(std::move(response));
+  }
 };
 
 namespace {
@@ -302,6 +309,11 @@ Task<void> RpcServer::serve(std::unique_ptr<Stream> stream) {
         continue;
       }
       reader.setLimits(limits_.frame());
+      // The peer's ping waits behind a slow frame. TCP's acknowledgments cannot replace the answer,
+      // because the kernel also sends them for a stopped process.
+      reader.onSlowProgress(env_.reactor.clock(), [&conn] {
+        if (conn->out.empty()) conn->sendEmptyResponse(kProgressId);
+      });
       welcomed = true;
       count(*conn, 1);
       handler_.onConnected(*conn);
@@ -311,13 +323,10 @@ Task<void> RpcServer::serve(std::unique_ptr<Stream> stream) {
     if (!conn->proven && env_.keys != nullptr && env_.keys->required()) break;
     const auto kind = in->header().getKind();
     if (kind != schema::RpcHeader::Kind::REQUEST && kind != schema::RpcHeader::Kind::PING) break;
-    ++conn->requests;
     if (kind == schema::RpcHeader::Kind::PING) {
-      OutMessage pong;
-      pong.header().setKind(schema::RpcHeader::Kind::RESPONSE);
-      pong.header().setId(in->header().getId());
-      conn->send(std::move(pong));
+      conn->sendEmptyResponse(in->header().getId());
     } else {
+      ++conn->requests;
       conn->requestBytes += in->payload().size();
       ++conn->handlers;
       conn->idle.reset();

@@ -143,3 +143,22 @@ TEST_CASE(
   CHECK(c.count("osd zero") == 0);
   CHECK(c.read(h, end, 100) == theirs);
 }
+
+TEST_CASE("chunk io: data crosses a link on which one message takes longer than an attempt") {
+  FakeCluster c;
+  Watch watch(c);
+  for (const char* osd : {"osd1", "osd2", "osd3"}) {
+    c.world.network().link("client", osd).bytesPerSec = 250'000;
+    c.world.network().link(osd, "client").bytesPerSec = 250'000;
+  }
+  auto h = c.create("f", O_RDWR | O_DIRECT);
+  const std::string data = pattern(kMaxIoBytes, 1);
+  auto written = started(c, c.fs->write(h, 0, c.bytes(data)));
+  REQUIRE(c.world.runUntil([&] { return written->has_value(); }, 20s));
+  REQUIRE(**written);
+  auto read = started(c, c.fs->read(h, 0, kMaxIoBytes));
+  REQUIRE(c.world.runUntil([&] { return read->has_value(); }, 20s));
+  REQUIRE(**read);
+  CHECK(join(***read) == data);
+  CHECK(watch.others[c.mds.lastSession] == kMaxIoBytes / kPieceSize);
+}

@@ -33,6 +33,26 @@ OutMessage removal(uint32_t chunks) {
   return m;
 }
 
+// Answers a request with a payload of `replyBytes`. Holds a removal until `released` is set.
+struct Bulk final : RpcHandler {
+  explicit Bulk(Env& e) : env(e), released(e.reactor) {}
+  Identity identity() override { return {schema::Hello::Role::OSD, {}, 1}; }
+  Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer&) override {
+    if (request.body<schema::OsdRequest>().isRemove()) co_await released.wait();
+    OutMessage answer;
+    if (replyBytes != 0) answer.addPayload(env.buffers.zeroed(replyBytes));
+    co_return answer;
+  }
+  Env& env;
+  Event released;
+  size_t replyBytes = 0;
+};
+
+Task<void> callInto(RpcClient& client, OutMessage message, std::optional<Errc>& outcome) {
+  auto reply = co_await client.call(std::move(message), 5s);
+  outcome = reply ? Errc::kOk : reply.error().code;
+}
+
 // Sends pings forever and never reads the replies.
 Task<void> pingOnly(Env& env, size_t& sent) {
   auto stream = co_await env.network.connect({"there", 7000}, 1s);
@@ -99,6 +119,54 @@ TEST_CASE("what is beyond the limits fails by itself: the connection and its oth
   REQUIRE(fits);
   CHECK(fits->body<schema::OsdRequest>().getRemove().getChunks().size() == 120'000);
 
+  world.await(here, client.close());
+  world.await(there, server.close());
+}
+
+TEST_CASE("a slow link is not silence, and hides neither a dead peer nor a stuck call") {
+  SimWorld world(1);
+  SimNode& here = world.addNode("here");
+  SimNode& there = world.addNode("there");
+  world.network().link("here", "there").bytesPerSec = 400'000;
+  world.network().link("there", "here").bytesPerSec = 400'000;
+  Env hereEnv = here.env(), thereEnv = there.env();
+  Bulk bulk(thereEnv);
+  RpcServer server(thereEnv, bulk);
+  REQUIRE(server.start({"0.0.0.0", 7000}));
+  RpcClient::Options options;
+  options.to = {"there", 7000};
+  options.silenceTimeout = 3s;
+  options.waitsForSlowLink = true;
+  RpcClient client(hereEnv, options);
+  const auto request = [&](size_t bytes) {
+    OutMessage m;
+    m.body<schema::OsdRequest>().setPing();
+    if (bytes != 0) m.addPayload(hereEnv.buffers.zeroed(bytes));
+    return m;
+  };
+  std::optional<Errc> outcome;
+
+  SUBCASE("a request and its reply take 10 s each") {
+    bulk.replyBytes = 4 * kMiB;
+    here.spawn(callInto(client, request(4 * kMiB), outcome));
+    world.run(25s);
+    CHECK(outcome == Errc::kOk);
+  }
+  SUBCASE("the peer vanishes in the middle of a frame") {
+    here.spawn(callInto(client, request(4 * kMiB), outcome));
+    world.run(6s);
+    CHECK_FALSE(outcome);
+    world.network().cut("here", "there");
+    world.run(4s);
+    CHECK(outcome == Errc::kUnavailable);
+  }
+  SUBCASE("younger calls overtake a stuck one") {
+    here.spawn(callInto(client, removal(1), outcome));
+    for (int i = 0; i < 70; ++i) REQUIRE(*world.await(here, client.call(request(0), 5s)));
+    CHECK(*world.await(here, client.call(request(4 * kMiB), 5s)));
+    CHECK(outcome == Errc::kTimeout);
+  }
+  bulk.released.set();
   world.await(here, client.close());
   world.await(there, server.close());
 }
