@@ -11,8 +11,10 @@
 #include <cerrno>
 #include <cstring>
 #include <fstream>
+#include <utility>
 
 #include "common/base/assert.h"
+#include "common/logging/log.h"
 #include "common/reactor/clock.h"
 
 namespace cairn {
@@ -145,18 +147,21 @@ Result<void> ClusterKeys::read(const std::string& file, bool namedByServer) {
   return {};
 }
 
-void ClusterKeys::refresh() {
-  struct stat st{};
-  if (file_.empty() || ::stat(file_.c_str(), &st) != 0) return;
-  const Version now{st.st_ino, static_cast<uint64_t>(st.st_size),
-                    st.st_ctim.tv_sec * 1'000'000'000 + st.st_ctim.tv_nsec};
-  // If the file is unreadable, keep the old keys: it may be half written.
-  if (now != version_) (void)read(std::string(file_), file_ != options_.file);
-}
-
-bool ClusterKeys::known() {
-  refresh();
-  return !keys_.empty();
+void ClusterKeys::refresh(Log& log) {
+  if (file_.empty()) return;
+  Version now;
+  if (struct stat st{}; ::stat(file_.c_str(), &st) == 0)
+    now = {st.st_ino, static_cast<uint64_t>(st.st_size),
+           st.st_ctim.tv_sec * 1'000'000'000 + st.st_ctim.tv_nsec};
+  const bool changed = std::exchange(version_, now) != now;
+  // A failure may end without a change of the file, for example a lack of descriptors.
+  if (!changed && whyOutdated_.empty()) return;
+  auto loaded = read(std::string(file_), file_ != options_.file);
+  whyOutdated_ = loaded ? "" : loaded.error().message;
+  if (loaded)
+    log.info("key file reloaded", {{"file", file_}, {"keys", keys_.size()}});
+  else if (changed)
+    log.warning("key file not reloaded: the old keys stay valid", {{"reason", whyOutdated_}});
 }
 
 bool ClusterKeys::required() {

@@ -64,7 +64,13 @@ class ClusterKeys {
   // key is already loaded. The file must belong to root or to this process's user.
   Result<void> adopt(const std::string& file);
 
-  [[nodiscard]] bool known();
+  // Reads the key file again if it has changed. If that fails, the old keys stay valid, because the
+  // file may be half written. The failure is logged once for each version of the file.
+  void refresh(Log& log);
+  // Why the latest refresh() kept the old keys; empty if the keys are those of the file.
+  [[nodiscard]] const std::string& whyOutdated() const { return whyOutdated_; }
+
+  [[nodiscard]] bool known() const { return !keys_.empty(); }
   // True if this process refuses peers that do not prove they have the key.
   [[nodiscard]] bool required();
   // Records that a server has proved the key. `required` is true if that server refuses peers
@@ -100,11 +106,11 @@ class ClusterKeys {
     bool operator==(const Version&) const = default;
   };
   Result<void> read(const std::string& file, bool namedByServer);
-  void refresh();
 
   Options options_;
   std::string file_;  // the file that was read
-  Version version_;
+  Version version_;   // at the latest attempt to read it; zero if it was missing
+  std::string whyOutdated_;
   std::vector<Secret> keys_;
   bool met_ = false, demanded_ = false;
 };

@@ -208,7 +208,7 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
                        {{"peer", options_.to.text()}, {"reason", why}});
     co_return co_await exchange(conn, helloMessage(h.client, nullptr, {}), timeout);
   }
-  (void)keys->known();  // reloads the key file if it has changed
+  keys->refresh(env_.log);
   auto matching = provenBy(challenge, h, *keys);
   if (!matching && !h.encrypt) {
     // In a container, two processes may see different boot ids. With `encrypt`, the proof does not
@@ -218,11 +218,18 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
     if (!reply && reply.error().code != Errc::kPermission) co_return fail(reply.error());
     if (reply) matching = provenBy(reply->body<schema::Hello>(), h, *keys);
   }
+  if (!matching && !keys->whyOutdated().empty())
+    co_return distrust(
+        "this server's key differs from the old key that this process still uses, "
+        "because it cannot reload " +
+        keys->whyOutdated());
   if (!matching)
     co_return distrust("this server's key differs from " + keys->file() +
                        ", or another program relays its answers. Copy the key file of the "
                        "cluster's machines (on the server: " +
-                       file + "), and check the address");
+                       file +
+                       "), and check the address. If the files are the same, look for \"key file "
+                       "not reloaded\" in the server's log");
   keys->met(h.required);
   conn->trusted = !h.encrypt;
   if (h.encrypt) {

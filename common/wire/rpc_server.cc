@@ -268,6 +268,7 @@ Task<void> RpcServer::serve(std::unique_ptr<Stream> stream) {
   FrameReader plain(*conn->stream, env_.buffers, RpcLimits::kHello);
   std::optional<FrameReader> encrypted;
   if (env_.keys != nullptr && env_.keys->known()) {
+    env_.keys->refresh(env_.log);
     auto first = co_await plain.peek();
     if (first && *first == kTlsFirstByte) {
       co_await openTls(*conn, plain.staged());

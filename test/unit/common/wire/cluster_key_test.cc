@@ -205,7 +205,9 @@ TEST_CASE("a key file that a server named is not read again once another user ow
   const auto before = keys.tlsSecrets().front().key;
   keyFile(dir, "key", "# longer\n" + keyLine('b'));
   REQUIRE(::chown(file.c_str(), 4321, 4321) == 0);
-  CHECK(keys.known());
+  SimWorld world(1);
+  keys.refresh(world.addNode("here").log());
+  CHECK(keys.whyOutdated().contains("another user"));
   CHECK(keys.tlsSecrets().front().key == before);
 }
 
@@ -309,6 +311,33 @@ TEST_CASE("a key is replaced machine by machine") {
     CHECK(callOnce(world, client, {"server", 7000}));
   }
   CHECK(echo.handled == 5);
+  world.await(server.node, rpc.close());
+}
+
+TEST_CASE("a key file that cannot be reloaded is reported once for each version") {
+  ScratchDir dir;
+  const std::string ofServer = keyFile(dir, "server", keyLine('a'));
+  const std::string ofClient = keyFile(dir, "client", keyLine('a'));
+  SimWorld world(1);
+  End server(world, "server", ofServer), client(world, "client", ofClient);
+  Echo echo;
+  RpcServer rpc(server.env, echo);
+  REQUIRE(rpc.start({"0.0.0.0", 7000}));
+  const auto warningsAfterTwoCalls = [&] {
+    for (int i = 0; i < 2; ++i) CHECK(callOnce(world, client, {"server", 7000}));
+    return timesLogged(world, "key file not reloaded");
+  };
+  keyFile(dir, "server", "half written");
+  CHECK(warningsAfterTwoCalls() == 1);
+  REQUIRE(::unlink(ofServer.c_str()) == 0);
+  CHECK(warningsAfterTwoCalls() == 2);
+
+  keyFile(dir, "server", keyLine('b'));
+  keyFile(dir, "client", "# new\n" + keyLine('b'));
+  REQUIRE(::chmod(ofClient.c_str(), 0644) == 0);
+  refused(callOnce(world, client, {"server", 7000}), Errc::kPermission, "other users can read");
+  REQUIRE(::chmod(ofClient.c_str(), 0600) == 0);
+  CHECK(warningsAfterTwoCalls() == 3);
   world.await(server.node, rpc.close());
 }
 
