@@ -274,16 +274,19 @@ std::string milliseconds(Duration d) {
   return std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(d).count()) + " ms";
 }
 
-Error connectError(const Endpoint& to, int err, Duration timeout) {
-  std::string what = "cannot connect to " + to.text();
+// `what`, followed by the reason why connectOnce() failed with `err`.
+std::string connectFailure(const std::string& what, int err, Duration timeout) {
+  if (err == ETIME || err == ETIMEDOUT) return what + ": no answer within " + milliseconds(timeout);
+  return errnoError(err, what).message;
+}
+
+Error connectError(const std::string& what, int err) {
   if (err == ETIME || err == ETIMEDOUT)
-    return Error(Errc::kTimeout, what + ": no answer within " + milliseconds(timeout) +
-                                     ". Check the address, and that no firewall drops it");
-  Error e = errnoError(err, what);
-  e.code = Errc::kUnavailable;
+    return Error(Errc::kTimeout, what + ". Check the address, and that no firewall drops it");
   if (err == ECONNREFUSED)
-    e.message += ". Nothing listens there: check the address, start the daemon";
-  return e;
+    return Error(Errc::kUnavailable,
+                 what + ". Nothing listens there: check the address, start the daemon");
+  return Error(Errc::kUnavailable, what);
 }
 
 }  // namespace
@@ -299,24 +302,36 @@ Task<Result<std::unique_ptr<Stream>>> UringNetwork::connect(Endpoint to, Duratio
     CO_TRY(found);
     addresses = std::move(*found);
   }
-  TimePoint until = reactor_.now() + timeout;
-  int err = EADDRNOTAVAIL;
-  for (const auto& address : addresses) {
+  co_return co_await connectToAny(std::move(to), std::move(addresses), timeout);
+}
+
+Task<Result<std::unique_ptr<Stream>>> UringNetwork::connectToAny(
+    Endpoint to, std::vector<SocketAddress> addresses, Duration timeout) {
+  const TimePoint until = reactor_.now() + timeout;
+  std::string failures = "cannot connect to " + to.text();
+  int firstErr = 0;  // the resolver puts the likeliest address first
+  for (size_t i = 0; i < addresses.size(); ++i) {
+    const SocketAddress& address = addresses[i];
+    const Duration left = i == 0 ? timeout : std::max(until - reactor_.now(), Duration::zero());
+    const Duration share = left / static_cast<int64_t>(addresses.size() - i);
     FdGuard fd(::socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
-    if (fd.get() < 0) {
-      err = errno;
-      continue;
+    int err = errno;
+    if (fd.get() >= 0) {
+      tuneStream(fd.get());
+      err = -co_await connectOnce(reactor_, fd.get(), address, reactor_.now() + share);
     }
-    tuneStream(fd.get());
-    err = -co_await connectOnce(reactor_, fd.get(), address, until);
     if (err == 0 && connectedToItself(fd.get())) err = ECONNREFUSED;
     if (err == 0) {
       std::string peer = addressOf(fd.get(), &::getpeername);  // 0.0.0.0 connects to 127.0.0.1
       if (peer.empty()) peer = address.endpoint().text();
       co_return std::make_unique<UringStream>(reactor_, fd.release(), std::move(peer));
     }
+    if (i == 0) firstErr = err;
+    if (const std::string host = address.endpoint().host; host != to.host || i != 0)
+      failures += (i == 0 ? " at " : "; at ") + host;
+    failures = connectFailure(failures, err, share);
   }
-  co_return fail(connectError(to, err, timeout));
+  co_return fail(connectError(failures, firstErr));
 }
 
 Result<std::unique_ptr<Listener>> UringNetwork::listen(Endpoint at) {

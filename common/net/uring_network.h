@@ -3,8 +3,8 @@
 // UringNetwork.
 //
 // connect() tries the addresses of a name in the resolver's order until one address answers.
-// `timeout` limits the total time of these attempts. It does not limit the name look-up, which runs
-// on the reactor's thread pool.
+// Each attempt gets an equal share of what is left of `timeout`, so a silent address does not hide
+// the others. `timeout` does not limit the name look-up, which runs on the reactor's thread pool.
 //
 // Streams use TCP_NODELAY: callers write each message whole, so waiting for more bytes gains
 // nothing. Streams also use keepalive, which detects within a minute that the peer's machine has
@@ -16,11 +16,17 @@
 
 namespace cairn {
 
+struct SocketAddress;
+
 class UringNetwork final : public Network {
  public:
   explicit UringNetwork(UringReactor& reactor) : reactor_(reactor) {}
 
   Task<Result<std::unique_ptr<Stream>>> connect(Endpoint to, Duration timeout) override;
+  // The part of connect() after the look-up of `to`. An error names each address and its failure.
+  Task<Result<std::unique_ptr<Stream>>> connectToAny(Endpoint to,
+                                                     std::vector<SocketAddress> addresses,
+                                                     Duration timeout);
   // Call this only at start-up, because it can block the thread in two cases:
   //   - `at` has a host name instead of the usual numeric address. The call waits for the look-up.
   //   - The port is in use. The call retries for up to a second, because a process that was just

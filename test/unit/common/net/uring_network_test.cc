@@ -13,6 +13,7 @@
 #include <string>
 
 #include "common/base/buffer.h"
+#include "common/net/socket_address.h"
 #include "test/unit/common/reactor/make_reactor.h"
 
 using namespace cairn;
@@ -287,6 +288,18 @@ TEST_CASE("connecting to someone who does not answer ends at the timeout") {
     auto none = co_await f.network.connect(f.at, 0ms);
     REQUIRE_FALSE(none);
     CHECK(none.error().code == Errc::kTimeout);
+
+    // A silent address of a name leaves time for the next one.
+    const Endpoint name{"name", 1};
+    std::vector<SocketAddress> both(2);
+    REQUIRE(literalAddress(full, both[0]));
+    REQUIRE(literalAddress(f.at, both[1]));
+    CHECK(co_await f.network.connectToAny(name, both, 600ms));
+    f.listener->close();
+    auto neither = co_await f.network.connectToAny(name, both, 100ms);
+    REQUIRE_FALSE(neither);
+    CHECK(neither.error().message.contains(
+        "name:1 at 127.0.0.1: no answer within 50 ms; at 127.0.0.1: "));
   };
   NetFixture f;
   sockaddr_in at{};
