@@ -10,6 +10,18 @@ constexpr Duration kSilence = 3s;
 // The MDS marks a dead OSD as down much sooner.
 constexpr Duration kUnreached = 10s;
 constexpr Duration kRemembered = 1min;
+
+// Another OSD would answer that our map is stale, and the request would be retried for ever.
+Task<Result<void>> verifyOsd(RpcClient& client, OsdId expected) {
+  const Identity& peer = client.peerIdentity();
+  const bool isOsd = peer.role == schema::Hello::Role::OSD;
+  if (isOsd && peer.peer == expected.value) co_return Result<void>{};
+  const std::string found = isOsd ? "osd." + std::to_string(peer.peer) : "another daemon";
+  co_return fail(Errc::kUnavailable, client.endpoint().text() + ": " + found +
+                                         " answers there, not osd." +
+                                         std::to_string(expected.value) +
+                                         ". Check osd.advertise, and /etc/hosts on this machine");
+}
 }  // namespace
 
 void OsdLinks::identify(Uuid cluster, uint64_t session) {
@@ -40,6 +52,7 @@ Result<std::shared_ptr<RpcClient>> OsdLinks::to(const OsdEntry& osd) {
   options.self = self_;
   options.silenceTimeout = kSilence;
   options.waitsForSlowLink = true;
+  options.onConnect = [id = osd.id](RpcClient& client) { return verifyOsd(client, id); };
   link = {.addr = osd.addr, .client = std::make_shared<RpcClient>(env_, std::move(options))};
   return link.client;
 }

@@ -162,3 +162,18 @@ TEST_CASE("chunk io: data crosses a link on which one message takes longer than 
   CHECK(join(***read) == data);
   CHECK(watch.others[c.mds.lastSession] == kMaxIoBytes / kPieceSize);
 }
+
+TEST_CASE("chunk io: an address at which another OSD answers is reported, and gets no request") {
+  FakeCluster c;
+  Watch watch(c);
+  for (auto& [id, osd] : c.mds.map.osds)
+    osd.addr = "osd" + std::to_string(id.value % FakeCluster::kOsds + 1) + ":7000";
+  c.remount();
+  auto h = c.create("f", O_RDWR | O_DIRECT);
+  auto written = started(c, c.fs->write(h, 0, c.bytes(pattern(4096, 1))));
+  c.world.run(15s);
+  CHECK_FALSE(written->has_value());
+  CHECK(watch.writes.empty());
+  CHECK(c.world.logText().contains("an OSD is up but unreachable"));
+  CHECK(c.world.logText().contains("answers there, not osd."));
+}
