@@ -22,6 +22,7 @@ namespace cairn {
 namespace {
 
 constexpr std::string_view kMark = "cairn1:";
+constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";  // UTF-8
 constexpr size_t kMaxKeys = 2;
 constexpr size_t kMaxFileBytes = 4096;
 
@@ -38,9 +39,11 @@ Result<std::vector<Secret>> parseKeys(const std::string& file, const std::string
                                     "one for a new cluster: cairn key new FILE");
   };
   std::vector<Secret> keys;
-  for (size_t at = 0; at < text.size();) {
+  for (size_t at = text.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0;
+       at < text.size();) {
     const size_t end = std::min(text.find('\n', at), text.size());
-    const std::string_view line = std::string_view(text).substr(at, end - at);
+    std::string_view line = std::string_view(text).substr(at, end - at);
+    line = line.substr(0, line.find_last_not_of(" \t\r") + 1);
     at = end + 1;
     if (line.empty() || line[0] == '#') continue;
     if (!line.starts_with(kMark) || line.size() != kMark.size() + 2 * kSecretBytes)
@@ -132,7 +135,9 @@ Result<void> ClusterKeys::read(const std::string& file, bool namedByServer) {
     return fail(Errc::kInvalid, file + ": too large for a key file");
   if ((st.st_mode & (S_IWGRP | S_IRWXO)) != 0)
     return fail(Errc::kPermission,
-                file + ": other users can read or change this key; run: chmod 640 " + file);
+                file + ": other users can read or change this key; run: chmod 640 " + file +
+                    ", and give it the group of the daemons (with the packages: chgrp cairn " +
+                    file + ")");
   if (namedByServer && st.st_uid != 0 && st.st_uid != ::geteuid())
     return fail(Errc::kPermission, file +
                                        ": this key belongs to another user, and its path came from "

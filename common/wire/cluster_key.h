@@ -3,9 +3,10 @@
 // thread. The object must outlive every RpcClient and RpcServer that uses it (through Env::keys).
 //
 // A key file is text and holds one or two keys. Each key is one line: "cairn1:" followed by 64
-// hexadecimal digits. Lines that begin with "#" are comments. If the file has two keys, a peer
-// needs only one of them. So an old and a new key can both be valid while the key is replaced,
-// machine by machine. The file is read again when it has changed.
+// hexadecimal digits. Lines that begin with "#" are comments. A UTF-8 byte order mark, and blanks
+// or CR at the end of a line, are ignored. If the file has two keys, a peer needs only one of them.
+// So an old and a new key can both be valid while the key is replaced, machine by machine. The file
+// is read again when it has changed.
 #pragma once
 
 #include <array>

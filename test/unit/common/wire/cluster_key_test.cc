@@ -179,7 +179,13 @@ TEST_CASE("a key file is read whole or refused with the reason") {
   };
   CHECK(outcome("# a comment\n" + keyLine('a')));
   CHECK(outcome(keyLine('a') + keyLine('b')));
+  const std::string bare = "cairn1:" + std::string(2 * kSecretBytes, 'a');
+  CHECK(outcome("# a comment\r\n\r\n" + bare + "\r\n"));
+  CHECK(outcome(bare + " \t\n  \n"));
+  CHECK(outcome("\xef\xbb\xbf" + bare));
+  refused(outcome(bare + " a"), Errc::kInvalid, "not a Cairn key file");
   CHECK(outcome(keyLine('a'), 0640));
+  refused(outcome(keyLine('a'), 0644), Errc::kPermission, "chgrp cairn");
   refused(outcome(keyLine('a'), 0644), Errc::kPermission, "chmod 640");
   refused(outcome(keyLine('a'), 0660), Errc::kPermission, "chmod 640");
   refused(outcome(""), Errc::kInvalid, "no key");
