@@ -5,6 +5,7 @@
 #include "common/daemon/daemon.h"
 #include "common/logging/log.h"
 #include "common/reactor/uring_reactor.h"
+#include "mds/server/backups.h"
 #include "mds/server/data_directory.h"
 #include "mds/server/inspect.h"
 #include "mds/server/mds.h"
@@ -109,6 +110,14 @@ Task<Result<int>> run(Daemon& daemon) {
   CO_TRY(directory);
   const bool fresh = directory->fresh();
   if (fresh) {
+    // The dumps show that a cluster exists: its disk was replaced, or is not mounted.
+    if (const std::string& dumps = options->server.backup.directory;
+        holdsDumps(daemon.env().kv.files(), dumps))
+      co_return fail(Errc::kNotFound,
+                     options->directory + ": the metadata is missing, but " + dumps +
+                         " holds dumps; put it back, or restore the newest dump: cairn mds restore "
+                         "FILE --config FILE. To start a new cluster, move the dumps away or set "
+                         "mds.backup to another directory");
     // Check that the address can be bound before creating anything.
     auto probe = daemon.env().network.listen(options->listen);
     CO_TRY(probe);

@@ -60,6 +60,15 @@ std::vector<Backup> outdated(std::vector<Backup> all, uint64_t bytes) {
   return gone;
 }
 
+bool holdsDumps(leveldb::Env& files, const std::string& directory) {
+  std::vector<std::string> names;
+  static_cast<void>(files.GetChildren(directory, &names));  // fails if it is missing
+  return std::ranges::any_of(names, [&](const std::string& name) {
+    return isBackupName(name) ||
+           (name.ends_with(kSuffix) && readDumpInfo(files, directory + "/" + name));
+  });
+}
+
 Backups::Backups(Env& env, StateMachine& state, BackupOptions options)
     : env_(env),
       state_(state),
@@ -140,12 +149,14 @@ Task<Result<Backup>> Backups::makeAlone() {
 Task<Result<std::vector<Backup>>> Backups::list(std::string after) {
   leveldb::Env& files = env_.kv.files();
   const std::string now = backupName(env_.reactor.wallNow());
+  const Uuid cluster = state_.map().cluster;
   std::vector<Backup> all;
   co_await offloaded(env_.reactor, [&] {
     std::vector<std::string> names;
     static_cast<void>(files.GetChildren(options_.directory, &names));  // fails if it is missing
     for (std::string& name : names) {
       if (!isBackupName(name) || name <= after || name > now) continue;
+      if (auto info = readDumpInfo(files, at(name)); !info || info->cluster != cluster) continue;
       uint64_t bytes = 0;
       if (files.GetFileSize(at(name), &bytes).ok()) all.push_back({std::move(name), bytes});
     }

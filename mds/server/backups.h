@@ -32,6 +32,9 @@ struct Backup {
 // the oldest of them are deleted too. The newest dump is always kept.
 std::vector<Backup> outdated(std::vector<Backup> all, uint64_t bytes);
 
+// True if `directory` holds a dump of any cluster, also one that was named by hand. Blocks.
+bool holdsDumps(leveldb::Env& files, const std::string& directory);
+
 class Backups {
  public:
   // `env` and `state` must outlive this object.
@@ -56,7 +59,8 @@ class Backups {
  private:
   Task<Result<Backup>> makeAlone();
   // The dumps that count for the schedule and may be deleted, sorted, with names above `after`.
-  // Leaves out files that were named by hand, and names that are dated in the future.
+  // Leaves out files that were named by hand, names that are dated in the future, and files whose
+  // header is unreadable or names another cluster.
   Task<Result<std::vector<Backup>>> list(std::string after);
   Task<void> prune();
   void note(const Result<Backup>& made);

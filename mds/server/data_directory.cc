@@ -150,7 +150,8 @@ Result<void> DataDirectory::checkEmpty() const {
       return fail(Errc::kNotFound, path_ +
                                        ": the metadata is missing, only dumps of it are left; put "
                                        "it back, or restore the newest dump: cairn mds restore "
-                                       "FILE");
+                                       "FILE. To start a new cluster, move the directory backup "
+                                       "away");
     else if (entry.path().filename() != "lock" && entry.path().filename() != "lost+found")
       return fail(Errc::kInvalid, path_ + ": holds something else (" +
                                       entry.path().filename().string() +

@@ -4,7 +4,7 @@ import os
 import shutil
 import subprocess
 
-from harness import CAIRN, CAIRN_MDS, Cluster, check, say, write
+from harness import CAIRN, CAIRN_MDS, Cluster, check, say, sh, write
 
 # What a start writes without changing the metadata: who uses the directory, and LevelDB's diary.
 NOTES = {"lock", "LOCK", "LOG", "LOG.old"}
@@ -70,6 +70,16 @@ with Cluster("metadata_files", osds=1, replicas=1, osd_size="512MiB") as c:
         refused(path, word)
         check(not os.path.exists(path), f"{path} is not made anew")
         os.rename(aside, path)
+
+    say("with a new disk for the metadata, and the dumps on another")
+    new_disk = f"{c.root}/new_disk"
+    os.mkdir(new_disk)
+    settings = [f"--set=mds.{s}" for s in (f"data={new_disk}", f"backup={c.data}/backup", "listen=127.0.0.1:0", "metrics_listen=",
+                                           "log_bytes=16MiB")]
+    started = subprocess.run([CAIRN_MDS, *settings], capture_output=True, text=True, timeout=20, check=False)
+    check(started.returncode == 1 and "cairn mds restore" in started.stderr and "new cluster" in started.stderr, f"refused: {started}")
+    check(not os.listdir(new_disk), "no cluster is made")
+    sh([CAIRN_MDS, *settings, "--restore", f"{c.data}/backup/{max(os.listdir(f'{c.data}/backup'))}"])
 
     say("with the metadata of another cluster")
     os.rename(mds, aside)

@@ -141,3 +141,12 @@ TEST_CASE("backups: a dump that is named by hand or dated in the future is left 
     rig.checkLeftAlone(name, rig.read(rig.names().front()));
   }
 }
+
+TEST_CASE("backups: the dump of another cluster is left alone") {
+  std::string foreign;
+  {
+    DumpingRig other(Uuid{77, 78});
+    foreign = other.read(other.names().front());
+  }
+  DumpingRig().checkLeftAlone("2020-01-01T00-00-00Z.dump", foreign);
+}
