@@ -1,12 +1,17 @@
 #include "mds/audit/archive.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "leveldb/env.h"
 
 namespace cairn::mds {
 namespace {
 constexpr int64_t kFileSpanUs = 24ll * 3600 * 1'000'000;
+// Expiry allows for a clock that is wrong for at most this long.
+constexpr int64_t kWrongClockUs = 24ll * 3600 * 1'000'000;
+// Expiry looks past this many files with a wrong date. To date a file, all its headers are read.
+constexpr int kMostMisdatedFiles = 16;
 constexpr size_t kMostSearchProblems = 100;
 }  // namespace
 
@@ -201,18 +206,46 @@ Result<void> AuditArchive::searchFile(uint64_t file, AuditSearch& search) {
   return outcome;
 }
 
+// The time of the newest record. A file without a readable block is as old as the next one.
+// Requires: `file` is not the newest file.
+int64_t AuditArchive::endOf(uint64_t file) {
+  const int64_t newestUs = dated(file).newestUs;
+  return newestUs != INT64_MIN ? newestUs : dated(all_.upper_bound(file)->first).oldestUs;
+}
+
 uint64_t AuditArchive::firstToKeep(uint64_t bytes, int64_t oldestUs) {
   if (all_.empty()) return 0;
   uint64_t total = 0;
   for (const auto& [first, file] : all_) total += file.bytes;
+  const auto newest = std::prev(all_.end());
   auto kept = all_.begin();
-  for (; std::next(kept) != all_.end(); total -= kept++->second.bytes) {
-    // A file without a readable block is as old as the next one.
-    const int64_t newestUs = dated(kept->first).newestUs;
-    const int64_t endUs = newestUs != INT64_MIN ? newestUs : dated(std::next(kept)->first).oldestUs;
-    if (total <= bytes && endUs >= oldestUs) break;
+  while (kept != newest && (total > bytes || endOf(kept->first) < oldestUs))
+    total -= kept++->second.bytes;
+  // Old files behind `kept` mean that its date is too late, or that theirs are too early. The
+  // latter is ruled out if they span more time than a clock is wrong.
+  int young = 0;
+  int64_t oldSinceUs = INT64_MAX;
+  for (auto file = kept; file != newest && young <= kMostMisdatedFiles; ++file) {
+    const int64_t endUs = endOf(file->first);
+    if (endUs >= oldestUs) {
+      ++young;
+      oldSinceUs = INT64_MAX;
+      continue;
+    }
+    oldSinceUs = std::min(oldSinceUs, endUs);
+    if (endUs - kWrongClockUs >= oldSinceUs) kept = std::next(file);
   }
   return kept == all_.begin() ? 0 : kept->first;
+}
+
+// A clock that has been wrong for less than a day has written no record that looks a day old.
+int64_t AuditArchive::confirmedTime(int64_t nowUs) {
+  for (uint64_t file : all_ | std::views::keys | std::views::reverse) {
+    const int64_t beginUs = dated(file).oldestUs;
+    if (beginUs > nowUs - kWrongClockUs) continue;
+    return beginUs >= nowUs - kWrongClockUs - kFileSpanUs ? nowUs : beginUs;
+  }
+  return nowUs;
 }
 
 Result<void> AuditArchive::removeBefore(uint64_t first) {

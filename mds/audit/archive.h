@@ -65,9 +65,12 @@ class AuditArchive {
   Result<Listing> list();
   // Finds the files that have expired. Returns the number of the first record to keep, or 0 if no
   // file has expired. Files expire oldest first, until the remaining files total at most `bytes`. A
-  // file also expires if its newest record is older than the time `oldestUs`. The newest file never
-  // expires.
+  // file also expires if its newest record is older than the time `oldestUs`, or if later files
+  // that span a day are: its own date is then wrong. The newest file never expires.
   uint64_t firstToKeep(uint64_t bytes, int64_t oldestUs);
+  // Returns `nowUs`, unless the files show that the date jumped ahead within the last day. Then
+  // returns a time from before the jump. A long time without records looks like a jump.
+  int64_t confirmedTime(int64_t nowUs);
   Result<void> removeBefore(uint64_t first);
 
  private:
@@ -81,6 +84,7 @@ class AuditArchive {
   // As a side effect, stores the times of the file's oldest and newest record in `all_`.
   Result<audit::FileLayout> layoutOf(uint64_t file);
   const TrailFile& dated(uint64_t file);
+  int64_t endOf(uint64_t file);
   Result<void> searchFile(uint64_t file, AuditSearch& search);
   Result<void> cutTail();
 

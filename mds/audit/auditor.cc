@@ -12,6 +12,7 @@ namespace cairn::mds {
 namespace {
 
 constexpr Duration kTendInterval = 1s;
+constexpr Duration kClockJump = 1h;
 constexpr uint64_t kRecordsPerBlock = 2048;
 constexpr uint32_t kNamesAtOnce = 512;
 constexpr int kSearchSteps = 16;
@@ -44,6 +45,8 @@ Auditor::Auditor(Env& env, StateMachine& state, Proposer& proposer, std::string 
       tending_(env.reactor),
       usingFiles_(env.reactor),
       archive_(env.kv.files(), directory_, trailFileBytes(options_)),
+      steadySince_(env.reactor.now()),
+      steadySinceWall_(env.reactor.wallNow()),
       stopped_(env.reactor),
       scope_(env.reactor) {}
 
@@ -169,19 +172,41 @@ Task<Result<void>> Auditor::sealAll() {
   co_return co_await tend(true);
 }
 
+bool Auditor::clockIsSteady() {
+  const TimePoint now = env_.reactor.now();
+  const WallNs wall = env_.reactor.wallNow();
+  if (std::chrono::abs(Duration(wall - steadySinceWall_) - (now - steadySince_)) > kClockJump) {
+    steadySince_ = now;
+    steadySinceWall_ = wall;
+  }
+  return now - steadySince_ >= options_.clockTrustedAfter;
+}
+
+Task<uint64_t> Auditor::firstToKeep() {
+  const uint64_t nearlyFull = options_.spaceBytes - trailFileBytes(options_);
+  uint64_t room = nearlyFull;
+  // Other files that fill the disk must not wipe out the whole trail.
+  if (const uint64_t lacking = co_await shortfall(); lacking != 0)
+    room = std::min(room, std::max(options_.reserveBytes,
+                                   listing_.totalBytes - std::min(listing_.totalBytes, lacking)));
+  if (options_.refuseWhenFull) room = UINT64_MAX;
+  const bool steady = clockIsSteady();
+  const int64_t nowUs = env_.reactor.wallNow() / 1000, keepUs = options_.keep / 1us;
+  co_return co_await onFiles([&] {
+    const uint64_t byClock = archive_.firstToKeep(room, nowUs - keepUs);
+    if (byClock == 0 || steady) return byClock;
+    // The clock may be wrong. A full trail cannot wait to find out, but loses only what it must.
+    const uint64_t forRoom = std::min(byClock, archive_.firstToKeep(nearlyFull, INT64_MIN));
+    return std::max(forRoom, archive_.firstToKeep(room, archive_.confirmedTime(nowUs) - keepUs));
+  });
+}
+
 Task<Result<void>> Auditor::tend(bool sealing) {
   auto turn = co_await tending_.lock();
   CO_TRY(co_await env_.disk.makeDirectory(directory_));  // it may have been removed
   Result<void> written = co_await archive(false);
   CO_TRY(co_await list());
-  uint64_t room = options_.spaceBytes - trailFileBytes(options_);
-  // Other files that fill the disk must not wipe out the whole trail.
-  if (const uint64_t lacking = co_await shortfall(); lacking != 0)
-    room = std::min(room, std::max(options_.reserveBytes,
-                                   listing_.totalBytes - std::min(listing_.totalBytes, lacking)));
-  const int64_t oldestUs = env_.reactor.wallNow() / 1000 - options_.keep / 1us;
-  const uint64_t first = co_await onFiles(
-      [&] { return archive_.firstToKeep(options_.refuseWhenFull ? UINT64_MAX : room, oldestUs); });
+  const uint64_t first = co_await firstToKeep();
   expiredBefore_ = std::max(expiredBefore_, first);
   // A seal announces the new beginning before files go: otherwise they would count as missing.
   // Only a full disk reverses the order.

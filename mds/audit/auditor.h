@@ -63,6 +63,10 @@ class Auditor {
   // missing, or 0 if there is enough free space.
   Task<uint64_t> shortfall();
   Task<Result<void>> tend(bool sealing);
+  // True if the wall clock has not jumped for AuditOptions::clockTrustedAfter. Call regularly.
+  bool clockIsSteady();
+  // Like AuditArchive::firstToKeep(), for the limits of space and age.
+  Task<uint64_t> firstToKeep();
   Task<Result<void>> archive(bool all);
   Task<Result<void>> seal(uint64_t first);
   Task<Result<audit::Digest>> sealingKey();
@@ -87,6 +91,9 @@ class Auditor {
   std::string problem_;  // why the last write of the files failed
   std::string fillProblem_;
   uint64_t expiredBefore_ = 0;  // number of the first record to keep; goes into the next seal
+  // Both clocks at the start, or after the last jump of the wall clock.
+  TimePoint steadySince_;
+  WallNs steadySinceWall_;
   bool started_ = false;
   Event stopped_;
   TaskScope scope_;

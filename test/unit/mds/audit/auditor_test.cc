@@ -32,7 +32,7 @@ class AuditedWorld {
   }
 
   void start() {
-    node = &world.addNode("mds");
+    node = &world.addNode("mds", {.wallOffset = clockAhead});
     mds = done(*node, Mds::start(env_.emplace(node->env()), options));
   }
   void end() {
@@ -41,6 +41,14 @@ class AuditedWorld {
     CHECK(world.await(*node, mds->stop()));
     mds.reset();
     world.kill(*node);
+  }
+  // Restarts the MDS with that clock, and makes some records. Returns the first that is kept.
+  uint64_t liveAt(Duration ahead) {
+    end();
+    clockAhead = ahead;
+    start();
+    doWork(2);
+    return checkFiles().first;
   }
   auto beginWork(int count) { return client_.start(work(count)); }
   void doWork(int count) { done(client_, work(count)); }
@@ -70,6 +78,7 @@ class AuditedWorld {
 
   sim::SimWorld world;
   MdsOptions options;
+  Duration clockAhead{};
   sim::SimNode* node = nullptr;
   std::unique_ptr<Mds> mds;
 
@@ -163,6 +172,79 @@ TEST_CASE("auditor: old records expire, after a file has received each of them o
   CHECK(verdict.first > 60);
   CHECK(std::ranges::count(w.volume().find("mds/audit/copy")->bytes, '\n') ==
         static_cast<ptrdiff_t>(verdict.last));
+}
+
+constexpr Duration kDay = 24h;
+
+TEST_CASE("auditor: a clock that is years ahead for some hours costs no record") {
+  AuditedWorld w(4);
+  for (int day : {0, 2, 4}) REQUIRE(w.liveAt(day * kDay) == 1);
+  SUBCASE("at two starts") {
+    CHECK(w.liveAt(730 * kDay) == 1);
+    CHECK(w.liveAt(730 * kDay + 20h) == 1);
+  }
+  SUBCASE("at each start, until it is corrected") {
+    for (Duration at : {4 * kDay, 5 * kDay + 12h}) {
+      CHECK(w.liveAt(at + 730 * kDay) == 1);
+      w.node->reactor().simClock().setWallOffset(at);
+      w.doWork(2);
+    }
+  }
+  SUBCASE("in a server that has trusted its clock") {
+    w.options.server.audit.clockTrustedAfter = 10s;
+    w.liveAt(4 * kDay);
+    w.world.run(15s);
+    w.node->reactor().simClock().setWallOffset(730 * kDay);
+    w.doWork(2);
+    CHECK(w.checkFiles().first == 1);
+  }
+  CHECK(w.liveAt(6 * kDay) == 1);
+}
+
+TEST_CASE("auditor: records expire a day after a long outage") {
+  AuditedWorld w(5);
+  w.options.server.audit.clockTrustedAfter = 10s;
+  w.liveAt(0s);
+  const uint64_t last = w.mds->state().trail().last();
+  w.liveAt(730 * kDay);
+  SUBCASE("in one run") {
+    w.world.run(15s);
+  }
+  SUBCASE("in short runs") {
+    w.liveAt(731 * kDay + 1h);
+  }
+  CHECK(w.checkFiles().first > last);
+}
+
+TEST_CASE("auditor: a file with a wrong date neither stops expiry nor hastens it") {
+  for (int wrong : {730, 9, -730}) {
+    CAPTURE(wrong);
+    AuditedWorld w(6);
+    w.options.server.audit.keep = 10 * kDay;
+    for (int life = 0; life < 10; ++life) w.liveAt(wrong * kDay);  // several files
+    for (int day : {0, 2}) CHECK(w.liveAt(day * kDay) == 1);
+    const uint64_t last = w.mds->state().trail().last();
+    for (int day : {4, 6, 15}) w.liveAt(day * kDay);
+    CHECK(w.liveAt(16 * kDay + 1h) > last);
+  }
+}
+
+TEST_CASE("auditor: a full trail gets room at once when it is to keep less") {
+  AuditedWorld w(7);
+  w.doWork(150);
+  w.options.server.audit.refuseWhenFull = true;
+  w.options.server.audit.spaceBytes = 16 * kKiB;
+  w.end();
+  w.clockAhead = 5 * kDay;
+  w.start();
+  REQUIRE(w.checkFiles().first == 1);
+  REQUIRE_FALSE(w.mds->server().auditor().problems().empty());
+  w.options.server.audit.keep = kDay;
+  w.end();
+  w.start();
+  w.world.run(2s);
+  CHECK(w.mds->server().auditor().problems().empty());
+  w.doWork(2);
 }
 
 }  // namespace
