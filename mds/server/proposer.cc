@@ -3,7 +3,13 @@
 #include <algorithm>
 #include <deque>
 
+#include "common/logging/log.h"
+
 namespace cairn::mds {
+namespace {
+// If the clock is set back by at most this much, command times stand still until it catches up.
+constexpr Duration kLongestStandstill = 1min;
+}  // namespace
 
 Proposer::Proposer(Env& env, StateMachine& state, Observer observer, AfterGroup afterGroup)
     : env_(env),
@@ -27,11 +33,11 @@ Result<void> Proposer::onCommitted(LogIndex first, std::span<const Bytes> comman
     auto applied = state_.apply(first, readers);
     TRY(applied);
     for (size_t i = 0; i < readers.size(); ++i) {
-      // Command times must not go backwards, even if the clock is set back.
-      lastTimeNs_ = std::max(lastTimeNs_, readers[i].getTimeNs());
       observer_(readers[i], (*applied)[i]);
       if (auto it = waiting_.find(readers[i].getRandom()); it != waiting_.end())
         *it->second = std::move((*applied)[i]);
+      else  // replayed, or from another server
+        lastTimeNs_ = readers[i].getTimeNs();
     }
   } catch (const kj::Exception& e) {
     return fail(Errc::kCorrupt,
@@ -48,7 +54,13 @@ Task<Result<std::string>> Proposer::propose(Draft draft) {
   auto command = draft.command();
   uint64_t random = env_.random.next();
   while (random == 0 || waiting_.contains(random)) random = env_.random.next();
-  lastTimeNs_ = std::max(lastTimeNs_, env_.reactor.wallNow());
+  const WallNs now = env_.reactor.wallNow();
+  if (const Duration behind(lastTimeNs_ - now); behind > kLongestStandstill) {
+    env_.log.warning("the clock was set back; earlier changes keep their later times",
+                     {{"seconds", behind / 1s}});
+    lastTimeNs_ = now;
+  }
+  lastTimeNs_ = std::max(lastTimeNs_, now);
   command.setTimeNs(lastTimeNs_);
   command.setRandom(random);
   auto record = draft.finish(env_.buffers);

@@ -2,6 +2,9 @@
 // with this server's time and a random number. It returns each reply to the caller that proposed
 // the command. One reactor thread.
 //
+// Command times can go backwards: after a restart, and if the clock is set back by more than a
+// minute. Only the log index gives the order of commands.
+//
 // When a command is applied, its random number identifies the propose() call that waits for it. The
 // log index cannot serve this purpose, because propose() learns the index only after the command is
 // applied. The order of the commands does not help either. With a replicated log, a server also

@@ -327,8 +327,8 @@ Task<void> Server::keepSchedules() {
       const int64_t every = int64_t{schedule.everySec} * 1'000'000'000;
       ScheduleRun& run = scheduleRuns_[dir];
       const WallNs now = env_.reactor.wallNow();
-      // Command times never go backwards. So after the clock was set back, `lastNs` lies in the
-      // future, even for a new snapshot. To wait for that time could stop the schedule for years.
+      // After the clock was set back, `lastNs` lies in the future; after a small step, even for a
+      // new snapshot. To wait for that time could stop the schedule for years.
       if (now / every == schedule.lastNs / every ||
           (schedule.lastNs > now && now / every == run.takenNs / every)) {
         run.problem.clear();

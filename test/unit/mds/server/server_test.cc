@@ -474,3 +474,28 @@ TEST_CASE("a log that fails ends the server, and nothing was answered that is no
   CHECK(c.lookup(kRootInode, "before").code() == Errc::kOk);
   CHECK(c.lookup(kRootInode, "after").code() == Errc::kNotFound);
 }
+
+TEST_CASE("times go back with a clock that was far ahead, but not with a small step") {
+  Rig rig;
+  Client c(rig.world);
+  REQUIRE(c.openSession().code() == Errc::kOk);
+  auto made = [&](const char* name, Duration offset) {
+    rig.node->reactor().simClock().setWallOffset(offset);
+    return rig.state().inode(inoOf(c.makeDirectory(kRootInode, name)))->mtimeNs;
+  };
+  const int64_t future = made("future", 365 * 24h);
+  CHECK(made("stepped", 365 * 24h - 10s) == future);
+  SUBCASE("in the same run") {}
+  SUBCASE("after a replay") {
+    rig.restartMds(Crash::kProcess);
+    REQUIRE(c.reclaim({}).code() == Errc::kOk);
+  }
+  const int64_t corrected = made("corrected", 0s);
+  CHECK(corrected <= rig.node->reactor().wallNow());
+  CHECK(made("later", 0s) > corrected);
+  // Backups compare ctimes, so that of an inode still advances.
+  CHECK(rig.state().inode(kRootInode)->ctimeNs > future);
+  const std::string log = rig.world.logText(), warning = "the clock was set back";
+  CHECK(log.contains(warning));
+  CHECK(log.find(warning) == log.rfind(warning));
+}

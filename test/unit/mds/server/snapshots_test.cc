@@ -156,6 +156,17 @@ TEST_CASE("a schedule keeps its interval when the clock is set back") {
   CHECK(w.newest() == 3);
 }
 
+TEST_CASE("a schedule keeps its periods after a clock that was a year ahead") {
+  World w;
+  w.setClock(365 * 24h + 10min);
+  w.schedule(3600, "3h");
+  w.rig.world.run(2s);
+  for (auto hour : {1h, 2h, 3h, 4h}) w.setClock(hour + 10min);
+  std::vector<uint64_t> kept;
+  for (const Snapshot& s : w.rig.state().snapshots()) kept.push_back(s.number);
+  CHECK(kept == std::vector<uint64_t>{3, 4, 5});
+}
+
 TEST_CASE("on a full pool a schedule prunes, keeps the last snapshots, and is a problem") {
   World w;
   auto reported = [&] {
