@@ -4,6 +4,7 @@
 //   - OSDs and the member lists of groups come from the newer map.
 //   - Pools are the union of both maps. A pool created since is added, because its chunks are on
 //     the OSDs. A pool removed since stays, because restored files use it; reading them fails.
+//   - Chunk ids and session ids pass those of a start or restore that the newer map reveals.
 //   - Sessions that this metadata does not know are fenced: their mounts may still write.
 //   - Targets and away lists are recomputed.
 //   - The recorded progress of an OSD that has restarted since is forgotten. Its store may have
@@ -17,6 +18,7 @@
 
 #include "mds/ops/groups.h"
 #include "mds/ops/ops.h"
+#include "mds/ops/started.h"
 
 namespace cairn::mds::ops {
 namespace {
@@ -41,7 +43,7 @@ Result<void> mapLost(OpContext& ctx) {
   constexpr uint64_t kInodes = 1u << 20;
   ctx.counters().nextInode += kInodes;
   ctx.changeCluster().mapLost = true;
-  return {};
+  return skipIdsAheadOfClock(ctx);
 }
 
 Result<void> mapFound(OpContext& ctx, schema::ClusterMap::Reader args) {
@@ -50,6 +52,7 @@ Result<void> mapFound(OpContext& ctx, schema::ClusterMap::Reader args) {
   ClusterMap found = ClusterMap::read(args);
   if (found.cluster != ctx.cluster().map.cluster)
     return fail(Errc::kInvalid, "that is the map of another cluster");
+  TRY(skipIdsOf(ctx, found));
   ClusterState& cluster = ctx.changeCluster();
   ClusterMap& map = cluster.map;
   cluster.mapLost = false;

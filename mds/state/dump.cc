@@ -126,7 +126,8 @@ Result<void> checkWhole(KvIterator& records, const std::string& path) {
 // old programs handle only 32 bits.
 uint64_t inodesSince(WallNs then, WallNs now) {
   constexpr uint64_t kASecond = 10'000, kMost = 1u << 26;
-  const auto seconds = static_cast<uint64_t>(std::max<WallNs>(now - then, 0) / 1'000'000'000);
+  if (now < then) return kMost;  // one of the clocks is wrong
+  const auto seconds = static_cast<uint64_t>((now - then) / 1'000'000'000);
   return std::min(kMost, (seconds + 1) * kASecond);
 }
 

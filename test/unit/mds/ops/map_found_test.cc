@@ -82,3 +82,24 @@ TEST_CASE("mapFound: only where a map is searched for, and only one of this clus
   CHECK(mds->mapLost());
   CHECK(find(mds, map).ok());
 }
+
+TEST_CASE("mapFound: the ids of a start with a future date are passed, and its sessions fenced") {
+  Mds mds, copy;  // the copy is older than that start
+  constexpr int64_t kYearNs = 365ll * 86400 * 1'000'000'000;
+  REQUIRE(mds.run([](auto m) { m.setStarted(); }, {.timeNs = mds.now + 2 * kYearNs}).ok());
+  REQUIRE(mds.alloc(mds.file("f"), 0, 100).ok());
+  SessionId session(mds.session());
+  ClusterMap newest = mds->map();
+  // The second restore finds the map of the first.
+  Mds again;
+  for (Mds* restored : {&copy, &again}) {
+    REQUIRE(restored->run([](auto m) { m.setStarted(); }).ok());
+    REQUIRE(lose(*restored).ok());
+    REQUIRE(find(*restored, newest).ok());
+    CHECK((*restored)->map().fenced(session));
+    CHECK((*restored)->foreignChunks()->contains(mds->nextChunk().value - 1));
+    newest = (*restored)->map();
+    for (int i = 0; i < 3; ++i) session = SessionId(restored->session());
+  }
+  CHECK(again->nextChunk() > copy->nextChunk());
+}

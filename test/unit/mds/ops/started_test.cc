@@ -99,3 +99,30 @@ TEST_CASE("started: an iterator that leaves the dentries stops before the garbag
   REQUIRE(it->valid());
   CHECK(it->key() < keys::garbage(0));
 }
+
+TEST_CASE("started: old copies skip ids although an earlier start had a future date") {
+  constexpr int64_t kNow = 200'000'000, kYear = 365 * 86400;
+  for (int64_t ahead : {int64_t{3600}, 2 * kYear, 100 * kYear}) {
+    CAPTURE(ahead);
+    // The original, and two restores of one dump of it.
+    Mds mds, first, second;
+    uint64_t chunk = 0, session = 0;
+    int64_t now = kNow;
+    for (Mds* m : {&mds, &first, &second}) {
+      REQUIRE(start(*m, kNow + ahead).ok());
+      now += 10;
+      if (m != &mds) {
+        REQUIRE(
+            m->run([](auto c) { c.setMapLost(); }, {.timeNs = (kYear2020 + now) * kSecond}).ok());
+        CHECK((*m)->foreignChunks()->contains(chunk));
+      }
+      const auto f = m->file("f");
+      REQUIRE(m->alloc(f, 0, 100).ok());
+      CHECK(m->chunks(f).front().id.value > chunk);
+      CHECK(m->session() > session);
+      chunk = m->chunks(f).back().id.value;
+      session = m->session();
+      CHECK(chunk < uint64_t{1} << 56);
+    }
+  }
+}

@@ -158,3 +158,40 @@ TEST_CASE("dump: it ends when it is told to, and when it gets too long") {
   CHECK_FALSE(dumped.files->FileExists("/dumps/two"));
   CHECK_FALSE(dumped.files->FileExists("/dumps/two.new"));
 }
+
+TEST_CASE("dump: restores skip ids although a start had a future date") {
+  constexpr int64_t kSecond = 1'000'000'000, kYear = 365 * 86400 * kSecond;
+  Mds mds;
+  const Build start = [](auto m) { m.setStarted(); };
+  REQUIRE(mds.run(start, {.timeNs = mds.now + 2 * kYear}).ok());
+  Dumped first(mds), second(mds);
+  REQUIRE(mds.alloc(mds.file("f"), 0, 100).ok());
+  uint64_t used = mds->nextChunk().value;
+  for (Dumped* dumped : {&first, &second}) {
+    mds.now += 10 * kSecond;
+    auto copy = dumped->restored(mds.now);
+    const Command started = command(start, {.timeNs = mds.now});
+    const std::array commands{started->getRoot<schema::Command>().asReader()};
+    REQUIRE(copy->apply(LogIndex(copy->applied().value + 1), commands));
+    CHECK(copy->foreignChunks()->contains(used));
+    CHECK(copy->verify() == std::vector<std::string>{});
+    used = copy->nextChunk().value + 1'000'000;
+  }
+}
+
+TEST_CASE("dump: one with a future date skips as many inode numbers as a very old one") {
+  Mds mds;
+  Dumped dumped(mds);
+  auto copy = dumped.restored(mds.now - 1'000'000'000);
+  const Command mkdir = command(
+      [](auto m) {
+        auto make = m.initMake();
+        make.setParent(kRootInode.value);
+        make.setName(asData("d"));
+        make.setMode(S_IFDIR | 0755);
+      },
+      {.timeNs = mds.now});
+  const std::array commands{mkdir->getRoot<schema::Command>().asReader()};
+  REQUIRE(copy->apply(LogIndex(copy->applied().value + 1), commands));
+  CHECK(copy->lookup(kRootInode, "d").value().ino.value > 1u << 26);
+}
