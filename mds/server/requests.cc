@@ -326,7 +326,12 @@ void Server::writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder 
 }
 
 void Server::writeSpace(schema::MapReply::Builder reply) {
-  const auto full = osds_.nearlyFull();
+  auto full = osds_.nearlyFull();
+  // A buffered write could not get its chunk, and would fail after its file was closed.
+  if (!space_.problem().empty()) {
+    full.clear();
+    for (const auto& [id, pool] : state_.map().pools) full.push_back(id);
+  }
   auto pools = reply.initNearlyFull(static_cast<uint32_t>(full.size()));
   for (uint32_t i = 0; i < pools.size(); ++i) pools.set(i, full[i].value);
   reply.setFreeing(state_.counts().garbage != 0 || orphans_.busy());

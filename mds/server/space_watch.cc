@@ -19,15 +19,19 @@ Task<void> SpaceWatch::look() {
   if (problem.empty() && !problem_.empty()) env_.log.info("there is space again");
   if (!problem.empty() && problem_.empty()) env_.log.warning("low on space", {{"reason", problem}});
   problem_ = std::move(problem);
+  roomForChunks_ = free && *free >= reserve_ / 2;
 }
 
 Result<void> SpaceWatch::admits(schema::Mutation::Reader change) const {
   if (problem_.empty()) return {};
   switch (change.which()) {
+    // Clients need chunks for data that they have buffered, and to rewrite a file after O_TRUNC.
+    case schema::Mutation::ALLOC_CHUNKS:
+      if (roomForChunks_) return {};
+      [[fallthrough]];
     case schema::Mutation::MAKE:
     case schema::Mutation::LINK:
     case schema::Mutation::SETXATTR:
-    case schema::Mutation::ALLOC_CHUNKS:
     case schema::Mutation::POOL_CREATE:
       return fail(Errc::kNoSpace, problem_);
     default:

@@ -1,7 +1,7 @@
 // Keeps some space free on the local file system that holds the MDS's database. While less than
-// `reserve` bytes are free, the MDS refuses to create names, xattrs, chunks and pools. The
-// remaining space is left for removals and database compactions, which also need room. One reactor
-// thread.
+// `reserve` bytes are free, the MDS refuses to create names, xattrs and pools. Below half of that
+// it also refuses to create chunks. The rest is left for removals and database compactions, which
+// also need room. One reactor thread.
 #pragma once
 
 #include <string>
@@ -24,7 +24,7 @@ class SpaceWatch {
 
   // Measures the free space.
   Task<void> look();
-  // Errors: kNoSpace if problem() is not empty and `change` creates a name, xattr, chunk or pool.
+  // Errors: kNoSpace if `change` creates something for which too little space is free.
   [[nodiscard]] Result<void> admits(schema::Mutation::Reader change) const;
   // A sentence for `cairn status` if free space is below the reserve or unknown; otherwise empty.
   [[nodiscard]] const std::string& problem() const { return problem_; }
@@ -34,6 +34,7 @@ class SpaceWatch {
   const std::string directory_;
   const uint64_t reserve_;
   std::string problem_;
+  bool roomForChunks_ = true;
 };
 
 }  // namespace cairn::mds

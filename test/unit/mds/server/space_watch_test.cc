@@ -26,7 +26,10 @@ TEST_CASE("below the reserve nothing new is made, what frees space goes on") {
   CHECK(c.create(kRootInode, "another").code() == Errc::kNoSpace);
   CHECK(c.mutate(changes::link(file, kRootInode, "link")).code() == Errc::kNoSpace);
   CHECK(c.mutate(changes::setxattr(file, "user.x", "v")).code() == Errc::kNoSpace);
-  CHECK(c.allocate(file, 20).code() == Errc::kNoSpace);
+  CHECK(c.allocate(file, 20).code() == Errc::kOk);
+  kv.faults.capacityBytes = kv.usedBytes() + rig.options.server.reserve / 2 - 1;
+  rig.world.run(2s);
+  CHECK(c.allocate(file, 21).code() == Errc::kNoSpace);
   // Reads, and mutations that need almost no space, work as usual.
   CHECK(c.lookup(kRootInode, "file").code() == Errc::kOk);
   CHECK(c.mutate(changes::chmod(file, 0600)).code() == Errc::kOk);
