@@ -237,7 +237,9 @@ Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newPa
   CO_TRY(pass.admitted());
   auto only = sessionOf(lock);
   CO_TRY(only);
-  if (!options_.closeWaits) CO_TRY(co_await storeReplacement(parent, name, newParent, newName));
+  // Programs on a kernel mount may also rename a file that is still open, or ignore a failed close.
+  if (!options_.closeWaits || kernel_.hasInode)
+    CO_TRY(co_await storeReplacement(parent, name, newParent, newName));
   co_return co_await dropName(mds_.rename(parent, std::move(name), newParent, std::move(newName),
                                           flags, !!kernel_.hasInode, std::move(caller), *only));
 }

@@ -3,6 +3,7 @@
 import contextlib
 import errno
 import os
+import shutil
 import signal
 import subprocess
 import time
@@ -79,6 +80,36 @@ def durable(c, address):
         check(shown(f"{c.mount}/{name}")[1:3] == (5, 5 * 10**9) and sh(["cat", f"{c.mount}/{name}"]) == "whole", f"{name} is whole")
 
 
+def renamed_while_open(c, address):
+    say("with syncclose, a file that replaces another while it is open survives a kill of the mount")
+    with mounted(c, address, "syncclose") as (other, process):
+        fd = os.open(f"{other}/new", os.O_WRONLY | os.O_CREAT)
+        os.write(fd, b"still open")
+        os.replace(f"{other}/new", f"{other}/replaced")
+        process.kill()
+        with contextlib.suppress(OSError):
+            os.close(fd)
+    check(sh(["cat", f"{c.mount}/replaced"]) == "still open", "the new file is whole")
+
+
+def full_mds(c, address):
+    say("when the MDS has no space for a chunk, write(2) says so")
+    if shutil.disk_usage(c.root).free > 400 << 30:
+        say("  not tried: mds.reserve cannot be twice the free space of this disk")
+        return
+    write(f"{c.mount}/rewritten", b"old")
+    c.cairn("sync", c.mount)
+    c.set_mds("mds.reserve=1TiB")
+    eventually(lambda: "free space there" in str(c.status()["problems"]), "the MDS has noticed")
+    with mounted(c, address) as (other, _), open(f"{other}/rewritten", "wb", buffering=0) as f:
+        try:
+            f.write(b"new")
+            raise AssertionError("the write was buffered, so its loss would be silent")
+        except OSError as error:
+            check(error.errno == errno.ENOSPC, f"it is ENOSPC: {error}")
+    c.set_mds("mds.reserve=128MiB")
+
+
 def kept_names(c, address):
     say("a name that the kernel keeps is gone when another mount has removed it")
     for target in ("from/g", "to/g"):
@@ -150,6 +181,6 @@ def late_cluster(c, address):
 with Cluster("deferred", osds=1, replicas=1) as cluster:
     cluster.set_mds("mds.client_lease=2s")  # killed mounts are waited for
     mds = cluster.status()["mds"][0]["addr"]
-    for part in (early_close, durable, kept_names, late_cluster, ended_in_use):
+    for part in (early_close, durable, renamed_while_open, full_mds, kept_names, late_cluster, ended_in_use):
         part(cluster, mds)
 say("ok")
