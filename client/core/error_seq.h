@@ -67,6 +67,8 @@ class ErrorSeq {
   std::optional<Error> atReplace() {
     return std::exchange(unsynced_, false) ? std::optional<Error>(error_) : std::nullopt;
   }
+  // Call when the file is truncated to 0. Earlier errors then do not stop a rename.
+  void emptied() { unsynced_ = false; }
   // Call when a sync of the whole mount has reported the error.
   void told() { unseen_ = false; }
 

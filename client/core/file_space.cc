@@ -47,13 +47,24 @@ Task<Result<Attr>> File::mutateAttr(AttrChange change, SessionId session) {
   co_return state_.merged(dirty_.end());
 }
 
+constexpr uint32_t kEndChunk = kMaxFileSize / kChunkSize;
+
 // Requires: gate_ is held exclusively and nothing is pending, so the MDS knows the current size.
 Task<Result<Attr>> File::resize(AttrChange change, SessionId session) {
   const uint64_t to = *change.size, before = state_.server().size;
   if (to > kMaxFileSize) co_return fail(Errc::kTooBig, "a file holds at most 2^50 bytes");
   if (to > before && state_.server().tailUnclean) CO_TRY(co_await cleanTail(session));
+  // The MDS removes chunks only if the size shrinks, but an empty file can have reserved space.
+  for (uint32_t index = 0; to == 0 && before == 0 && state_.server().chunkCount != 0;) {
+    auto reserved = co_await chunks_.firstFrom(index, kEndChunk);
+    CO_TRY(reserved);
+    if (!*reserved) break;
+    index = std::min(**reserved + kMaxChunksPerCall, kEndChunk);
+    CO_TRY(co_await removeWhole(**reserved, index - **reserved, session));
+  }
   auto attr = co_await mutateAttr(std::move(change), session);
   CO_TRY(attr);
+  if (to == 0) errors_.emptied();
   if (to < before) chunks_.truncated(chunkOf(roundUp(to, kChunkSize)));
   changedOnDisk(std::min(to, before), UINT64_MAX);
   if (to < before && state_.server().tailUnclean) {
@@ -110,7 +121,10 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
     if (what == FALLOC_FL_PUNCH_HOLE) break;
     // Clean before reserving, because cleaning removes the chunks past the end of the file.
     if (tailInTheWay(end)) CO_TRY(co_await cleanTail(session));
-    CO_TRY(co_await reserve(at, next, session));
+    const auto reserved = co_await reserve(at, next, session);
+    if (!reserved && reserved.error().code == Errc::kNoSpace)
+      (void)co_await unreserve(offset, next, session);
+    CO_TRY(reserved);
     if (chunks_.anyReplaced()) CO_TRY(co_await commitIn(session, true));
     // Also extend before the lease goes: another writer would remove the chunks past the end.
     if (!keepSize && (next == end || core_.leases.givingUp(ino_)))
@@ -208,6 +222,17 @@ Task<Result<void>> File::reserve(uint64_t from, uint64_t to, SessionId session) 
     }
   }
   co_return Result<void>{};
+}
+
+// Frees the part of [from, to) that lies past the end of the file, up to the end of the last chunk.
+// Otherwise a failed fallocate(2) would leave the pool full, and no file would show the cause.
+Task<Result<void>> File::unreserve(uint64_t from, uint64_t to, SessionId session) {
+  from = roundUp(std::max(from, state_.server().size), kBlockSize);
+  if (from >= to) co_return Result<void>{};
+  const uint64_t firstWhole = roundUp(from, kChunkSize);
+  CO_TRY(co_await removeWhole(chunkOf(firstWhole), chunkOf(roundUp(to, kChunkSize) - firstWhole),
+                              session));
+  co_return co_await zeroStored(from, firstWhole, session);
 }
 
 // ---- st_blocks ----

@@ -79,6 +79,19 @@ with Cluster("space", osds=3, replicas=2, osd_size="640MiB" if SANITIZED else "1
             os.remove(f"{m}/large")
         eventually(lambda: taken() - empty_taken < 5 * MIB, "the space is back", 20)
 
+    say("full: a fallocate(2) that fails keeps no space")
+    with open(f"{m}/large", "wb") as f:
+        f.write(b"kept")
+        f.flush()
+        try:
+            os.posix_fallocate(f.fileno(), 0, 4096 * MIB)
+            raise AssertionError("4 GiB were reserved on 1.5 GiB")
+        except OSError as e:
+            check(e.errno == errno.ENOSPC, f"it is ENOSPC: {e}")
+    eventually(lambda: taken() - empty_taken < 5 * MIB, "the reserved space is back", 20)
+    check(sh(["cat", f"{m}/large"]) == "kept", "the file is unchanged")
+    os.remove(f"{m}/large")
+
     say("full: what write(2) has taken without an error is there, without fsync(2)")
     pick = random.Random(6)
     files = {path: {} for path in (f"{m}/flood", f"{m}/random")}

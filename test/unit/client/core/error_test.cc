@@ -321,3 +321,22 @@ TEST_CASE("an error after an early close is reported by sync, and stops a rename
   REQUIRE_FALSE(renamed);
   CHECK(renamed.error().code == Errc::kIo);
 }
+
+TEST_CASE("an error does not stop a rename after the file was truncated and written again") {
+  Options options;
+  options.closeWaits = false;
+  FakeCluster c(1, options);
+  c.create("good");
+  auto h = c.create("new");
+  c.eachOsd([](FakeOsd& osd) { osd.refuse = [](auto) { return Errc::kIo; }; });
+  REQUIRE(c.write(h, 0, "data"));
+  CHECK_FALSE(c.run(c.fs->sync()));
+  CHECK_FALSE(c.run(c.fs->flush(h)));
+  c.eachOsd([](FakeOsd& osd) { osd.refuse = {}; });
+  auto again = c.run(c.fs->open(c.run(c.fs->lookup(kRootInode, "new"))->ino, O_WRONLY | O_TRUNC));
+  REQUIRE(again);
+  REQUIRE(c.write(again->handle, 0, "data"));
+  // The rename reaches the fake MDS, which does not implement it.
+  CHECK(c.run(c.fs->rename(kRootInode, "new", kRootInode, "good", 0)).error().code ==
+        Errc::kNotSupported);
+}

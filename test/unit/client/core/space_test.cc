@@ -216,8 +216,7 @@ TEST_CASE("space: others are told also of a hole that was punched in part") {
     };
   });
   const uint64_t version = c.mds.file("f").dataVersion;
-  CHECK(c.run(c.fs->fallocate(h, kPunch, kChunkSize - 8192, 16384)).error().code ==
-        Errc::kNoSpace);
+  CHECK(c.run(c.fs->fallocate(h, kPunch, kChunkSize - 8192, 16384)).error().code == Errc::kNoSpace);
   c.mds.recall("f");
   REQUIRE(returned(c, inoOf(c, "f")));
   CHECK(c.mds.file("f").dataVersion > version);
@@ -232,7 +231,17 @@ TEST_CASE("space: no space at the OSD is the answer of fallocate") {
     };
   });
   CHECK(c.run(c.fs->fallocate(h, 0, 0, kMaxFileSize)).error().code == Errc::kNoSpace);
-  CHECK(c.mds.file("f").chunks.size() <= 16);
+  CHECK(c.mds.file("f").chunks.empty());
+}
+
+TEST_CASE("space: truncating an empty file frees its reserved space") {
+  FakeCluster c;
+  auto h = c.create("f");
+  for (uint64_t at : {uint64_t{0}, 2000 * kChunkSize})
+    REQUIRE(c.run(c.fs->fallocate(h, FALLOC_FL_KEEP_SIZE, at, kChunkSize + 4096)));
+  REQUIRE(c.mds.file("f").chunks.size() == 4);
+  REQUIRE(c.run(c.fs->open(c.run(c.fs->lookup(kRootInode, "f"))->ino, O_WRONLY | O_TRUNC)));
+  CHECK(c.mds.file("f").chunks.empty());
 }
 
 TEST_CASE("space: what deleted files are still to give back is waited for, not for ever") {
