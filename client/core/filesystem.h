@@ -246,6 +246,9 @@ class Filesystem {
                                       uint32_t flags, bool dropSgid, Caller caller = {}) = 0;
   virtual Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) = 0;
   virtual Task<Result<Capacity>> statfs() = 0;
+  // The time of day on the MDS, as estimated from its latest keepalive. Sends no request. The
+  // estimate may step back. Returns this machine's time if the MDS has not sent its own.
+  [[nodiscard]] virtual WallNs mdsTimeNs() const = 0;
   // Makes all earlier writes durable, including stores into mapped memory. Fails if a file has a
   // write-back error that is not reported yet, and returns the first such error. An error counts as
   // reported once flush() or fsync() has returned it. An earlier sync() counts too, if the file was

@@ -45,6 +45,8 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                   [this](SessionId id) {
                     links_.identify(session_.cluster(), id.value);
                     io_.sessionOpened(id);
+                    // If this machine was suspended, its estimate of the MDS's time is behind.
+                    if (maps_.mdsTimeNs() != 0) maps_.poke();
                     if (options_.onSession) options_.onSession(id);
                   },
               .onMapChanged = [this](MapEpoch epoch) { maps_.announced(epoch); },
@@ -122,6 +124,11 @@ Task<Result<std::unique_ptr<Filesystem>>> Filesystem::mount(Env& env, Options op
   auto mount = std::make_unique<Mount>(env, std::move(options), std::move(info));
   CO_TRY(co_await mount->start());
   co_return std::unique_ptr<Filesystem>(std::move(mount));
+}
+
+WallNs Mount::mdsTimeNs() const {
+  const WallNs estimate = maps_.mdsTimeNs();
+  return estimate != 0 ? estimate : env_.reactor.wallNow();
 }
 
 Task<Result<void>> Mount::start() {

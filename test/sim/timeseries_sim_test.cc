@@ -22,6 +22,13 @@ std::string seriesNamed(const std::string& metric, uint64_t host) {
   return metric + '\0' + "host" + '\0' + std::to_string(host) + '\0';
 }
 
+// Sets the wall clocks of the MDS and of the first mount, and waits for a keepalive.
+void setClocks(SeriesView& view, Duration mds, Duration mount) {
+  view.cluster.mdsNode().reactor().simClock().setWallOffset(mds);
+  view.cluster.clientNode(0).reactor().simClock().setWallOffset(mount);
+  view.cluster.world.run(5s);
+}
+
 Task<Result<void>> removeDay(Database& database, std::string name, timeseries::Day day) {
   auto series = co_await database.store().read(
       [&](auto& reader) { return reader.find(timeseries::seriesPath(name)); });
@@ -213,6 +220,26 @@ TEST_CASE("time series: a sample of an expiring day is refused or reaches the ro
   }));
   CHECK(accepted > 1);
   CHECK(hours.at(0).figures[timeseries::Rollup::kCount] == accepted);
+}
+
+TEST_CASE("time series: one wrong clock drops no sample and closes no day") {
+  SeriesView view(1, {.osds = 1, .replicas = 1}, kTinyLogs);
+  view.setSettings(R"({"retention": "1d"})");
+  Content model;
+  const auto writeAndCompact = [&] {
+    Content fresh{{seriesNamed("up", model.size()), {{kMidnightMs, 1}}}};
+    CHECK(view.must(1, view.database(1).append(SeriesView::batchOf(fresh))).count == 0);
+    model.merge(fresh);
+    view.must(0, view.database(0).compact());
+  };
+  setClocks(view, 0h, 72h);
+  writeAndCompact();
+  setClocks(view, 72h, 0h);
+  writeAndCompact();
+  CHECK(view.content(1) == model);
+  setClocks(view, 72h, 72h);
+  writeAndCompact();
+  CHECK(view.content(1).empty());
 }
 
 TEST_CASE("time series: compact() erases and expires beside a busy writer, and ends") {
@@ -435,7 +462,7 @@ TEST_CASE("time series: blocks stay below their limit, and retention works in a 
   const auto refused = write(rest);
   REQUIRE_FALSE(refused);
   CHECK(refused.error().code == Errc::kNoSpace);
-  static_cast<SimClock&>(view.cluster.clientNode(0).reactor().clock()).setWallOffset(24h);
+  setClocks(view, 24h, 24h);
   view.cluster.world.run(30s);
   CHECK(write(rest));
   CHECK(view.content(0) == fresh);

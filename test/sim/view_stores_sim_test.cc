@@ -3,8 +3,8 @@
 
 #include "client/core/kernel_cache.h"
 #include "client/views/documents/collection.h"
+#include "client/views/kv/database.h"
 #include "client/views/kv/feed.h"
-#include "client/views/kv/keys.h"
 #include "client/views/state_directory.h"
 #include "test/sim/seeds.h"
 #include "test/sim/sim_cluster.h"
@@ -15,7 +15,7 @@ namespace {
 namespace kv = client::views::kv;
 namespace documents = client::views::documents;
 
-// A cluster whose two mounts have each opened the same kv::Store or documents::Collection.
+// A cluster whose two mounts have each opened the same store, database or collection.
 template <class Opened>
 class SharedView {
  public:
@@ -45,6 +45,14 @@ class SharedView {
     open(mount);
   }
 
+  // Sets the wall clocks, and waits for a keepalive of each mount.
+  void setClocks(Duration mds, Duration first, Duration second) {
+    cluster.mdsNode().reactor().simClock().setWallOffset(mds);
+    cluster.clientNode(0).reactor().simClock().setWallOffset(first);
+    cluster.clientNode(1).reactor().simClock().setWallOffset(second);
+    cluster.world.run(5s);
+  }
+
   SimCluster cluster;
   InodeId state;
 
@@ -56,6 +64,8 @@ class SharedView {
     state = must(mount, client::views::findOrMakeDirectory(fs, kRootInode, ".cairn", 0700, {})).ino;
     if constexpr (std::is_same_v<Opened, kv::Store>)
       opened_[mount].emplace(env, fs, state, client::Maker{}, nullptr, kv::LogSizes{600, 8 * kKiB});
+    else if constexpr (std::is_same_v<Opened, kv::Database>)
+      opened_[mount].emplace(env, fs, state, client::Maker{});
     else
       opened_[mount].emplace(env, fs, kRootInode, state, client::Maker{});
   }
@@ -166,6 +176,28 @@ TEST_CASE("view store: a listing leaves out expired keys that cannot be removed"
   CHECK(page.keys == std::vector<std::string>{"kept"});
 }
 
+TEST_CASE("view store: keys expire by the clock of the MDS") {
+  SharedView<kv::Database> view(1);
+  const auto put = [&](size_t mount, const std::string& key) {
+    uint64_t version = 0;
+    view.must(mount, view.on(mount).write([&](kv::Keys& keys) {
+      return kv::Store::assign(keys.put(key, "v", keys.transaction.nowMs() + 10'000), version);
+    }));
+  };
+  const auto exists = [&](size_t mount, const std::string& key) {
+    const auto find = [&](kv::Keys& keys) { return keys.find(key); };
+    return view.must(mount, view.on(mount).query<kv::KeyInfo>(find)).exists();
+  };
+  view.setClocks(0h, -2h, 0h);
+  put(0, "from behind");
+  CHECK(exists(1, "from behind"));
+  put(1, "key");
+  view.setClocks(0h, 2h, -2h);
+  CHECK(exists(0, "key"));
+  view.cluster.world.run(6s);
+  CHECK_FALSE(exists(1, "key"));
+}
+
 // ---- Collections ----
 
 using SharedCollection = SharedView<documents::Collection>;
@@ -231,6 +263,22 @@ TEST_CASE("view store: a batch of documents is whole, wherever its writer stops 
   client::Filesystem& fs = view.cluster.fs(0);
   const InodeId staged = view.must(0, fs.lookup(view.state, "staged")).ino;
   CHECK(view.must(0, client::views::namesIn(fs, staged)).empty());
+}
+
+TEST_CASE("view store: one wrong clock removes no document") {
+  SharedCollection view(1);
+  const Texts texts{{"a.json", R"({"v":1})"}};
+  view.must(0, commitTexts(view.on(0), {{".settings.json", R"({"index":["v"],"ttl":"1h"})"}}));
+  view.setClocks(0h, -2h, 0h);
+  view.must(0, commitTexts(view.on(0), texts));
+  CHECK(textsOn(view, 1) == texts);
+  view.must(1, commitTexts(view.on(1), texts));
+  view.setClocks(0h, 2h, 0h);
+  CHECK(textsOn(view, 0) == texts);
+  view.setClocks(2h, 0h, 0h);
+  CHECK(textsOn(view, 0) == texts);
+  view.setClocks(2h, 2h, 0h);
+  CHECK(textsOn(view, 0).empty());
 }
 
 TEST_CASE("view store: a mount writes again after its session has expired in an append") {

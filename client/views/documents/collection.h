@@ -102,6 +102,8 @@ class Collection {
   // upkeep.cc
   struct SurveyPage;
   Task<Result<Totals>> totals(Step reading = {});
+  // The earlier of the times on the MDS and on this machine.
+  [[nodiscard]] uint64_t expiryClockMs() const;
   [[nodiscard]] bool expiryDue(const Totals& totals) const;
   Task<Result<void>> expire();
   Task<Result<void>> enterExpired(Catalog& catalog, bool logged);

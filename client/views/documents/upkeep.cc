@@ -35,10 +35,13 @@ Task<Result<Totals>> Collection::totals(Step reading) {
   co_return co_await query<Totals>([&](Catalog& c) { return totalsOf(c, reading); });
 }
 
+uint64_t Collection::expiryClockMs() const {
+  return static_cast<uint64_t>(std::min(fs.mdsTimeNs(), env.reactor.wallNow()) / 1'000'000);
+}
+
 bool Collection::expiryDue(const Totals& totals) const {
   const uint64_t ttlMs = rules_->settings.ttlMs;
-  return ttlMs != 0 && totals.documents != 0 &&
-         std::cmp_less_equal(totals.oldestMs + ttlMs, env.reactor.wallNow() / 1'000'000);
+  return ttlMs != 0 && totals.documents != 0 && totals.oldestMs + ttlMs <= expiryClockMs();
 }
 
 Task<Result<Totals>> Collection::settle(Step reading) {
@@ -83,7 +86,7 @@ Task<Result<void>> Collection::enterNoted(Catalog& catalog) {
 Task<Result<void>> Collection::enterExpired(Catalog& catalog, bool logged) {
   constexpr size_t kMaxExpiredDocuments = 256;
   if (!expiryDue(catalog.totals)) co_return {};
-  const uint64_t untilMs = catalog.transaction.nowMs() - rules_->settings.ttlMs;
+  const uint64_t untilMs = expiryClockMs() - rules_->settings.ttlMs;
   auto names = co_await catalog.savedUntil(untilMs, kMaxExpiredDocuments);
   CO_TRY(names);
   if (!logged)

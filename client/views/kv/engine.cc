@@ -54,7 +54,7 @@ Task<Result<void>> moveKey(Keys& keys, const KeyPath& from, const KeyPath& to, b
 class KeyFiles final : public Engine {
  public:
   KeyFiles(Env& env, Filesystem& fs, InodeId state, Maker owner)
-      : env_(env), database_(env, fs, state, std::move(owner)) {}
+      : env_(env), fs_(fs), database_(env, fs, state, std::move(owner)) {}
 
   Task<void> close() override { return database_.close(); }
   std::vector<std::string> ownFiles() const override { return {}; }
@@ -145,7 +145,7 @@ class KeyFiles final : public Engine {
     auto info = co_await infoOf(*KeyPath::parse(path)->key);
     CO_TRY(info);
     if (info->expiresMs == 0) co_return fail(Errc::kNoAttribute);
-    const auto leftMs = static_cast<int64_t>(info->expiresMs) - env_.reactor.wallNow() / 1'000'000;
+    const auto leftMs = static_cast<int64_t>(info->expiresMs) - fs_.mdsTimeNs() / 1'000'000;
     co_return std::to_string(std::max<int64_t>(0, (leftMs + 999) / 1000));
   }
 
@@ -170,6 +170,7 @@ class KeyFiles final : public Engine {
   }
 
   Env& env_;
+  Filesystem& fs_;
   Database database_;
 };
 

@@ -40,7 +40,7 @@ bool Store::readOnly() const {
 }
 
 Transaction Store::begin() {
-  return {map_, static_cast<uint64_t>(env_.reactor.wallNow() / 1'000'000)};
+  return {map_, static_cast<uint64_t>(files_.fs.mdsTimeNs() / 1'000'000)};
 }
 
 Task<Result<void>> Store::write(Step step) {

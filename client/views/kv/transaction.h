@@ -33,6 +33,7 @@ class Transaction {
  public:
   Transaction(SortedMap& map, uint64_t nowMs) : map_(map), nowMs_(nowMs) {}
 
+  // The time on the MDS when the transaction began.
   [[nodiscard]] uint64_t nowMs() const { return nowMs_; }
 
   // Empty if the key is absent.

@@ -93,7 +93,7 @@ Task<Result<void>> Maintenance::compact() {
 
 Circumstances Maintenance::circumstances(bool thorough) const {
   return {.settings = own_.settings(),
-          .nowMs = env_.reactor.wallNow() / 1'000'000,
+          .nowMs = std::min(store_.files.fs.mdsTimeNs(), env_.reactor.wallNow()) / 1'000'000,
           .thorough = thorough,
           .damagedDays = damagedDays_,
           .firstUnsettledDay = firstUnsettledDay_,
@@ -110,8 +110,8 @@ bool Maintenance::shouldSeal(const Circumstances& now) const {
   const auto open = store_.segments().find(end.log);
   if (open == store_.segments().end()) return false;
   const Day oldest = dayOf(std::min(open->second->times().fromMs, kMaxTimeMs));
-  return now.thorough || Duration(env_.reactor.wallNow() - store_.log.createdAt()) > kMaxLogAge ||
-         expired(oldest, now.settings.retentionMs, now.nowMs) ||
+  const Duration age(store_.files.fs.mdsTimeNs() - store_.log.createdAt());
+  return now.thorough || age > kMaxLogAge || expired(oldest, now.settings.retentionMs, now.nowMs) ||
          end.offset > logAllowance(now.settings) ||
          nextRetentionJob(store_.catalog(),
                           now);  // deletions in the log may make it needless
