@@ -2,10 +2,11 @@
 """Document views and key-value views, with ordinary tools on two mounts and with Redis clients."""
 import json
 import os
+import subprocess
 
 import view_documents
 import view_kv
-from harness import Cluster, need, say, sh
+from harness import CAIRN, Cluster, need, say, sh
 from view_tools import another_mount, equal, fails, load, read, save
 
 need("jq", "pgrep", "vim", "rsync", "setfacl", "setfattr", "redis-cli", "redis-benchmark")
@@ -33,6 +34,13 @@ with Cluster("data_views", osds=1, replicas=1) as c:
         say("Redis clients")
         view_kv.redis_clients(c, "/redis", f"{b}/redis")
         equal([v["kind"] for v in json.loads(c.admin("view", "ls", "--json"))], ["documents", "kv", "kv"])
+
+        say("a mount without views refuses to remove a view")
+        mark = os.getxattr(f"{raw}/kv", "user.cairn.kind")
+        for flags in (["--delete"], []):
+            refused = subprocess.run([CAIRN, "view", "rm", *flags, f"{raw}/kv"], capture_output=True, text=True, check=False)
+            equal(os.getxattr(f"{raw}/kv", "user.cairn.kind"), mark)
+            equal((refused.returncode, "noviews" in refused.stderr), (1, True))
 
         say("a damaged log gives errors, never older data; documents stay readable")
         save(f"{a}/docs/d.json", {})

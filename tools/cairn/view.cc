@@ -96,6 +96,11 @@ Result<void> remove(const ViewOptions& o) {
   if (::stat(dir.c_str(), &st) != 0) return fail(errnoError(errno, quotedName(dir)));
   if (!isView(dir))
     return fail(Errc::kInvalid, dir + ": not a view; `cairn view ls` lists the views");
+  // Such a mount would store kDeleteView as the view's kind.
+  if (listsMark(dir))
+    return fail(Errc::kNotSupported, dir +
+                                         ": this mount does not show views; remove the view on a "
+                                         "mount of the current release without -o noviews");
   if (o.deleteData) TRY(deleteData(dir));
   if (::rmdir(dir.c_str()) == 0) return {};
   const int err = errno;
