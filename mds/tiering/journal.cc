@@ -138,14 +138,17 @@ Result<void> MoveJournal::append(const std::string& name, std::string bytes) {
   return size == 0 || failing_ ? audit::syncDirectory(files, directory_) : Result<void>{};
 }
 
-// Removes the days before that of the oldest dump. Both kinds of names begin with the date.
+// Removes the days before that of the oldest dump. Both kinds of names begin with the date. A dump
+// that was named by hand may be of any age, so it keeps all days.
 void MoveJournal::prune() {
   const auto dumps = namesEndingIn(env_, directory_, ".dump");
-  if (dumps.empty()) return;
-  const size_t dayEnd = dumps.front().find('T');
-  if (dayEnd != std::string_view("2026-01-31").size()) return;
+  constexpr size_t kDayEnd = std::string_view("2026-01-31").size();
+  const auto dated = [](const std::string& name) {
+    return name.find_first_not_of("0123456789-") == kDayEnd && name[kDayEnd] == 'T';
+  };
+  if (dumps.empty() || !std::ranges::all_of(dumps, dated)) return;
   for (const std::string& name : namesEndingIn(env_, directory_, kJournalSuffix))
-    if (name < dumps.front().substr(0, dayEnd))
+    if (name < dumps.front().substr(0, kDayEnd))
       static_cast<void>(env_.kv.files().RemoveFile(directory_ + "/" + name));
 }
 

@@ -119,6 +119,21 @@ TEST_CASE_FIXTURE(MovedFile, "moves: a repair keeps a chunk that is lent in the 
   CHECK(state().verify().empty());
 }
 
+TEST_CASE_FIXTURE(MovedFile, "moves: a dump that was named by hand keeps old days of the journal") {
+  leveldb::Env& files = env->kv.files();
+  static_cast<void>(files.CreateDir("backup"));
+  REQUIRE(audit::appendDurably(files, "backup/1960-01-01.moves", ""));
+  dump("backup/1961-01-01T00:00:00Z.dump");
+  bool byHand = false;
+  SUBCASE("only automatic dumps") {}
+  SUBCASE("one by hand") {
+    byHand = true;
+    dump("backup/before-upgrade.dump");
+  }
+  finish(begin(kSecond));
+  CHECK(files.FileExists("backup/1960-01-01.moves") == byHand);
+}
+
 TEST_CASE_FIXTURE(MovedFile, "moves: a restore merges two journals of one day") {
   dump("before");
   finish(begin(kSecond));
