@@ -397,6 +397,45 @@ TEST_CASE("time series: an index merge that has filled the pool is put off") {
   CHECK(store.catalog().index.size() == 1);
 }
 
+TEST_CASE("time series: a merge or a roll-up that has filled the pool is put off") {
+  SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},
+                  {.logs = {.logBytes = 4 * kMiB}});
+  Database& database = view.database(0);
+  timeseries::Store& store = database.store();
+  const auto addRun = [&](int64_t fromMs, int64_t stepMs, int64_t steps) {
+    Content noise;
+    for (int64_t i = 0; i < 2000 * steps; ++i)
+      noise[seriesNamed("noise", i / steps)][fromMs + i % steps * stepMs] =
+          std::bit_cast<double>(view.cluster.world.random().next() >> 2);
+    view.must(0, database.append(SeriesView::batchOf(noise)));
+    view.must(0, store.refresh());
+    view.must(0, store.log.seal(store.log.position().log));
+    view.cluster.world.run(10s);
+  };
+  bool merge = false;
+  SUBCASE("merge") {
+    merge = true;
+    for (const int64_t offsetMs : {0, 1}) addRun(kMidnightMs + offsetMs, 1000, 20);
+  }
+  SUBCASE("roll-up") {
+    addRun(kMidnightMs, kHourMs / 2, 48);
+  }
+  addRun(kMidnightMs + kDayMs, 0, 1);  // a window closes only after a log without its samples
+  const auto rewritten = [&] {
+    const auto& day = store.catalog().days.at(dayOf(kMidnightMs));
+    return merge ? day.windows.begin()->second.size() == 1 : day.rolledUp;
+  };
+  fillPool(view);
+  setClocks(view, 25h, 25h);
+  view.setSettings(R"({"retention": "5d"})");
+  view.cluster.world.run(20s);
+  REQUIRE_FALSE(rewritten());
+  makeRoom(view);
+  CHECK_FALSE(rewritten());
+  view.must(0, database.compact());
+  CHECK(rewritten());
+}
+
 TEST_CASE("time series: an index rewrite that has filled the pool is put off") {
   SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},
                   {.logs = {.logBytes = kMiB}});

@@ -184,6 +184,7 @@ std::optional<Job> nextJob(const Catalog& catalog, const Circumstances& now) {
   if (const auto first = firstIndexTableToMerge(catalog.indexBytes, now.thorough);
       first && !now.noRoomForIndex)
     return Job{.kind = Job::kMergeIndex, .first = *first};
+  if (now.noRoomForBlocks) return {};
   for (const auto& [day, stored] : catalog.days) {
     if (now.damagedDays.contains(day)) continue;
     bool dayClosed = expired(day, 0, now.nowMs);

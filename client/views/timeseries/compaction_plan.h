@@ -49,6 +49,9 @@ struct Circumstances {
   bool indexMayShrink = false;  // true if the index may hold names of retired series
   // If true, Job::kMergeIndex, Job::kShrinkIndex and the drops behind the latter are put off.
   bool noRoomForIndex = false;
+  // If true, Job::kMergeWindow and Job::kRollUp are put off, unless retention or the size limit
+  // needs them to free space.
+  bool noRoomForBlocks = false;
 };
 
 // Returns how many bytes of Settings::maxBytes are reserved for the log to which writers append.

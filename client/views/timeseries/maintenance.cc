@@ -11,7 +11,7 @@ namespace {
 constexpr const char* kCompactionLock = "lock";
 constexpr Duration kPollInterval = 5s, kIdleInterval = 1h, kLockRetry = 50ms;
 constexpr Duration kMaxLogAge = 2h;
-constexpr Duration kIndexRetry = 1h;       // an attempt without enough room fills the pool
+constexpr Duration kRewriteRetry = 1h;     // an attempt without enough room fills the pool
 constexpr Duration kPublishInterval = 1s;  // many small jobs share a manifest
 
 bool failedWith(const Result<void>& result, Errc code) {
@@ -98,7 +98,8 @@ Circumstances Maintenance::circumstances(bool thorough) const {
           .damagedDays = damagedDays_,
           .firstUnsettledDay = firstUnsettledDay_,
           .indexMayShrink = store_.catalog().retirements != shrunkRetirements_,
-          .noRoomForIndex = env_.reactor.now() < noIndexRewriteBefore_};
+          .noRoomForIndex = env_.reactor.now() < noIndexRewriteBefore_,
+          .noRoomForBlocks = env_.reactor.now() < noBlockRewriteBefore_};
 }
 
 bool Maintenance::hasSealedLog() const {
@@ -121,7 +122,7 @@ Task<Result<void>> Maintenance::pass(bool thorough) {
   ++waitingPasses_;
   auto guard = co_await working_.lock();
   --waitingPasses_;
-  if (thorough) noIndexRewriteBefore_ = {};
+  if (thorough) noIndexRewriteBefore_ = noBlockRewriteBefore_ = {};
   CO_TRY(co_await store_.refresh());
   const Circumstances now = circumstances(thorough);
   if (!thorough && !hasSealedLog() && !shouldSeal(now) && !nextJob(store_.catalog(), now))
@@ -216,19 +217,21 @@ Task<Result<void>> Maintenance::shrinkIndex(std::shared_ptr<Handle> lock) {
   if (done) done = co_await compaction.publish();
   // A damaged index cannot shrink. The next pass applies the size limit without that.
   if (done || failedWith(done, Errc::kCorrupt)) shrunkRetirements_ = retirements;
-  noteIndexRewrite(done);
+  noteOutcome(Job::kShrinkIndex, done);
   co_return done;
 }
 
-void Maintenance::noteIndexRewrite(const Result<void>& outcome) {
-  noIndexRewriteBefore_ =
-      failedWith(outcome, Errc::kNoSpace) ? env_.reactor.now() + kIndexRetry : TimePoint{};
+void Maintenance::noteOutcome(Job::Kind job, const Result<void>& outcome) {
+  if (!failedWith(outcome, Errc::kNoSpace)) return;
+  const TimePoint retry = env_.reactor.now() + kRewriteRetry;
+  if (job == Job::kMergeIndex || job == Job::kShrinkIndex) noIndexRewriteBefore_ = retry;
+  if (job == Job::kMergeWindow || job == Job::kRollUp) noBlockRewriteBefore_ = retry;
 }
 
 Task<Result<void>> Maintenance::runJobs(std::shared_ptr<Handle> lock, Circumstances now) {
   Compaction compaction(store_, std::move(lock));
   const TimePoint deadline = env_.reactor.now() + kPublishInterval;
-  bool changed = false, indexMerged = false;
+  std::set<Job::Kind> finished;
   while (const auto job = nextJob(compaction.catalog(), now)) {
     if (job->kind == Job::kShrinkIndex) break;  // see workUnder()
     auto done = co_await compaction.run(*job);
@@ -241,16 +244,16 @@ Task<Result<void>> Maintenance::runJobs(std::shared_ptr<Handle> lock, Circumstan
       damagedDays_.insert(job->day);
       co_return Result<void>{};
     }
-    if (changed && failedWith(done, Errc::kNoSpace)) break;  // the jobs so far may free room
-    if (job->kind == Job::kMergeIndex) noteIndexRewrite(done);
+    // The jobs so far may free room.
+    if (!finished.empty() && failedWith(done, Errc::kNoSpace)) break;
+    noteOutcome(job->kind, done);
     CO_TRY(done);
-    changed = true;
-    indexMerged |= job->kind == Job::kMergeIndex;
+    finished.insert(job->kind);
     if (job->kind == Job::kDropDay) now.indexMayShrink = true;  // publish() may retire series
     if (job->kind == Job::kCloseDays || env_.reactor.now() > deadline) break;
   }
   auto published = co_await compaction.publish();
-  if (indexMerged) noteIndexRewrite(published);
+  for (const Job::Kind job : finished) noteOutcome(job, published);
   co_return published;
 }
 

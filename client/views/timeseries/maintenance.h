@@ -35,8 +35,8 @@ class Maintenance {
   Task<Result<void>> workUnder(std::shared_ptr<Handle> lock, bool thorough);
   Task<Result<void>> flushLog(std::shared_ptr<Handle> lock);
   Task<Result<void>> shrinkIndex(std::shared_ptr<Handle> lock);
-  // Puts off the next rewrite of the index if this one has found no room.
-  void noteIndexRewrite(const Result<void>& outcome);
+  // If a job has found no room, puts off the next rewrite of the index or of blocks.
+  void noteOutcome(Job::Kind job, const Result<void>& outcome);
   Task<Result<void>> runJobs(std::shared_ptr<Handle> lock, Circumstances now);
   [[nodiscard]] Circumstances circumstances(bool thorough) const;
   [[nodiscard]] bool hasSealedLog() const;
@@ -54,8 +54,10 @@ class Maintenance {
   Day firstUnsettledDay_ = 0;  // see Circumstances
   // The series of this many Catalog::retirements are known to have left the index.
   uint64_t shrunkRetirements_ = 0;
-  TimePoint noIndexRewriteBefore_ = {};  // compact() resets it
-  uint64_t failures_ = 0;                // the number of background passes that have failed
+  // Separate, so that an index that never fits does not stop the merges of blocks. compact() resets
+  // both.
+  TimePoint noIndexRewriteBefore_ = {}, noBlockRewriteBefore_ = {};
+  uint64_t failures_ = 0;  // the number of background passes that have failed
   Error lastFailure_;
 };
 

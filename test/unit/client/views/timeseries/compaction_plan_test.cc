@@ -83,6 +83,22 @@ TEST_CASE("plan: the index shrinks before the size limit takes a day, if that ca
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kCloseDays, kToday - 1});
 }
 
+TEST_CASE("plan: without room for blocks, only those are rewritten that free space") {
+  Circumstances now{.settings = {}, .nowMs = kToday * kDayMs, .firstUnsettledDay = kToday - 1};
+  Catalog catalog;
+  addRun(catalog, kToday - 3, kMiB);
+  ++catalog.firstLog;
+  CHECK(nextJob(catalog, now) == Job{Job::kRollUp, kToday - 3});
+  now.noRoomForBlocks = true;
+  CHECK_FALSE(nextJob(catalog, now));
+  now.settings.retentionMs = kDayMs;
+  CHECK(nextJob(catalog, now) == Job{Job::kRollUp, kToday - 3});
+  now.settings = {.maxBytes = kMiB};
+  addRun(catalog, kToday, kMiB);
+  catalog.days[kToday].windows[kFirstWindow].front().deleted.add(1);
+  CHECK(nextJob(catalog, now) == Job{Job::kMergeWindow, kToday, kFirstWindow});
+}
+
 TEST_CASE("plan: later deletions do not add to the runs that must be purged") {
   Circumstances now{.settings = {}, .nowMs = kToday * kDayMs};
   Catalog catalog;
