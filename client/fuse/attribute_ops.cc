@@ -173,11 +173,13 @@ void setxattr(fuse_req_t r, fuse_ino_t ino, const char* name, const char* value,
   auto& e = FuseEdge::of(r);
   std::string bytes(value, size);
   auto how = static_cast<uint32_t>(flags);
+  // The kernel also asks to clear setgid for a default ACL, where local file systems keep it.
+  const bool accessAcl = std::strcmp(name, "system.posix_acl_access") == 0;
   e.run(r, "setxattr",
-        replyDone(r, !e.longSetxattr() && std::strcmp(name, "system.posix_acl_access") == 0
+        replyDone(r, accessAcl && !e.longSetxattr()
                          ? setAccessAcl(e, r, InodeId(ino), name, std::move(bytes), how)
-                         : e.fs.setxattr(InodeId(ino), name, std::move(bytes), how, e.clearsSuid(),
-                                         e.callerOf(r))));
+                         : e.fs.setxattr(InodeId(ino), name, std::move(bytes), how,
+                                         accessAcl && e.clearsSuid(), e.callerOf(r))));
 }
 
 void removexattr(fuse_req_t r, fuse_ino_t ino, const char* name) {

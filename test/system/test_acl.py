@@ -44,6 +44,7 @@ mkdir x; setfacl -m u:1000:r x; as 1000 1000 ls x; as 1000 1000 env -C x true; s
 
 echo "--- setgid"
 mkdir s; chgrp 1000 s; chmod 2777 s; as 1000 1001 sh -c 'touch s/a; mkdir s/d'; show s/a s/d
+mkdir s2; chown 1000:50 s2; chmod 2775 s2; as 1000 1001 setfacl -d -m u:5:r s2; show s2
 cp f f2; chown 1000:1000 f2; chmod 2770 f2; as 1000 1001 setfacl -m u:5:r f2; show f2
 chmod 2770 f2; as 1000 1000 setfacl -m u:5:r f2; show f2
 as 1001 1001 setfacl -m u:5:rw f2
