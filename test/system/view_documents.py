@@ -56,10 +56,10 @@ def a_save_keeps_attributes_that_changed_since_the_open(a, b):
             os.removexattr(f.fileno(), "user.old")
         equal(os.listxattr(there), ["user.new"])
         os.removexattr(there, "user.new")
-    for owner, wanted in ((0, 0o666), (1234, 0o600)):
-        os.chmod(here, 0o600)
+    for owner, mode, wanted in ((0, 600, 0o600), (0, 666, 0o640), (1234, 600, 0o640)):
+        os.chmod(here, 0o640)
         with open(here, "wb", buffering=0) as f:
-            bash(b, f"echo 1 > t; chown {owner} t; chmod 666 t; mv t d.json")
+            bash(b, f"echo 1 > t; chown {owner} t; chmod {mode} t; mv t d.json")
             f.write(b"2")
         equal((os.stat(there).st_uid, os.stat(there).st_mode & 0o777), (0, wanted))
 

@@ -60,18 +60,24 @@ class DocumentDraft final : public Draft {
  private:
   // Calls `operation` with the inode whose metadata the next commit takes. That is the document's
   // current version, which changes by path have reached. It is `base_` if the name is gone, or if a
-  // file of another owner has replaced the document: that owner must not get this content.
+  // file with other readers has replaced the document: they must not get this content.
   Task<Result<void>> onLatest(std::function<Task<Result<void>>(InodeId)> operation) {
     for (InodeId replaced; !baseUnused_;) {
       auto now = co_await collection_.fs.lookup(collection_.directory, name_);
       if (!now && now.error().code == Errc::kNotFound) break;
       CO_TRY(now);
-      if (now->ino == replaced || (now->ino != committed_ && now->uid != base_.attr.uid)) break;
+      if (now->ino == replaced || (now->ino != committed_ && opensToOthers(*now))) break;
       auto done = co_await operation(now->ino);
       if (done || done.error().code != Errc::kStale) co_return done;
       replaced = now->ino;
     }
     co_return co_await operation(base_.attr.ino);
+  }
+
+  [[nodiscard]] bool opensToOthers(const Attr& version) const {
+    const Attr& opened = base_.attr;
+    return version.uid != opened.uid || version.gid != opened.gid ||
+           (version.mode & ~opened.mode & 077) != 0;
   }
 
   // A change through the descriptor has reached only `base_`.
