@@ -170,8 +170,11 @@ class CollectionFiles final : public Engine {
     auto attr = co_await findOrMakeDirectory(fs_, parent->ino, kBatchName, parent->mode & 07777,
                                              ownerOf(*parent));
     CO_TRY(attr);
-    for (const char* name : {kAccessAcl, kDefaultAcl})
-      CO_TRY(co_await copyAcl(parent->ino, attr->ino, name));
+    if (const std::pair state{attr->ino, parent->ctimeNs}; state != aclsCopiedAt_) {
+      for (const char* name : {kAccessAcl, kDefaultAcl})
+        CO_TRY(co_await copyAcl(parent->ino, attr->ino, name));
+      aclsCopiedAt_ = state;
+    }
     if (attr->mode != parent->mode || attr->uid != parent->uid || attr->gid != parent->gid) {
       AttrChange change;
       change.mode = parent->mode & 07777;
@@ -227,6 +230,7 @@ class CollectionFiles final : public Engine {
   Filesystem& fs_;
   const GroupsOf groupsOf_;
   Collection collection_;
+  std::pair<InodeId, int64_t> aclsCopiedAt_;  // the inode of .batch, and the collection's ctime
 };
 
 }  // namespace
