@@ -329,6 +329,7 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<Filesystem::DataRanges>> rangesHeld(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> reserve(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> unreserve(uint64_t from, uint64_t to, SessionId session);
+  Task<Result<void>> unreserveEmpty(SessionId session);
   Task<Result<void>> extendTo(uint64_t size, SessionId session, Caller caller);
   Task<Result<Attr>> mutateAttr(AttrChange change, SessionId session = {});
   [[nodiscard]] bool uncounted() const;

@@ -47,21 +47,12 @@ Task<Result<Attr>> File::mutateAttr(AttrChange change, SessionId session) {
   co_return state_.merged(dirty_.end());
 }
 
-constexpr uint32_t kEndChunk = kMaxFileSize / kChunkSize;
-
 // Requires: gate_ is held exclusively and nothing is pending, so the MDS knows the current size.
 Task<Result<Attr>> File::resize(AttrChange change, SessionId session) {
   const uint64_t to = *change.size, before = state_.server().size;
   if (to > kMaxFileSize) co_return fail(Errc::kTooBig, "a file holds at most 2^50 bytes");
   if (to > before && state_.server().tailUnclean) CO_TRY(co_await cleanTail(session));
-  // The MDS removes chunks only if the size shrinks, but an empty file can have reserved space.
-  for (uint32_t index = 0; to == 0 && before == 0 && state_.server().chunkCount != 0;) {
-    auto reserved = co_await chunks_.firstFrom(index, kEndChunk);
-    CO_TRY(reserved);
-    if (!*reserved) break;
-    index = std::min(**reserved + kMaxChunksPerCall, kEndChunk);
-    CO_TRY(co_await removeWhole(**reserved, index - **reserved, session));
-  }
+  if (to == 0 && before == 0) CO_TRY(co_await unreserveEmpty(session));
   auto attr = co_await mutateAttr(std::move(change), session);
   CO_TRY(attr);
   if (to == 0) errors_.emptied();
@@ -233,6 +224,17 @@ Task<Result<void>> File::unreserve(uint64_t from, uint64_t to, SessionId session
   CO_TRY(co_await removeWhole(chunkOf(firstWhole), chunkOf(roundUp(to, kChunkSize) - firstWhole),
                               session));
   co_return co_await zeroStored(from, firstWhole, session);
+}
+
+// The MDS removes chunks only if the size shrinks, but an empty file can have reserved space. Only
+// the first 256 GiB are searched, because each 64 GiB costs a request.
+Task<Result<void>> File::unreserveEmpty(SessionId session) {
+  constexpr uint32_t kSearched = 4 * kMaxChunksPerCall;
+  if (!holes_ && state_.server().chunkCount == 0) co_return Result<void>{};
+  auto first = co_await chunks_.firstFrom(0, kSearched);
+  CO_TRY(first);
+  if (*first) CO_TRY(co_await removeWhole(**first, kSearched - **first, session));
+  co_return Result<void>{};
 }
 
 // ---- st_blocks ----

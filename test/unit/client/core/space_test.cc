@@ -240,7 +240,15 @@ TEST_CASE("space: truncating an empty file frees its reserved space") {
   for (uint64_t at : {uint64_t{0}, 2000 * kChunkSize})
     REQUIRE(c.run(c.fs->fallocate(h, FALLOC_FL_KEEP_SIZE, at, kChunkSize + 4096)));
   REQUIRE(c.mds.file("f").chunks.size() == 4);
-  REQUIRE(c.run(c.fs->open(c.run(c.fs->lookup(kRootInode, "f"))->ino, O_WRONLY | O_TRUNC)));
+  const InodeId ino = c.run(c.fs->lookup(kRootInode, "f"))->ino;
+  SUBCASE("by an open") {
+    REQUIRE(c.run(c.fs->open(ino, O_WRONLY | O_TRUNC)));
+  }
+  SUBCASE("without one") {
+    AttrChange change;
+    change.size = 0;
+    REQUIRE(c.run(c.fs->setattr(ino, change)));
+  }
   CHECK(c.mds.file("f").chunks.empty());
 }
 
