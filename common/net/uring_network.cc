@@ -313,7 +313,7 @@ Task<Result<std::unique_ptr<Stream>>> UringNetwork::connectToAny(
   for (size_t i = 0; i < addresses.size(); ++i) {
     const SocketAddress& address = addresses[i];
     const Duration left = i == 0 ? timeout : std::max(until - reactor_.now(), Duration::zero());
-    const Duration share = left / static_cast<int64_t>(addresses.size() - i);
+    const Duration share = i + 1 == addresses.size() ? left : left / 2;
     FdGuard fd(::socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
     int err = errno;
     if (fd.get() >= 0) {

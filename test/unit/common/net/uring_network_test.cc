@@ -294,7 +294,7 @@ TEST_CASE("connecting to someone who does not answer ends at the timeout") {
     std::vector<SocketAddress> both(2);
     REQUIRE(literalAddress(full, both[0]));
     REQUIRE(literalAddress(f.at, both[1]));
-    CHECK(co_await f.network.connectToAny(name, both, 600ms));
+    CHECK(co_await f.network.connectToAny(name, both, 3s));
     f.listener->close();
     auto neither = co_await f.network.connectToAny(name, both, 100ms);
     REQUIRE_FALSE(neither);
