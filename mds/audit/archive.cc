@@ -213,7 +213,7 @@ int64_t AuditArchive::endOf(uint64_t file) {
   return newestUs != INT64_MIN ? newestUs : dated(all_.upper_bound(file)->first).oldestUs;
 }
 
-uint64_t AuditArchive::firstToKeep(uint64_t bytes, int64_t oldestUs) {
+uint64_t AuditArchive::firstToKeep(uint64_t bytes, int64_t oldestUs, int64_t nowUs) {
   if (all_.empty()) return 0;
   uint64_t total = 0;
   for (const auto& [first, file] : all_) total += file.bytes;
@@ -221,13 +221,14 @@ uint64_t AuditArchive::firstToKeep(uint64_t bytes, int64_t oldestUs) {
   auto kept = all_.begin();
   while (kept != newest && (total > bytes || endOf(kept->first) < oldestUs))
     total -= kept++->second.bytes;
-  // Old files behind `kept` mean that its date is too late, or that theirs are too early. The
-  // latter is ruled out if they span more time than a clock is wrong.
+  // Files with a future date must not stop expiry. But the old files after them could be misdated
+  // too, so they count only if they span more time than a clock is wrong.
   int young = 0;
   int64_t oldSinceUs = INT64_MAX;
   for (auto file = kept; file != newest && young <= kMostMisdatedFiles; ++file) {
     const int64_t endUs = endOf(file->first);
     if (endUs >= oldestUs) {
+      if (endUs <= nowUs) break;
       ++young;
       oldSinceUs = INT64_MAX;
       continue;

@@ -65,9 +65,10 @@ class AuditArchive {
   Result<Listing> list();
   // Finds the files that have expired. Returns the number of the first record to keep, or 0 if no
   // file has expired. Files expire oldest first, until the remaining files total at most `bytes`. A
-  // file also expires if its newest record is older than the time `oldestUs`, or if later files
-  // that span a day are: its own date is then wrong. The newest file never expires.
-  uint64_t firstToKeep(uint64_t bytes, int64_t oldestUs);
+  // file also expires if its newest record is older than the time `oldestUs`. A file that is
+  // dated after `nowUs` expires once later files that span a day have. The newest file never
+  // expires.
+  uint64_t firstToKeep(uint64_t bytes, int64_t oldestUs, int64_t nowUs);
   // Returns `nowUs`, unless the files show that the date jumped ahead within the last day. Then
   // returns a time from before the jump. A long time without records looks like a jump.
   int64_t confirmedTime(int64_t nowUs);

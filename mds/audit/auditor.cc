@@ -193,11 +193,12 @@ Task<uint64_t> Auditor::firstToKeep() {
   const bool steady = clockIsSteady();
   const int64_t nowUs = env_.reactor.wallNow() / 1000, keepUs = options_.keep / 1us;
   co_return co_await onFiles([&] {
-    const uint64_t byClock = archive_.firstToKeep(room, nowUs - keepUs);
+    const uint64_t byClock = archive_.firstToKeep(room, nowUs - keepUs, nowUs);
     if (byClock == 0 || steady) return byClock;
     // The clock may be wrong. A full trail cannot wait to find out, but loses only what it must.
-    const uint64_t forRoom = std::min(byClock, archive_.firstToKeep(nearlyFull, INT64_MIN));
-    return std::max(forRoom, archive_.firstToKeep(room, archive_.confirmedTime(nowUs) - keepUs));
+    const uint64_t forRoom = std::min(byClock, archive_.firstToKeep(nearlyFull, INT64_MIN, nowUs));
+    return std::max(forRoom,
+                    archive_.firstToKeep(room, archive_.confirmedTime(nowUs) - keepUs, nowUs));
   });
 }
 

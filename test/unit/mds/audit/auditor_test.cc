@@ -224,9 +224,16 @@ TEST_CASE("auditor: a file with a wrong date neither stops expiry nor hastens it
     for (int life = 0; life < 10; ++life) w.liveAt(wrong * kDay);  // several files
     for (int day : {0, 2}) CHECK(w.liveAt(day * kDay) == 1);
     const uint64_t last = w.mds->state().trail().last();
-    for (int day : {4, 6, 15}) w.liveAt(day * kDay);
-    CHECK(w.liveAt(16 * kDay + 1h) > last);
+    for (int day : {4, 6, 19}) w.liveAt(day * kDay);
+    CHECK(w.liveAt(20 * kDay + 1h) > last);
   }
+}
+
+TEST_CASE("auditor: a clock that is behind for days costs no earlier record") {
+  AuditedWorld w(8);
+  w.options.server.audit.keep = 10 * kDay;
+  for (int day : {0, -730, -728, -726, -724, 7}) w.liveAt(day * kDay);
+  CHECK(w.liveAt(8 * kDay + 1h) == 1);
 }
 
 TEST_CASE("auditor: a full trail gets room at once when it is to keep less") {
