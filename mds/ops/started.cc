@@ -38,6 +38,15 @@ int64_t clockSec(const OpContext& ctx) {
   return (ctx.timeNs() - kYear2020Ns) / kSecondNs;
 }
 
+Result<void> skipIdsTo(OpContext& ctx, int64_t sec) {
+  const auto to = static_cast<uint64_t>(std::clamp<int64_t>(sec, 0, kLastSec));
+  uint64_t& session = ctx.counters().nextSession;
+  session = std::max(session, to << kSessionBits);
+  return skipChunks(ctx, to << kChunkBits);
+}
+
+}  // namespace
+
 Result<void> skipChunks(OpContext& ctx, uint64_t to) {
   uint64_t& next = ctx.counters().nextChunk;
   if (to <= next) return {};
@@ -52,15 +61,6 @@ Result<void> skipChunks(OpContext& ctx, uint64_t to) {
   return {};
 }
 
-Result<void> skipIdsTo(OpContext& ctx, int64_t sec) {
-  const auto to = static_cast<uint64_t>(std::clamp<int64_t>(sec, 0, kLastSec));
-  uint64_t& session = ctx.counters().nextSession;
-  session = std::max(session, to << kSessionBits);
-  return skipChunks(ctx, to << kChunkBits);
-}
-
-}  // namespace
-
 Result<void> skipIdsAheadOfClock(OpContext& ctx) {
   const int64_t now = clockSec(ctx);
   const auto used = static_cast<int64_t>(
@@ -74,7 +74,9 @@ Result<void> skipIdsAheadOfClock(OpContext& ctx) {
 Result<void> skipIdsOf(OpContext& ctx, const ClusterMap& found) {
   const auto used = static_cast<int64_t>(std::min<uint64_t>(
       std::max(found.epoch.value, found.fence.below.value >> kSessionBits), kLastSec));
-  if (used <= clockSec(ctx)) return {};
+  if (used <= static_cast<int64_t>(ctx.counters().nextSession >> kSessionBits) &&
+      used <= clockSec(ctx))
+    return {};
   return skipIdsTo(ctx, used + kMarginSec);
 }
 

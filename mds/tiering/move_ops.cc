@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mds/ops/chunk_map.h"
+#include "mds/ops/started.h"
 #include "mds/state/keys.h"
 #include "mds/tiering/ops.h"
 #include "mds/tiering/records.h"
@@ -124,6 +125,7 @@ Result<void> redoSwitch(OpContext& ctx, schema::TierCommand::Switch::Reader args
     auto lentIn = endLoan(ctx, id);
     TRY(lentIn);
     if (!*lentIn) ctx.countUse(PoolId(copy.getTo().getPool()), {.chunks = 1});
+    TRY(skipChunks(ctx, id.value));
     ctx.counters().nextChunk = std::max(ctx.counters().nextChunk, id.value + 1);
     putCopy(ctx, **file, old, copy);
     // A pool that is newer than the dump comes back with the map, unless it was removed again.

@@ -83,6 +83,18 @@ TEST_CASE("mapFound: only where a map is searched for, and only one of this clus
   CHECK(find(mds, map).ok());
 }
 
+TEST_CASE("mapFound: sessions of a future start are fenced if its date comes during the search") {
+  Mds mds, copy;
+  constexpr int64_t kHourNs = 3600ll * 1'000'000'000;
+  REQUIRE(mds.run([](auto m) { m.setStarted(); }, {.timeNs = mds.now + kHourNs}).ok());
+  const SessionId session(mds.session());
+  REQUIRE(copy.run([](auto m) { m.setStarted(); }).ok());
+  REQUIRE(lose(copy).ok());
+  copy.now += 2 * kHourNs;
+  REQUIRE(find(copy, mds->map()).ok());
+  CHECK(copy->map().fenced(session));
+}
+
 TEST_CASE("mapFound: the ids of a start with a future date are passed, and its sessions fenced") {
   Mds mds, copy;  // the copy is older than that start
   constexpr int64_t kYearNs = 365ll * 86400 * 1'000'000'000;
