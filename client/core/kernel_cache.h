@@ -36,9 +36,10 @@ class KernelFiles {
   virtual void sizeRaised(InodeId ino, SizeDoubt doubt) = 0;
 
   // The byte range of a read or write request whose reply may take long. The kernel keeps the pages
-  // of that range locked until the reply. A request counts as a PageWait in two cases:
+  // of that range locked until the reply, so a drop of the file's pages must skip them. A request
+  // counts as a PageWait in two cases:
   //  - It is waiting for a lease.
-  //  - Since the request began, the mount has failed to renew its leases in time.
+  //  - While it was running, the mount's leases ran out or were about to (LeaseTable::lapses()).
   struct PageWait {
     uint64_t from = 0, to = 0;
     bool write = false;
@@ -120,18 +121,18 @@ class KernelCache {
   // if the entry refers to an inode other than `ino`; pass 0 for `ino` to accept any inode. An
   // onForget() call for `dir` ends the caching time early: when the hook completes, the kernel must
   // not have the name cached.
-  // For a name that exists as long as `dir` exists, the result is kPermanentName. As an exception,
-  // onForget() may leave such a name cached. So after a view is removed, its permanent names can
-  // stay visible until they time out in the kernel (0.1 s).
+  // kPermanentName is a marker, not a time. It is returned for a name that a view always has, such
+  // as `.by`. The kernel caches such a name for 0.1 s, and onForget() does not wait for that. So
+  // the name can stay visible for 0.1 s after the view is removed.
   static constexpr Duration kPermanentName = Duration::max();
   virtual Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) = 0;
 
   // What the kernel may have cached of an inode:
   //   - kAttributes: attributes, but no pages that need to be dropped.
   //   - kPages: attributes and pages of an open file.
-  //   - kUntold: nothing new. The file is open, but has had no read, write or cacheable reply since
-  //     the last invalidation began. If a drop of the file's pages is still in progress, onForget()
-  //     acts as for kPages. Otherwise onForget() has nothing to do.
+  //   - kUntold: the file is open, but the mount has given the kernel nothing to cache since the
+  //     last invalidation began. While that invalidation is still dropping pages, onForget() acts
+  //     as for kPages. Afterwards onForget() has nothing to do.
   enum class Cached : uint8_t { kAttributes, kPages, kUntold };
   // Invalidates the kernel's cached attributes of the inode. With kPages, the inode's pages are
   // also dropped before the task completes; dirty mapped pages are written back first

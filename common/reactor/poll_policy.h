@@ -43,8 +43,8 @@ class PollPolicy {
   static constexpr Duration kOverrun = 500us, kMaxPause = 1s;
   // Each overrun adds to a *debt* of time: its lateness times kPauseFactor, capped at kMaxPause.
   // For example, a poll that ends 1 ms late adds 50 ms. The debt shrinks as time passes, and
-  // polling pauses while the debt exceeds kCredit. So overruns below the cap cost at most about 2 %
-  // of the time, and a rare, short overrun causes no pause.
+  // polling pauses while the debt exceeds kCredit. Without earlier debt, a poll may end 10 ms late
+  // and cause no pause.
   static constexpr int kPauseFactor = 50;
   static constexpr Duration kCredit = 500ms;
 

@@ -68,8 +68,8 @@ class OpContext {
   void dropInode(Inode& inode);
 
   // ---- snapshots (mds/state/versions.h) ----
-  // The number of the newest snapshot that *sees* the inode, or 0 if there is none. A snapshot sees
-  // an inode if the inode is part of the snapshot. Such a snapshot sees the inode's contents too.
+  // The number of the newest snapshot that *sees* (contains) the inode, or 0 if there is none. For
+  // a file with several names, the result may be a newer snapshot that does not contain the file.
   // The result ignores the changes made by this command.
   uint64_t snapshotOf(InodeId ino);
   // True if a snapshot holds the chunk. Such a chunk must not change.
@@ -78,8 +78,8 @@ class OpContext {
   }
   // Keeps old versions of records for snapshots. A record's `since` is the number of the newest
   // snapshot that existed when the record was written. Only snapshots with a higher number can see
-  // the record. So a snapshot sees a record of inode `ino` if snapshotOf(ino) > since. In that
-  // case, save the record in versions() before changing or deleting it.
+  // the record. Before changing or deleting a directory entry or xattr of inode `ino`, check
+  // whether snapshotOf(ino) > since. If so, save the record in versions().
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
   void setParentsFilled() { parentsFilled_ = true; }
@@ -103,7 +103,7 @@ class OpContext {
   Result<bool> hasEntry(const Inode& dir, std::string_view name);
   // attach() adds a directory entry, and detach() removes one. Both update the directory's counts
   // of entries and subdirectories. The caller updates times and the child's nlink. attach() also
-  // sets the child's parent.
+  // sets the child's parent, or clears it for a file with several names.
   void attach(Inode& dir, std::string_view name, Inode& child);
   void detach(Inode& dir, std::string_view name, const Inode& child);
 

@@ -26,8 +26,10 @@ Result<void> unmountAt(const std::string& mount, const DaemonProcess& process) {
   const std::string point = resolved(mount), device = client::deviceOf(point);
   if (client::isCairnMountedAt(point) && ::umount2(mount.c_str(), 0) != 0) {
     if (errno == EBUSY)
-      return fail(Errc::kBusy, quotedName(mount) + ": in use; close what uses it (fuser -vm " +
-                                   quotedName(mount) + "), then run this again");
+      return fail(Errc::kBusy,
+                  quotedName(mount) + ": in use; close what uses it (fuser -vm " +
+                      quotedName(mount) +
+                      "), unexport volumes whose sockets lie in it, then run this again");
     if (errno == EPERM) {
       if (runAndWait({"fusermount3", "-u", "--", mount}) != 0)
         return fail(
