@@ -18,6 +18,10 @@ bool holdsData(const Buffer& part) {
 }
 }  // namespace
 
+Attr lastKnownAttr(const Handle& handle) {
+  return handle.file->attr();
+}
+
 File::File(Core& core, InodeId ino)
     : core_(core),
       ino_(ino),

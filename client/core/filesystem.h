@@ -96,6 +96,8 @@ class LockWait {
 // An open file, from open() or create() until release(). With O_DIRECT, writes are durable when
 // they complete.
 class Handle;
+// The file's attributes as this client last knew them. They may be stale: no server is asked.
+Attr lastKnownAttr(const Handle& handle);
 
 class KernelCache;
 

@@ -103,6 +103,8 @@ Task<void> Connection::run() {
         env_.log.warning("a client was disconnected", {{"reason", ended.error().message}});
       co_await scope_.join();
       co_await volume_.closeReader(std::exchange(reader_, nullptr));
+    } else if (!volume_.lost()) {
+      env_.log.error("a client was disconnected", {{"reason", reader.error().text()}});
     }
   }
   shutdown();

@@ -12,7 +12,7 @@ namespace cairn::nbd {
 namespace {
 
 // This exit status tells the service manager not to restart the daemon.
-constexpr int kTakenElsewhere = 3;
+constexpr int kMustNotResume = 3;
 
 std::string machineId(const Config& config) {
   std::string id = config.text("nbd.machine");
@@ -62,7 +62,7 @@ Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
   CO_TRY(shown);
   if (!served && served.error().code == Errc::kStale) {
     std::fprintf(stderr, "cairn-nbd: %s\n", served.error().message.c_str());
-    co_return kTakenElsewhere;
+    co_return kMustNotResume;
   }
   CO_TRY(served);
   co_return 0;

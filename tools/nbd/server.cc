@@ -73,6 +73,7 @@ Task<Result<void>> Server::serveVolume() {
   co_await watch.join();
   // Data left from a lost session must not be stored.
   const bool lost = volume_->lost();
+  options_.before = volume_->lastKnown();
   auto detached = co_await volume_->detach();
   volume_.reset();
   if (lost) co_return Result<void>{};

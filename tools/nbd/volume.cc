@@ -13,7 +13,9 @@
 namespace cairn::nbd {
 
 namespace {
-constexpr const char* kAttachedBy = "trusted.cairn.attached";  // "MACHINE-ID HOST"
+// "MACHINE-ID HOST", or kNoMachine followed by the reason why no guest may resume.
+constexpr const char* kAttachedBy = "trusted.cairn.attached";
+constexpr std::string_view kNoMachine = " ";
 constexpr Duration kEndWithin = 30s;
 
 // Does not follow symbolic links: a volume's path must keep referring to the same file.
@@ -32,6 +34,12 @@ Task<Result<client::Attr>> find(client::Filesystem& fs, std::string path) {
   }
   if (!S_ISREG(at->mode)) co_return fail(Errc::kInvalid, quotedName(path) + ": not a regular file");
   co_return at;
+}
+
+Error mustNotResume(const std::string& file, const std::string& reason) {
+  return Error{Errc::kStale, quotedName(file) + ": " + reason +
+                                 "; a guest on this host must not resume with it. Kill that guest. "
+                                 "Then, to start again with the current data: cairn volume export"};
 }
 
 // Bounds the shutdown, so that unreachable servers cannot keep the daemon from exiting.
@@ -73,23 +81,42 @@ Task<Result<void>> Volume::open() {
                              options_.shared || options_.readOnly);
   if (!locked)
     co_return fail(locked.error().code, quotedName(options_.file) + ": " + locked.error().message);
-  if (!options_.readOnly) CO_TRY(co_await claim());
+  std::string reason = discontinuity(opened->attr);
+  if (!options_.readOnly) co_return co_await claim(std::move(reason));
+  if (!reason.empty()) co_return fail(mustNotResume(options_.file, reason));
   co_return Result<void>{};
+}
+
+// Says why the file is not the disk that this process has served before. Empty if it is.
+std::string Volume::discontinuity(const client::Attr& now) const {
+  if (!options_.before) return "";
+  if (now.ino != options_.before->ino) return "the file was replaced while it was exported";
+  if (now.dataVersion < options_.before->dataVersion)
+    return "older metadata was restored while the volume was exported, so it may lack writes";
+  return "";
 }
 
 // A guest that resumes after another machine has written would destroy that machine's data. Each
 // machine that may write therefore records its id on the file, while it holds the lock.
-Task<Result<void>> Volume::claim() {
+// A `discontinuity` is recorded there too, so that it also stops the daemon's next automatic start.
+Task<Result<void>> Volume::claim(std::string discontinuity) {
   auto last = co_await fs_->getxattr(ino_, kAttachedBy);
   if (!last && last.error().code != Errc::kNoAttribute) co_return fail(last.error());
-  const std::string& me = options_.machine;
-  if (last && last->substr(0, last->find(' ')) == me) co_return Result<void>{};
-  if (last && !options_.takeOver)
+  const std::string &me = options_.machine, &file = options_.file;
+  const bool mine = last && last->substr(0, last->find(' ')) == me;
+  if (last && !mine && !options_.takeOver) {
+    const std::string rest = last->substr(last->find(' ') + 1);
     co_return fail(
-        Errc::kStale,
-        quotedName(options_.file) + ": host " + last->substr(last->find(' ') + 1) +
-            " has attached the volume since this host did; a guest on this host must not resume "
-            "with it. To start again with the current data: cairn volume export");
+        mustNotResume(file, last->starts_with(kNoMachine)
+                                ? rest
+                                : "host " + rest + " has attached the volume since this host did"));
+  }
+  if (!discontinuity.empty()) {
+    CO_TRY(co_await fs_->setxattr(ino_, kAttachedBy, std::string(kNoMachine) + discontinuity, 0,
+                                  false));
+    co_return fail(mustNotResume(file, discontinuity));
+  }
+  if (mine) co_return Result<void>{};
   co_return co_await fs_->setxattr(ino_, kAttachedBy, me + " " + options_.host, 0, false);
 }
 

@@ -12,6 +12,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,8 @@ struct VolumeOptions {
   bool shared = false;    // if true, several hosts may attach the volume at once (live migration)
   std::string machine;    // id of this machine; no blanks
   bool takeOver = false;  // attach even if another machine was the last writer
+  // The file as this process last knew it, if the process has attached the volume before.
+  std::optional<client::Attr> before;
 };
 
 struct Extent {
@@ -39,7 +42,7 @@ class Volume {
   // Opens the file and locks it. Errors:
   //   - kBusy: the volume is attached elsewhere; the message names the owner.
   //   - kStale: another machine was the last to attach the volume for writing, and `takeOver` is
-  //     not set.
+  //     not set. Or the file is no longer the one in `before`, or is older than that.
   static Task<Result<std::unique_ptr<Volume>>> attach(Env& env, VolumeOptions options);
   ~Volume();  // requires: detach() was called
   Volume(const Volume&) = delete;
@@ -55,6 +58,8 @@ class Volume {
   // Called when lost() becomes true; must not wait. May be empty.
   std::function<void()> onLost;
 
+  // For VolumeOptions::before. Requires: detach() has not been called.
+  [[nodiscard]] client::Attr lastKnown() const { return client::lastKnownAttr(*handle_); }
   // The file's current size.
   Task<Result<uint64_t>> size();
   // Opens a *reader*: a file handle for reads. Each connection has its own reader, so that
@@ -80,7 +85,8 @@ class Volume {
  private:
   Volume(Env& env, VolumeOptions options);
   Task<Result<void>> open();
-  Task<Result<void>> claim();
+  [[nodiscard]] std::string discontinuity(const client::Attr& now) const;
+  Task<Result<void>> claim(std::string discontinuity);
   void lose();
 
   Env& env_;
