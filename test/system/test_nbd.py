@@ -142,6 +142,38 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     client.close()
     c.admin("volume", "unexport", "vm1")
     check(not os.path.exists(socket), "its socket goes with it")
+
+    say("a volume's snapshot can be exported by its path")
+    old = f"{c.mount}/.volumes/.snap/before/vm1"
+    uri = c.admin("volume", "export", old, "--read-only").splitlines()[0]
+    check(int(sh(["nbdinfo", "--size", uri])) == 128 * MIB, "it has the volume's size")
+    c.cairn("snapshot", "rm", f"{c.mount}/.volumes", "before")
+    c.admin("volume", "unexport", old)
+
+    say("a guest does not go on after a restore of older metadata, nor on a file that replaced its own")
+    for name in ("restored", "replaced", "idle"):
+        c.admin("volume", "create", name, "1MiB")
+    sockets = {name: export(name)[1] for name in ("restored", "replaced", "idle")}
+    sh("cp replaced new && sync new && mv new replaced", cwd=f"{c.mount}/.volumes")
+    c.admin("mds", "dump", f"{c.root}/old.dump")
+    client = Client(sockets["restored"], "restored")
+    client.write(0, b"x" * BLOCK)
+    client.close()
+    pids = {name: c.pid(f"nbd-{name}") for name in sockets}
+    c.kill("mds")
+    c.admin("mds", "restore", f"{c.root}/old.dump")
+    c.up()
+    for name in ("restored", "replaced"):
+        eventually(lambda pid=pids[name]: not alive(pid), f"the server of {name} ends")
+        again = subprocess.run([os.path.join(BUILD, "tools/nbd/cairn-nbd"), "--config", f"{c.data}/nbd/{name}.conf"],
+                               text=True, capture_output=True, timeout=60, check=False)
+        check(again.returncode == 3 and f"was {name} while" in again.stderr, f"and does not start by itself: {again.stderr}")
+    client = Client(sockets["idle"], "idle")
+    check(not any(client.read(0, BLOCK)) and alive(pids["idle"]), "an unchanged volume goes on")
+    client.close()
+    for name in sockets:
+        c.admin("volume", "unexport", name)
+        c.admin("volume", "rm", name)
     c.admin("volume", "rm", "vm1")
     check(not volumes(), "it is gone")
 

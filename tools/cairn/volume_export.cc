@@ -12,7 +12,6 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cctype>
-#include <climits>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
@@ -62,21 +61,35 @@ struct OnMount {
   std::string file, servers;
 };
 Result<OnMount> onMount(const std::string& path) {
-  char full[PATH_MAX];
-  if (::realpath(path.c_str(), full) == nullptr) return fail(errnoError(errno, quotedName(path)));
+  // The file need not exist: it may have been removed since it was exported.
+  std::error_code ec;
+  const std::string full =
+      std::filesystem::weakly_canonical(std::filesystem::absolute(path, ec), ec).string();
+  if (ec) return fail(errnoError(ec.value(), quotedName(path)));
   client::MountLine best;
   for (client::MountLine& m : client::mountTable())
-    if (std::string(full).starts_with(m.directory == "/" ? "/" : m.directory + "/") &&
+    if (full.starts_with(m.directory == "/" ? "/" : m.directory + "/") &&
         m.directory.size() >= best.directory.size())
       best = std::move(m);
   if (!best.isCairn())
     return fail(Errc::kInvalid, quotedName(path) + " is not on a mounted Cairn filesystem");
-  std::string file = std::string(full).substr(best.directory == "/" ? 0 : best.directory.size());
+  std::string file = full.substr(best.directory == "/" ? 0 : best.directory.size());
   if (best.root != "/") file = best.root + file;
   if (file.empty())
     return fail(Errc::kIsDirectory,
                 quotedName(path) + ": a directory cannot be exported; name a file");
   return OnMount{file, best.source};
+}
+
+// An export name for a path in the cluster. Of a long path it keeps the end.
+std::string nameFor(std::string file) {
+  constexpr size_t kLongest = 64;
+  const auto isAlnum = [](char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0; };
+  if (file.size() > kLongest) file.erase(0, file.size() - kLongest);
+  file.erase(file.begin(), std::ranges::find_if(file, isAlnum));
+  for (char& c : file)
+    if (!isAlnum(c) && c != '.' && c != '_') c = '-';
+  return file.empty() ? "file" : file;
 }
 
 // Accepts a volume's name, or the path of any other file on a mount or in the named cluster.
@@ -88,9 +101,7 @@ Result<Exported> locate(const ExportCommand& o) {
     if (!on && !named) return fail(on.error());
     e.file = on ? on->file : o.what;
     if (on) e.mds = on->servers;
-    e.name = e.file.substr(std::min(e.file.find_first_not_of('/'), e.file.size()));
-    for (char& c : e.name)
-      if (c == '/') c = '-';
+    e.name = nameFor(e.file);
   } else {
     e.name = o.what;
     e.file = "/" + std::string(kDirectory) + "/" + o.what;
@@ -251,6 +262,10 @@ Result<void> exportIt(const ExportCommand& o) {
                                    ": was last exported with --shared; give that option again, or "
                                    "first run: cairn volume unexport " +
                                    o.what);
+    if (running && wasShared && !o.shared && !stored->boolean("nbd.read_only"))
+      std::cerr
+          << "note: " << e->name
+          << " stays shared with other machines; to end that, unexport it and export it again\n";
     if (wasShared) otherwise = otherOptions;  // --shared alone keeps the other options
   }
   if (!o.socket.empty()) TRY(checkSocketFree(*e, o.socket));
