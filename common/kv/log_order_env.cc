@@ -267,8 +267,18 @@ Status LogOrderEnv::NewSequentialFile(const std::string& name, leveldb::Sequenti
 }
 
 Status LogOrderEnv::RenameFile(const std::string& from, const std::string& to) {
+  if (baseName(to) != "CURRENT") return target()->RenameFile(from, to);
+  return remember(replaceCurrent(from, to));
+}
+
+// If RenameFile fails, LevelDB assumes that CURRENT is unchanged, and removes the new MANIFEST.
+Status LogOrderEnv::RemoveFile(const std::string& name) {
+  if (Status s = failure(); !s.ok() && isManifest(name)) return s;
+  return target()->RemoveFile(name);
+}
+
+Status LogOrderEnv::replaceCurrent(const std::string& from, const std::string& to) {
   if (Status s = target()->RenameFile(from, to); !s.ok()) return s;
-  if (baseName(to) != "CURRENT") return Status::OK();
   // LevelDB's interface syncs a directory only together with a MANIFEST that is in it.
   std::string manifest;
   if (Status s = leveldb::ReadFileToString(target(), to, &manifest); !s.ok()) return s;

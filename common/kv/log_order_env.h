@@ -17,7 +17,8 @@
 //      CURRENT, which holds the MANIFEST's name, by a rename. LevelDB does not sync the rename, so
 //      this wrapper syncs it. Otherwise a power loss could undo the rename, and LevelDB would
 //      replay the old logs and then the new log. That replay is unsafe, because an earlier crash
-//      may have torn the old logs.
+//      may have torn the old logs. If the rename or its sync fails, the open fails. CURRENT may
+//      then name either MANIFEST, so both are kept until the next open.
 //   3. After an append, flush or sync of a log has failed, no log accepts writes until the database
 //      is reopened. The reason is that after a failed append the log may end in half a record, and
 //      after a failed fsync the kernel may have dropped the unwritten pages.
@@ -68,12 +69,14 @@ class LogOrderEnv final : public leveldb::EnvWrapper {
   leveldb::Status NewSequentialFile(const std::string& name,
                                     leveldb::SequentialFile** file) override;
   leveldb::Status RenameFile(const std::string& from, const std::string& to) override;
+  leveldb::Status RemoveFile(const std::string& name) override;
   leveldb::Status LockFile(const std::string& name, leveldb::FileLock** lock) override;
 
  private:
   class LogFile;
   [[nodiscard]] leveldb::Status failure();
   leveldb::Status remember(leveldb::Status status);
+  leveldb::Status replaceCurrent(const std::string& from, const std::string& to);
 
   const bool onHost_;
   bool lockRefused_ = false;

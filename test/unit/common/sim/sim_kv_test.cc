@@ -320,3 +320,23 @@ TEST_CASE("kv: damage is reported, with the path and a way out; wrong bytes are 
   CHECK(which >= 5);
   CHECK(refused >= 2);  // the log, the MANIFEST
 }
+
+TEST_CASE("sim kv: a sync that fails during an open does not keep the next open from working") {
+  for (uint64_t seed = 1; seed <= 6; ++seed) {
+    for (uint64_t step = 1;; ++step) {
+      CAPTURE(seed);
+      CAPTURE(step);
+      SimWorld world(seed);
+      SimNode& node = world.addNode("host");
+      KvBatch batch = batchOf(1);
+      REQUIRE(openKv(node)->write(batch, true).has_value());
+
+      KvFaults& faults = node.machine().kv.faults;
+      node.kvEnv().beforeMutation(step, [&faults] { faults.syncError = 1; });
+      if (node.kv().open(node.reactor(), "/db", kSmall)) break;  // past the last sync
+      faults.syncError = 0;
+      if (seed > 1) world.powerOff("host");
+      CHECK(checkPrefix(*openKv(world.addNode("host")), 1) == 1);
+    }
+  }
+}
