@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <set>
 #include <string>
 
 #include "common/logging/log.h"
@@ -33,6 +34,11 @@ class Window {
     co_return Bytes(buffer_.data() + (position - from_) * kBlockSize, blocks * kBlockSize);
   }
 
+  // True if get() has returned zeros for this block because it could not be read.
+  [[nodiscard]] bool unreadable(uint64_t position) const {
+    return unreadable_.contains(geometry_.blockOffset(position));
+  }
+
  private:
   // An unreadable sector is treated like one with invalid contents. Most of the ring holds no live
   // data, and a sector that was being written during a power loss may be unreadable until it is
@@ -43,6 +49,7 @@ class Window {
     if (blocks == 1) {
       env_.log.error("a block of the log cannot be read, and counts as damaged",
                      {{"offset", offset}, {"reason", done.error().text()}});
+      unreadable_.insert(offset);
       std::memset(buffer_.data() + at * kBlockSize, 0, kBlockSize);
       co_return Result<void>{};
     }
@@ -56,6 +63,7 @@ class Window {
   RingGeometry geometry_;
   Buffer buffer_;
   uint64_t from_ = 0, count_ = 0;
+  std::set<uint64_t> unreadable_;  // offsets in the file
 };
 
 class Reader {
@@ -75,6 +83,7 @@ class Reader {
       co_return fail(Errc::kCorrupt, damage() + "the log ends there, but records up to " +
                                          std::to_string(durableLsn_) + " had been made durable" +
                                          wayOut());
+    CO_TRY(refuseHiddenBatch());
     CO_TRY(co_await deliver(replay));
     co_return std::move(state_);
   }
@@ -138,7 +147,10 @@ class Reader {
                                            std::to_string(header->blocks) + " blocks" + wayOut());
       auto batch = co_await window_.get(state_.head, header->blocks);
       CO_TRY(batch);
-      if (!bodyIntact(*header, *batch)) break;
+      if (!bodyIntact(*header, *batch)) {
+        headBlocks_ = header->blocks;
+        break;
+      }
       Lsn last = header->firstLsn + header->records - 1;
       state_.batches.push_back({state_.head, header->blocks, header->firstLsn, last});
       state_.head += header->blocks;
@@ -164,6 +176,45 @@ class Reader {
                                            std::to_string(geometry_.blockOffset(at)) + wayOut());
     }
     co_return {};
+  }
+
+  // An unreadable block may be the header that refuseLaterBatch() looks for, if it lies where the
+  // batch at the head could end. Requires: refuseLaterBatch() has read the ring's free part.
+  Result<void> refuseHiddenBatch() {
+    const uint64_t head = state_.head, end = state_.slotTailPosition + geometry_.ringBlocks;
+    if (head == end || (headBlocks_ == 0 && !window_.unreadable(head))) return {};
+    const uint64_t shortest = headBlocks_ != 0 ? headBlocks_ : 1;
+    const uint64_t longest = headBlocks_ != 0 ? headBlocks_ : geometry_.maxBatchBlocks();
+    bool inHeadBatch = false, hidden = false;
+    uint64_t last = head;  // the last unreadable block
+    for (uint64_t at = head; at < end; ++at) {
+      if (!window_.unreadable(at)) continue;
+      last = at;
+      inHeadBatch = inHeadBatch || at < head + shortest;
+      hidden = hidden || (at >= head + shortest && at <= head + longest);
+    }
+    if (hidden)
+      return fail(Errc::kCorrupt,
+                  damage() + "unreadable blocks may hold acknowledged records from there on: " +
+                      "check the disk; to start without those records, overwrite the file's " +
+                      "4096-byte blocks " + blockNumbers(head, last) +
+                      " with zeros; otherwise rebuild this store from its replicas");
+    if (inHeadBatch)
+      env_.log.error(
+          "the end of the log cannot be read, and counts as an interrupted write; if it was "
+          "complete, one batch of acknowledged records is lost",
+          {{"first_record", state_.lastLsn + 1}, {"offset", geometry_.blockOffset(head)}});
+    return {};
+  }
+
+  // Names the positions `first` to `last` by their block numbers in the file, as dd(1) counts.
+  [[nodiscard]] std::string blockNumbers(uint64_t first, uint64_t last) const {
+    auto number = [this](uint64_t at) {
+      return std::to_string(geometry_.blockOffset(at) / kBlockSize);
+    };
+    const uint64_t next = first + geometry_.blocksBeforeWrap(first, last - first + 1);
+    const std::string text = number(first) + " to " + number(next - 1);
+    return next > last ? text : text + " and " + blockNumbers(next, last);
   }
 
   Task<Result<void>> deliver(const RingLog::Replay& replay) {
@@ -199,6 +250,7 @@ class Reader {
   Window window_;
   RingState state_;
   Lsn durableLsn_ = 0;
+  uint64_t headBlocks_ = 0;  // length of the invalid batch at the head; 0 if it has no header
 };
 
 }  // namespace

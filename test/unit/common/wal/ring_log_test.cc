@@ -304,6 +304,45 @@ TEST_CASE("ring log: what cannot be read and means nothing does not keep it from
   }
 }
 
+TEST_CASE("ring log: unreadable blocks at the end may cost the last batch, and no more") {
+  // Records 1 to 4 take one block each, from position 0. Records 5 and 6 take three blocks each.
+  struct Case {
+    std::vector<uint64_t> unreadable;
+    Lsn kept;
+    std::string zeros;  // what the refusal says to overwrite; empty if the log opens
+  };
+  for (const Case& c :
+       {Case{{7}, 5, ""}, Case{{8, 9}, 5, ""}, Case{{7, 200}, 5, ""}, Case{{10}, 6, ""},
+        Case{{11, 12}, 6, ""}, Case{{2, 3, 4, 5, 6, 7, 8, 9}, 2, "blocks 12 to 19 "},
+        Case{{4, 7}, 4, "blocks 14 to 17 "}, Case{{6, 7}, 4, "blocks 14 to 17 "}}) {
+    CAPTURE(c.unreadable.front());
+    CAPTURE(c.unreadable.back());
+    SimWorld world(1);
+    Session s = openSession(world, true);
+    for (uint64_t i = 1; i <= 6; ++i) appendNow(world, s, i, i <= 4 ? 3000 : 10'000);
+    world.powerOff("host");
+    closeSession(world, s);
+    const wal::RingGeometry geometry(kRegion);
+    auto& bad = world.machine("host").disk.faults.bad;
+    for (uint64_t at : c.unreadable)
+      bad.push_back({.path = kPath, .offset = geometry.blockOffset(at), .bytes = kBlockSize});
+    if (!c.zeros.empty()) {
+      Session refused = openSession(world);
+      closeSession(world, refused);
+      REQUIRE(refused.error);
+      CHECK(refused.error->code == Errc::kCorrupt);
+      CHECK_MESSAGE(refused.error->message.contains(c.zeros), refused.error->message);
+      bad.clear();
+      for (uint64_t at = c.kept; at <= c.unreadable.back(); ++at)
+        storedFile(world)->write(geometry.blockOffset(at), BlockBytes{}, true);
+    }
+    Session again = openSession(world);
+    REQUIRE_MESSAGE(!again.error, again.error->text());
+    CHECK(again.replayed.size() == c.kept);
+    closeSession(world, again);
+  }
+}
+
 TEST_CASE("ring log: both checkpoint slots damaged is corruption, not an empty log") {
   SimWorld world(1);
   Session s = openSession(world, true);
