@@ -159,6 +159,8 @@ class Store {
   static Task<Result<std::unique_ptr<Store>>> open(Env& env, StoreOptions options);
   // Checkpoints and closes. Requires: no other operation is running.
   virtual Task<void> close() = 0;
+  // Fails with the cause if the store has stopped. Background work can stop it too.
+  [[nodiscard]] virtual Result<void> alive() const = 0;
 
   [[nodiscard]] virtual Uuid uuid() const = 0;
   [[nodiscard]] virtual Uuid cluster() const = 0;

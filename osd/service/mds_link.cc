@@ -261,6 +261,10 @@ Task<Result<void>> MdsLink::run() {
       outcome = co_await step();
     }
     if (closed_) break;
+    // Heartbeats of an OSD whose store has stopped would keep other OSDs from taking over. A store
+    // that was canceled has not failed.
+    if (auto alive = store_.alive(); !alive && alive.error().code != Errc::kCanceled)
+      co_return alive;
     note(outcome);
     if (!outcome && hopeless(outcome.error())) co_return outcome;
     if (outcome || !refused(outcome.error()))

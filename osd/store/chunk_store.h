@@ -78,6 +78,7 @@ class ChunkStore final : public Store {
   Task<Result<void>> recover();
 
   Task<void> close() override;
+  Result<void> alive() const override;
   Uuid uuid() const override { return files_.superblock.store; }
   Uuid cluster() const override { return files_.superblock.cluster; }
   OsdId osdId() const override { return files_.osdId; }
@@ -135,7 +136,6 @@ class ChunkStore final : public Store {
                                                uint32_t count) const;
 
   // ---- Mutations (chunk_store_write.cc) ----
-  [[nodiscard]] Result<void> alive() const;
   // Opens the chunk and loads its map for [first, first+count). kInvalid if it is not in `group`.
   Result<ChunkRef> openToChange(ChunkId chunk, uint32_t first, uint32_t count, GroupId group);
   // Makes the store refuse all further mutations. Returns the error for the caller to pass on.

@@ -58,6 +58,7 @@ class FakeStore final : public Store {
       : env_(env), disk_(std::move(disk)), never_(env.reactor) {}
 
   Task<void> close() override { co_return; }
+  [[nodiscard]] Result<void> alive() const override { return {}; }
   [[nodiscard]] Uuid uuid() const override { return disk_->uuid; }
   [[nodiscard]] Uuid cluster() const override { return disk_->cluster; }
   [[nodiscard]] OsdId osdId() const override { return disk_->id; }

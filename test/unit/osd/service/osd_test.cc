@@ -306,6 +306,28 @@ TEST_CASE("an OSD whose disk fails gives up its place") {
   CHECK_FALSE(a.osd->health());
 }
 
+TEST_CASE("an OSD whose store stops outside a request ends with the cause") {
+  World w;
+  Process& a = w.process("a");
+  REQUIRE(a.start(w.world, options("a")));
+  w.world.machine("a").kv.faults.capacityBytes = 0;
+  SUBCASE("while it saves a map") {
+    ++w.mds.map.epoch.value;
+  }
+  SUBCASE("in a checkpoint") {
+    // These writes fill more than half of the log. They bypass the service.
+    Buffer data = a.env.buffers.zeroed(15 * kBlockSize);
+    for (uint64_t version = 1; version <= 40; ++version) {
+      const Stamp stamp{{kPool, PgIndex{0}}, ChunkVersion{version}, {}};
+      (void)w.world.await(
+          a.node, a.osd->store().write(ChunkId{1}, 0, data, blockCrcs(0, data.bytes()), stamp));
+    }
+  }
+  REQUIRE(w.world.runUntil([&] { return a.osd->failed().isSet(); }, 2s));
+  CHECK(a.osd->failure().code == Errc::kIo);
+  CHECK(a.osd->failure().message.contains("free space"));
+}
+
 namespace {
 
 // Two OSDs with a group of both, and a client that writes to the first again and again.
