@@ -16,7 +16,8 @@
 //    The caller must ensure this with locks (see osd/service). All other operations may run
 //    concurrently.
 //  - kIo or kCorrupt from the store's own metadata or log stops the store: every later mutation
-//    fails with kIo. Reads continue.
+//    fails with kIo. Reads continue. The store also stops if the host refuses a write, for example
+//    because its file system is full or read-only.
 //  - The Env outlives the store.
 #pragma once
 

@@ -92,7 +92,7 @@ std::unexpected<Error> ChunkStore::stop(const Error& error, const std::string& w
   if (!stopped_) {
     std::string text = "the store in " + options_.directory + " takes no more changes, its " +
                        what + " failed: " + error.message;
-    if (error.code == Errc::kNoSpace)
+    if (error.code == Errc::kNoSpace || error.code == Errc::kQuota)
       text += "; free space on the file system of " + options_.directory +
               " (removing its file `ballast` frees some) and start the daemon again";
     else
@@ -249,6 +249,9 @@ Task<Result<void>> ChunkStore::writeData(const std::vector<Piece>& pieces, Buffe
 Task<Result<void>> ChunkStore::writeDirect(Record record, Buffer data, std::vector<PhysRun> fresh) {
   if (auto written = co_await writeData(record.pieces, std::move(data)); !written) {
     guard_.retire(fresh);  // nothing references them
+    // kIo may concern only these blocks. Other errors are the host's, and callers would take its
+    // kNoSpace for a full store.
+    if (written.error().code != Errc::kIo) co_return stop(written.error(), "disk");
     co_return written;
   }
   // Sync the data before writing the record that references it. With forced unit access, the log's

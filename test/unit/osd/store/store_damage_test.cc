@@ -292,6 +292,19 @@ TEST_CASE("store: an unwritable data block fails its write alone") {
   CHECK(host.write(1, 0, 1, 100, 1) == Errc::kOk);
 }
 
+TEST_CASE("store: a full file system under the data stops the store, which is not full itself") {
+  StoreHost host(17);
+  host.createAndOpen();
+  auto& faults = host.world.machine(kHost).disk.faults;
+  faults.noSpace = true;
+  CHECK(host.write(1, 0, 1, 100, 1) == Errc::kIo);
+  CHECK(host.error.message.contains("free space"));
+  faults.noSpace = false;
+  CHECK_FALSE(host.store->alive());
+  host.reopen();
+  CHECK(host.read(1, 0, 100)->hole);
+}
+
 TEST_CASE("store: a full file system under the metadata stops the store with the way out") {
   StoreHost host(18);
   host.createAndOpen();
