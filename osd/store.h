@@ -154,6 +154,7 @@ class Store {
   static Task<Result<void>> create(Env& env, StoreOptions options, Uuid cluster);
   // Opens the store and recovers it from its log. Errors:
   //  - kNotFound: the directory holds no store.
+  //  - kUnavailable: the store's raw device is missing.
   //  - kVersion: the store's format is too new or too old.
   //  - kBusy: a running daemon uses the store.
   //  - kCorrupt: the store is damaged.

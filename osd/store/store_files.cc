@@ -23,6 +23,15 @@ std::string rebuild(const std::string& directory) {
          directory + " and start again: the cluster fills the new store";
 }
 
+// The error for a raw device that cannot be used as this store's. The names of disks can change at
+// each boot, so the store is probably intact.
+std::unexpected<Error> wrongDevice(const StoreOptions& options, Errc code, const std::string& why) {
+  return fail(code, "the device of the store in " + options.directory + " cannot be used: " + why +
+                        ". If the disk has another name now, set osd.device to that name; the "
+                        "names in /dev/disk/by-id do not change. Keep " +
+                        options.directory + ": it holds the only metadata of the store");
+}
+
 // True if a directory without `block` has other parts of a store. No new store may be made there.
 Task<bool> holdsRemains(Env& env, const StoreOptions& options) {
   for (const std::string& path : {logPath(options), ballastPath(options)}) {
@@ -210,10 +219,18 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
     out.record = std::move(*file);
     out.path = options.device.value_or(*device);
     file = co_await env.disk.open(out.path, o);
+    if (!file && file.error().code == Errc::kNotFound)  // kNotFound would mean "no store"
+      co_return wrongDevice(options, Errc::kUnavailable, out.path + " does not exist");
+    if (!file && file.error().code == Errc::kBusy)
+      co_return wrongDevice(options, Errc::kBusy, file.error().message);
     CO_TRY(file);
   }
   out.file = std::move(*file);
   auto superblock = co_await readSuperblock(env, *out.file, out.path, &out.damagedSuperblock);
+  if (!superblock && superblock.error().code == Errc::kNotFound && out.record)
+    co_return wrongDevice(
+        options, Errc::kCorrupt,
+        out.path + " has no superblock, so it is another disk or was overwritten");
   if (!superblock && superblock.error().code == Errc::kNotFound)
     co_return fail(Errc::kCorrupt, out.path +
                                        " has no superblock: its creation was interrupted, or "
@@ -244,6 +261,10 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
     co_return fail(Errc::kCorrupt, metaPath(options) + " does not say which store it belongs to" +
                                        rebuild(options.directory));
   }
+  if (id->store != out.superblock.store && out.record)
+    co_return wrongDevice(
+        options, Errc::kWrongCluster,
+        out.path + " holds store " + out.superblock.store.text() + ", not " + id->store.text());
   if (id->store != out.superblock.store || id->cluster != out.superblock.cluster)
     co_return fail(Errc::kWrongCluster, metaPath(options) + " belongs to store " +
                                             id->store.text() + " of cluster " + id->cluster.text() +

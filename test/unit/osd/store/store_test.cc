@@ -443,6 +443,41 @@ TEST_CASE("store: a raw device is recorded, found again, and not taken twice") {
   CHECK(host.create() == Errc::kExists);
 }
 
+TEST_CASE("store: a renamed device is named in the error, and opens under its new name") {
+  StoreHost host(35);
+  auto& disk = host.world.machine(kHost).disk;
+  host.options.device = "/dev/old";
+  REQUIRE(disk.create("/dev/old", 8 * kMiB));
+  host.createAndOpen();
+  CHECK(host.write(1, 0, 10, 100, 1) == Errc::kOk);
+  host.stop();
+  host.restart();
+  std::vector<uint8_t> bytes(8 * kMiB);
+  disk.find("/dev/old")->read(0, bytes);
+  disk.create("/dev/new", bytes.size()).value()->write(0, bytes, true);
+  REQUIRE(disk.remove("/dev/old"));
+  SUBCASE("the old name is gone") {}
+  SUBCASE("it belongs to a disk without a store") {
+    REQUIRE(disk.create("/dev/old", 8 * kMiB));
+  }
+  SUBCASE("it belongs to the disk of another store") {
+    REQUIRE(disk.create("/dev/old", 8 * kMiB));
+    host.options.directory = "/second";
+    REQUIRE(host.create() == Errc::kOk);
+    host.options.directory = kDirectory;
+  }
+  const Errc code = host.open();
+  REQUIRE(code != Errc::kOk);
+  CHECK(code != Errc::kNotFound);  // the OSD would try to create a store
+  CAPTURE(host.error.message);
+  CHECK(host.error.message.contains("/dev/old"));
+  CHECK(host.error.message.contains("set osd.device"));
+  CHECK_FALSE(host.error.message.contains("remove"));
+  host.options.device = "/dev/new";
+  host.mustOpen();
+  CHECK(host.tags(1, 0, 100) == range(10, 100));
+}
+
 TEST_CASE("store: a log that was put back to an older state, or is gone, is refused") {
   StoreHost host(36);
   host.createAndOpen();
