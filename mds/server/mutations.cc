@@ -177,6 +177,30 @@ Result<void> checkMapFits(const ClusterMap& map, Mutation::Reader m) {
               "placement groups; make pools with fewer groups");
 }
 
+// One store under two addresses: a copy runs beside the original, and writes could go to either.
+// So a store may change its address only when its OSD can hold no lease. Errors:
+//  - kInvalid while the OSD at the old address sends heartbeats. The new OSD soon gives up.
+//  - kBusyTryLater while a long lease runs out. The new OSD keeps trying.
+Result<void> checkStoreFree(const ClusterMap& map, const OsdMonitor& osds,
+                            schema::OsdRegister::Reader r) {
+  constexpr Duration kSilent = 5s;  // OSDs send a heartbeat at least once a second
+  const Uuid uuid{r.getUuid().getHi(), r.getUuid().getLo()};
+  for (const auto& [id, osd] : map.osds) {
+    if (osd.uuid != uuid || osd.addr == r.getAddr().cStr()) continue;
+    // An OSD that is down but has just sent a heartbeat is about to be marked up.
+    if (!osd.up && osds.downFor(id) >= osds.lease()) continue;
+    const std::string other = "osd." + std::to_string(id.value) + " at " + osd.addr;
+    if (osds.downFor(id) > kSilent)
+      return fail(Errc::kBusyTryLater, "the lease of " + other + " has not yet expired");
+    return fail(Errc::kInvalid,
+                other +
+                    " has the same store, and holds its lease: one of the two stores is a "
+                    "copy. To add an OSD, start it with an empty osd.data. To move an OSD, "
+                    "stop it at its old address first");
+  }
+  return {};
+}
+
 // Changes the cluster map.
 bool isOfOsds(Mutation::Reader m) {
   switch (m.which()) {
@@ -299,8 +323,16 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (m.isGroupReport()) co_return co_await groupReport(m, peer);
   if (m.isSnapshotCreate()) co_return co_await snapshotCreate(request, peer);
   if (isInSnapshotList(m)) co_return co_await changeSnapshots(request, peer);
+  std::vector<NameLocks::Guard> locks;
   if (m.isOsdRegister()) {
+    // Copies of a store register one at a time, so that the checks see the earlier registration.
+    const auto uuid = m.getOsdRegister().getUuid();
+    std::string key = NameLocks::key(InodeId{}, Uuid{uuid.getHi(), uuid.getLo()}.text());
+    auto lock = co_await names_.lock(std::move(key), callerOf(peer));
+    CO_TRY(lock);
+    locks.push_back(std::move(*lock));
     CO_TRY(checkNotRemoved(peerAt_.at(&peer)->osd));
+    CO_TRY(checkStoreFree(state_.map(), osds_, m.getOsdRegister()));
     CO_TRY(checkAddressFree(m.getOsdRegister()));
     osds_.warnIfSetBack(m.getOsdRegister());
   }
@@ -322,7 +354,6 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (!repeated && m.isMake() && m.getMake().getOpen()) CO_TRY(sessions_.mayOpen(session, {}));
   if (takesLeases) CO_TRY(checkWriteLease(request, repeated));
   Names names = namesOf(m);
-  std::vector<NameLocks::Guard> locks;
   for (std::string& key : names.keys) {
     auto lock = co_await names_.lock(std::move(key), callerOf(peer));
     CO_TRY(lock);

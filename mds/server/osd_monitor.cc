@@ -50,7 +50,8 @@ void OsdMonitor::registered(OsdId id) {
   Heard& heard = it->second;
   heard.last = heard.downSince = env_.reactor.now();
   if (!isNew && heard.incarnation == osd.incarnation) return;
-  // A new incarnation. The previous one has ended, or this one could not have opened the store.
+  // A new incarnation. At the same address, the previous one has ended, or this one could not
+  // listen there. At another address, the previous one has no lease (mutations.cc).
   heard.incarnation = osd.incarnation;
   heard.actsOn.reset();
   heard.told = false;
@@ -75,7 +76,8 @@ Task<Result<void>> OsdMonitor::setState(std::vector<OsdId> ids, bool up) {
 }
 
 void OsdMonitor::note(Heard& heard, schema::Heartbeat::Reader beat) {
-  heard.last = env_.reactor.now();
+  // So downFor() is the time since the last heartbeat, also for an OSD that is up.
+  heard.last = heard.downSince = env_.reactor.now();
   ++heard.beats;
   heard.progress = std::max(heard.progress, beat.getProgress());
   heard.bytesUsed = beat.getBytesUsed();

@@ -247,12 +247,18 @@ Task<Result<void>> MdsLink::step() {
 
 void MdsLink::note(const Result<void>& outcome) {
   if (!outcome && outcome_)
-    env_.log.warning("MDS is unreachable", {{"reason", outcome.error().message}});
+    env_.log.warning(refused(outcome.error()) ? "MDS refuses this OSD" : "MDS is unreachable",
+                     {{"reason", outcome.error().message}});
   if (outcome && !outcome_) env_.log.info("MDS is back");
   outcome_ = outcome;
 }
 
 Task<Result<void>> MdsLink::run() {
+  // A copy of a running OSD has the same id, so the MDS closes the connection of one when the other
+  // connects. The copy therefore retries slowly, and a lost connection does not renew its patience.
+  constexpr Duration kAfterInvalid = 1s;
+  Duration refusedFor{};
+  TimePoint triedAt = env_.reactor.now();
   while (!closed_) {
     Result<void> outcome;
     {
@@ -267,15 +273,16 @@ Task<Result<void>> MdsLink::run() {
       co_return alive;
     note(outcome);
     if (!outcome && hopeless(outcome.error())) co_return outcome;
-    if (outcome || !refused(outcome.error()))
-      refusedSince_.reset();
-    else if (!refusedSince_)
-      refusedSince_ = env_.reactor.now();
-    else if (env_.reactor.now() - *refusedSince_ > options_.refusalPatience)
-      co_return outcome;
+    const TimePoint before = std::exchange(triedAt, env_.reactor.now());
+    if (outcome || outcome.error().code == Errc::kBusyTryLater)
+      refusedFor = {};
+    else if (refused(outcome.error()))
+      refusedFor += triedAt - before;
+    if (refusedFor > options_.refusalPatience) co_return outcome;
+    Duration pause = outcome ? interval_ : options_.retryEvery;
+    if (!outcome && outcome.error().code == Errc::kInvalid) pause = kAfterInvalid;
     // A push says that there is a newer map.
-    if (!std::exchange(poked_, false))
-      co_await wake_.waitFor(outcome ? interval_ : options_.retryEvery);
+    if (!std::exchange(poked_, false)) co_await wake_.waitFor(pause);
     wake_.reset();
     if (closed_) break;
   }

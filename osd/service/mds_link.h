@@ -8,7 +8,6 @@
 
 #include <functional>
 #include <memory>
-#include <optional>
 #include <set>
 #include <vector>
 
@@ -138,7 +137,6 @@ class MdsLink final : public MapSource {
   MdsLinkOptions options_;
   std::vector<std::string> candidates_;
   std::string addr_;
-  std::optional<TimePoint> refusedSince_;
   Store& store_;
   MapState& map_;
   std::vector<std::unique_ptr<RpcClient>> clients_;  // one per MDS

@@ -61,6 +61,56 @@ TEST_CASE("the store of an OSD that was removed does not come back as a new OSD"
   CHECK(made.call(enroll).reply().getId() == 5);
 }
 
+TEST_CASE("a store registers at another address only when its OSD holds no lease") {
+  Rig rig;
+  rig.startOsds(3);
+  FakeOsd& original = rig.osd(OsdId{2});
+  FakeOsd copy(rig.world, original.number, "clone");
+  copy.incarnation = 7;
+  auto isRefused = [](FakeOsd& osd, const std::string& holder) {
+    const Got got = osd.enroll();
+    return got.code() == Errc::kInvalid && got.result.error().message.contains(holder);
+  };
+  CHECK(isRefused(copy, "osd2:7800"));
+  rig.restartMds(Crash::kProcess);
+  CHECK(isRefused(copy, "osd2:7800"));
+  // A restart at the same address does not wait.
+  original.incarnation = 2;
+  CHECK(original.enroll().code() == Errc::kOk);
+
+  original.stopBeating();
+  REQUIRE(rig.until([&] { return !rig.state().map().osd(OsdId{2})->up; }));
+  CHECK(copy.enroll().code() == Errc::kOk);
+  CHECK(rig.state().map().osd(OsdId{2})->addr == "clone:7800");
+  CHECK(original.beat().code() == Errc::kNotFound);
+  CHECK(isRefused(original, "clone:7800"));
+}
+
+TEST_CASE("of two copies of a store that start at once, only one is registered") {
+  Rig rig;
+  rig.startOsds(3);
+  rig.osd(OsdId{2}).stopBeating();
+  REQUIRE(rig.until([&] { return !rig.state().map().osd(OsdId{2})->up; }));
+  Peer a(rig.world, "a", {schema::Hello::Role::OSD, {}, 0});
+  Peer b(rig.world, "b", {schema::Hello::Role::OSD, {}, 0});
+  rig.node->machine().disk.options.syncLatency = 50ms;
+  auto enroll = [](Peer& peer, uint64_t incarnation) {
+    auto slot = std::make_shared<std::optional<Got>>();
+    peer.start(
+        [&](auto r) {
+          auto reg = r.initMutate().initOsdRegister();
+          reg.initUuid().setHi(2);
+          reg.setAddr(peer.node.host() + ":7800");
+          reg.setIncarnation(incarnation);
+        },
+        slot);
+    return slot;
+  };
+  const auto first = enroll(a, 7), second = enroll(b, 8);
+  REQUIRE(rig.until([&] { return first->has_value() && second->has_value(); }));
+  CHECK((*first)->result.has_value() != (*second)->result.has_value());
+}
+
 TEST_CASE("the last good copy is not removed while the OSD with the damaged copy is down") {
   Rig rig;
   rig.startOsds(3);
@@ -318,8 +368,10 @@ TEST_CASE("an OSD that moved is found at its new address") {
   rig.osds[0].reset();
   rig.osds[0] = std::make_unique<FakeOsd>(rig.world, 1, "elsewhere");
   rig.osds[0]->incarnation = 2;
+  REQUIRE(rig.until([&] { return !rig.state().map().osd(OsdId{1})->up; }));
   REQUIRE(rig.osds[0]->enroll().code() == Errc::kOk);
   rig.osds[0]->keepBeating(400ms);
+  rig.syncAll();
   CHECK(rig.osds[0]->id == OsdId{1});
   for (int i = 0; i < 30; ++i) removeOne("b" + std::to_string(i));
   CHECK_FALSE(rig.osds[0]->removed.empty());  // a third of the groups have it as primary

@@ -241,6 +241,33 @@ TEST_CASE("an MDS that lost its data and gives another id is not followed") {
   CHECK(refused.error().message.find("osd.2") != std::string::npos);
 }
 
+TEST_CASE("a refused OSD gives up although connections fail, but waits for a lease to expire") {
+  struct Refusing final : RpcHandler {
+    Identity identity() override { return {schema::Hello::Role::MDS, kCluster, 1}; }
+    Task<Result<OutMessage>> handle(const InMessage&, RpcPeer&) override {
+      co_return fail(++requests % 4 == 0 ? sometimes : Errc::kInvalid, "refused");
+    }
+    Errc sometimes = Errc::kBusyTryLater;
+    int requests = 0;
+  } refusing;
+  World w;
+  Process& first = w.process("a");
+  REQUIRE(first.start(w.world, options("a")));
+  first.stop(w.world);
+  RpcServer server(w.mdsEnv, refusing);
+  REQUIRE(server.start({"mds", 7701}));
+  Process& copy = w.process("a");
+  OsdOptions o = options("a");
+  o.link.mds = {Endpoint{"mds", 7701}};
+  copy.osd = w.world.await(copy.node, Osd::start(copy.env, o, copy.stopping)).value().value();
+  auto failed = [&] { return copy.osd->failed().isSet(); };
+  CHECK_FALSE(w.world.runUntil(failed, 60s));
+  refusing.sometimes = Errc::kUnavailable;
+  CHECK(w.world.runUntil(failed, 60s));
+  CHECK(copy.osd->failure().code == Errc::kInvalid);
+  CHECK(w.world.await(w.mdsNode, server.close()));
+}
+
 TEST_CASE("what fails before there is a store leaves nothing behind") {
   World w;
   SUBCASE("the port is in use") {
