@@ -3,6 +3,7 @@
 #include <cstdio>
 
 #include "common/daemon/daemon.h"
+#include "common/disk/open_direct.h"
 #include "common/logging/log.h"
 #include "common/net/own_address.h"
 #include "osd/device_signature.h"
@@ -20,6 +21,7 @@ StoreOptions storeOptions(const Config& config) {
   store.directory = config.text("osd.data");
   if (const std::string& device = config.text("osd.device"); !device.empty()) store.device = device;
   store.signatureOf = deviceSignature;
+  store.reserveAgain = reserveAgain;
   store.sizeBytes = config.bytes("osd.size");
   store.walBytes = config.bytes("osd.wal_bytes");
   store.cacheBytes = config.bytes("osd.cache_bytes");

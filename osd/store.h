@@ -53,6 +53,10 @@ struct StoreOptions {
   // A callback that describes the existing contents of a device, such as a filesystem. create()
   // accepts the device only if the description is empty.
   std::function<Result<std::string>(const std::string& device)> signatureOf = {};
+  // open() calls this outside the reactor's thread, for each preallocated file of the store. The
+  // contract is that of reserveAgain() in common/disk/open_direct.h. A failure is only logged.
+  std::function<Result<void>(const std::string& path, uint64_t bytes, uint64_t spareBytes)>
+      reserveAgain = {};
 };
 
 struct Space {

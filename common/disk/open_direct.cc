@@ -271,6 +271,32 @@ Result<DirectFile> openDirect(const std::string& path, const OpenOptions& option
   return DirectFile{file.commit(), size};
 }
 
+Result<void> reserveAgain(const std::string& path, uint64_t bytes, uint64_t spareBytes) {
+  constexpr uint64_t kStatBlockBytes = 512;  // the unit of st_blocks, see stat(2)
+  struct stat st{};
+  const bool creating = ::stat(path.c_str(), &st) != 0;
+  if (creating && errno != ENOENT) return openError(path, errno, false);
+  if (!creating && !S_ISREG(st.st_mode)) return {};
+  const uint64_t held = creating ? 0 : static_cast<uint64_t>(st.st_blocks) * kStatBlockBytes;
+  if (held >= bytes) return {};
+  const std::string what =
+      "cannot reserve " + sizeText(roundUp(bytes - held, kMiB)) + " for " + path;
+  auto free = freeSpace(creating ? parentOf(path) : path);
+  TRY(free);
+  if (*free < bytes - held + spareBytes)
+    return fail(Errc::kNoSpace, what + ": " + sizeText(*free) + " are free, and " +
+                                    sizeText(spareBytes) + " must stay free");
+  Opening file(path);
+  file.fd = ::open(path.c_str(), O_WRONLY | O_CLOEXEC | (creating ? O_CREAT | O_EXCL : 0), 0600);
+  if (file.fd < 0) return openError(path, errno, creating);
+  file.made = creating;
+  while (::fallocate(file.fd, 0, 0, static_cast<off_t>(bytes)) != 0)
+    if (errno != EINTR) return fail(errnoError(errno, what));
+  if (::fsync(file.fd) != 0) return fail(errnoError(errno, "cannot sync " + path));
+  file.made = false;
+  return creating ? syncParent(path) : Result<void>();
+}
+
 Result<bool> makeDirectories(const std::string& path) {
   if (::mkdir(path.c_str(), 0700) != 0) {
     if (errno == ENOENT && parentOf(path) != path) {

@@ -1,4 +1,5 @@
 // Making a store and opening its files: superblock, metadata, lock.
+#include "common/logging/log.h"
 #include "osd/store/chunk_store.h"
 
 namespace cairn::osd {
@@ -10,6 +11,13 @@ namespace {
 constexpr uint64_t kBallastShare = 256;
 constexpr uint64_t kMinBallast = 4 * kMiB;
 constexpr uint64_t kMaxBallast = kGiB;
+// Room for LevelDB's log and for a compaction, even in a small store.
+constexpr uint64_t kMetadataRoom = 64 * kMiB;
+
+uint64_t ballastBytes(const Superblock& layout) {
+  return roundUp(std::clamp(layout.sizeBytes / kBallastShare, kMinBallast, kMaxBallast),
+                 kBlockSize);
+}
 
 KvOptions kvOptions(bool writable) {
   KvOptions o;
@@ -146,8 +154,7 @@ Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster
   layout.cluster = cluster;
 
   OpenOptions ballast;
-  ballast.createBytes =
-      roundUp(std::clamp(layout.sizeBytes / kBallastShare, kMinBallast, kMaxBallast), kBlockSize);
+  ballast.createBytes = ballastBytes(layout);
   auto reserved = co_await env.disk.open(ballastPath(options), ballast);
   CO_TRY(reserved);
   undo.file(ballastPath(options));
@@ -181,6 +188,18 @@ Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster
     }
   }
   co_return {};
+}
+
+// Restores the space that a sparse copy has lost, and a removed ballast. It leaves more space free
+// than the ballast has, so it never takes back what an operator freed by removing the ballast.
+// It ends at the first failure, because the later files matter less.
+Result<void> reserveFiles(const StoreOptions& options, const Superblock& layout) {
+  const uint64_t spareBytes = ballastBytes(layout) + kMetadataRoom;
+  if (layout.ownLogFile()) {
+    TRY(options.reserveAgain(logPath(options), layout.walBytes, spareBytes));
+    TRY(options.reserveAgain(blockPath(options), layout.sizeBytes, spareBytes));
+  }
+  return options.reserveAgain(ballastPath(options), ballastBytes(layout), spareBytes);
 }
 
 }  // namespace
@@ -288,6 +307,13 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
   // Upgrade the version before writing anything that an older program would not understand.
   if (writable && out.superblock.old)
     CO_TRY(co_await writeSuperblocks(env, *out.file, out.superblock));
+  if (writable && options.reserveAgain) {
+    Result<void> reserved;
+    co_await offloaded(env.reactor, [&] { reserved = reserveFiles(options, out.superblock); });
+    if (!reserved)
+      env.log.warning("the store's space is not fully reserved: free some space, then restart",
+                      {{"reason", reserved.error().message}});
+  }
   co_return out;
 }
 

@@ -1,11 +1,12 @@
 // The store on a real file, io_uring and LevelDB on the host: a short walk through everything.
 #include <doctest/doctest.h>
-#include <cstring>
+#include <sys/stat.h>
 
 #include <cstring>
 #include <filesystem>
 
 #include "common/crc/crc32c.h"
+#include "common/disk/open_direct.h"
 #include "common/disk/uring_disk.h"
 #include "common/kv/kv.h"
 #include "common/logging/log.h"
@@ -112,4 +113,45 @@ TEST_CASE("store: a create that failed leaves no file on the host") {
   Host h;
   h.reactor->run(failingBody(h));
   CHECK(!std::filesystem::exists(h.dir.path("osd/deep")));
+}
+
+TEST_CASE("store: opening reserves the space of a sparse copy again, if the host can spare it") {
+  Host h;
+  StoreOptions options = h.options();
+  const std::string block = options.directory + "/block", ballast = options.directory + "/ballast";
+  auto held = [](const std::string& path) {
+    struct stat st{};
+    return ::stat(path.c_str(), &st) == 0 ? static_cast<uint64_t>(st.st_blocks) * 512 : 0;
+  };
+  auto use = [&](bool writes) {
+    auto store = h.reactor->run(Store::open(h.env, options));
+    REQUIRE_MESSAGE(store, store.error().text());
+    if (writes) CHECK(h.reactor->run(writeOne(h, **store, 1, 1, 100)));
+    h.reactor->run(checkOne(h, **store, 1, 1, 100));
+    h.reactor->run((*store)->close());
+  };
+  REQUIRE(h.reactor->run(Store::create(h.env, options, Uuid{5, 6})));
+  use(true);
+  std::filesystem::resize_file(block, 8 * kMiB);
+  std::filesystem::resize_file(block, 60 * kMiB);
+  SUBCASE("the ballast is sparse too") {
+    std::filesystem::resize_file(ballast, 0);
+    std::filesystem::resize_file(ballast, 4 * kMiB);
+  }
+  SUBCASE("the ballast was removed") {
+    std::filesystem::remove(ballast);
+  }
+
+  // The ballast would fit, but must not take the space that the data lacks.
+  options.reserveAgain = [&](const std::string& path, uint64_t bytes, uint64_t spareBytes) {
+    return reserveAgain(path, bytes, path == block ? uint64_t{1} << 60 : spareBytes);
+  };
+  use(false);
+  CHECK(held(block) < 9 * kMiB);
+  CHECK(held(ballast) == 0);
+
+  options.reserveAgain = reserveAgain;
+  use(false);
+  CHECK(held(block) >= 60 * kMiB);
+  CHECK(held(ballast) >= 4 * kMiB);
 }
