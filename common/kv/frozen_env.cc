@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <cstring>
 
+#include "common/kv/host_env.h"
 #include "leveldb/slice.h"
 
 namespace cairn {
@@ -63,8 +64,7 @@ class FrozenEnv::Writer final : public leveldb::WritableFile {
   std::shared_ptr<Bytes> bytes_;
 };
 
-FrozenEnv::FrozenEnv(leveldb::Env* base)
-    : EnvWrapper(base != nullptr ? base : leveldb::Env::Default()) {}
+FrozenEnv::FrozenEnv(leveldb::Env* base) : EnvWrapper(base != nullptr ? base : &hostEnv()) {}
 
 FrozenEnv::~FrozenEnv() = default;
 

@@ -11,6 +11,7 @@
 
 #include "common/kv/database_files.h"
 #include "common/kv/frozen_env.h"
+#include "common/kv/host_env.h"
 #include "common/kv/kv.h"
 #include "common/kv/level_iterator.h"
 #include "common/kv/log_order_env.h"
@@ -197,7 +198,7 @@ class LevelKvFactory final : public KvFactory {
     if (!status.ok()) return fail(openError(status, path, env, {}));
     return {};
   }
-  leveldb::Env& files() override { return env_ != nullptr ? *env_ : *leveldb::Env::Default(); }
+  leveldb::Env& files() override { return env_ != nullptr ? *env_ : hostEnv(); }
 
  private:
   leveldb::Env* env_;

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/kv/host_env.h"
 #include "common/kv/log_tail.h"
 #include "leveldb/slice.h"
 
@@ -202,7 +203,7 @@ class LogOrderEnv::LogFile final : public leveldb::WritableFile {
 };
 
 LogOrderEnv::LogOrderEnv(leveldb::Env* base)
-    : EnvWrapper(base != nullptr ? base : leveldb::Env::Default()), onHost_(base == nullptr) {}
+    : EnvWrapper(base != nullptr ? base : &hostEnv()), onHost_(base == nullptr) {}
 
 LogOrderEnv::~LogOrderEnv() = default;
 

@@ -1,6 +1,7 @@
 common_sources += files(
   'database_files.cc',
   'frozen_env.cc',
+  'host_env.cc',
   'level_kv.cc',
   'log_order_env.cc',
   'log_tail.cc',

@@ -1,5 +1,6 @@
 // LevelKv on the host's file system. Crashes are in test/unit/common/sim/sim_kv_test.cc.
 #include <doctest/doctest.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 #include <cstdlib>
@@ -8,8 +9,10 @@
 #include <iterator>
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "common/kv/kv.h"
+#include "common/kv/record_file.h"
 #include "common/reactor/sync.h"
 #include "common/reactor/uring_reactor.h"
 #include "common/sim/sim_world.h"
@@ -261,4 +264,56 @@ TEST_CASE_FIXTURE(KvFixture, "kv: read only changes no file, and reads what only
   }
   CHECK(filesIn(path) == before);
   CHECK(opened()->get("new").value() == "n");
+}
+
+// In a mapped file, a page beyond the end raises SIGBUS, as an unreadable sector does.
+TEST_CASE_FIXTURE(KvFixture, "kv: a table that cannot be read gives an error, not a signal") {
+  KvBatch batch;
+  for (int i = 0; i < 1000; ++i) batch.put("key" + std::to_string(i), std::string(100, 'v'));
+  REQUIRE(opened()->write(batch));
+  opened();  // which makes a table of the log
+  bool readOnly = false;
+  SUBCASE("for a daemon") {}
+  SUBCASE("for a checker") {
+    readOnly = true;
+  }
+  auto kv = opened({.readOnly = readOnly});
+  REQUIRE(kv->get("key0"));
+  std::filesystem::path table;
+  for (const auto& entry : std::filesystem::directory_iterator(path))
+    if (entry.path().extension() == ".ldb") table = entry.path();
+  std::filesystem::resize_file(table, 0);
+  const auto got = kv->get("key999");
+  REQUIRE_FALSE(got);
+  CHECK(got.error().code == Errc::kCorrupt);
+  CHECK(got.error().message.contains(table.string()));
+}
+
+TEST_CASE_FIXTURE(KvFixture, "kv: a record file that cannot be read gives an error, not a signal") {
+  auto writer = RecordFileWriter::create(factory->files(), path);
+  REQUIRE((writer && (*writer)->add("key", "value") && (*writer)->finish()));
+  auto file = RecordFile::open(factory->files(), path);
+  REQUIRE(file);
+  std::filesystem::resize_file(path, 0);
+  auto it = (*file)->iterate();
+  it->seek("");
+  REQUIRE_FALSE(it->status());
+  CHECK(it->status().error().message.contains(path));
+}
+
+TEST_CASE_FIXTURE(KvFixture, "kv: more tables can be open than the process has descriptors") {
+  auto writer = RecordFileWriter::create(factory->files(), path);
+  REQUIRE((writer && (*writer)->add("key", "value") && (*writer)->finish()));
+  rlimit before{};
+  REQUIRE(::getrlimit(RLIMIT_NOFILE, &before) == 0);
+  const rlimit few{100, before.rlim_max};
+  REQUIRE(::setrlimit(RLIMIT_NOFILE, &few) == 0);
+  std::vector<std::unique_ptr<RecordFile>> files;
+  for (int i = 0; i < 200; ++i)
+    if (auto file = RecordFile::open(factory->files(), path)) files.push_back(std::move(*file));
+  REQUIRE(::setrlimit(RLIMIT_NOFILE, &before) == 0);
+  REQUIRE(files.size() == 200);
+  auto it = files.back()->iterate();
+  it->seek("");
+  CHECK((it->valid() && it->value() == "value"));
 }
