@@ -1,8 +1,10 @@
 // cairn-mds: serves the metadata of a cluster. See cairn-mds(8).
 #include <CLI/CLI.hpp>
 #include <cstdio>
+#include <cstring>
 
 #include "common/daemon/daemon.h"
+#include "common/kv/remedy.h"
 #include "common/logging/log.h"
 #include "common/reactor/uring_reactor.h"
 #include "mds/server/backups.h"
@@ -17,6 +19,18 @@ namespace {
 std::string backupDirectory(const Config& config) {
   return config.isSet("mds.backup") ? config.text("mds.backup")
                                     : config.text("mds.data") + "/backup";
+}
+
+// The metadata has no replicas. If it is damaged, the remedy is a dump.
+Error withRemedy(Error error) {
+  if (error.code != Errc::kCorrupt) return error;
+  std::string& text = error.message;
+  if (text.ends_with(kRebuildFromReplicas))
+    text.resize(text.size() - std::strlen(kRebuildFromReplicas));
+  else
+    text += "; if nothing else helps, ";
+  text += "restore the newest dump: cairn mds restore FILE";
+  return error;
 }
 
 Result<MdsOptions> mdsOptions(Daemon& daemon) {
@@ -79,7 +93,7 @@ Task<Result<int>> serve(Daemon& daemon, Mds& mds) {
   daemon.stopping().set();
   mds.failed().set();
   co_await scope.join();
-  if (failed) co_return fail(why);
+  if (failed) co_return fail(withRemedy(why));
   co_return 0;
 }
 
@@ -99,7 +113,7 @@ Task<Result<int>> restore(Daemon& daemon, std::string dump) {
 Task<Result<int>> inspect(Daemon& daemon, std::string directory) {
   auto problems = inspectMetadata(daemon.env(), directory,
                                   [](const std::string& line) { std::puts(line.c_str()); });
-  CO_TRY(problems);
+  if (!problems) co_return fail(withRemedy(problems.error()));
   co_return *problems == 0 ? 0 : 1;
 }
 
@@ -131,7 +145,7 @@ Task<Result<int>> run(Daemon& daemon) {
     options->onMade = [&directory] { return directory->commit(); };
   } else {
     auto completed = directory->completeFiles();
-    CO_TRY(completed);
+    if (!completed) co_return fail(withRemedy(completed.error()));
     if (*completed)
       daemon.env().log.warning("the database's file CURRENT was missing and was recreated",
                                {{"directory", options->directory + "/meta"}});
@@ -140,7 +154,7 @@ Task<Result<int>> run(Daemon& daemon) {
   auto mds = co_await Mds::start(daemon.env(), std::move(*options));
   if (!mds) {
     if (directory->fresh()) directory->discard();
-    co_return fail(mds.error());
+    co_return fail(withRemedy(mds.error()));
   }
   co_return co_await serve(daemon, **mds);
 }

@@ -15,6 +15,7 @@
 #include "common/kv/kv.h"
 #include "common/kv/level_iterator.h"
 #include "common/kv/log_order_env.h"
+#include "common/kv/remedy.h"
 #include "leveldb/cache.h"
 #include "leveldb/db.h"
 #include "leveldb/filter_policy.h"
@@ -63,8 +64,7 @@ Error openError(const leveldb::Status& status, const std::string& path, const Lo
                              "; create the directory that holds it");
     case Errc::kCorrupt:
       return Error(code, name + " is damaged: " + status.ToString() +
-                             "; restore it from a copy, or move it away and let this daemon be "
-                             "rebuilt from the others");
+                             "; restore it from a copy, or " + kRebuildFromReplicas);
     case Errc::kNoSpace:
       return Error(code, name + ": " + status.ToString() + "; free space on its file system");
     case Errc::kReadOnly:

@@ -5,6 +5,7 @@
 #include <set>
 #include <string>
 
+#include "common/kv/remedy.h"
 #include "common/logging/log.h"
 
 namespace cairn::wal {
@@ -94,8 +95,8 @@ class Reader {
            " (record " + std::to_string(state_.lastLsn + 1) + "): ";
   }
   static std::string wayOut() {
-    return "; opening it would lose acknowledged records: check the disk, then rebuild this store "
-           "from its replicas";
+    return std::string("; opening it would lose acknowledged records: check the disk, then ") +
+           kRebuildFromReplicas;
   }
 
   Task<Result<void>> readSlots() {
@@ -197,8 +198,8 @@ class Reader {
       return fail(Errc::kCorrupt,
                   damage() + "unreadable blocks may hold acknowledged records from there on: " +
                       "check the disk; to start without those records, overwrite the file's " +
-                      "4096-byte blocks " + blockNumbers(head, last) +
-                      " with zeros; otherwise rebuild this store from its replicas");
+                      "4096-byte blocks " + blockNumbers(head, last) + " with zeros; otherwise " +
+                      kRebuildFromReplicas);
     if (inHeadBatch)
       env_.log.error(
           "the end of the log cannot be read, and counts as an interrupted write; if it was "

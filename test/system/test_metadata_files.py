@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Each file of the metadata server's directory is taken away in turn: `cairn up` brings back everything, or changes nothing."""
 import os
+import re
 import shutil
 import subprocess
 
@@ -63,6 +64,22 @@ with Cluster("metadata_files", osds=1, replicas=1, osd_size="512MiB") as c:
         os.rename(f"{mds}/{name}", aside)
         refused(name, "put the file back")
         os.rename(aside, f"{mds}/{name}")
+
+    say("with damaged files")
+    manifest = next(name for name in listing(mds) if "MANIFEST" in name and name.startswith("meta/"))
+    journal = next(name for name in listing(mds) if name.endswith(".log") and name.startswith("meta/"))
+    for name in ("log", manifest, journal):
+        os.rename(f"{mds}/meta", aside)
+        shutil.copytree(aside, f"{mds}/meta")
+        with open(f"{mds}/{name}", "r+b", buffering=0) as f:
+            good = os.pread(f.fileno(), 8192, 0)
+            os.pwrite(f.fileno(), b"\1" * 8192, 0)
+            told = subprocess.run([CAIRN, "up", "--data", c.data], capture_output=True, text=True, timeout=180, check=False)
+            os.pwrite(f.fileno(), good, 0)
+        check(told.returncode == 1 and "cairn mds restore" in told.stderr and not re.search("replicas|rebuil", told.stderr),
+              f"{name}: the remedy is a dump: {told}")
+        shutil.rmtree(f"{mds}/meta")
+        os.rename(aside, f"{mds}/meta")
 
     say("without the database, and without all metadata")
     for path, word in ((f"{mds}/meta", "put the directory back"), (mds, "put the directory back")):
