@@ -16,7 +16,6 @@ Result<void> checked(const leveldb::Status& status) {
 
 }  // namespace
 
-// LevelDB maps its random access files, and a mapping of a file that is cut raises SIGBUS.
 Result<std::string> readPart(leveldb::Env& files, const std::string& path, uint64_t offset,
                              uint64_t length) {
   leveldb::SequentialFile* raw = nullptr;
