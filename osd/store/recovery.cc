@@ -170,7 +170,10 @@ Task<Result<void>> ChunkStore::recover() {
                                         TRY(maps_.flush(replayer.applied()));
                                       return {};
                                     });
-  CO_TRY(log);
+  if (!log)
+    co_return fail(log.error().code,
+                   (files_.superblock.ownLogFile() ? logPath(options_) : files_.path) + ": " +
+                       log.error().message);
   log_ = std::move(*log);
   applied_ = replayer.applied();
   auto finished = co_await finishRecovery();

@@ -11,8 +11,8 @@ namespace {
 constexpr uint64_t kBallastShare = 256;
 constexpr uint64_t kMinBallast = 4 * kMiB;
 constexpr uint64_t kMaxBallast = kGiB;
-// Room for LevelDB's log and for a compaction, even in a small store.
-constexpr uint64_t kMetadataRoom = 64 * kMiB;
+// Room for LevelDB's log and a compaction, and for an MDS that shares the file system.
+constexpr uint64_t kMetadataRoom = 512 * kMiB;
 
 uint64_t ballastBytes(const Superblock& layout) {
   return roundUp(std::clamp(layout.sizeBytes / kBallastShare, kMinBallast, kMaxBallast),
