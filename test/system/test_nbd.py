@@ -154,7 +154,7 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     for name in ("restored", "replaced", "idle"):
         c.admin("volume", "create", name, "1MiB")
     sockets = {name: export(name)[1] for name in ("restored", "replaced", "idle")}
-    sh("cp replaced new && sync new && mv new replaced", cwd=f"{c.mount}/.volumes")
+    sh("mv replaced moved", cwd=f"{c.mount}/.volumes")
     c.admin("mds", "dump", f"{c.root}/old.dump")
     client = Client(sockets["restored"], "restored")
     client.write(0, b"x" * BLOCK)
@@ -163,6 +163,8 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     c.kill("mds")
     c.admin("mds", "restore", f"{c.root}/old.dump")
     c.up()
+    eventually(lambda: "no such file" in sh(["cat", f"{c.data}/log/nbd-replaced.log"]), "the server waits for its missing file")
+    sh("cp moved new && rm moved && mv new replaced", cwd=f"{c.mount}/.volumes")
     for name in ("restored", "replaced"):
         eventually(lambda pid=pids[name]: not alive(pid), f"the server of {name} ends")
         again = subprocess.run([os.path.join(BUILD, "tools/nbd/cairn-nbd"), "--config", f"{c.data}/nbd/{name}.conf"],

@@ -232,9 +232,12 @@ void printUse(const Exported& e, const Config& config) {
     libvirt = "<host name='" + at.host + "' port='" + port + "'/>";
     kernel = at.host + " " + port;
   }
-  std::cout << uri << "\nQEMU:       -blockdev driver=nbd,node-name=" << e.name
+  // QEMU's node names begin with a letter, and have at most 31 characters.
+  const bool fits = e.name.size() <= 31 && std::isalpha(static_cast<unsigned char>(e.name[0])) != 0;
+  const std::string node = fits ? e.name : "disk0";
+  std::cout << uri << "\nQEMU:       -blockdev driver=nbd,node-name=" << node
             << ",export=" << e.name << "," << qemu
-            << ",reconnect-delay=3600,discard=unmap -device virtio-blk-pci,drive=" << e.name
+            << ",reconnect-delay=3600,discard=unmap -device virtio-blk-pci,drive=" << node
             << "\nlibvirt:    <disk type='network' device='disk'><driver name='qemu' type='raw' "
                "discard='unmap'/><source protocol='nbd' name='"
             << e.name << "'>" << libvirt

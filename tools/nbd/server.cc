@@ -32,16 +32,23 @@ Task<void> Server::awaitStop() {
 Task<Result<void>> Server::run(std::function<void()> onReady) {
   scope_.spawn(awaitStop());
   Result<void> outcome;
+  std::string waitsFor;  // the reason that was logged last
   for (bool first = true; outcome && !stopping_.isSet();) {
     auto volume = co_await Volume::attach(env_, options_);
     if (!volume) {
-      // Retry while servers are unreachable, except at the start of the daemon.
-      if (first || !volume.error().retryable())
-        outcome = fail(volume.error());
-      else
-        (void)co_await stopping_.waitFor(kRetryEvery);
+      // Except at the start, wait for unreachable servers. Also wait for a missing file, because a
+      // new daemon could not tell whether the file that appears is the same.
+      const Error& error = volume.error();
+      if (first || !(error.retryable() || error.code == Errc::kNotFound)) {
+        outcome = fail(error);
+        continue;
+      }
+      if (std::exchange(waitsFor, error.text()) != error.text())
+        env_.log.warning("the volume cannot be attached yet", {{"reason", waitsFor}});
+      (void)co_await stopping_.waitFor(kRetryEvery);
       continue;
     }
+    waitsFor.clear();
     volume_ = std::move(*volume);
     options_.takeOver = false;  // applies only to the first attach
     if (std::exchange(first, false)) {

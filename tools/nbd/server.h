@@ -23,7 +23,7 @@ class Server {
 
   // Serves until `stopping` is set, then answers the requests in progress. Calls `onReady` when the
   // volume is first attached. Fails if the first attach fails, or if a later attach fails with an
-  // error that is not retryable. Always sets `stopping` before it returns.
+  // error that waiting cannot cure. Always sets `stopping` before it returns.
   Task<Result<void>> run(std::function<void()> onReady);
 
  private:

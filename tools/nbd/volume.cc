@@ -112,8 +112,13 @@ Task<Result<void>> Volume::claim(std::string discontinuity) {
                                 : "host " + rest + " has attached the volume since this host did"));
   }
   if (!discontinuity.empty()) {
-    CO_TRY(co_await fs_->setxattr(ino_, kAttachedBy, std::string(kNoMachine) + discontinuity, 0,
-                                  false));
+    auto marked = co_await fs_->setxattr(ino_, kAttachedBy, std::string(kNoMachine) + discontinuity,
+                                         0, false);
+    // Without the mark the daemon must not exit: its successor would serve the guest.
+    if (!marked)
+      co_return fail(Errc::kUnavailable,
+                     quotedName(file) + ": " + discontinuity +
+                         ", and that cannot be recorded: " + marked.error().text());
     co_return fail(mustNotResume(file, discontinuity));
   }
   if (mine) co_return Result<void>{};
