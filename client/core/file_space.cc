@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "client/core/file.h"
+#include "common/logging/log.h"
 
 namespace cairn::client {
 
@@ -114,7 +115,9 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
     if (tailInTheWay(end)) CO_TRY(co_await cleanTail(session));
     const auto reserved = co_await reserve(at, next, session);
     if (!reserved && reserved.error().code == Errc::kNoSpace)
-      (void)co_await unreserve(offset, next, session);
+      if (auto freed = co_await unreserve(offset, next, session); !freed)
+        core_.env.log.warning("a failed fallocate keeps its space until the file is removed",
+                              {{"inode", ino_.value}, {"reason", freed.error().text()}});
     CO_TRY(reserved);
     if (chunks_.anyReplaced()) CO_TRY(co_await commitIn(session, true));
     // Also extend before the lease goes: another writer would remove the chunks past the end.
