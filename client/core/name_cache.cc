@@ -1,6 +1,7 @@
 #include "client/core/name_cache.h"
 
 #include <algorithm>
+
 #include "common/base/snapshot_inodes.h"
 
 namespace cairn::client {

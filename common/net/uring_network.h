@@ -3,8 +3,8 @@
 // UringNetwork.
 //
 // connect() tries the addresses of a name in the resolver's order until one address answers.
-// Each attempt gets an equal share of what is left of `timeout`, so a silent address does not hide
-// the others. `timeout` does not limit the name look-up, which runs on the reactor's thread pool.
+// Each attempt but the last gets half of what is left of `timeout`, so a silent address does not
+// hide the others. The name look-up runs on the reactor's thread pool, and has no time limit.
 //
 // Streams use TCP_NODELAY: callers write each message whole, so waiting for more bytes gains
 // nothing. Streams also use keepalive, which detects within a minute that the peer's machine has

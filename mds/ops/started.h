@@ -6,11 +6,12 @@
 
 namespace cairn::mds::ops {
 
-// Makes `to` the next chunk id unless that is greater, and records the skipped ids as foreign.
+// Raises the next chunk id to at least `to`, and records the skipped ids (State::foreignChunks).
 Result<void> skipChunks(OpContext& ctx, uint64_t to);
 // For an old copy of the metadata. Skips ids if its counters are ahead of the clock.
 Result<void> skipIdsAheadOfClock(OpContext& ctx);
-// Skips the ids of the metadata that made the map `found`, if the start has not passed them.
+// `found` is a map that newer, lost metadata has written. Skips the ids that the lost metadata may
+// have allocated, unless this server has skipped them at its start.
 Result<void> skipIdsOf(OpContext& ctx, const ClusterMap& found);
 
 }  // namespace cairn::mds::ops

@@ -76,7 +76,6 @@ Task<Result<void>> OsdMonitor::setState(std::vector<OsdId> ids, bool up) {
 }
 
 void OsdMonitor::note(Heard& heard, schema::Heartbeat::Reader beat) {
-  // So downFor() is the time since the last heartbeat, also for an OSD that is up.
   heard.last = heard.downSince = env_.reactor.now();
   ++heard.beats;
   heard.progress = std::max(heard.progress, beat.getProgress());

@@ -102,7 +102,8 @@ class OsdMonitor {
   // message that explains this and says what to do. The message is empty if few enough OSDs are
   // down, or if no OSD is due to be marked lost (Options::outAfter).
   [[nodiscard]] std::string whyNotOut() const;
-  // How long the OSD has been down. Time before this server started does not count.
+  // How long the OSD has been down. For an OSD that is up, the time since its last heartbeat. Time
+  // before this server started does not count.
   [[nodiscard]] Duration downFor(OsdId id) const;
   [[nodiscard]] size_t upCount() const;
   // Every check() after the returned time has found all groups writable. The time is never earlier
