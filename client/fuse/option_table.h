@@ -31,7 +31,7 @@ struct MountOption {
   Effect effect = Effect::kNone;
   unsigned long set = 0, clear = 0;
   // The text for the man page. A row without text is listed together with the next row that has
-  // text, as "ro" is with "symfollow".
+  // text, as "nosuid" is with "symfollow".
   std::string_view text = {};
 };
 
@@ -55,7 +55,10 @@ inline constexpr MountOption kRows[] = {
      "utimensat(2). See cairn-posix(7)."},
     {"noviews", kNoViews, 0, 0, "Show the data of views as it is stored, for backup and rescue."},
     {"ro", kFlags, MS_RDONLY},
-    {"rw", kFlags, 0, MS_RDONLY},
+    {"rw", kFlags, 0, MS_RDONLY,
+     "With ro, programs cannot change files. A view that is read still does its upkeep, such as "
+     "deleting expired data; add noviews to prevent that. The commands of cairn(1) go to the "
+     "servers, so they can still make and remove snapshots."},
     {"nosuid", kFlags, MS_NOSUID},
     {"suid", kFlags, 0, MS_NOSUID},
     {"nodev", kFlags, MS_NODEV},

@@ -132,15 +132,25 @@ with Cluster("bad-input", osds=1, replicas=1, osd_size="512MiB") as c:
     refused([CAIRN, "mount", osd, f"{d}/point"], timeout=90)
     refused([CAIRN, "mount", "-o", "frobnicate", mds, f"{d}/point"], "frobnicate", "mount.cairn")
     check(os.listdir(f"{d}/point") == [] and not os.path.ismount(f"{d}/point"), "nothing is mounted")
+    refused([CAIRN, "mount", f"{mds}:/home", f"{d}/point"], "whole filesystem", "--bind")
+    os.symlink(CAIRN, f"{d}/mount.cairn")
+    refused([f"{d}/mount.cairn", mds, f"{d}/point", "-N", "/proc/self/ns/mnt"], "nsenter", code=2)
     os.mkdir(f"{d}/a point")
-    sh([CAIRN, "mount", "--log", f"{d}/mount.log", f"{mds},{mds}", f"{d}/a point"])
+    # The log is a relative path below the mount point, and the caller holds a lock.
+    told = subprocess.run(["flock", "lock", CAIRN, "mount", "--log", "a point/mount.log", "--ready-fd", "1", f"{mds},{mds}", "a point"],
+                          cwd=d, stdout=subprocess.PIPE, text=True, timeout=60, check=True).stdout
     try:
+        check(told == "ready\n", f"--ready-fd gets its line: {told!r}")
+        sh(["flock", "--nonblock", f"{d}/lock", "true"])
         write(f"{d}/a point/file", b"x")
+        if ROOT:
+            sh(["unshare", "--mount", "sh", "-c", f'mount --bind "{d}/a point/file" {d}/lock && {CAIRN} sync {d}/lock'])
         c.cairn("stat", f"{d}/a point/file")
         refused([CAIRN, "mount", mds, f"{d}/a point"], "a point", "already")
     finally:
         while os.path.ismount(f"{d}/a point"):
             sh(["fusermount3", "-u", "-z", f"{d}/a point"])
+    check(os.listdir(f"{d}/a point") == ["mount.log"], "the log is where it was asked for")
 
     say("mounts in use, signals while it waits")
     with subprocess.Popen(["sleep", "1000"], cwd=c.mount) as user:

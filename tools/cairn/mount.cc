@@ -16,6 +16,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 
 #include "client/fuse/mount.h"
 #include "client/views/views.h"
@@ -59,18 +60,40 @@ std::string defaultLogFile(const std::string& directory) {
   return base + "/mount" + name + ".log";
 }
 
+// Call this before mounting: the file may lie below the mount point. Without a log the mount still
+// works, as it must at boot, when /var may be read-only.
 int openLog(const std::string& file) {
   for (size_t slash = file.find('/', 1); slash != std::string::npos;
        slash = file.find('/', slash + 1))
     ::mkdir(file.substr(0, slash).c_str(), 0755);
-  return ::open(file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+  const int log = ::open(file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+  if (log >= 0) return log;
+  std::fprintf(stderr, "warning: %s: %s; this mount keeps no log; name another file with --log\n",
+               quotedName(file).c_str(), std::strerror(errno));
+  return ::open("/dev/null", O_WRONLY | O_CLOEXEC);
+}
+
+// The caller's descriptors would keep its locks and pipes for as long as the mount lives.
+void closeAllBut(const std::set<int>& kept) {
+  int next = STDERR_FILENO + 1;
+  for (const int fd : kept) {
+    if (fd > next) ::close_range(next, fd - 1, 0);
+    next = std::max(next, fd + 1);
+  }
+  ::close_range(next, ~0U, 0);
+}
+
+void announceReady(int fd) {
+  if (fd < 0) return;
+  [[maybe_unused]] ssize_t n = ::write(fd, "ready\n", 6);
+  ::close(fd);
 }
 
 // How the process that serves a mount logs, and reports to the process that started it.
 struct Serving {
   LogLevel level = LogLevel::kInfo;
   int readyFd = -1;          // -1 = no process waits for a line
-  std::string logFile;       // "" = stay in the foreground, and log to standard error
+  int logFd = -1;            // -1 = stay in the foreground, and log to standard error
   std::string keyFile = {};  // "" = the one that the servers name
   Duration poll{};
   bool mounted = false;
@@ -88,19 +111,15 @@ Task<void> stopOnSignal(UringReactor& reactor, Event& stop, const Serving& s) {
 void detach(Env& env, Serving& s) {
   s.mounted = true;
   env.log.setLevel(s.level);
-  if (!s.logFile.empty()) {
+  if (s.logFd >= 0) {
     ::setsid();
     [[maybe_unused]] int root = ::chdir("/");
     int null = ::open("/dev/null", O_RDWR | O_CLOEXEC);
-    int log = openLog(s.logFile);
     ::dup2(null, STDIN_FILENO);
     ::dup2(null, STDOUT_FILENO);
-    ::dup2(log >= 0 ? log : null, STDERR_FILENO);
+    ::dup2(s.logFd, STDERR_FILENO);
   }
-  if (s.readyFd >= 0) {
-    [[maybe_unused]] ssize_t n = ::write(s.readyFd, "ready\n", 6);
-    ::close(s.readyFd);
-  }
+  announceReady(s.readyFd);
 }
 
 Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOptions options,
@@ -122,7 +141,7 @@ int serve(const client::MountOptions& options, Serving serving) {
         reactor.pollBeforeSleep(serving.poll);
         env.log.setComponent("client");
         // A mount in the background prints one line if it fails, and no log.
-        env.log.setLevel(serving.logFile.empty() ? serving.level : LogLevel::kError);
+        env.log.setLevel(serving.logFd < 0 ? serving.level : LogLevel::kError);
         return serveMount(env, reactor, options, serving);
       },
       serving.keyFile);
@@ -142,8 +161,8 @@ int serveInBackground(const client::MountOptions& options, Serving serving) {
     return 1;
   }
   if (pid == 0) {
-    ::close(ready[0]);
     serving.readyFd = ready[1];
+    closeAllBut({serving.readyFd, serving.logFd});
     _exit(serve(options, std::move(serving)));
   }
   ::close(ready[1]);
@@ -151,7 +170,10 @@ int serveInBackground(const client::MountOptions& options, Serving serving) {
   ssize_t n;
   while ((n = ::read(ready[0], &c, 1)) < 0 && errno == EINTR) {
   }
-  if (n == 1) return 0;
+  if (n == 1) {
+    announceReady(serving.readyFd);
+    return 0;
+  }
   int status = 0;
   ::waitpid(pid, &status, 0);  // the child has printed the reason to our standard error
   return 1;
@@ -178,7 +200,7 @@ Result<Serving> applyConfig(const MountArguments& a, client::MountOptions& o) {
   o.filesystem.flushAge = config->duration("client.flush_age");
   o.filesystem.readaheadBytes = config->bytes("client.readahead_bytes");
   o.filesystem.requestTimeout = config->duration("client.request_timeout");
-  Serving serving{.readyFd = a.readyFd, .logFile = a.logFile};
+  Serving serving{.readyFd = a.readyFd};
   parseLogLevel(config->text("client.log_level"), serving.level);
   serving.keyFile = config->text("client.key");
   serving.poll = config->duration("client.poll");
@@ -216,6 +238,11 @@ int mountIt(MountArguments a, const client::GivenOptions& given) {
     return 1;
   }
   auto servers = parseEndpoints(a.source);
+  if (!servers && a.source.contains('/'))
+    servers = fail(Errc::kInvalid,
+                   quotedName(a.source) +
+                       ": a mount shows the whole filesystem; give only HOST:PORT, and show a "
+                       "directory elsewhere with mount --bind");
   if (!servers) {
     printError(servers.error());
     return 1;
@@ -227,9 +254,9 @@ int mountIt(MountArguments a, const client::GivenOptions& given) {
     printError(ok.error());
     return 1;
   }
-  if (a.foreground) return serve(o, *serving);
-  if (serving->logFile.empty()) serving->logFile = defaultLogFile(o.directory);
-  return serveInBackground(o, *serving);
+  if (!a.foreground && a.logFile.empty()) a.logFile = defaultLogFile(o.directory);
+  if (!a.logFile.empty()) serving->logFd = openLog(a.logFile);
+  return a.foreground ? serve(o, *serving) : serveInBackground(o, *serving);
 }
 
 int mountOrRemount(const MountArguments& a) {
@@ -280,7 +307,14 @@ int mountHelperMain(int argc, char** argv) {
       std::printf("%sCalled by mount(8) for `mount -t cairn`; see mount.cairn(8).\n", kUsage);
       return 0;
     }
-    if (w == "-o" || w == "-t" || w == "-N") {
+    if (w == "-N") {
+      std::fputs(
+          "mount.cairn: -N is not supported, because the serving process must live in the mount's "
+          "namespace; run: nsenter --target PID --mount --pid mount -t cairn ADDR DIR\n",
+          stderr);
+      return 2;
+    }
+    if (w == "-o" || w == "-t") {
       if (++i == argc) {
         std::fprintf(stderr, "mount.cairn: %s needs a value\n%s", w.c_str(), kUsage);
         return 2;

@@ -16,8 +16,9 @@ namespace cairn::tools {
 
 namespace {
 
+// The mount point of a bind mount can be a file.
 Result<void> syncMount(const std::string& directory) {
-  const int fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const int fd = ::open(directory.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
   if (fd < 0) return fail(errnoError(errno, quotedName(directory)));
   const int err = ::ioctl(fd, client::kSyncMount) == 0 ? 0 : errno;
   ::close(fd);
