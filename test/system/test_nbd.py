@@ -89,6 +89,12 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     c.admin("volume", "unexport", "small")
     c.admin("volume", "rm", "small")
 
+    say("the longest name fits into a socket's path")
+    c.admin("volume", "create", "n" * 64, "1MiB")
+    check(sh(["nbdinfo", "--size", export("n" * 64)[0]]).strip() == str(MIB), "it is served")
+    for verb in ("unexport", "rm"):
+        c.admin("volume", verb, "n" * 64)
+
     say("the server, the MDS and an OSD are killed under writes")
     _, socket = export("vm1")
     client, written, over = Client(socket, "vm1"), {}, threading.Event()

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -22,6 +23,7 @@
 #include "client/fuse/mount_table.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
+#include "common/crc/crc32c.h"
 #include "tools/cairn/volume.h"
 
 namespace cairn::tools::volume {
@@ -163,6 +165,14 @@ Result<void> checkSocketFree(const Exported& e, const std::string& socket) {
   return {};
 }
 
+// A socket's path has at most 107 bytes, so a long name gives way to its checksum.
+std::string defaultSocket(const Exported& e) {
+  const std::string path = e.base + "/run/nbd-" + e.name + ".sock";
+  if (path.size() < sizeof(sockaddr_un::sun_path)) return path;
+  const Bytes name(reinterpret_cast<const uint8_t*>(e.name.data()), e.name.size());
+  return e.base + "/run/" + std::to_string(crc32c(name)) + ".sock";
+}
+
 Result<void> writeConfig(const Exported& e, const ExportCommand& o) {
   std::error_code ec;
   for (const char* sub : {"nbd", "run", "log"}) {
@@ -175,10 +185,10 @@ Result<void> writeConfig(const Exported& e, const ExportCommand& o) {
                      "\nname = " + quoted(e.name) + "\n";
   if (!e.key.empty()) text += "key = " + quoted(e.key) + "\n";
   if (o.listen.empty())
-    text += "socket = " +
-            quoted(o.socket.empty() ? e.base + "/run/nbd-" + e.name + ".sock"
-                                    : std::filesystem::absolute(o.socket).string()) +
-            "\n";
+    text +=
+        "socket = " +
+        quoted(o.socket.empty() ? defaultSocket(e) : std::filesystem::absolute(o.socket).string()) +
+        "\n";
   else
     text += "listen = " + quoted(o.listen) + "\n";
   if (o.readOnly) text += "read_only = true\n";
