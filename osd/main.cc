@@ -142,6 +142,7 @@ Task<Result<int>> serve(Daemon& daemon) {
   osd.settled().set();
   co_await scope.join();
   if (failed) co_return fail(why);
+  CO_TRY(osd.store().alive());  // the last checkpoint may have failed
   co_return 0;
 }
 
