@@ -23,9 +23,11 @@ std::string backupDirectory(const Config& config) {
 
 // The metadata has no replicas. If it is damaged, the remedy is a dump.
 Error withRemedy(Error error) {
-  if (error.code != Errc::kCorrupt) return error;
+  if (error.code != Errc::kCorrupt && error.code != Errc::kIo) return error;
   std::string& text = error.message;
-  if (text.ends_with(kRebuildFromReplicas))
+  if (error.code == Errc::kIo)
+    text += "; if the disk has to be replaced, ";
+  else if (text.ends_with(kRebuildFromReplicas))
     text.resize(text.size() - std::strlen(kRebuildFromReplicas));
   else
     text += "; if nothing else helps, ";
