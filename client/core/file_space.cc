@@ -364,7 +364,7 @@ Task<Result<uint64_t>> File::seekHeld(uint64_t offset, bool data, SessionId sess
         if (a < size) co_return a;
         co_return fail(Errc::kNoAttribute, "no more data");
       }
-      if (a > at) co_return at;
+      if (a > at) co_return std::min(at, size);
       at = b;
     }
     const uint64_t end = base + extents->end;

@@ -293,6 +293,22 @@ TEST_CASE("space: lseek finds data and holes, in dirty files too") {
   CHECK(seek(0, 17).error().code == Errc::kInvalid);
 }
 
+// An erasure-coded group that lacks a shard reports extents that were never written.
+TEST_CASE("space: lseek ignores extents past the end of the file") {
+  FakeCluster c;
+  auto h = c.create("f");
+  REQUIRE(c.write(h, 0, std::string(10000, 'x')));
+  REQUIRE(c.run(c.fs->fsync(h)));
+  auto& blocks = c.storage.chunks[c.mds.file("f").chunks[0]];
+  blocks[32] = blocks[0];
+  auto seek = [&](uint64_t offset, int whence) { return c.run(c.fs->seek(h, offset, whence)); };
+  CHECK(*seek(0, SEEK_HOLE) == 10000);
+  CHECK(*seek(9999, SEEK_DATA) == 9999);
+  blocks.erase(2);
+  CHECK(*seek(0, SEEK_HOLE) == 8192);
+  CHECK(seek(8192, SEEK_DATA).error().code == Errc::kNoAttribute);
+}
+
 TEST_CASE("space: blocks of stat count what is stored, at most") {
   FakeCluster c;
   auto h = c.create("f");
