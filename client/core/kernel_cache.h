@@ -8,6 +8,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,15 @@ class KernelFiles {
   [[nodiscard]] virtual SizeDoubt sizeDoubt(InodeId ino) const = 0;
   // Call when the kernel's size has been raised to at least `doubt.size`.
   virtual void sizeRaised(InodeId ino, SizeDoubt doubt) = 0;
+
+  // A cached page holds zeros after the end of the file. A write that bypasses the page cache does
+  // not replace them, but moves the end. Readers would then see the zeros, and the write-back of a
+  // mapping would store them. So call takeCachedEnd() after such a write. If it returns an offset,
+  // drop the pages from that offset on before replying.
+  virtual std::optional<uint64_t> takeCachedEnd(InodeId ino) = 0;
+  // After copy_file_range(2), the kernel discards each page that the target range touches, even a
+  // dirty one. Returns true if that could lose stores of a mapping outside the range.
+  [[nodiscard]] virtual bool copyLosesStores(InodeId ino, uint64_t from, uint64_t to) const = 0;
 
   // The byte range of a read or write request whose reply may take long. The kernel keeps the pages
   // of that range locked until the reply, so a drop of the file's pages must skip them. A request

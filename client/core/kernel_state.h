@@ -58,6 +58,9 @@ class KernelState {
   // ---- Pages ----
   // Call when a read or write may have added `bytes` bytes to the page cache.
   void show(uint64_t bytes) { shown_ += bytes; }
+  // Call when a read that fills pages reaches the end of the file (KernelFiles::takeCachedEnd).
+  void showEnd(uint64_t size) { cachedEnd_ = std::min(size, cachedEnd_.value_or(size)); }
+  std::optional<uint64_t> takeCachedEnd() { return std::exchange(cachedEnd_, std::nullopt); }
   // An upper bound on the bytes in the page cache, for a file of this size.
   [[nodiscard]] uint64_t shownBytes(uint64_t size) const { return std::min(shown_, size); }
   // Call when the kernel's cached pages have become stale. They are dropped at once if the file is
@@ -106,6 +109,7 @@ class KernelState {
   bool stale_ = false;          // see takeStale()
   uint64_t losses_ = 0;         // counts losePages()
   uint64_t lossesDropped_ = 0;  // losses_ at the start of the last drop that removed all pages
+  std::optional<uint64_t> cachedEnd_;
 
   std::list<PageRequest*> pageRequests_;
   Pulse admitted_;  // fires when a PageRequest stops waiting for its lease

@@ -39,6 +39,17 @@ void MountKernel::sizeRaised(InodeId ino, SizeDoubt doubt) {
   if (auto file = table_.find(ino)) file->kernel().sizeRaised(doubt);
 }
 
+std::optional<uint64_t> MountKernel::takeCachedEnd(InodeId ino) {
+  auto file = table_.find(ino);
+  return file ? file->kernel().takeCachedEnd() : std::nullopt;
+}
+
+bool MountKernel::copyLosesStores(InodeId ino, uint64_t from, uint64_t to) const {
+  auto file = table_.find(ino);
+  if (!file || !file->mapped()) return false;
+  return from % kBlockSize != 0 || (to % kBlockSize != 0 && to < file->size());
+}
+
 std::vector<KernelFiles::PageWait> MountKernel::pageWaits(InodeId ino) const {
   auto file = table_.find(ino);
   return file ? file->kernel().pageWaits() : std::vector<PageWait>{};

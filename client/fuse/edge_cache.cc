@@ -110,6 +110,12 @@ Task<void> FuseEdge::writeFailed(InodeId ino, OpenFile& file, uint32_t caller, u
   file.failed.failed(caller, size, end, reactor.now());
 }
 
+// The kernel's size is still the old one, so the write-back of a dirty page stops before the zeros.
+Task<void> FuseEdge::dropCachedEnd(InodeId ino) {
+  if (const auto end = files_.takeCachedEnd(ino); end && mounted_)
+    co_await drops_.drop(ino, {roundDown(*end, kBlockSize), UINT64_MAX});
+}
+
 // Asks the kernel to store the file's last byte from an unreadable address. The kernel raises the
 // size before it reads the byte. In between it waits for the page, which a request may have locked.
 Task<void> FuseEdge::raiseSize(InodeId ino, uint64_t size) {

@@ -57,6 +57,7 @@ Task<Result<void>> writeDirectly(FuseEdge& edge, uint64_t unique, uint32_t calle
     file->failed.killed(caller, edge.reactor.now());
   };
   auto written = co_await std::move(task);
+  co_await edge.dropCachedEnd(ino);
   if (!written) co_await edge.writeFailed(ino, *file, caller, end);
   co_return written;
 }
@@ -166,13 +167,17 @@ void lseek(fuse_req_t r, fuse_ino_t, off_t offset, int whence, fuse_file_info* i
   e.run(r, "lseek", replySeek(r, e.fs.seek(handleOf(info), static_cast<uint64_t>(offset), whence)));
 }
 
-void copyFileRange(fuse_req_t r, fuse_ino_t, off_t inOffset, fuse_file_info* in, fuse_ino_t,
+void copyFileRange(fuse_req_t r, fuse_ino_t, off_t inOffset, fuse_file_info* in, fuse_ino_t target,
                    off_t outOffset, fuse_file_info* out, size_t length, int) {
   auto& e = FuseEdge::of(r);
-  e.run(
-      r, "copy_file_range",
-      replyCopied(r, e.fs.copyRange(handleOf(in), static_cast<uint64_t>(inOffset), handleOf(out),
-                                    static_cast<uint64_t>(outOffset), length, !Asker(r).isRoot())));
+  const auto at = static_cast<uint64_t>(outOffset);
+  if (e.cache.files().copyLosesStores(InodeId(target), at, at + length)) {
+    fuse_reply_err(r, EXDEV);  // the kernel then copies through its page cache
+    return;
+  }
+  e.run(r, "copy_file_range",
+        replyCopied(r, e.fs.copyRange(handleOf(in), static_cast<uint64_t>(inOffset), handleOf(out),
+                                      at, length, !Asker(r).isRoot())));
 }
 
 }  // namespace

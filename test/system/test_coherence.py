@@ -208,6 +208,32 @@ def appended(a, b, dice):
         check(len(lines) == 2 * ROUNDS, "and no other line")
 
 
+def beside_stores(a, b, _dice):
+    """Appends and copies into a page lose nothing, while a mapping stores into it and the other mount reads it."""
+    for name, flags in (("appended", os.O_APPEND), ("copied", 0)):
+        write(f"{a}/{name}", b"source.." + bytes(16))
+        fd, source = os.open(f"{a}/{name}", os.O_RDWR | flags), os.open(f"{a}/{name}", os.O_RDWR)
+        with mmap.mmap(source, 24) as page, mmap.mmap(-1, 16) as told:  # told: whether to stop; whether a store was lost
+            if (counter := os.fork()) == 0:
+                count = 0
+                while not told[0]:
+                    told[1] |= page[16] != count
+                    page[16] = count = (count + 1) % 256
+                os._exit(0)
+            try:
+                for i in range(ROUNDS):
+                    done = os.write(fd, b"appended") if flags else os.copy_file_range(source, fd, 8, 0, 8)
+                    check(done == 8 and (i % 4 or read(f"{b}/{name}").startswith(b"source..")), f"round {i}")
+            finally:
+                told[0] = 1
+                os.waitpid(counter, 0)
+            check(not told[1], f"{name}: every store is kept")
+        os.close(fd)
+        os.close(source)
+        data = read(f"{b}/{name}")
+        check(data[24:] == b"appended" * ROUNDS if flags else data[:16] == b"source.." * 2, f"the {name} bytes are kept")
+
+
 def appended_later(a, b, dice):
     """O_APPEND that comes with fcntl(2), as from fdopen(3); a write with O_DIRECT that fails beyond the end that its kernel knows."""
     path = "appended later"
@@ -379,8 +405,8 @@ with Cluster("coherence") as c:
     sh([CAIRN, "mount", mds, second], timeout=60)
     try:
         say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
-        for part in (names, attributes, privileges, closed, opened, mapped, appended, appended_later, failed_at_the_end, exclusive, unlinked,
-                     inside, walked):
+        for part in (names, attributes, privileges, closed, opened, mapped, appended, beside_stores, appended_later, failed_at_the_end,
+                     exclusive, unlinked, inside, walked):
             say(part.__doc__.splitlines()[0] if part.__doc__ else part.__name__)
             os.mkdir(f"{c.mount}/{part.__name__}")
             part(f"{c.mount}/{part.__name__}", f"{second}/{part.__name__}", random.Random(f"{SEED} {part.__name__}"))
