@@ -34,8 +34,28 @@ OsdId successorOf(const ClusterMap& map, const OsdEntry& osd) {
   return last;
 }
 
+using PoolCounts = std::map<PoolId, PgCounts>;
+
+// Describes the unavailable groups that an OSD may have left when it went down; empty if none. The
+// map does not list a group's former members, so every group of the OSD's pools counts.
+std::string mayNeed(const ClusterMap& map, const PoolCounts& counts, const OsdEntry& osd) {
+  if (!osd.in && !osd.autoOut) return {};
+  size_t groups = 0;
+  std::string pools;
+  for (const auto& [id, pool] : map.pools) {
+    const uint32_t here = counts.at(id).unavailable;
+    if (here == 0 || (!pool.anyClass && osd.deviceClass != pool.deviceClass)) continue;
+    groups += here;
+    pools += (pools.empty() ? "" : ", ") + pool.name;
+  }
+  if (groups == 0) return {};
+  return std::to_string(groups) + " placement groups of " + pools +
+         " are unavailable and may need it";
+}
+
 // Describes the consequences for the data of an OSD that is down. A resting OSD is still running.
-std::string whatFollows(const ClusterMap& map, OsdId id, const OsdEntry& osd, bool rests) {
+std::string whatFollows(const ClusterMap& map, const PoolCounts& counts, OsdId id,
+                        const OsdEntry& osd, bool rests) {
   const OsdId successor = successorOf(map, osd);
   const std::string wayOut =
       rests       ? "; it is back when its disk responds normally again"
@@ -56,6 +76,8 @@ std::string whatFollows(const ClusterMap& map, OsdId id, const OsdEntry& osd, bo
   if (needing > 0)
     return ": " + std::to_string(needing) + " placement groups of " + pools + " wait for its data" +
            wayOut + orRemove;
+  if (const std::string groups = mayNeed(map, counts, osd); !groups.empty())
+    return ": " + groups + wayOut + orRemove;
   if (successor)
     return ": other OSDs serve its data, and " + osdName(successor) +
            " has a new store in its place; if the old one will not come back: " + removal;
@@ -80,7 +102,7 @@ std::string judgePool(const ClusterMap& map, const Pool& pool, const PgCounts& n
     if (groups > 0)
       text += (text.empty() ? "" : ", ") + std::to_string(groups) + " " + std::string(what);
   };
-  say(n.unavailable, "take no writes until OSDs are back");
+  say(n.unavailable, "are unavailable until OSDs are back (writes wait, and reads may wait)");
   say(n.degraded, pool.erasureCoded() ? "have fewer shards than they should"
                                       : "have fewer copies than they should");
   if (text.empty()) return text;
@@ -108,7 +130,8 @@ void judgeMoves(const ClusterMap& map, const OsdEntry& osd, Health& out) {
   }
 }
 
-void judgeOsds(const ClusterMap& map, const std::function<Duration(OsdId)>& downFor,
+void judgeOsds(const ClusterMap& map, const PoolCounts& counts,
+               const std::function<Duration(OsdId)>& downFor,
                const std::map<OsdId, UnfitOsds::Unfit>& unfit, Health& out) {
   constexpr uint64_t kNearlyFullPercent = 90;
   for (const auto& [id, osd] : map.osds) {
@@ -118,7 +141,7 @@ void judgeOsds(const ClusterMap& map, const std::function<Duration(OsdId)>& down
     if (!osd.up)
       text += (u == unfit.end() ? " on " + (osd.host.empty() ? "an unnamed host" : osd.host) : "") +
               " has been down for " + std::to_string(downFor(id) / 1s) + " s" +
-              whatFollows(map, id, osd, u != unfit.end());
+              whatFollows(map, counts, id, osd, u != unfit.end());
     else if (u != unfit.end())
       text += u->second.rests ? " is handing its work over to other OSDs"
                               : " keeps serving, because groups would take no writes without it";
@@ -154,10 +177,12 @@ Health judge(const ClusterMap& map, const std::function<Duration(OsdId)>& downFo
              uint64_t garbageChunks, const std::map<OsdId, UnfitOsds::Unfit>& unfit) {
   Health out;
   uint64_t unavailable = 0, degraded = 0;
-  judgeOsds(map, downFor, unfit, out);
+  PoolCounts counts;
+  for (const auto& [id, pool] : map.pools) counts[id] = countPgs(map, pool);
+  judgeOsds(map, counts, downFor, unfit, out);
   if (map.pools.empty()) out.problems.push_back(whyNotPlaced(map, nullptr));
   for (const auto& [id, pool] : map.pools) {
-    const PgCounts n = countPgs(map, pool);
+    const PgCounts& n = counts[id];
     unavailable += n.unavailable;
     degraded += n.degraded;
     auto why = whyNotPlaced(map, &pool);

@@ -113,8 +113,8 @@ TEST_CASE("an OSD that is down is named, with what follows") {
   CHECK(h.text == "unavailable");
   REQUIRE(h.problems.size() == 3);
   CHECK(h.problems[0].find("1 placement groups of default wait for its data") != std::string::npos);
-  CHECK(h.problems[2].find("1 take no writes until OSDs are back, 1 have fewer copies") !=
-        std::string::npos);
+  CHECK(h.problems[2].contains(
+      "1 are unavailable until OSDs are back (writes wait, and reads may wait), 1 have fewer"));
   // A down OSD degrades the status even if it holds no data.
   map = cluster();
   map.osds[OsdId{4}].up = false;
@@ -124,6 +124,26 @@ TEST_CASE("an OSD that is down is named, with what follows") {
   CHECK(judged(map).text == "ok");
   map.osds[OsdId{4}].autoOut = true;
   CHECK(judged(map).text == "degraded");
+}
+
+TEST_CASE("other OSDs are not said to serve the data of groups that are unavailable") {
+  ClusterMap map = cluster();
+  Pool& pool = map.pools[PoolId{1}];
+  pool.replicas = 3;
+  pool.minSize = 2;
+  // osd.2 went down first, so no group lists it.
+  for (PlacementGroup& pg : pool.pgs) {
+    pg.osds = {OsdId{1}};
+    pg.complete = {OsdId{3}};
+  }
+  for (uint32_t id : {2, 3, 4}) map.osds[OsdId{id}].up = false;
+  map.osds[OsdId{4}].in = false;
+  const Health h = judged(map);
+  REQUIRE(h.problems.size() == 4);
+  for (size_t i : {0, 1})
+    CHECK(
+        h.problems[i].contains(": 2 placement groups of default are unavailable and may need it"));
+  CHECK(h.problems[2].contains("nothing waits for it"));
 }
 
 TEST_CASE("a pool that could not be placed says what it needs") {
