@@ -55,6 +55,15 @@ Sample& findOrAdd(std::deque<Sample>& samples, std::string labels) {
   return samples.back();
 }
 
+void renderSummary(std::string& out, const std::string& name, const std::string& labels,
+                   const LatencyHistogram& h) {
+  for (const auto& [text, q] : {std::pair{"0.5", 0.5}, {"0.95", 0.95}, {"0.99", 0.99}})
+    sample(out, name, labels + (labels.empty() ? "" : ",") + metricLabel("quantile", text),
+           number(h.quantileSeconds(q)));
+  sample(out, name + "_sum", labels, number(h.sumSeconds()));
+  sample(out, name + "_count", labels, std::to_string(h.count()));
+}
+
 void renderLatency(std::string& out, const std::string& labels, const LatencyHistogram& h) {
   const std::string name = "cairn_op_latency_seconds";
   uint64_t below = 0;
@@ -126,6 +135,11 @@ void MetricsRegistry::gauge(std::string name, std::string help, std::function<do
   findOrAdd(family.samples, std::move(labels)).sample = std::move(sample);
 }
 
+void MetricsRegistry::summary(std::string name, std::string help,
+                              std::function<LatencyHistogram()> sample) {
+  summaries_[std::move(name)] = {std::move(help), std::move(sample)};
+}
+
 OpMetrics& MetricsRegistry::op(const std::string& name) {
   return ops_[name];
 }
@@ -140,6 +154,7 @@ MetricsRegistry::Sum MetricsRegistry::allOps() const {
 }
 
 std::string MetricsRegistry::render() const {
+  if (update_) update_();
   std::string out;
   for (const auto& [name, family] : counters_) {
     const std::string full = "cairn_" + name + "_total";
@@ -150,6 +165,10 @@ std::string MetricsRegistry::render() const {
     const std::string full = "cairn_" + name;
     header(out, full, family.help, "gauge");
     for (const auto& g : family.samples) sample(out, full, g.labels, number(g.sample()));
+  }
+  for (const auto& [name, s] : summaries_) {
+    header(out, "cairn_" + name, s.help, "summary");
+    renderSummary(out, "cairn_" + name, {}, s.sample());
   }
   if (ops_.empty()) return out;
 
@@ -164,14 +183,8 @@ std::string MetricsRegistry::render() const {
     sample(out, "cairn_op_in_flight", metricLabel("op", name), std::to_string(op.inFlight));
   header(out, "cairn_op_seconds", "Time an operation took, since the start of the daemon.",
          "summary");
-  for (const auto& [name, op] : ops_) {
-    const std::string labels = metricLabel("op", name);
-    for (const auto& [text, q] : {std::pair{"0.5", 0.5}, {"0.95", 0.95}, {"0.99", 0.99}})
-      sample(out, "cairn_op_seconds", labels + "," + metricLabel("quantile", text),
-             number(op.latency.quantileSeconds(q)));
-    sample(out, "cairn_op_seconds_sum", labels, number(op.latency.sumSeconds()));
-    sample(out, "cairn_op_seconds_count", labels, std::to_string(op.latency.count()));
-  }
+  for (const auto& [name, op] : ops_)
+    renderSummary(out, "cairn_op_seconds", metricLabel("op", name), op.latency);
   header(out, "cairn_op_latency_seconds", "Time an operation took.", "histogram");
   for (const auto& [name, op] : ops_) renderLatency(out, metricLabel("op", name), op.latency);
   return out;

@@ -62,6 +62,14 @@ class MetricsRegistry {
   // name and labels replaces it.
   void gauge(std::string name, std::string help, std::function<double()> sample,
              std::string labels = {});
+  // Removes the gauge `cairn_<name>` with all its labels, for example to forget a removed pool.
+  void removeGauge(const std::string& name) { gauges_.erase(name); }
+  // Sets the one function that render() calls first. It may set and remove gauges, so that several
+  // gauges share one computation. It must stay callable like the `sample` of a gauge.
+  void beforeRender(std::function<void()> update) { update_ = std::move(update); }
+  // Registers the summary `cairn_<name>`: three quantiles, the sum and the count. `sample`: see
+  // gauge().
+  void summary(std::string name, std::string help, std::function<LatencyHistogram()> sample);
   // Registers these metrics with the label op="<name>": cairn_op_total, cairn_op_errors_total,
   // cairn_op_in_flight, cairn_op_seconds{quantile=…} and cairn_op_latency_seconds. The quantiles
   // cover the whole time since the daemon started. cairn_op_latency_seconds is a histogram, so
@@ -85,6 +93,10 @@ class MetricsRegistry {
     std::string labels;
     std::function<double()> sample;
   };
+  struct Summary {
+    std::string help;
+    std::function<LatencyHistogram()> sample;
+  };
   // All metrics that have the same name. Prometheus requires their samples to be listed together.
   // `samples` is a deque, so that references to its elements stay valid when it grows.
   template <class Sample>
@@ -94,7 +106,9 @@ class MetricsRegistry {
   };
   std::map<std::string, Family<Counter>> counters_;
   std::map<std::string, Family<Gauge>> gauges_;
+  std::map<std::string, Summary> summaries_;
   std::map<std::string, OpMetrics> ops_;
+  std::function<void()> update_;
 };
 
 // Measures one operation, which lasts from the OpTimer's construction to its destruction. By

@@ -160,3 +160,16 @@ TEST_CASE("the rendering is valid Prometheus text") {
   CHECK(last == 100);
   CHECK(hasLine(text, "cairn_op_latency_seconds_bucket{op=\"write\",le=\"+Inf\"} 100"));
 }
+
+TEST_CASE("gauges that are set before each rendering can come and go") {
+  MetricsRegistry m;
+  std::string pool = "old";
+  m.beforeRender([&] {
+    m.removeGauge("bytes");
+    m.gauge("bytes", "Bytes", [] { return 1.0; }, metricLabel("pool", pool));
+  });
+  CHECK(hasLine(m.render(), "cairn_bytes{pool=\"old\"} 1"));
+  pool = "new";
+  CHECK(hasLine(m.render(), "cairn_bytes{pool=\"new\"} 1"));
+  CHECK_FALSE(m.render().contains("old"));
+}
