@@ -433,11 +433,9 @@ Activity Server::activity() const {
   return a;
 }
 
-Result<OutMessage> Server::status() {
-  const ClusterMap map = osds_.currentMap();
-  const Counts counts = state_.counts();
+Health Server::health(const ClusterMap& map) {
   Health health = judge(
-      map, [this](OsdId id) { return osds_.downFor(id); }, counts.garbage,
+      map, [this](OsdId id) { return osds_.downFor(id); }, state_.counts().garbage,
       unfit_.since(env_.reactor.now() - options_.osdLease));
   if (search_.lasts()) {
     health.problems.insert(health.problems.begin(), search_.problem());
@@ -458,7 +456,6 @@ Result<OutMessage> Server::status() {
     health.problems.push_back("and " + std::to_string(failing - kFailingSchedulesShown) +
                               " more failing snapshot schedules; the log names each");
   if (auto why = osds_.whyNotOut(); !why.empty()) health.problems.push_back(std::move(why));
-  const auto disks = osds_.damagedDisks();
   if (auto unreached = unreached_.problems(map, state_.sessions()); !unreached.empty()) {
     health.problems.insert(health.problems.end(), unreached.begin(), unreached.end());
     if (health.text == "ok") health.text = "degraded";
@@ -470,6 +467,15 @@ Result<OutMessage> Server::status() {
                               " blocks that are damaged in every copy: reading them gives EIO");
     if (health.text == "ok") health.text = "degraded";
   }
+  return health;
+}
+
+Result<OutMessage> Server::status() {
+  const ClusterMap map = osds_.currentMap();
+  const Counts counts = state_.counts();
+  const Health health = this->health(map);
+  const auto disks = osds_.damagedDisks();
+  const ScrubProgress scrub = osds_.scrub();
   OutMessage out;
   auto reply = out.body<schema::MdsReply>().initStatus();
   map.write(reply.initMap());

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/cluster/capacity.h"
+#include "common/cluster/health.h"
 #include "common/logging/log.h"
 #include "mds/audit/auditor.h"
 #include "mds/server/admission.h"
@@ -385,16 +387,14 @@ void Server::addGauges() {
       [](S s) { return static_cast<double>(s.sessions_.opens().size()); });
   add("mds_leases", "Leases that clients hold",
       [](S s) { return static_cast<double>(s.leases_.table().size()); });
-  for (double q : {0.5, 0.95, 0.99}) {
-    env_.metrics.gauge(
-        "mds_recall_seconds", "Time from a lease recall to its answer, since the daemon started",
-        [this, q, alive = std::weak_ptr<bool>(alive_)] {
-          return alive.expired() ? 0 : leases_.answers().quantileSeconds(q);
-        },
-        metricLabel("quantile", q == 0.5    ? "0.5"
-                                : q == 0.95 ? "0.95"
-                                            : "0.99"));
-  }
+  env_.metrics.summary("mds_recall_seconds",
+                       "Time from a lease recall to its answer, since the daemon started",
+                       [this, alive = std::weak_ptr<bool>(alive_)] {
+                         return alive.expired() ? LatencyHistogram{} : leases_.answers();
+                       });
+  env_.metrics.beforeRender([this, alive = std::weak_ptr<bool>(alive_)] {
+    if (!alive.expired()) publishHealth();
+  });
   add("mds_locks", "File locks that are held, counted as ranges",
       [](S s) { return static_cast<double>(s.locks_.table().size()); });
   add("mds_lock_waits", "Requests that wait for a file lock",
@@ -418,6 +418,39 @@ void Server::addGauges() {
       [](S s) { return s.log_->fullness(); });
   add("mds_log_commands", "Commands applied since the cluster was created",
       [](S s) { return static_cast<double>(s.state_.applied().value); });
+}
+
+// Runs once for each scrape. Its cost grows with the map and the sessions, not with the files.
+void Server::publishHealth() {
+  const auto set = [this](const char* name, const char* help, uint64_t value,
+                          std::string labels = {}) {
+    env_.metrics.gauge(name, help, [value] { return static_cast<double>(value); }, labels);
+  };
+  const ClusterMap map = osds_.currentMap();
+  const Health now = health(map);
+  set("mds_health", "Health of the cluster: 0 ok, 1 degraded, 2 unavailable",
+      now.text == "ok"         ? 0
+      : now.text == "degraded" ? 1
+                               : 2);
+  set("mds_problems", "Problems that cairn status lists", now.problems.size());
+  set("mds_osds", "OSDs in the cluster map, up or down", map.osds.size());
+  for (const char* name : {"mds_pool_groups", "mds_pool_used_bytes", "mds_pool_free_bytes"})
+    env_.metrics.removeGauge(name);
+  const auto used = poolBytes(map, state_.poolChunks());
+  for (const auto& [id, pool] : map.pools) {
+    const std::string label = metricLabel("pool", pool.name);
+    const PgCounts n = countPgs(map, pool);
+    for (const auto& [state, groups] : {std::pair{"clean", n.clean},
+                                        {"recovering", n.recovering},
+                                        {"degraded", n.degraded},
+                                        {"unavailable", n.unavailable}})
+      set("mds_pool_groups", "Placement groups of the pool, by state", groups,
+          label + "," + metricLabel("state", state));
+    set("mds_pool_used_bytes", "Estimated data in the pool, without redundancy", used.at(id),
+        label);
+    set("mds_pool_free_bytes", "Estimated data that the pool can still take",
+        capacity(map, pool).bytesFree, label);
+  }
 }
 
 OutMessage answerOf(const std::string& reply) {

@@ -44,6 +44,7 @@ namespace cairn::mds {
 
 class Auditor;
 class TierService;
+struct Health;
 
 struct ServerOptions {
   Uuid cluster;           // the cluster that the data directory belongs to
@@ -187,6 +188,7 @@ class Server final : public RpcHandler {
   Task<void> purgeSnapshots();
   Task<Answer> reach(schema::Reach::Reader sender);  // reach.cc
   Answer statfs();
+  Health health(const ClusterMap& map);  // for status() and the metrics
   Answer status();
   [[nodiscard]] Activity activity() const;
   void writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder reply);
@@ -212,6 +214,7 @@ class Server final : public RpcHandler {
   Task<void> checkpoints();
   OpMetrics& metricsOf(schema::MdsRequest::Reader request);
   void addGauges();
+  void publishHealth();
 
   Env& env_;
   StateMachine& state_;

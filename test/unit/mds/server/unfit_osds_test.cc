@@ -105,3 +105,22 @@ TEST_CASE("an OSD that dies while it is not fit to serve is down like any other"
   CHECK_FALSE(told().contains("fit"));
   CHECK(told().contains(" s: other OSDs serve its data; start cairn-osd there again"));
 }
+
+TEST_CASE("the metrics follow the health of the cluster") {
+  Rig rig;
+  rig.startOsds(3);
+  rig.world.run(2s);
+  auto shows = [&](const std::string& text) { return rig.env->metrics.render().contains(text); };
+  CHECK(shows("\ncairn_mds_health 0\n"));
+  CHECK(shows("\ncairn_mds_problems 0\n"));
+  CHECK(shows("state=\"unavailable\"} 0\n"));
+  rig.osds[2]->stopBeating();
+  rig.world.run(5s);
+  CHECK(shows("\ncairn_mds_health 1\n"));
+  rig.osds[1]->stopBeating();
+  rig.world.run(5s);
+  CHECK(shows("\ncairn_mds_health 2\n"));
+  CHECK(shows("\ncairn_mds_problems 3\n"));
+  CHECK(shows("\ncairn_mds_osds 3\n"));
+  CHECK(shows("state=\"clean\"} 0\n"));
+}
