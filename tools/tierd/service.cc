@@ -114,6 +114,7 @@ void Service::publishGauges() {
   const auto set = [this](const char* name, const char* help, auto value, std::string labels) {
     env_.metrics.gauge(name, help, [value] { return static_cast<double>(value); }, labels);
   };
+  env_.metrics.removeGauge("tier_due_bytes");  // a pool may have been removed
   for (const auto& [id, pool] : link_.map().pools)
     set("tier_due_bytes", "Bytes that are due to move into the pool.",
         plan_.due.contains(id) ? plan_.due[id].bytes : 0, metricLabel("pool", pool.name));
