@@ -119,7 +119,6 @@ Task<Result<int>> serve(Daemon& daemon) {
   BootGoesOn boot(daemon.env().reactor);
   auto options = osdOptions(daemon.config());
   CO_TRY(options);
-  daemon.setHealth([] { return Result<void>(fail(Errc::kUnavailable, "starting")); });
   auto started = co_await Osd::start(daemon.env(), std::move(*options), daemon.stopping(),
                                      [&daemon](uint16_t port) { return addresses(daemon, port); });
   if (!started && started.error().code == Errc::kCanceled) co_return 0;

@@ -165,6 +165,11 @@ void Daemon::ready(const std::string& endpoint) {
   notifyServiceManager("READY=1");
 }
 
+Result<void> Daemon::health() const {
+  if (health_ && !stopping_.isSet()) return health_();
+  return fail(Errc::kUnavailable, ready_ || stopping_.isSet() ? "stopping" : "starting");
+}
+
 Result<Endpoint> Daemon::advertised(uint16_t port) const {
   if (const std::string& given = config_.text(section_ + ".advertise"); !given.empty())
     return parseEndpoint(given);

@@ -71,10 +71,10 @@ class Daemon {
   [[nodiscard]] Event& stopping() { return stopping_; }
   // Announces that the daemon serves at `endpoint` ("HOST:PORT"). Later calls do nothing.
   void ready(const std::string& endpoint);
-  // Sets the check that answers /healthz. Without a check, the answer is "ok". `health` must stay
-  // callable until it is replaced.
+  // Sets the check that answers /healthz. `health` must stay callable until it is replaced.
   void setHealth(std::function<Result<void>()> health) { health_ = std::move(health); }
-  [[nodiscard]] Result<void> health() const { return health_ ? health_() : Result<void>{}; }
+  // The result of the check. Fails if there is no check, or if stopping() is set.
+  [[nodiscard]] Result<void> health() const;
 
   // The address at which peers reach this daemon. SECTION below stands for DaemonSpec::section.
   //   - If the setting SECTION.advertise is set, returns its value.

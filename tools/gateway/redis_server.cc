@@ -19,7 +19,7 @@ class RedisServer::Connection final : private Timer {
       : Timer(server.env_.reactor),
         server_(server),
         stream_(stream),
-        session_(server.views_, server.token_),
+        session_(server.env_, server.views_, server.token_),
         sender_(server.env_.reactor) {}
 
   Task<void> talk() {

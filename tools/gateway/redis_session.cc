@@ -1,5 +1,7 @@
 #include "tools/gateway/redis_session.h"
 
+#include <deque>
+
 #include "tools/gateway/token.h"
 
 namespace cairn::gateway {
@@ -60,8 +62,12 @@ Task<void> RedisSession::runPending() {
 Task<Result<void>> RedisSession::runCalls(std::span<const Call> calls, bool exec) {
   const bool writes = std::ranges::any_of(calls, [](const Call& c) { return c.command->writes; });
   RedisReplies replies{out_.resp3};
+  // Each command counts as one operation that lasts as long as the transaction.
+  std::deque<OpTimer> timers;
+  while (timers.size() < calls.size()) timers.emplace_back(commands_, clock_);
   CO_TRY(co_await views_.run(database_, writes,
                              [&](Keys& keys) { return step(keys, calls, exec, replies); }));
+  for (OpTimer& timer : timers) timer.ok();
   out_.bytes += replies.bytes;
   co_return {};
 }

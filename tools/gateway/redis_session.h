@@ -1,6 +1,7 @@
 // The state of one Redis connection: authentication, database, MULTI and WATCH. One reactor thread.
 #pragma once
 
+#include "common/metrics/metrics.h"
 #include "tools/gateway/redis_commands.h"
 #include "tools/gateway/redis_views.h"
 
@@ -8,8 +9,12 @@ namespace cairn::gateway {
 
 class RedisSession {
  public:
-  // `views` and `token` must outlive the session.
-  RedisSession(RedisViews& views, std::string_view token) : views_(views), token_(token) {}
+  // `env`, `views` and `token` must outlive the session.
+  RedisSession(Env& env, RedisViews& views, std::string_view token)
+      : clock_(env.reactor.clock()),
+        commands_(env.metrics.op("redis")),
+        views_(views),
+        token_(token) {}
 
   // Removes complete requests from the front of `in`, executes them, and returns their replies. One
   // call takes a limited number of requests, so some may remain in `in`. The requests' changes are
@@ -45,6 +50,8 @@ class RedisSession {
   std::string describeServer(const RedisWords& words);
   Task<Result<void>> watch(Keys& keys, const RedisWords& words);
 
+  Clock& clock_;
+  OpMetrics& commands_;
   RedisViews& views_;
   const std::string_view token_;
   bool authenticated_ = false, ended_ = false;

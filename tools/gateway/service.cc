@@ -125,6 +125,9 @@ Service::Service(Env& env, client::Filesystem& fs, std::map<std::string, std::st
     : env_(env),
       fs_(fs),
       token_(std::move(token)),
+      writes_(env.metrics.op("remote_write")),
+      reads_(env.metrics.op("remote_read")),
+      texts_(env.metrics.op("text_write")),
       opening_(env.reactor),
       readers_(env.reactor, kMostReaders) {
   for (auto& [name, path] : views) views_.emplace(name, View{path, nullptr});
@@ -175,6 +178,7 @@ Task<HttpAnswer> Service::answer(HttpHead head, std::string body) {
     co_return says(404,
                    "unknown path; the paths are /NAME/api/v1/write, /NAME/api/v1/read and "
                    "/NAME/input.prom for each NAME in gateway.views");
+  OpTimer timer(path == kWrite ? writes_ : path == kRead ? reads_ : texts_, env_.reactor.clock());
   if (head.method != "POST") co_return says(405, "send the request with POST");
   if (const auto encoding = head.field("content-encoding");
       !encoding.empty() && encoding != (path == kText ? "identity" : "snappy"))
@@ -192,6 +196,7 @@ Task<HttpAnswer> Service::answer(HttpHead head, std::string body) {
   } else {
     done = co_await storeSamples(**database, std::move(body), path == kText);
   }
+  if (done && done->status < 400) timer.ok();
   if (done) co_return std::move(*done);
   // The view was removed, and perhaps recreated.
   if (done.error().code == Errc::kStale && view->second.database == *database) {

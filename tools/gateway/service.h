@@ -7,6 +7,7 @@
 #include <string>
 
 #include "client/views/timeseries/database.h"
+#include "common/metrics/metrics.h"
 #include "tools/gateway/http_server.h"
 #include "tools/gateway/remote_write.h"
 
@@ -44,6 +45,7 @@ class Service {
   Env& env_;
   client::Filesystem& fs_;
   const std::string token_;
+  OpMetrics &writes_, &reads_, &texts_;
   std::map<std::string, View, std::less<>> views_;
   // Every database that was opened. A database stays in this list after its view is removed,
   // because a request may still use the database.

@@ -1,6 +1,7 @@
 #include "tools/nbd/connection.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/logging/log.h"
 
@@ -72,7 +73,16 @@ Connection::Connection(Env& env, Volume& volume, Stream& stream, Export what,
       beforeServing_(std::move(beforeServing)),
       in_(stream, env.buffers),
       room_(env.reactor, kRoom),
-      scope_(env.reactor) {}
+      scope_(env.reactor) {
+  ops_.fill(&env.metrics.op("unknown"));
+  for (const auto& [command, name] : {std::pair{Command::kRead, "read"},
+                                      {Command::kWrite, "write"},
+                                      {Command::kFlush, "flush"},
+                                      {Command::kTrim, "trim"},
+                                      {Command::kWriteZeroes, "write_zeroes"},
+                                      {Command::kBlockStatus, "block_status"}})
+    ops_[std::to_underlying(command)] = &env.metrics.op(name);
+}
 
 Connection::~Connection() = default;
 
@@ -184,6 +194,9 @@ Task<void> Connection::handle(Request r) {
 Task<void> Connection::answer(Request r) {
   Reply reply;
   reply.charge = r.charge;
+  std::optional<OpTimer> timer(
+      std::in_place, *ops_[std::min<size_t>(std::to_underlying(r.command), ops_.size() - 1)],
+      env_.reactor.clock());
   Result<void> done = check(r);
   if (done) {
     RangeLock::Guard order;
@@ -191,6 +204,8 @@ Task<void> Connection::answer(Request r) {
       order = co_await volume_.order().lock(r.offset, r.end(), true);
     done = co_await perform(r, reply);
   }
+  timer->done(done);
+  timer.reset();  // send() may go on to send the replies of other requests
   // After a lost session the outcome is unknown. Send no reply, so that the client resends it.
   if (volume_.lost()) {
     shutdown();

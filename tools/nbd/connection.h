@@ -3,10 +3,12 @@
 // outlive run().
 #pragma once
 
+#include <array>
 #include <deque>
 #include <functional>
 #include <memory>
 
+#include "common/metrics/metrics.h"
 #include "common/net/stream_reader.h"
 #include "tools/nbd/handshake.h"
 #include "tools/nbd/volume.h"
@@ -51,6 +53,7 @@ class Connection {
   Stream& stream_;
   Export export_;
   const std::function<Task<void>(const Connection&)> beforeServing_;
+  std::array<OpMetrics*, 9> ops_;  // by Command; the last is for all higher numbers
   StreamReader in_;
   std::shared_ptr<client::Handle> reader_;
   bool structured_ = false, allocation_ = false;

@@ -62,6 +62,11 @@ Task<Result<void>> Server::run(std::function<void()> onReady) {
   co_return outcome;
 }
 
+Result<void> Server::health() const {
+  if (!attached_) return fail(Errc::kUnavailable, "the volume is not attached");
+  return {};
+}
+
 Task<Result<void>> Server::serveVolume() {
   volume_->onLost = [this] { news_.fire(); };
   attached_ = true;

@@ -25,6 +25,8 @@ class Server {
   // volume is first attached. Fails if the first attach fails, or if a later attach fails with an
   // error that waiting cannot cure. Always sets `stopping` before it returns.
   Task<Result<void>> run(std::function<void()> onReady);
+  // Fails unless the volume is attached.
+  [[nodiscard]] Result<void> health() const;
 
  private:
   Task<void> awaitStop();

@@ -14,6 +14,7 @@ subdir('logging')
 subdir('metrics')
 subdir('config')
 subdir('sim')
+subdir('daemon')
 # jerasure.h includes its parts without their folder.
 test('common', executable('test_common', common_tests, dependencies: dep_common, kwargs: test_program,
   cpp_args: '-isystem/usr/include/jerasure'),

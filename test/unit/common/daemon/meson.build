@@ -1,0 +1,1 @@
+common_tests += files('daemon_test.cc')
