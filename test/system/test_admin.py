@@ -1,15 +1,19 @@
 #!/usr/bin/env python3
 """What an administrator meets: strange names, commands that find their cluster, monitoring."""
 import base64
+import contextlib
+import http.client
 import json
 import os
 import pathlib
 import pty
 import re
 import signal
+import socket
 import subprocess
 
-from harness import CAIRN, CAIRN_MDS, Cluster, check, eventually, say, sh, write
+from harness import BUILD, CAIRN, CAIRN_MDS, Cluster, check, eventually, say, sh, write
+from nbd_client import Client
 
 # Not UTF-8, a command to a terminal, a line feed, a quote.
 STRANGE = b"caf\xe9 \x1b[31m\nit's"
@@ -126,6 +130,71 @@ def monitoring(c):
     eventually(fine, "all is well again", 60)
 
 
+def http_ask(port, path, body=None, **headers):
+    """The status and the body of the answer."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=30)) as connection:
+        connection.request("POST" if body else "GET", path, body, headers)
+        answer = connection.getresponse()
+        return answer.status, answer.read().decode()
+
+
+def mds_restart(c):
+    say("monitoring shows that the metadata server is away, and goes on when it is back")
+    c.cairn("view", "create", "timeseries", f"{c.mount}/ts")
+    c.cairn("view", "create", "kv", f"{c.mount}/kv")
+    c.admin("volume", "create", "vm", "1MiB")
+    with contextlib.ExitStack() as stack:
+        def start(*command):
+            process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+            stack.callback(process.terminate)
+            return process
+
+        def await_line(process, text):
+            line = next((line for line in process.stdout if text in line), None)
+            check(line, f"{process.args} prints {text!r}")
+            return line
+
+        def daemon(name, *settings):
+            """The port of its metrics, and the addresses that it serves."""
+            with socket.create_server(("127.0.0.1", 0)) as free:
+                port = free.getsockname()[1]
+            settings += (f"mds={c.status()['mds'][0]['addr']}", f"metrics_listen=127.0.0.1:{port}", "log_level=error")
+            process = start(f"{BUILD}/tools/{name}/cairn-{name}", *(f"--set={name}.{s}" for s in settings))
+            return port, await_line(process, "ready ").split()[1:]
+
+        watch = start(CAIRN, "status", "--watch", "--data", c.data)
+        top = start(CAIRN, "top", "--interval=1", "--count=1000", "--data", c.data)
+        nbd, _ = daemon("nbd", "file=/.volumes/vm", f"socket={c.root}/vm.sock")
+        gateway, served = daemon("gateway", "views=ts=/ts", "redis_views=/kv", "listen=127.0.0.1:0", "redis_listen=127.0.0.1:0",
+                                 f"token={c.root}/token")
+        web, redis = (int(address.rsplit(":", 1)[1]) for address in served)
+        token = pathlib.Path(f"{c.root}/token").read_text(encoding="ascii").strip()
+        Client(f"{c.root}/vm.sock", "vm").write(0, bytes(4096))
+        http_ask(web, "/ts/input.prom", b"up 1\n", Authorization=f"Bearer {token}")
+        with socket.create_connection(("127.0.0.1", redis)) as client:
+            client.sendall(f"AUTH {token}\r\nSET a 1\r\nGET a\r\nQUIT\r\n".encode())
+            client.makefile("rb").read()
+        for port, op, count in ((nbd, "write", 1), (gateway, "text_write", 1), (gateway, "redis", 2)):
+            metrics = http_ask(port, "/metrics")[1]
+            check(f'cairn_op_total{{op="{op}"}} {count}\n' in metrics and f'cairn_op_errors_total{{op="{op}"}} 0\n' in metrics,
+                  f"{op} is counted: {metrics}")
+
+        def health_is(status):
+            eventually(lambda: all(http_ask(port, "/healthz")[0] == status for port in (nbd, gateway)), f"/healthz answers {status}")
+
+        health_is(200)
+        await_line(watch, "clean")
+        await_line(top, "REQUESTS/S")
+        c.kill("mds")
+        health_is(503)
+        for process in (watch, top):
+            await_line(process, "no metadata server answers")
+        c.up()
+        health_is(200)
+        await_line(watch, "clean")
+        await_line(top, "REQUESTS/S")
+
+
 def hopeless_service():
     say("a service manager is told that settings are wrong")
     for wrong, named in (("--set=mds.replicas=99", "replicas"), ("--config=/nowhere/mds.conf", "/nowhere/mds.conf"),
@@ -209,4 +278,5 @@ with Cluster("admin", osds=1, replicas=1, osd_size="512MiB") as cluster_here:
     purge(cluster_here)
     hopeless_service()
     load(cluster_here)
+    mds_restart(cluster_here)
     killed_mount(cluster_here)

@@ -212,7 +212,7 @@ std::string progress(const ClusterView& v, uint64_t& most) {
 int watchStatus(const ShowOptions& o) {
   const bool terminal = ::isatty(STDOUT_FILENO) == 1;
   uint64_t most = 0;
-  while (true) {
+  for (bool first = true;; first = false) {
     const int code = withClusterView(o.target, [&](const ClusterView& v) -> Result<void> {
       if (o.json) {
         std::cout << v.json().dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)
@@ -237,7 +237,7 @@ int watchStatus(const ShowOptions& o) {
       }
       return {};
     });
-    if (code != 0) return code;
+    if (code != 0 && first) return code;  // later, the MDS may only be restarting
     std::this_thread::sleep_for(1s);
   }
 }

@@ -11,6 +11,7 @@
 #include "common/config/config.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/looks.h"
 #include "tools/cairn/output.h"
 
 namespace cairn::tools {
@@ -23,38 +24,6 @@ struct TopOptions {
   Target target;
   bool json = false;
   unsigned interval = 2, count = 0;
-};
-
-struct Load {
-  bool known = false;
-  double ops = 0, latencyMs = 0, readBytes = 0, writtenBytes = 0;  // per second; latency per op
-};
-
-// The last two distinct samples of one daemon or mount.
-class Looks {
- public:
-  void note(const Activity& a) {
-    if (a.clockMs == now_.clockMs) return;
-    before_ = std::exchange(now_, a);
-  }
-  [[nodiscard]] Load load() const {
-    // The counters reset when the daemon restarts, and the clock when the machine does.
-    if (before_.clockMs == 0 || before_.clockMs >= now_.clockMs || before_.ops > now_.ops)
-      return {};
-    const double seconds = static_cast<double>(now_.clockMs - before_.clockMs) / 1000;
-    auto rate = [seconds](uint64_t before, uint64_t now) {
-      return static_cast<double>(now - before) / seconds;
-    };
-    const uint64_t ops = now_.ops - before_.ops;
-    return {true, rate(before_.ops, now_.ops),
-            ops == 0
-                ? 0
-                : static_cast<double>(now_.opsUs - before_.opsUs) / 1000 / static_cast<double>(ops),
-            rate(before_.readBytes, now_.readBytes), rate(before_.writtenBytes, now_.writtenBytes)};
-  }
-
- private:
-  Activity before_, now_;
 };
 
 // By kind and id.
@@ -86,10 +55,10 @@ std::vector<std::string> row(std::vector<std::string> names, const Load& l, bool
   return names;
 }
 
-void noteAll(const ClusterView& v, AllLooks& looks) {
-  for (const auto& m : v.mds) looks[{'m', m.id}].note(m.activity);
-  for (const auto& [id, a] : v.osdActivity) looks[{'o', id.value}].note(a);
-  for (const auto& c : v.clients) looks[{'c', c.id}].note(c.activity);
+void noteAll(const ClusterView& v, Duration waited, AllLooks& looks) {
+  for (const auto& m : v.mds) looks[{'m', m.id}].note(m.activity, waited);
+  for (const auto& [id, a] : v.osdActivity) looks[{'o', id.value}].note(a, waited);
+  for (const auto& c : v.clients) looks[{'c', c.id}].note(c.activity, waited);
 }
 
 void printLoadJson(const ClusterView& v, const AllLooks& looks) {
@@ -137,28 +106,27 @@ void printLoad(const ClusterView& v, const AllLooks& looks, size_t mostMounts) {
     std::cout << "and " << busiest.size() - mostMounts << " less busy ones\n";
 }
 
-// Without --count, repeats until interrupted on a terminal, and prints once elsewhere.
+// Without --count, repeats until interrupted on a terminal, and prints once elsewhere. After the
+// first sample, an error takes the place of one update. Returns the exit code of the last update.
 int top(const TopOptions& o) {
   const bool terminal = ::isatty(STDOUT_FILENO) == 1 && !o.json;
   const unsigned count = o.count != 0 ? o.count : terminal ? 0 : 1;
   AllLooks looks;
-  for (unsigned shown = 0, first = 1; count == 0 || shown < count; first = 0) {
+  for (unsigned update = 0;; ++update) {
     const int code = withClusterView(o.target, [&](const ClusterView& v) -> Result<void> {
-      noteAll(v, looks);
-      if (first != 0) return {};
+      noteAll(v, std::chrono::seconds(o.interval), looks);
+      if (update == 0) return {};
       if (terminal) std::cout << "\033[H\033[2J";
       if (o.json)
         printLoadJson(v, looks);
       else
         printLoad(v, looks, terminal ? kMostMounts : v.clients.size());
       std::cout << std::flush;
-      ++shown;
       return {};
     });
-    if (code != 0) return code;
-    if (count == 0 || shown < count) std::this_thread::sleep_for(std::chrono::seconds(o.interval));
+    if (update == 0 ? code != 0 : update == count) return code;
+    std::this_thread::sleep_for(std::chrono::seconds(o.interval));
   }
-  return 0;
 }
 
 }  // namespace
