@@ -1,7 +1,5 @@
 #include "client/fuse/asker.h"
 
-#include <linux/capability.h>
-
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
@@ -47,12 +45,12 @@ bool Asker::inGroup(uint32_t gid) const {
   return std::ranges::find(groups, gid) != groups.end();
 }
 
-bool Asker::mayBeAdmin() const {
+bool Asker::mayHave(int capability) const {
   uint64_t capabilities = 0;
   if (!(statusLine(procDirectory(), "CapEff:") >> std::hex >> capabilities))
     return uid_ == 0 || uid_ == kUnsaid;
   std::error_code unknown;
-  return (capabilities >> CAP_SYS_ADMIN & 1) != 0 &&
+  return (capabilities >> capability & 1) != 0 &&
          (std::filesystem::equivalent(procDirectory() + "/ns/user", "/proc/self/ns/user",
                                       unknown) ||
           (unknown && isRoot()));

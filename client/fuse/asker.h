@@ -4,6 +4,8 @@
 // still waiting for its reply at that time.
 #pragma once
 
+#include <linux/capability.h>
+
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -25,9 +27,9 @@ class Asker {
   [[nodiscard]] bool isRoot() const { return is(0); }
   [[nodiscard]] bool is(uint32_t uid) const;
   [[nodiscard]] bool inGroup(uint32_t gid) const;  // always true for root
-  // True if the process has CAP_SYS_ADMIN in the mount's user namespace. If proc(5) does not show
+  // True if the process has the capability in the mount's user namespace. If proc(5) does not show
   // the process, true unless the request names a user other than root.
-  [[nodiscard]] bool mayBeAdmin() const;
+  [[nodiscard]] bool mayHave(int capability) const;
 
  private:
   static constexpr uint32_t kUnsaid = UINT32_MAX;

@@ -47,7 +47,7 @@ Task<Result<void>> replyXattrNames(fuse_req_t request, size_t size,
   CO_TRY(names);
   // As on local filesystems, these names are listed only for a process that can read their values.
   const auto trusted = [](const std::string& name) { return name.starts_with("trusted."); };
-  if (std::ranges::any_of(*names, trusted) && !Asker(request).mayBeAdmin())
+  if (std::ranges::any_of(*names, trusted) && !Asker(request).mayHave(CAP_SYS_ADMIN))
     std::erase_if(*names, trusted);
   std::string all;
   for (const auto& n : *names) all.append(n).push_back('\0');
@@ -93,9 +93,13 @@ void getattr(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
 // Only an open file that can be written tells the cases apart.
 Task<Result<Attr>> emptySetattr(FuseEdge& edge, fuse_req_t request, InodeId ino) {
   auto attr = co_await edge.fs.getattr(ino);
-  if (!attr || S_ISDIR(attr->mode) || edge.openForWriting(ino)) co_return attr;
+  if (!attr || S_ISDIR(attr->mode)) co_return attr;
   constexpr uint32_t kGroupProgram = S_ISGID | S_IXGRP;
   if ((attr->mode & S_ISUID) == 0 && (attr->mode & kGroupProgram) != kGroupProgram) co_return attr;
+  if (const auto writers = edge.writersOf(ino); !writers.empty()) {
+    for (OpenFile* file : writers) file->setId = true;
+    co_return attr;
+  }
   if (const Asker asker(request); !asker.isRoot() && !asker.is(attr->uid))
     co_return fail(Errc::kPermission);
   AttrChange change;
@@ -116,7 +120,8 @@ void setattr(fuse_req_t r, fuse_ino_t ino, struct stat* st, int valid, fuse_file
   AttrChange c;
   if (info != nullptr && (valid & FUSE_SET_ATTR_SIZE) != 0) c.through = handleOf(info);
   c.caller = e.callerOf(r);
-  c.clearSuid = e.clearsSuid();
+  c.clearSuid =
+      e.clearsSuid() || ((valid & FUSE_SET_ATTR_SIZE) != 0 && !Asker(r).mayHave(CAP_FSETID));
   if (valid & FUSE_SET_ATTR_MODE) c.mode = st->st_mode & 07777;
   if (valid & FUSE_SET_ATTR_UID) c.uid = st->st_uid;
   if (valid & FUSE_SET_ATTR_GID) c.gid = st->st_gid;

@@ -91,6 +91,7 @@ struct OpenFile {
   const bool writable;
   const bool direct;    // its reads bypass the page cache
   bool closed = false;  // a descriptor was closed, and no write has followed
+  bool setId = false;   // the file had set-id bits before a write; see privileges.h
   FailedWrites failed;
 };
 
@@ -197,9 +198,11 @@ class FuseEdge {
     return file == open_.end() ? nullptr : file->second;
   }
   // Takes time in proportion to the number of open files.
-  [[nodiscard]] bool openForWriting(InodeId ino) const {
-    return std::ranges::any_of(open_,
-                               [ino](auto& f) { return f.first->ino == ino && f.first->writable; });
+  [[nodiscard]] std::vector<OpenFile*> writersOf(InodeId ino) const {
+    std::vector<OpenFile*> writers;
+    for (const auto& [file, owner] : open_)
+      if (file->ino == ino && file->writable) writers.push_back(file);
+    return writers;
   }
   // Records that a direct write failed; see FailedWrites. `caller` is the id of the writing thread,
   // and `end` is the offset at which the write would have ended. Send the write's error reply only

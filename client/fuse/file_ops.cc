@@ -123,9 +123,11 @@ void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t of
   auto& e = FuseEdge::of(r);
   const bool fromMapping = info->writepage != 0;
   const bool intoPages = !fromMapping && fillsPages(*info);
+  const bool clearSuid =
+      e.clearsSuid() || (!fromMapping && openFileOf(info).setId && !Asker(r).mayHave(CAP_FSETID));
   const Writing how{.fromMapping = fromMapping,
                     .intoPages = intoPages,
-                    .clearSuid = e.clearsSuid(),
+                    .clearSuid = clearSuid,
                     .dropCapability = !fromMapping,
                     .flags = info->flags};
   const auto at = static_cast<uint64_t>(offset);

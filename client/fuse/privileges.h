@@ -7,6 +7,10 @@
 // FALLOCATE and COPY_FILE_RANGE have no such flag. For these requests the mount clears the bits
 // unless the caller is root.
 //
+// overlayfs passes a request on with the rights of the user who mounted the overlay, so the flag is
+// missing. The mount therefore looks up the caller's capabilities itself: for each truncation, and
+// for writes to a file with set-id bits. The kernel announces those writes with an empty SETATTR.
+//
 // A new access ACL can clear the setgid bit. Since Linux 5.13 the kernel can flag that too, in a
 // longer form of SETXATTR (FUSE_SETXATTR_EXT) that libfuse 3.14 cannot parse.
 #pragma once

@@ -411,6 +411,23 @@ class Handle(ctypes.Structure):
     _fields_ = [("bytes", ctypes.c_uint), ("type", ctypes.c_int), ("data", ctypes.c_ubyte * 128)]
 
 
+def overlay(d):
+    """overlayfs acts with the rights of root, but a user's change must still clear the set-id bits."""
+    for name in ("lower", "upper", "work", "merged"):
+        os.makedirs(f"{d}/overlay/{name}")
+    sh(["mount", "-t", "overlay", "overlay", "-o", "lowerdir=lower,upperdir=upper,workdir=work", "merged"], cwd=f"{d}/overlay")
+    try:
+        for change in ("echo a >> f", "echo a 1<> f", ": > f", "truncate -s 1 f"):
+            for user, left in ((0, 0o6777), (1000, 0o777)):
+                write(f"{d}/overlay/merged/f", b"program")
+                os.chmod(f"{d}/overlay/merged/f", 0o6777)
+                sh(change, user=user, cwd=f"{d}/overlay/merged")
+                mode = os.stat(f"{d}/overlay/upper/f").st_mode & 0o7777
+                check(mode == left, f"{change} by user {user} leaves {mode:o}")
+    finally:
+        sh(["umount", f"{d}/overlay/merged"])
+
+
 def handles(d, mount, remount):
     os.makedirs(f"{d}/handles/deep")
     write(f"{d}/handles/file", b"by handle")
@@ -461,7 +478,7 @@ def main():
         try:
             d = f"{c.mount}/posix"
             os.mkdir(d)
-            for part in (refused, names, sizes, xattrs, renames, born, removed, counts, times, capabilities):
+            for part in (refused, names, sizes, xattrs, renames, born, removed, counts, times, capabilities, overlay):
                 say(part.__name__)
                 part(d)
             say("holes")
