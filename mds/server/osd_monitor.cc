@@ -314,11 +314,17 @@ RecoveryProgress OsdMonitor::recovery() const {
 }
 
 ScrubProgress OsdMonitor::scrub() const {
+  std::set<OsdId> primaries;
+  for (const auto& [id, pool] : state_.map().pools)
+    for (const PlacementGroup& group : pool.pgs)
+      if (!group.osds.empty()) primaries.insert(group.osds.front());
   ScrubProgress sum;
   for (const auto& [id, h] : heard_) {
-    sum.groupsLeft += h.scrub.groupsLeft;
     sum.errorsFound += h.scrub.errorsFound;
     sum.errorsRepaired += h.scrub.errorsRepaired;
+    // The other figures describe groups. The new primaries report for those of a dead OSD.
+    if (!primaries.contains(id)) continue;
+    sum.groupsLeft += h.scrub.groupsLeft;
     sum.unrepairable += h.scrub.unrepairable;
     if (h.scrub.oldestNs != 0 && (sum.oldestNs == 0 || h.scrub.oldestNs < sum.oldestNs))
       sum.oldestNs = h.scrub.oldestNs;

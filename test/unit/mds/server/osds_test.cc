@@ -169,6 +169,43 @@ TEST_CASE("the last good copy is not removed while the OSD with the damaged copy
   }
 }
 
+TEST_CASE("a dead OSD's last scrub figures count only while it is a primary") {
+  Rig rig;
+  rig.startOsds(3);
+  Peer admin(rig.world, "admin", {schema::Hello::Role::ADMIN, {}, 0});
+  auto stop = [&](uint32_t id) {
+    rig.osd(OsdId{id}).stopBeating();
+    auto lastBeat = [&](auto r) {
+      auto beat = r.initHeartbeat();
+      beat.setOsd(id);
+      beat.setIncarnation(1);
+      auto scrub = beat.initScrub();
+      scrub.setGroupsLeft(id);
+      scrub.setUnrepairable(id);
+      scrub.setOldestNs(id);
+      scrub.setErrorsFound(1);
+    };
+    REQUIRE(rig.osd(OsdId{id}).call(lastBeat).code() == Errc::kOk);
+    REQUIRE(rig.until([&] { return !rig.state().map().osd(OsdId{id})->up; }));
+  };
+  auto expect = [&](uint32_t figure, uint64_t found) {
+    const Got got = admin.call([](auto r) { r.setStatus(); });
+    const auto scrub = got.reply().getStatus().getScrub();
+    CHECK(scrub.getGroupsLeft() == figure);
+    CHECK(scrub.getUnrepairable() == figure);
+    CHECK(scrub.getOldestNs() == figure);
+    CHECK(scrub.getErrorsFound() == found);
+  };
+  Client c(rig.world);
+  REQUIRE(c.openSession().code() == Errc::kOk);
+  REQUIRE(c.allocate(inoOf(c.create(kRootInode, "f")), 1).code() == Errc::kOk);
+  stop(1);
+  expect(0, 1);
+  stop(2);
+  stop(3);  // the last member stays in its groups
+  expect(3, 3);
+}
+
 TEST_CASE("a heartbeat is answered with a lease, and with the map if the sender's is older") {
   Rig rig;
   rig.startOsds(3);
