@@ -47,6 +47,20 @@ schema::FailureDomain chooseFailureDomain(const ClusterMap& map, const Pool& poo
                                                        : schema::FailureDomain::OSD;
 }
 
+bool sharesHostsNeedlessly(const ClusterMap& map, const Pool& pool) {
+  if (pool.failureDomain != schema::FailureDomain::OSD ||
+      chooseFailureDomain(map, pool) != schema::FailureDomain::HOST)
+    return false;
+  return std::ranges::any_of(pool.pgs, [&](const PlacementGroup& group) {
+    if (!group.joining.empty()) return false;  // its members are changing
+    std::set<std::string_view> hosts;
+    return std::ranges::any_of(group.osds, [&](OsdId id) {
+      const OsdEntry* osd = map.osd(id);
+      return osd != nullptr && !hosts.insert(osd->host).second;
+    });
+  });
+}
+
 size_t groupBytes(const Pool& pool) {
   constexpr size_t kPgBytes = 40;  // the epoch and four pointers
   constexpr auto words = [](size_t bytes) { return (bytes + 7) / 8 * 8; };

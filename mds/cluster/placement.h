@@ -27,6 +27,10 @@ size_t usableDomains(const ClusterMap& map, const Pool& pool);
 // different host. Otherwise returns FailureDomain::OSD.
 schema::FailureDomain chooseFailureDomain(const ClusterMap& map, const Pool& pool);
 
+// True if some group of the pool has two in-sync members on one host, and would not with
+// FailureDomain::HOST. This happens if a pool gets its data before the cluster has enough hosts.
+bool sharesHostsNeedlessly(const ClusterMap& map, const Pool& pool);
+
 // Number of groups for a new pool: a power of two in [128, 8192], chosen so that each OSD holds
 // about 100 groups. The number is fixed for the pool's life. With the minimum of 128, a small
 // cluster can grow to about 40 OSDs and still spread its data evenly.

@@ -1,6 +1,6 @@
-// Changes the number of copies, minSize or class of a pool in use. The data follows: new members
-// join, and surplus members leave once the whole target is in sync. Starts one new epoch if
-// anything changed.
+// Changes the number of copies, minSize, class or failure domain of a pool in use. The data
+// follows: new members join, and surplus members leave once the whole target is in sync. Starts one
+// new epoch if anything changed.
 //
 // Errors: kNotFound, kInvalid (invalid for this pool, or groups would stop accepting writes),
 // kNoSpace (not enough failure domains).
@@ -17,6 +17,7 @@ namespace cairn::mds::ops {
 namespace {
 
 Result<void> change(Pool& pool, schema::PoolSet::Reader args) {
+  const uint16_t replicas = pool.replicas;
   if (args.getSetReplicas()) {
     if (pool.erasureCoded())
       return fail(Errc::kInvalid,
@@ -26,13 +27,18 @@ Result<void> change(Pool& pool, schema::PoolSet::Reader args) {
                   "a pool must have 1 to " + std::to_string(kMaxReplicas) + " copies");
     pool.replicas = args.getReplicas();
   }
-  if (args.getSetReplicas() || args.getSetMinSize())
+  if (pool.replicas != replicas || args.getSetMinSize())
     TRY(setMinSize(pool, args.getSetMinSize() ? args.getMinSize() : 0));
   if (args.getSetClass()) {
     if (args.getDeviceClass() > schema::DeviceClass::HDD)
       return fail(Errc::kInvalid, "unknown device class");
     pool.deviceClass = args.getDeviceClass();
     pool.anyClass = args.getAnyClass();
+  }
+  if (args.getSetFailureDomain()) {
+    if (args.getFailureDomain() > schema::FailureDomain::RACK)
+      return fail(Errc::kInvalid, "unknown failure domain");
+    pool.failureDomain = args.getFailureDomain();
   }
   return {};
 }
@@ -48,8 +54,9 @@ Result<void> poolSet(OpContext& ctx, schema::PoolSet::Reader args) {
   ClusterState& cluster = ctx.changeCluster();
   Pool& pool = cluster.map.pools.at(before.id);
   TRY(change(pool, args));
+  const bool fixed = args.getSetFailureDomain() && cluster.autoDomain.erase(pool.id) != 0;
   auto encoded = [](const Pool& p) { return encodePool({p, false, 0}); };
-  if (encoded(pool) == encoded(before)) return {};
+  if (!fixed && encoded(pool) == encoded(before)) return {};
 
   const bool placed = std::ranges::any_of(pool.pgs, [](const auto& g) { return !g.osds.empty(); });
   if (const size_t domains = usableDomains(cluster.map, pool); placed && domains < pool.width())

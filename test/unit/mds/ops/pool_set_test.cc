@@ -1,3 +1,4 @@
+#include "mds/cluster/placement.h"
 #include "test/unit/mds/state/fixture.h"
 
 using namespace cairn;
@@ -10,6 +11,10 @@ struct Changes {
   Changes(uint32_t osds, uint16_t replicas) : mds(osds, {}, replicas) {
     auto f = mds.file("f");
     CHECK(mds.alloc(f, 0, 1).ok());
+  }
+  Changes(uint32_t osds, uint16_t replicas, const char* host) : mds(0, {}, replicas) {
+    for (uint32_t i = 1; i <= osds; ++i) mds.addOsd(i, [host](auto o) { o.setHost(host); });
+    CHECK(mds.alloc(mds.file("f"), 0, 1).ok());
   }
   Errc set(const std::function<void(schema::PoolSet::Builder)>& fill) {
     return mds
@@ -30,6 +35,12 @@ struct Changes {
     return set([n](auto p) {
       p.setSetMinSize(true);
       p.setMinSize(n);
+    });
+  }
+  Errc domain(schema::FailureDomain domain) {
+    return set([domain](auto p) {
+      p.setSetFailureDomain(true);
+      p.setFailureDomain(domain);
     });
   }
   const Pool& pool() { return *mds->map().pool(PoolId(1)); }
@@ -136,6 +147,50 @@ TEST_CASE("poolSet: a smaller smallest size lets writes in, and forgets who woul
   CHECK(c.mds.osdState(3, false).ok());
   CHECK(c.mds.osdState(2, true).ok());
   for (const auto& g : c.pool().pgs) CHECK(g.osds == std::vector{OsdId(3)});
+}
+
+TEST_CASE("poolSet: the same number of copies keeps the min-size") {
+  Changes c(3, 3);
+  CHECK(c.minSize(3) == Errc::kOk);
+  CHECK(c.replicas(3) == Errc::kOk);
+  CHECK(c.pool().minSize == 3);
+}
+
+TEST_CASE("poolSet: a cluster that began on one host spreads its copies over hosts on request") {
+  using schema::FailureDomain;
+  Changes c(2, 2, "host1");
+  CHECK_FALSE(sharesHostsNeedlessly(c.mds->map(), c.pool()));
+  CHECK(c.domain(FailureDomain::HOST) == Errc::kNoSpace);
+  c.mds.addOsd(12);
+  c.mds.addOsd(13);
+  c.syncAll();
+  CHECK(sharesHostsNeedlessly(c.mds->map(), c.pool()));
+  CHECK(c.domain(FailureDomain::RACK) == Errc::kNoSpace);
+  CHECK(c.domain(static_cast<FailureDomain>(3)) == Errc::kInvalid);
+  CHECK(c.domain(FailureDomain::HOST) == Errc::kOk);
+  for (const auto& g : c.pool().pgs) CHECK(g.osds.size() >= 2);
+  c.syncAll();
+  c.mds.reopen();
+  CHECK(c.pool().failureDomain == FailureDomain::HOST);
+  for (const auto& g : c.pool().pgs) {
+    REQUIRE(g.osds.size() == 2);
+    CHECK(c.mds->map().osd(g.osds[0])->host != c.mds->map().osd(g.osds[1])->host);
+  }
+}
+
+TEST_CASE("poolSet: a failure domain that was set is not chosen automatically any more") {
+  Mds mds(3);
+  REQUIRE(mds->map().pool(PoolId(1))->failureDomain == schema::FailureDomain::HOST);
+  CHECK(mds.run([](auto m) {
+             auto p = m.initPoolSet();
+             p.setName("default");
+             p.setSetFailureDomain(true);
+             p.setFailureDomain(schema::FailureDomain::OSD);
+           })
+            .ok());
+  mds.reopen();
+  mds.addOsd(11);
+  CHECK(mds->map().pool(PoolId(1))->failureDomain == schema::FailureDomain::OSD);
 }
 
 TEST_CASE("poolRemove: only a pool that nothing uses") {
