@@ -3,8 +3,9 @@
 import json
 import os
 import random
+import subprocess
 
-from harness import SANITIZED, Cluster, check, eventually, fingerprint, same, say, write
+from harness import CAIRN, SANITIZED, Cluster, check, eventually, fingerprint, same, say, write
 
 
 class Paused:
@@ -48,7 +49,7 @@ with Cluster("rebalance", osds=3, replicas=2) as c:
     say("paused, and an OSD more")
     c.admin("osd", "rebalance", "pause")
     p.says_so()
-    c.admin("osd", "add")
+    check("paused" in c.admin("osd", "add"), "osd add mentions the pause")
     eventually(lambda: sum(o["up"] for o in c.status()["osds"]) == 4, "the new one is up", 60)
     check(c.whole(), f"nothing is on its way: {p.groups()}")
     p.unmoved(placed)
@@ -62,10 +63,11 @@ with Cluster("rebalance", osds=3, replicas=2) as c:
     kept = fingerprint(c.mount)
     placed = p.places()
     check(all(4 not in chunk for chunks in placed.values() for chunk in chunks), "nothing lies on the new one")
-    c.admin("osd", "out", "1")
+    check("paused" in c.admin("osd", "out", "1"), "osd out mentions the pause")
     check(c.whole(), "an OSD that is out and serves keeps what it has")
     p.unmoved(placed)
-    c.admin("osd", "in", "1")
+    check("paused" in c.admin("osd", "in", "1"), "osd in mentions the pause")
+    check("paused" in c.admin("osd", "reweight", "1", "auto"), "osd reweight mentions the pause")
 
     say("  and an OSD is lost")
     c.kill("osd2")
@@ -89,4 +91,12 @@ with Cluster("rebalance", osds=3, replicas=2) as c:
     check(any(2 in chunk for chunks in p.places().values() for chunk in chunks), "it takes its share again")
     same(kept, fingerprint(c.mount), "files")
     c.admin("fsck", "--repair")  # which waits until what has moved is removed where it was
+
+    say("a pool with too few failure domains")
+    made = subprocess.run([CAIRN, "pool", "create", "wide", "--replicas", "2", "--failure-domain", "host", "--data", c.data],
+                          capture_output=True, text=True, timeout=60, check=True)
+    check("warning: pool wide needs 2 hosts and has 1" in made.stderr, f"its creation warns: {made.stderr}")
+    c.admin("pool", "set", "wide", "failure-domain=osd")
+    wide = json.loads(c.admin("pool", "ls", "--json"))[1]
+    check((wide["failure_domain"], wide["min_size"], wide["pgs"]["unavailable"]) == ("osd", 1, 0), f"it serves: {wide}")
 say("data moves when it may, and what is missing is made at once")

@@ -18,12 +18,23 @@ std::string text(capnp::Text::Reader t) {
 const char* className(schema::DeviceClass c) {
   return c == schema::DeviceClass::HDD ? "hdd" : "ssd";
 }
+const char* domainName(schema::FailureDomain d) {
+  return d == schema::FailureDomain::RACK   ? "rack"
+         : d == schema::FailureDomain::HOST ? "host"
+                                            : "osd";
+}
 
 nlohmann::json timeOrNull(int64_t unixNs) {
   return unixNs == 0 ? nlohmann::json() : nlohmann::json(timeText(unixNs));
 }
 
 }  // namespace
+
+schema::FailureDomain failureDomainNamed(std::string_view name) {
+  for (auto domain : {schema::FailureDomain::HOST, schema::FailureDomain::RACK})
+    if (name == domainName(domain)) return domain;
+  return schema::FailureDomain::OSD;
+}
 
 ClusterView ClusterView::read(schema::StatusReply::Reader r) {
   ClusterView v;
@@ -57,9 +68,16 @@ ClusterView ClusterView::read(schema::StatusReply::Reader r) {
                      c.getKeyRequired()};
   }
   for (const auto& [id, pool] : v.map.pools) {
-    PoolView p{
-        id, pool.name, pool.redundancy(), pool.anyClass ? "any" : className(pool.deviceClass),
-        0,  0,         pool.width(),      countPgs(v.map, pool)};
+    PoolView p{id,
+               pool.name,
+               pool.redundancy(),
+               pool.anyClass ? "any" : className(pool.deviceClass),
+               0,
+               0,
+               pool.width(),
+               countPgs(v.map, pool),
+               pool.minSize,
+               domainName(pool.failureDomain)};
     for (auto use : r.getPools())
       if (use.getId() == id.value) {
         p.chunks = use.getChunks();
@@ -125,6 +143,8 @@ nlohmann::json ClusterView::json() const {
     j["pools"].push_back({{"name", p.name},
                           {"redundancy", p.redundancy},
                           {"class", p.deviceClass},
+                          {"min_size", p.minSize},
+                          {"failure_domain", p.failureDomain},
                           {"chunks", p.chunks},
                           {"bytes", p.bytes},
                           {"pgs",
@@ -176,6 +196,13 @@ int withClusterView(const Target& target,
   };
   return runInWorld([&](Env& env, UringReactor&) { return Ask::run(env, *servers, use); },
                     target.keyFile());
+}
+
+void printMoves(const ClusterView& v, const std::string& done, const std::string& moves) {
+  constexpr const char* kPaused =
+      ", but rebalancing is paused: data moves only to replace missing copies and shards; continue "
+      "with: cairn osd rebalance resume";
+  std::cout << printable(done + (v.map.rebalancePaused ? kPaused : moves)) << std::endl;
 }
 
 void printTable(const std::vector<std::vector<std::string>>& rows) {

@@ -22,7 +22,12 @@ struct PoolView {
   uint64_t chunks = 0, bytes = 0;
   size_t width = 0;
   PgCounts pgs;
+  uint16_t minSize = 0;
+  std::string failureDomain;
 };
+
+// The value of a `--failure-domain` or `failure-domain=` argument; osd for any other text.
+schema::FailureDomain failureDomainNamed(std::string_view name);
 
 struct ClusterView {
   struct Mds {
@@ -90,6 +95,10 @@ struct ClusterView {
 // error, the command fails.
 int withClusterView(const Target& target,
                     const std::function<Result<void>(const ClusterView&)>& use);
+
+// Prints `done`, the message of a command that has changed where data belongs, followed by `moves`.
+// While rebalancing is paused, prints that in place of `moves`.
+void printMoves(const ClusterView& v, const std::string& done, const std::string& moves);
 
 // Prints left-aligned columns. The first row is the heading.
 void printTable(const std::vector<std::vector<std::string>>& rows);

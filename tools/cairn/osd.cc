@@ -46,6 +46,13 @@ int changeCluster(const Target& target, const FillMutation& fill, const std::str
   return code;
 }
 
+// Like changeCluster(), but `report` prints the outcome, from the state of the cluster afterwards.
+int changeAndReport(const Target& target, const FillMutation& fill,
+                    const std::function<Result<void>(const ClusterView&)>& report) {
+  const int code = changeCluster(target, fill, "");
+  return code != 0 ? code : withClusterView(target, report);
+}
+
 std::string osdName(uint32_t id) {
   return "osd." + std::to_string(id);
 }
@@ -59,14 +66,14 @@ Result<void> printOut(const ClusterView& v, uint32_t id) {
     moves = false;
   }
   if (moves)
-    step(osdName(id) +
-         " is out: its data moves to other OSDs, and it serves until the move is done; watch "
-         "with: cairn status --watch");
+    printMoves(v, osdName(id) + " is out",
+               ": its data moves to other OSDs, and it serves until the move is done; watch "
+               "with: cairn status --watch");
   return {};
 }
 
 int setIn(const OsdOptions& o, bool in) {
-  const int code = changeCluster(
+  return changeAndReport(
       o.target,
       [&](schema::Mutation::Builder m) {
         auto set = m.initOsdSet();
@@ -74,12 +81,12 @@ int setIn(const OsdOptions& o, bool in) {
         set.setSetIn(true);
         set.setIn(in);
       },
-      in ? osdName(o.id) +
-               " is in: its share of the data moves to it; watch with: cairn status "
-               "--watch"
-         : "");
-  if (code != 0 || in) return code;
-  return withClusterView(o.target, [&](const ClusterView& v) { return printOut(v, o.id); });
+      [&](const ClusterView& v) -> Result<void> {
+        if (!in) return printOut(v, o.id);
+        printMoves(v, osdName(o.id) + " is in",
+                   ": its share of the data moves to it; watch with: cairn status --watch");
+        return {};
+      });
 }
 
 // A weight of 1 corresponds to an OSD of 1 TiB.
@@ -102,7 +109,9 @@ int reweight(const OsdOptions& o) {
     printError(weight.error());
     return 2;
   }
-  return changeCluster(
+  const std::string done =
+      osdName(o.id) + (*weight == 0 ? " is weighted by its size" : " has weight " + o.weight);
+  return changeAndReport(
       o.target,
       [&](schema::Mutation::Builder m) {
         auto set = m.initOsdSet();
@@ -110,8 +119,10 @@ int reweight(const OsdOptions& o) {
         set.setSetWeight(true);
         set.setWeight(*weight);
       },
-      osdName(o.id) + (*weight == 0 ? " is weighted by its size" : " has weight " + o.weight) +
-          "; data moves accordingly");
+      [&](const ClusterView& v) -> Result<void> {
+        printMoves(v, done, "; data moves accordingly");
+        return {};
+      });
 }
 
 // Finds the embedded daemon of an OSD by its port. Null if the daemon serves a newer OSD: a daemon
@@ -214,6 +225,18 @@ int removeOsd(const OsdOptions& o) {
   return saved ? 0 : 1;
 }
 
+// An MDS of an older release ignores the failure domain without an error, so this checks it.
+Result<void> printPoolSet(const ClusterView& v, const std::string& name,
+                          std::optional<schema::FailureDomain> domain) {
+  const Pool* pool = v.map.poolByName(name);
+  if (domain && pool != nullptr && pool->failureDomain != *domain)
+    return fail(Errc::kNotSupported,
+                "the metadata server is too old to change the failure domain of pool " + name +
+                    ", and has applied only the other settings: upgrade it, then run this again");
+  printMoves(v, "pool " + name + " is changed", "; if data has to move: cairn status --watch");
+  return {};
+}
+
 void addRebalanceCommand(CLI::App& osd, int& exitCode) {
   auto* rebalance =
       osd.add_subcommand("rebalance", "Pause or resume the movement of data between OSDs");
@@ -275,7 +298,9 @@ void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
   auto s = std::make_shared<Options>();
   addTargetOptions(*set, s->target);
   set->add_option("NAME", s->name, "Name of the pool")->required();
-  set->add_option("SETTING", s->settings, "replicas=N, min-size=N (or auto), class=ssd|hdd|any")
+  set->add_option(
+         "SETTING", s->settings,
+         "replicas=N, min-size=N (or auto), class=ssd|hdd|any, failure-domain=osd|host|rack")
       ->required()
       ->check([](const std::string& text) -> std::string {
         const auto at = text.find('=');
@@ -287,10 +312,14 @@ void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
         if (key == "replicas" && number) return "";
         if (key == "min-size" && (number || value == "auto")) return "";
         if (key == "class" && (value == "ssd" || value == "hdd" || value == "any")) return "";
-        return "replicas=N, min-size=N or class=ssd|hdd|any, not '" + text + "'";
+        if (key == "failure-domain" && (value == "osd" || value == "host" || value == "rack"))
+          return "";
+        return "replicas=N, min-size=N, class=ssd|hdd|any or failure-domain=osd|host|rack, not '" +
+               text + "'";
       });
   set->callback([s, &exitCode] {
-    exitCode = changeCluster(
+    std::optional<schema::FailureDomain> domain;
+    exitCode = changeAndReport(
         s->target,
         [&](schema::Mutation::Builder m) {
           auto p = m.initPoolSet();
@@ -305,6 +334,10 @@ void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
             } else if (key == "min-size") {
               p.setSetMinSize(true);
               p.setMinSize(number);  // auto: 0
+            } else if (key == "failure-domain") {
+              domain = failureDomainNamed(value);
+              p.setSetFailureDomain(true);
+              p.setFailureDomain(*domain);
             } else {
               p.setSetClass(true);
               p.setAnyClass(value == "any");
@@ -313,7 +346,7 @@ void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
             }
           }
         },
-        "pool " + s->name + " is changed; if data has to move: cairn status --watch");
+        [&](const ClusterView& v) { return printPoolSet(v, s->name, domain); });
   });
   auto* rm = pool.add_subcommand("rm", "Remove a pool that no file and no directory uses");
   auto r = std::make_shared<Options>();

@@ -61,6 +61,19 @@ Result<Redundancy> redundancyOf(const PoolOptions& o) {
   return r;
 }
 
+// Prints why a new pool cannot store data yet. The MDS judges that (mds/server/status.cc).
+Task<void> warnIfNotPlaced(MdsConnection& connection, std::string pool) {
+  auto status = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
+  if (!status) co_return;
+  const ClusterView view = ClusterView::read(status->body<schema::MdsReply>().getStatus());
+  for (const std::string& problem : view.problems)
+    if (problem.starts_with("pool " + pool + " needs "))
+      std::cerr << "warning: " << printable(problem)
+                << ". Until then it stores nothing, and the cluster's health is unavailable; to "
+                   "remove it: cairn pool rm "
+                << pool << "\n";
+}
+
 Task<Result<void>> createPool(Env& env, std::vector<Endpoint> servers, const PoolOptions& o,
                               Redundancy redundancy) {
   MdsConnection connection(env, std::move(servers));
@@ -75,10 +88,9 @@ Task<Result<void>> createPool(Env& env, std::vector<Endpoint> servers, const Poo
     p.setAnyClass(o.deviceClass == "any");
     p.setDeviceClass(o.deviceClass == "hdd" ? schema::DeviceClass::HDD : schema::DeviceClass::SSD);
     p.setAutoDomain(o.failureDomain == "auto");
-    p.setFailureDomain(o.failureDomain == "host"   ? schema::FailureDomain::HOST
-                       : o.failureDomain == "rack" ? schema::FailureDomain::RACK
-                                                   : schema::FailureDomain::OSD);
+    p.setFailureDomain(failureDomainNamed(o.failureDomain));
   });
+  if (reply) co_await warnIfNotPlaced(connection, o.name);
   co_await connection.close();
   CO_TRY(reply);
   std::cout << "pool " << o.name << " keeps " << redundancy.text()

@@ -64,10 +64,11 @@ std::string groups(const PgCounts& n) {
 
 std::vector<std::vector<std::string>> poolTable(const ClusterView& v) {
   std::vector<std::vector<std::string>> rows = {
-      {"POOL", "REDUNDANCY", "CLASS", "CHUNKS", "DATA", "PLACEMENT GROUPS"}};
+      {"POOL", "REDUNDANCY", "CLASS", "CHUNKS", "DATA", "MIN-SIZE", "DOMAIN", "PLACEMENT GROUPS"}};
   for (const auto& p : v.pools)
     rows.push_back({p.name, p.redundancy, p.deviceClass, std::to_string(p.chunks),
-                    formatBytes(p.bytes), groups(p.pgs)});
+                    formatBytes(p.bytes), std::to_string(p.minSize), p.failureDomain,
+                    groups(p.pgs)});
   return rows;
 }
 

@@ -393,7 +393,14 @@ Result<void> addRunning(Embedded& e, unsigned count, const Words& classes) {
       TRY(before.save());
       return started;
     }
-    step(name + " serves; its share of the data moves to it (cairn status --watch).");
+    Target cluster;
+    cluster.data = e.directory;
+    const int code = withClusterView(cluster, [&](const ClusterView& v) -> Result<void> {
+      printMoves(v, name + " serves",
+                 "; its share of the data moves to it (cairn status --watch).");
+      return {};
+    });
+    if (code != 0) return fail(Errc::kCanceled);  // printed already
   }
   return {};
 }
