@@ -8,10 +8,8 @@
 //  - Every 4 KiB block has a CRC32C, which is kept in the metadata. read() verifies the CRC and
 //    returns kCorrupt rather than wrong bytes.
 //  - An operation that fails with kNoSpace has changed nothing.
-//  - remove(), zero(), clone() and overwrites work on a full store. As exceptions, two kinds of
-//    overwrite need free space:
-//     - an overwrite of blocks that are shared with a clone;
-//     - an overwrite of more than 512 KiB with InParts::kNever.
+//  - remove(), zero(), clone() and overwrites work on a full store. As an exception, an overwrite
+//    of blocks that are shared with a clone needs free space. See also Store::Charge.
 //  - A mutation must not run concurrently with an overlapping read or mutation of the same chunk.
 //    The caller must ensure this with locks (see osd/service). All other operations may run
 //    concurrently.
@@ -175,13 +173,15 @@ class Store {
   // Durable when it completes.
   virtual Task<Result<void>> recordOsdId(OsdId id) = 0;
 
-  // How to handle an overwrite of more than 512 KiB if there is no free space.
-  //  - kIfNeeded: writes in place, in several steps. After a crash, the later steps may be missing.
-  //  - kNever: returns kNoSpace.
-  // An overwrite of more than 512 KiB may include blocks that are shared with a clone. These blocks
-  // cannot be overwritten in place, so they need new space. With kIfNeeded, that space may come
-  // from the reserve (StoreOptions::reserveBytes). With kNever, it may not.
-  enum class InParts : uint8_t { kIfNeeded, kNever };
+  // Says which space a write may use, and so whether it may use the reserve
+  // (StoreOptions::reserveBytes).
+  //  - kByBlock: holes need space outside the reserve. Written blocks may use the reserve. Without
+  //    free space they are overwritten in place, in steps of 512 KiB that a crash can separate.
+  //  - kGrowth: the whole range needs space outside the reserve, even if it holds data.
+  //  - kReplacement: the whole range may use the reserve. Requires: the caller soon frees as much
+  //    space as the write takes.
+  // With kGrowth and kReplacement, the write takes one step or returns kNoSpace.
+  enum class Charge : uint8_t { kByBlock, kGrowth, kReplacement };
 
   // Below, a comment that begins with "Whole blocks" states a requirement: offsets and lengths,
   // which are in bytes, must be multiples of 4 KiB.
@@ -191,7 +191,7 @@ class Store {
   // chunk must name the same group; kInvalid otherwise.
   virtual Task<Result<void>> write(ChunkId chunk, uint32_t offset, Buffer data,
                                    std::vector<uint32_t> crcs, Stamp stamp,
-                                   InParts inParts = InParts::kIfNeeded) = 0;
+                                   Charge charge = Charge::kByBlock) = 0;
   // Like write(), but only into holes: if any block holds data, returns kExists and changes
   // nothing. The fill is listed in GroupState::fills until GroupState::committed reaches the fill's
   // number. While the fill is listed, unfill() can roll it back. The caller must keep that list

@@ -5,6 +5,7 @@
 #include "common/crc/crc32c.h"
 #include "common/logging/log.h"
 #include "osd/service/erasure/shard_ids.h"
+#include "osd/service/erasure/staged_op.h"
 #include "osd/service/pool_kind.h"
 
 namespace cairn::osd {
@@ -112,15 +113,11 @@ Task<Result<void>> Replicator::apply(Mutation m, Stamp stamp, uint8_t shard) {
   Result<void> done;
   switch (m.kind) {
     case Mutation::Kind::kWrite:
-      // Never overwrite a slot in steps: after a crash, old rows could pass for part of the new
-      // slot.
-      done = co_await store_.write(
-          m.chunk, m.offset, m.data, m.crcs, stamp,
-          isStaged(m.chunk) ? Store::InParts::kNever : Store::InParts::kIfNeeded);
-      if (done || done.error().code != Errc::kNoSpace || !isStaged(m.chunk)) break;
-      done = co_await store_.zero(m.chunk, m.offset, m.length, stamp);
-      if (!done) break;
-      done = co_await store_.write(m.chunk, m.offset, std::move(m.data), std::move(m.crcs), stamp);
+      if (isStaged(m.chunk))
+        done = co_await writeSlot(store_, std::move(m), stamp);
+      else
+        done =
+            co_await store_.write(m.chunk, m.offset, std::move(m.data), std::move(m.crcs), stamp);
       break;
     case Mutation::Kind::kZero:
       done = co_await store_.zero(m.chunk, m.offset, m.length, stamp);

@@ -85,7 +85,7 @@ class ChunkStore final : public Store {
   Task<Result<void>> recordOsdId(OsdId id) override;
 
   Task<Result<void>> write(ChunkId chunk, uint32_t offset, Buffer data, std::vector<uint32_t> crcs,
-                           Stamp stamp, InParts inParts) override;
+                           Stamp stamp, Charge charge) override;
   Task<Result<void>> fill(ChunkId chunk, uint32_t offset, Buffer data, std::vector<uint32_t> crcs,
                           Stamp stamp) override;
   Task<Result<void>> unfill(ChunkId chunk, uint32_t offset, uint32_t length, Stamp stamp) override;
@@ -142,11 +142,14 @@ class ChunkStore final : public Store {
   std::unexpected<Error> stop(const Error& error, const std::string& what);
   Task<Result<void>> writeDirect(Record record, Buffer data, std::vector<PhysRun> fresh);
   Task<Result<void>> writeInline(Record record, Buffer data);
+  // Returns kNoSpace if takeBlocks() would.
+  Result<void> checkRoom(uint64_t blocks, uint64_t overwriting, Charge charge) const;
   // Allocates `blocks` places, preferably right after the place of block `first - 1`. `overwriting`
   // says how many of the new places replace written blocks. At most `overwriting` places may come
   // from the space kept for overwrites (StoreOptions::reserveBytes). Errors: kNoSpace.
   Task<Result<std::vector<PhysRun>>> takeBlocks(const ChunkMap& chunk, uint32_t first,
-                                                uint64_t blocks, uint64_t overwriting);
+                                                uint64_t blocks, uint64_t overwriting,
+                                                Charge charge = Charge::kByBlock);
   Task<Result<void>> writeData(const std::vector<Piece>& pieces, Buffer data);
   Task<Result<void>> writePiece(Buffer data, uint64_t offset);
   // Appends the record to the log, and applies it once it is durable.

@@ -18,6 +18,9 @@ constexpr size_t kRemoveChunks = 8;
 constexpr size_t kDropEntries = 512;
 // The metadata's buffer is written behind in steps that do not stall the reactor.
 constexpr size_t kMetadataBytes = 128 * kKiB;
+// The last 1/16 of the reserve is only for Charge::kReplacement. Copy on write keeps its places,
+// and could otherwise leave an erasure-coded pool no room for a change that frees space.
+constexpr uint64_t kReplacementShare = 16;
 
 Result<void> checkRange(uint64_t offset, uint64_t length) {
   if (offset % kBlockSize != 0 || length % kBlockSize != 0 || length == 0 || offset > kChunkSize ||
@@ -138,19 +141,23 @@ std::vector<bool> ChunkStore::sharedBlocks(const ChunkMap& chunk, uint32_t first
   return shared;
 }
 
+Result<void> ChunkStore::checkRoom(uint64_t blocks, uint64_t overwriting, Charge charge) const {
+  const uint64_t growth = blocks - overwriting;
+  const uint64_t soon = allocator_.freeBlocks() + guard_.retiredBlocks();
+  const uint64_t kept = charge == Charge::kReplacement ? 0 : reserveBlocks_ / kReplacementShare;
+  if (soon >= blocks + kept && (growth == 0 || soon >= growth + reserveBlocks_)) return {};
+  return fail(Errc::kNoSpace, "the store in " + options_.directory + " is full: " +
+                                  std::to_string(soon * kBlockSize / kMiB) + " MiB are free");
+}
+
 Task<Result<std::vector<PhysRun>>> ChunkStore::takeBlocks(const ChunkMap& chunk, uint32_t first,
-                                                          uint64_t blocks, uint64_t overwriting) {
+                                                          uint64_t blocks, uint64_t overwriting,
+                                                          Charge charge) {
   std::vector<PhysRun> runs;
   if (blocks == 0) co_return runs;
-  const uint64_t growth = blocks - overwriting;
   for (;;) {
-    uint64_t free = allocator_.freeBlocks();
-    uint64_t soon = free + guard_.retiredBlocks();
-    if (soon < blocks || (growth > 0 && soon < growth + reserveBlocks_))
-      co_return fail(Errc::kNoSpace, "the store in " + options_.directory +
-                                         " is full: " + std::to_string(soon * kBlockSize / kMiB) +
-                                         " MiB are free");
-    if (free >= blocks) break;
+    CO_TRY(checkRoom(blocks, overwriting, charge));
+    if (allocator_.freeBlocks() >= blocks) break;
     co_await guard_.someReleased();
   }
   PhysBlock hint = kMaxPhysBlocks;
@@ -163,7 +170,7 @@ Task<Result<std::vector<PhysRun>>> ChunkStore::takeBlocks(const ChunkMap& chunk,
 // ---- Writing ----
 
 Task<Result<void>> ChunkStore::write(ChunkId chunk, uint32_t offset, Buffer data,
-                                     std::vector<uint32_t> crcs, Stamp stamp, InParts inParts) {
+                                     std::vector<uint32_t> crcs, Stamp stamp, Charge charge) {
   CO_TRY(checkData(offset, data.size(), crcs.size()));
   const uint32_t first = blockOf(offset), count = blockOf(data.size());
   CO_TRY(alive());
@@ -175,26 +182,28 @@ Task<Result<void>> ChunkStore::write(ChunkId chunk, uint32_t offset, Buffer data
   record.chunk = chunk;
   record.stamp = stamp;
   record.crcs = std::move(crcs);
+  if (charge == Charge::kGrowth) CO_TRY(checkRoom(count, 0, charge));
+  // How many fresh places may come from the reserve, if `written` of them replace written blocks.
+  auto fromReserve = [&](uint64_t written) -> uint64_t {
+    if (charge == Charge::kGrowth) return 0;
+    return charge == Charge::kReplacement ? there.holes + written : written;
+  };
   if (data.size() >= kDirectBytes) {
-    // Overwriting a shared block frees nothing, so it counts as growth.
-    const auto kept = inParts == InParts::kIfNeeded
-                          ? 0
-                          : std::ranges::count(sharedBlocks(*map, first, count), true);
     auto fresh = co_await takeBlocks(*map, first, there.holes + there.written,
-                                     there.written - static_cast<uint32_t>(kept));
+                                     fromReserve(there.written), charge);
     if (fresh) {
       record.kind = RecordKind::kDirect;
       record.pieces = planPieces(*map, first, count, Keep::kReserved, {}, *fresh);
       co_return co_await writeDirect(std::move(record), std::move(data), std::move(*fresh));
     }
     // A full store still takes overwrites, in place through the log.
-    if (there.written == 0 || (count > kInlineBlocks && inParts == InParts::kNever))
+    if (there.written == 0 || (count > kInlineBlocks && charge != Charge::kByBlock))
       co_return fail(std::move(fresh).error());
   }
   // Copy on write: shared blocks get new places, from the reserve if necessary.
   const std::vector<bool> shared = sharedBlocks(*map, first, count);
   const auto copies = static_cast<uint64_t>(std::count(shared.begin(), shared.end(), true));
-  auto fresh = co_await takeBlocks(*map, first, there.holes + copies, copies);
+  auto fresh = co_await takeBlocks(*map, first, there.holes + copies, fromReserve(copies), charge);
   CO_TRY(fresh);
   record.kind = RecordKind::kInline;
   record.pieces = planPieces(*map, first, count, Keep::kMapped, shared, *fresh);

@@ -5,7 +5,7 @@ import errno
 import os
 import random
 
-from harness import SANITIZED, Cluster, check, eventually, say, sh
+from harness import SANITIZED, Cluster, check, eventually, say, sh, write
 
 MIB = 1 << 20
 with Cluster("space", osds=3, replicas=2, osd_size="640MiB" if SANITIZED else "1GiB") as c:
@@ -123,5 +123,40 @@ with Cluster("space", osds=3, replicas=2, osd_size="640MiB" if SANITIZED else "1
         f.write(b"room again")
         f.flush()
         os.fsync(f.fileno())
+
+    say("full, erasure-coded: appends stop before the reserve; overwriting and freeing work")
+    c.admin("pool", "create", "stripes", "--ec", "2+1")
+    ec = f"{m}/stripes"
+    os.mkdir(ec)
+    c.cairn("layout", "set", ec, "--pool", "stripes")
+    data = bytearray(os.urandom(16 * MIB))
+    write(f"{ec}/data", data)
+    with open(f"{ec}/filler", "wb") as f:
+        for step in (64 * MIB, 2 * MIB):
+            with contextlib.suppress(OSError):
+                while True:
+                    os.posix_fallocate(f.fileno(), os.fstat(f.fileno()).st_size, step)
+        f.truncate(os.fstat(f.fileno()).st_size - MIB)
+    with open(f"{ec}/log", "wb", buffering=0) as f:
+        try:
+            for _ in range(400):
+                f.write(data[:16384])
+                os.fsync(f.fileno())
+            raise AssertionError("6 MiB were appended where at most 3 were free")
+        except OSError as e:
+            check(e.errno == errno.ENOSPC, f"it is ENOSPC: {e}")
+    full = used()
+    with open(f"{ec}/data", "r+b", buffering=0) as f:
+        for size in (4096, MIB):
+            data[:size] = os.urandom(size)
+            os.pwrite(f.fileno(), data[:size], 0)
+            os.fsync(f.fileno())
+    os.truncate(f"{ec}/data", 9 * MIB + 100)
+    sh(f"fallocate --punch-hole --offset {2 * MIB + 100} --length {6 * MIB} {ec}/data")
+    data[2 * MIB + 100:8 * MIB + 100] = bytes(6 * MIB)
+    with open(f"{ec}/data", "rb") as f:
+        check(f.read() == data[:9 * MIB + 100], "the file has the expected contents")
+    eventually(lambda: full - used() > 14 * MIB, "the truncated and the punched part are free", 10)
+    os.remove(f"{ec}/filler")
     c.down()
     c.check_stores()

@@ -1,5 +1,6 @@
 #include "osd/service/erasure/staged_op.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include "common/crc/crc32c.h"
@@ -20,6 +21,44 @@ struct Head {
 };
 constexpr char kMagic[] = "CairnOp2";
 constexpr size_t kExtentsAtOnce = 256;
+
+// Counts the places that a change of these rows frees. A place that is shared with an earlier slot
+// counts, because that slot is soon overwritten or removed.
+Result<uint64_t> placesFreed(Store& store, ChunkId chunk, BlockRange rows) {
+  const uint32_t count = rows.to - rows.from;
+  auto gaps = store.withoutPlace(chunk, static_cast<uint32_t>(rows.from * kBlockSize),
+                                 static_cast<uint32_t>(count * kBlockSize));
+  TRY(gaps);
+  auto runs = store.places(chunk, rows.from, count);
+  TRY(runs);
+  auto slots = store.places(staged(chunk), 0, kBlocksPerChunk);
+  TRY(slots);
+  auto inSlot = [&](uint64_t place) {
+    return std::ranges::any_of(
+        *slots, [&](const PlacedRun& s) { return place >= s.place && place < s.place + s.count; });
+  };
+  uint64_t freed = count;
+  for (auto [offset, length] : *gaps) freed -= length / kBlockSize;
+  for (const PlacedRun& run : *runs)
+    for (uint32_t i = 0; run.shared && i < run.count; ++i)
+      if (!inSlot(run.place + i)) --freed;
+  return freed;
+}
+
+// True if the slot's change makes the shard take more space. Rows of zeros become holes.
+Result<bool> grows(Store& store, const Mutation& slot) {
+  const ChunkId chunk = unstaged(slot.chunk);
+  const Bytes bytes = slot.data.bytes();
+  auto op = decodeStaged(bytes, onWire(chunk), static_cast<uint32_t>(slot.offset / kBlockSize));
+  if (!op) return true;
+  uint64_t taken = 0;
+  for (size_t at = kBlockSize; at < bytes.size(); at += kBlockSize)
+    if (!isZeroBlock(bytes.data() + at)) ++taken;
+  if (taken == 0) return false;
+  auto freed = placesFreed(store, chunk, op->rows);
+  TRY(freed);
+  return taken > *freed;
+}
 
 }  // namespace
 
@@ -51,6 +90,23 @@ Result<StagedOp> decodeStaged(Bytes block, ChunkId chunk, uint32_t slot) {
                                     ": no staged change begins at block " + std::to_string(slot));
   return StagedOp{ChunkVersion{h.number}, {h.fromRow, h.toRow}, h.shards, h.zero == 1, slot,
                   ChunkId{h.source}};
+}
+
+bool isZeroBlock(const uint8_t* block) {
+  return block[0] == 0 && std::memcmp(block, block + 1, kBlockSize - 1) == 0;
+}
+
+// Both charges write in one step. Otherwise, after a crash, old rows could pass for part of the new
+// slot.
+Task<Result<void>> writeSlot(Store& store, Mutation slot, Stamp stamp) {
+  auto done = co_await store.write(slot.chunk, slot.offset, slot.data, slot.crcs, stamp,
+                                   Store::Charge::kGrowth);
+  if (done || done.error().code != Errc::kNoSpace) co_return done;
+  auto growing = grows(store, slot);
+  CO_TRY(growing);
+  if (*growing) co_return done;
+  co_return co_await store.write(slot.chunk, slot.offset, std::move(slot.data),
+                                 std::move(slot.crcs), stamp, Store::Charge::kReplacement);
 }
 
 Task<Result<std::vector<StagedOp>>> stagedIn(Store& store, GroupId group, uint8_t shard,

@@ -45,6 +45,7 @@
 #include "common/base/env.h"
 #include "common/erasure/erasure_code.h"
 #include "osd/service/block_range.h"
+#include "osd/service/mutation.h"
 #include "osd/store.h"
 
 namespace cairn::osd {
@@ -70,6 +71,14 @@ struct StagedOp {
 void encodeStaged(const StagedOp& op, ChunkId chunk, MutBytes block);
 // Returns kCorrupt unless `block` is a valid head that was encoded for this `chunk` and `slot`.
 Result<StagedOp> decodeStaged(Bytes block, ChunkId chunk, uint32_t slot);
+
+// True if the kBlockSize bytes at `block` are all zero. Such a row becomes a hole.
+bool isZeroBlock(const uint8_t* block);
+
+// Stores a slot. `slot` is a write to a staged chunk, with the ids of the store (shard_ids.h). The
+// slot may use the store's reserve only if its change does not make the shard take more space.
+// Durable when it completes. Errors: as Store::write().
+Task<Result<void>> writeSlot(Store& store, Mutation slot, Stamp stamp);
 
 // Lists the changes of `chunk` in a store that holds `shard`:
 //   - first the fills, each with all bits of StagedOp::shards set;

@@ -16,10 +16,6 @@ namespace {
 constexpr uint32_t kLeastToFill = 64 * kKiB / kBlockSize;
 constexpr size_t kMostFills = 64;  // uncommitted fills per group (Store::fill)
 
-bool isZero(const uint8_t* block) {
-  return block[0] == 0 && std::memcmp(block, block + 1, kBlockSize - 1) == 0;
-}
-
 uint32_t bytesOf(uint32_t blocks) {
   return static_cast<uint32_t>(blocks * kBlockSize);
 }
@@ -434,7 +430,7 @@ Task<Result<void>> StripeWriter::stage(Op& op) {
   // The rows are stored, so free their buffers.
   for (auto& [shard, rows] : op.content) {
     for (uint32_t i = 0; i < op.rows(); ++i)
-      rows.holes.push_back(isZero(rows.slot.data() + bytesOf(1 + i)));
+      rows.holes.push_back(isZeroBlock(rows.slot.data() + bytesOf(1 + i)));
     rows.slot = {};
     rows.crcs.clear();
   }

@@ -86,6 +86,7 @@ FakeDisk::Chunk& FakeStore::change(ChunkId chunk, const Stamp& stamp) {
 Task<Result<void>> FakeStore::keepNote(std::string name, std::string value) {
   if (disk_->noteDelay != Duration::zero()) co_await never_.waitFor(disk_->noteDelay);
   ++disk_->notesKept;
+  disk_->keptNotes[name] = value;
   co_return putNote(name, std::move(value));
 }
 
@@ -96,7 +97,7 @@ Task<Result<void>> FakeStore::recordOsdId(OsdId id) {
 }
 
 Task<Result<void>> FakeStore::write(ChunkId chunk, uint32_t offset, Buffer data,
-                                    std::vector<uint32_t> crcs, Stamp stamp, InParts) {
+                                    std::vector<uint32_t> crcs, Stamp stamp, Charge charge) {
   CAIRN_ASSERT(offset % kBlockSize == 0 && data.size() % kBlockSize == 0 && !data.empty() &&
                    crcs.size() == data.size() / kBlockSize,
                "writes are whole blocks with one checksum each");
@@ -113,7 +114,11 @@ Task<Result<void>> FakeStore::write(ChunkId chunk, uint32_t offset, Buffer data,
     if (known == disk_->chunks.end() ||
         (!known->second.blocks.contains(first + i) && !known->second.reserved.contains(first + i)))
       ++fresh;
-  if (disk_->blocks() + fresh > disk_->capacityBlocks) co_return fail(Errc::kNoSpace, "full");
+  if (charge == Charge::kGrowth) fresh = crcs.size();
+  const uint64_t after = disk_->blocks() + fresh;
+  const uint64_t reserve = charge == Charge::kReplacement ? disk_->reserveBlocks : 0;
+  if (after - std::min(after, reserve) > disk_->capacityBlocks)
+    co_return fail(Errc::kNoSpace, "full");
   auto& c = change(chunk, stamp);
   for (uint32_t i = 0; i < crcs.size(); ++i) {
     auto& b = c.blocks[first + i];
@@ -131,8 +136,7 @@ Task<Result<void>> FakeStore::fill(ChunkId chunk, uint32_t offset, Buffer data,
   const auto length = static_cast<uint32_t>(data.size());
   auto hole = isHole(chunk, offset, length);
   if (!*hole) co_return fail(Errc::kExists, "no hole");
-  CO_TRY(
-      co_await write(chunk, offset, std::move(data), std::move(crcs), stamp, InParts::kIfNeeded));
+  CO_TRY(co_await write(chunk, offset, std::move(data), std::move(crcs), stamp, Charge::kByBlock));
   if (GroupState& state = disk_->groups[stamp.group]; stamp.version > state.committed) {
     state.fills.push_back({stamp.version, chunk, static_cast<uint32_t>(offset / kBlockSize),
                            static_cast<uint32_t>(length / kBlockSize)});
@@ -270,6 +274,7 @@ Task<Result<ReadData>> FakeStore::read(ChunkId chunk, uint32_t offset, uint32_t 
 Result<std::vector<std::pair<uint32_t, uint32_t>>> FakeStore::extents(ChunkId chunk,
                                                                       uint32_t offset,
                                                                       size_t limit) {
+  if (disk_->failExtents) return fail(*disk_->failExtents);
   std::vector<std::pair<uint32_t, uint32_t>> out;
   auto it = disk_->chunks.find(chunk);
   if (it == disk_->chunks.end()) return out;
@@ -412,7 +417,7 @@ Task<Result<void>> FakeStore::dropGroup(GroupId group) {
 
 Space FakeStore::space() const {
   return {.totalBytes = 1 * kGiB,
-          .usedBytes = disk_->blocks() * kBlockSize,
+          .usedBytes = disk_->blocks() * kBlockSize + disk_->otherBytes,
           .chunks = disk_->chunks.size(),
           .nearlyFull = disk_->nearlyFull};
 }

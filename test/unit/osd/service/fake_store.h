@@ -36,10 +36,13 @@ struct FakeDisk {
   std::map<std::string, std::string> notes;
   uint64_t nextPlace = 0;
   uint64_t capacityBlocks = UINT64_MAX;
+  uint64_t reserveBlocks = 0;  // beyond capacityBlocks, for Charge::kReplacement
   bool nearlyFull = false;
+  uint64_t otherBytes = 0;                       // counted as used, of 1 GiB
+  std::map<std::string, std::string> keptNotes;  // the notes that a crash would leave at least
   // Faults
   std::optional<Error> failMutations;  // mutations return this error and change nothing
-  std::optional<Error> failReads;
+  std::optional<Error> failReads, failExtents;
   Duration delay = 50us;  // of each operation
   Duration noteDelay{};   // of keepNote()
   // Counters
@@ -64,7 +67,7 @@ class FakeStore final : public Store {
   [[nodiscard]] OsdId osdId() const override { return disk_->id; }
   Task<Result<void>> recordOsdId(OsdId id) override;
   Task<Result<void>> write(ChunkId chunk, uint32_t offset, Buffer data, std::vector<uint32_t> crcs,
-                           Stamp stamp, InParts inParts) override;
+                           Stamp stamp, Charge charge) override;
   Task<Result<void>> fill(ChunkId chunk, uint32_t offset, Buffer data, std::vector<uint32_t> crcs,
                           Stamp stamp) override;
   Task<Result<void>> unfill(ChunkId chunk, uint32_t offset, uint32_t length, Stamp stamp) override;

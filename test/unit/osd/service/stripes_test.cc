@@ -207,6 +207,53 @@ TEST_CASE("stripes: a full member refuses, and nothing has changed") {
   CHECK(c.group().osds.size() == 6);
 }
 
+namespace {
+
+// Leaves each member only its reserve.
+void fillUp(TestCluster& c) {
+  rest(c);
+  for (size_t i = 1; i <= layoutOf(c).shards(); ++i) {
+    c.disk(i).capacityBlocks = 0;
+    c.disk(i).reserveBlocks = c.disk(i).blocks() + 64;
+  }
+}
+
+}  // namespace
+
+TEST_CASE("stripes: zeroing frees space on full members") {
+  TestCluster c(kSix);
+  Model m(c, 42, 64);
+  m.write(0, 64 * kB, 1);
+  fillUp(c);
+  m.zero(8 * kB, 16 * kB);           // whole stripes
+  m.zero(35 * kB + 9, 29 * kB - 9);  // from the middle of a block
+  m.check();
+  checkWords(c, 42, 16);
+  CHECK(c.disk(1).blocks() == 6);
+  CHECK(c.disk(4).blocks() == 4);
+}
+
+TEST_CASE("stripes: full members take overwrites, but no change that needs more space") {
+  TestCluster c(kSix);
+  Model m(c, 42, 64);
+  m.write(0, 32 * kB, 1);
+  REQUIRE(c.allocate(1, 42, 32 * kB, 8 * kB));
+  REQUIRE(c.clone(1, 42, 16 * kB, 43, 16 * kB, 8 * kB));
+  fillUp(c);
+  auto refused = [&](uint32_t block) {
+    auto done = c.write(1, 42, block * kB, bytesOf(kB, 9));
+    return !done && done.error().code == Errc::kNoSpace;
+  };
+  for (uint32_t seed : {2, 3, 4}) m.write(0, kB, seed);  // the row is shared with its last slot
+  CHECK(refused(40));                                    // a hole, although a slot is left
+  CHECK(refused(16));                                    // shared with the clone
+  m.write(0, 16 * kB, 5);
+  m.write(32 * kB, 3 * kB, 6);  // reserved space
+  m.check();
+  checkWords(c, 42, 16);
+  CHECK(c.group().osds.size() == 6);
+}
+
 TEST_CASE("a write to a pool that the primary has not heard of is stored as stripes") {
   TestCluster c(TestCluster::Stripes{2, 1, 4});
   Pool added = c.mds.map.pools[kPool];

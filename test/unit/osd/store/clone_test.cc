@@ -335,10 +335,10 @@ TEST_CASE("clone: overwriting what is shared takes from the reserve, growth does
   CHECK(host.clone(1, 0, 2, 0, 300, 1) == Errc::kOk);
   CHECK(host.write(3, 0, 1, 1, 1) == Errc::kNoSpace);
   CHECK(host.write(2, 0, 50'000, 4, 2) == Errc::kOk);
-  CHECK(host.write(2, 4, 50'004, 252, 2) == Errc::kOk);
-  CHECK(host.write(2, 256, 50'256, 1, 2) == Errc::kNoSpace);
+  CHECK(host.write(2, 4, 50'004, 236, 2) == Errc::kOk);  // all but a sixteenth
+  CHECK(host.write(2, 240, 50'240, 1, 2) == Errc::kNoSpace);
   CHECK(host.tags(1, 0, 256) == range(1000, 256));
-  CHECK(host.tags(2, 0, 256) == range(50'000, 256));
+  CHECK(host.tags(2, 0, 240) == range(50'000, 240));
 }
 
 // ---- Damage ----

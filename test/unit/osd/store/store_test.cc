@@ -222,12 +222,46 @@ TEST_CASE("store: what must not be written in parts is not, on a full store") {
   host.options.reserveBytes = 0;
   host.createAndOpen();
   CHECK(host.write(1, 0, 1000, 1024, 1) == Errc::kOk);
-  CHECK(host.write(1, 0, 5000, 129, 2, Store::InParts::kNever) == Errc::kNoSpace);
+  CHECK(host.write(1, 0, 5000, 129, 2, Store::Charge::kReplacement) == Errc::kNoSpace);
   CHECK(host.tags(1, 0, 1024) == range(1000, 1024));
-  CHECK(host.write(1, 0, 5000, 128, 3, Store::InParts::kNever) == Errc::kOk);
+  CHECK(host.write(1, 0, 5000, 128, 3, Store::Charge::kReplacement) == Errc::kOk);
   CHECK(host.write(1, 128, 6000, 129, 4) == Errc::kOk);
   CHECK(host.tags(1, 0, 128) == range(5000, 128));
   CHECK(host.tags(1, 128, 129) == range(6000, 129));
+}
+
+TEST_CASE("store: growth never uses the reserve, and a replacement may") {
+  using enum Store::Charge;
+  StoreHost host(9);
+  host.options.sizeBytes = 9 * kMiB;
+  host.options.reserveBytes = 64 * kBlockSize;
+  host.createAndOpen();
+  REQUIRE(host.write(1, 0, 1000, 1024 - 64, 1) == Errc::kOk);
+  REQUIRE(host.clone(1, 0, 2, 0, 32, 2) == Errc::kOk);
+  for (size_t blocks : {4, 16}) {  // through the log, and directly
+    CAPTURE(blocks);
+    CHECK(host.write(1, 0, 5000, blocks, 3, kGrowth) == Errc::kNoSpace);    // shared
+    CHECK(host.write(1, 100, 5000, blocks, 3, kGrowth) == Errc::kNoSpace);  // not shared
+    CHECK(host.write(3, 0, 6000, blocks, 4, kReplacement) == Errc::kOk);
+    CHECK(host.tags(3, 0, static_cast<uint32_t>(blocks)) == range(6000, blocks));
+  }
+  CHECK(host.write(4, 0, 7000, 64, 5, kReplacement) == Errc::kNoSpace);
+  CHECK(host.write(2, 0, 8000, 4, 6) == Errc::kOk);  // copy on write
+  CHECK(host.tags(1, 0, 200) == range(1000, 200));
+}
+
+TEST_CASE("store: copy on write leaves room for a replacement") {
+  StoreHost host(9);
+  host.options.sizeBytes = 9 * kMiB;
+  host.options.reserveBytes = 64 * kBlockSize;
+  host.createAndOpen();
+  REQUIRE(host.write(1, 0, 1000, 1024 - 64, 1) == Errc::kOk);
+  REQUIRE(host.clone(1, 0, 2, 0, 100, 2) == Errc::kOk);
+  uint32_t copied = 0;
+  while (copied < 100 && host.write(2, copied, 5000, 1, 3) == Errc::kOk) ++copied;
+  CHECK(copied == 60);
+  CHECK(host.write(1, 200, 6000, 32, 4) == Errc::kOk);  // in place
+  CHECK(host.write(3, 0, 7000, 4, 5, Store::Charge::kReplacement) == Errc::kOk);
 }
 
 TEST_CASE("store: reserved space takes writes on a full store") {
