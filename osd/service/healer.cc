@@ -1,8 +1,26 @@
 #include "osd/service/healer.h"
 
+#include <algorithm>
+#include <cstring>
+
 #include "common/logging/log.h"
 
 namespace cairn::osd {
+
+Task<Result<ReadData>> readByBlock(Env& env, const BlockReader& read, BlockRange range) {
+  const uint32_t count = range.to - range.from;
+  ReadData out{{}, false, env.buffers.zeroed(count * kBlockSize), {}};
+  out.crcs.assign(count, crc32cZeroBlock());
+  for (uint32_t i = 0; i < count; ++i) {
+    auto block = co_await read(static_cast<uint32_t>((range.from + i) * kBlockSize));
+    CO_TRY(block);
+    out.version = std::max(out.version, block->version);
+    if (block->hole) continue;
+    std::memcpy(out.data.data() + i * kBlockSize, block->data.data(), kBlockSize);
+    out.crcs[i] = block->crcs.front();
+  }
+  co_return out;
+}
 
 Task<Result<uint64_t>> Healer::heal(GroupRef group, ChunkId chunk, BlockRange range) {
   uint64_t healed = 0;
@@ -12,7 +30,12 @@ Task<Result<uint64_t>> Healer::heal(GroupRef group, ChunkId chunk, BlockRange ra
                                     static_cast<uint32_t>(kBlockSize));
     if (own) continue;
     if (own.error().code != Errc::kCorrupt) co_return fail(own.error());
-    auto done = co_await healBlock(group, chunk, block);
+    auto good = co_await goodCopy(group, chunk, block);
+    Result<void> done;
+    if (good)
+      done = co_await repair(group, chunk, block, std::move(*good));
+    else
+      done = fail(good.error());
     if (done)
       ++healed;
     else if (outcome || outcome.error().code == Errc::kCorrupt)
@@ -20,6 +43,22 @@ Task<Result<uint64_t>> Healer::heal(GroupRef group, ChunkId chunk, BlockRange ra
   }
   CO_TRY(outcome);
   co_return healed;
+}
+
+Task<Result<ReadData>> Healer::read(GroupRef group, ChunkId chunk, BlockRange range) {
+  auto healed = co_await heal(group, chunk, range);
+  if (healed)
+    co_return co_await store_.read(chunk, static_cast<uint32_t>(range.from * kBlockSize),
+                                   static_cast<uint32_t>((range.to - range.from) * kBlockSize));
+  if (healed.error().code != Errc::kNoSpace) co_return fail(healed.error());
+  const BlockReader anyCopy = [&](uint32_t at) { return readBlock(group, chunk, at); };
+  co_return co_await readByBlock(env_, anyCopy, range);
+}
+
+Task<Result<ReadData>> Healer::readBlock(const GroupRef& group, ChunkId chunk, uint32_t offset) {
+  auto own = co_await store_.read(chunk, offset, kBlockSize);
+  if (own || own.error().code != Errc::kCorrupt) co_return own;
+  co_return co_await goodCopy(group, chunk, static_cast<uint32_t>(offset / kBlockSize));
 }
 
 Task<Result<ReadData>> Healer::fetch(const GroupRef& group, ChunkId chunk, uint32_t block,
@@ -57,7 +96,7 @@ Task<Result<void>> Healer::repair(const GroupRef& group, ChunkId chunk, uint32_t
   co_return Result<void>{};
 }
 
-Task<Result<void>> Healer::healBlock(const GroupRef& group, ChunkId chunk, uint32_t block) {
+Task<Result<ReadData>> Healer::goodCopy(const GroupRef& group, ChunkId chunk, uint32_t block) {
   const PlacementGroup* lists = groups_.lists(group->id);
   if (group->over || lists == nullptr)
     co_return fail(Errc::kStaleEpoch, "not the primary any more");
@@ -65,12 +104,12 @@ Task<Result<void>> Healer::healBlock(const GroupRef& group, ChunkId chunk, uint3
   std::optional<Error> unheard;
   for (OsdId other : others) {
     auto good = co_await fetch(group, chunk, block, other);
-    if (good) co_return co_await repair(group, chunk, block, std::move(*good));
+    if (good) co_return good;
     const Errc code = good.error().code;
     if (code != Errc::kCorrupt && code != Errc::kIo) unheard = std::move(good).error();
   }
   if (ShardRows found = co_await salvager_.salvage(group, chunk, block); !found.empty())
-    co_return co_await repair(group, chunk, block, std::move(found.at(0)));
+    co_return std::move(found.at(0));
   const std::string what = "block " + std::to_string(block) + " of chunk " +
                            std::to_string(chunk.value) + " is damaged, and ";
   if (unheard)

@@ -8,9 +8,14 @@
 #include "osd/service/group_table.h"
 #include "osd/service/member_calls.h"
 #include "osd/service/salvager.h"
+#include "osd/service/whole_blocks.h"
 #include "osd/store.h"
 
 namespace cairn::osd {
+
+// Reads the range one block at a time, for damaged data whose blocks come from different OSDs.
+// Errors: those of `read`, which must outlive the call.
+Task<Result<ReadData>> readByBlock(Env& env, const BlockReader& read, BlockRange range);
 
 class Healer {
  public:
@@ -33,14 +38,18 @@ class Healer {
   //  - kCorrupt: no member has a valid copy of some block. The other blocks are repaired.
   //  - kBusyTryLater: a member did not reply. That member will eventually reply or leave the group.
   //  - kUnavailable: the store has failed, and another OSD must take over.
+  //  - kNoSpace: a damaged block is shared with a clone, and the store has no place for a copy.
   Task<Result<uint64_t>> heal(GroupRef group, ChunkId chunk, BlockRange range);
+  // Like heal(), but returns the range's data, even if the store has no space for the repair.
+  Task<Result<ReadData>> read(GroupRef group, ChunkId chunk, BlockRange range);
   // Replaces this OSD's copy of the block, damaged or not, with the copy on `member`. Requires: the
   // block is locked exclusively. Durable when it completes. Errors: kCorrupt or kIo if `member`
   // cannot read its copy.
   Task<Result<void>> take(GroupRef group, ChunkId chunk, uint32_t block, OsdId member);
 
  private:
-  Task<Result<void>> healBlock(const GroupRef& group, ChunkId chunk, uint32_t block);
+  Task<Result<ReadData>> readBlock(const GroupRef& group, ChunkId chunk, uint32_t offset);
+  Task<Result<ReadData>> goodCopy(const GroupRef& group, ChunkId chunk, uint32_t block);
   Task<Result<void>> repair(const GroupRef& group, ChunkId chunk, uint32_t block, ReadData good);
   Task<Result<ReadData>> fetch(const GroupRef& group, ChunkId chunk, uint32_t block, OsdId member);
   Task<Result<void>> put(const GroupRef& group, ChunkId chunk, uint32_t block, ReadData good);

@@ -46,8 +46,11 @@ class ErasurePool final : public PoolKind {
  private:
   // Returns kCorrupt if it meets a damaged shard. Requires: the rows that hold `blocks` are locked.
   Task<Result<ReadData>> readBlocks(GroupRef group, ChunkId chunk, BlockRange blocks);
-  // Like readBlocks(), but repairs the damage. Requires: the rows are locked exclusively.
+  // Like readBlocks(), but repairs the damage. Returns the data even if a member refuses the
+  // repair. Requires: the rows are locked exclusively.
   Task<Result<ReadData>> readHealed(GroupRef group, ChunkId chunk, BlockRange blocks);
+  // Reads the block at `offset`, or decodes it if it is damaged. Requires: its row is locked.
+  Task<Result<ReadData>> decodeBlock(GroupRef group, ChunkId chunk, uint32_t offset);
   ReadData joined(const ShardLayout& layout, BlockRange blocks, const ShardRows& shards,
                   BlockRange rows);
   struct RowLock;

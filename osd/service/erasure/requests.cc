@@ -6,6 +6,7 @@
 #include "common/crc/crc32c.h"
 #include "osd/service/erasure/erasure_pool.h"
 #include "osd/service/erasure/shard_ids.h"
+#include "osd/service/healer.h"
 #include "osd/service/request_checks.h"
 
 namespace cairn::osd {
@@ -134,9 +135,27 @@ Task<Result<ReadData>> ErasurePool::readHealed(GroupRef group, ChunkId chunk, Bl
   const Pool* pool = shards_.pool(group->id);
   if (pool == nullptr) co_return fail(Errc::kStaleEpoch, "the pool is not in the map");
   auto healed = co_await rebuilder_.heal(group, chunk, ShardLayout::of(*pool).rowsOf(blocks));
-  if (!healed && healed.error().code == Errc::kCorrupt) damage_.suspect(group->id, chunk, blocks);
-  CO_TRY(healed);
-  co_return co_await readBlocks(group, chunk, blocks);
+  if (healed) co_return co_await readBlocks(group, chunk, blocks);
+  data = fail(healed.error());
+  if (healed.error().code != Errc::kCorrupt) {
+    // A member refused the repair, for example because it is full. Each row may still be decodable.
+    const BlockReader decoded = [&](uint32_t at) { return decodeBlock(group, chunk, at); };
+    auto all = co_await readByBlock(env_, decoded, blocks);
+    // After any other error, a retry may find a row that was salvaged meanwhile.
+    if (all || healed.error().code == Errc::kNoSpace) data = std::move(all);
+  }
+  if (!data && data.error().code == Errc::kCorrupt) damage_.suspect(group->id, chunk, blocks);
+  co_return data;
+}
+
+Task<Result<ReadData>> ErasurePool::decodeBlock(GroupRef group, ChunkId chunk, uint32_t offset) {
+  const Pool* pool = shards_.pool(group->id);
+  if (pool == nullptr) co_return fail(Errc::kStaleEpoch, "the pool is not in the map");
+  const ShardLayout layout = ShardLayout::of(*pool);
+  const BlockRange block = blocksOf(offset, kBlockSize);
+  auto decoded = co_await shards_.rows(group, chunk, layout.shardsOf(block), layout.rowsOf(block));
+  CO_TRY(decoded);
+  co_return std::move(decoded->rows.at(layout.shardOf(block.from)));
 }
 
 Task<Result<OutMessage>> ErasurePool::read(Context ctx, ChunkId chunk, uint32_t offset,

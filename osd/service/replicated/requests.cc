@@ -98,8 +98,7 @@ Task<Result<OutMessage>> ReplicatedPool::read(Context ctx, ChunkId chunk, uint32
     guard = co_await entry->lock.lock(range.from, range.to, true);
     served = gate_.recheck(ctx, Need::kPrimary, chunk);
     CO_TRY(served);
-    CO_TRY(co_await healer_.heal(served->group, chunk, range));
-    data = co_await store_.read(chunk, offset, length);
+    data = co_await healer_.read(served->group, chunk, range);
   }
   CO_TRY(data);
   // Zeros would hide a lost chunk. A written chunk exists on every member until it is removed, even

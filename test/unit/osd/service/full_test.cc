@@ -134,3 +134,18 @@ TEST_CASE("a primary without room for an overwrite takes it back from the others
   CHECK(c.everywhere(42, 0, kB) == bytesOf(kB, 1));
   CHECK(c.group().osds.size() == 2);
 }
+
+TEST_CASE("a primary without room to repair a damaged block returns another member's copy") {
+  TestCluster c(2);
+  REQUIRE(c.write(1, 42, 0, bytesOf(3 * kB, 1)));
+  c.disk(1).chunks[kChunk].blocks[1].bytes[17] ^= 1;
+  c.disk(1).failMutations = Error(Errc::kNoSpace, "full");
+  auto expected = bytesOf(3 * kB, 1);
+  expected.resize(4 * kB);
+  auto got = c.read(1, 42, 0, 4 * kB);
+  REQUIRE(got);
+  CHECK(got->data == expected);
+  for (size_t i = 1; i <= 2; ++i) c.disk(i).chunks[kChunk].blocks[2].bytes[17] ^= 1;
+  CHECK(c.read(1, 42, 0, 4 * kB).error().code == Errc::kCorrupt);
+  CHECK(c.osd(1).storeErrors.empty());
+}

@@ -60,6 +60,30 @@ TEST_CASE("stripes: damaged blocks are decoded, answered, and written anew") {
   CHECK(c.read(1, 42, 0, 16 * kB));
 }
 
+TEST_CASE("stripes: damaged blocks are decoded even if their repair is refused") {
+  for (Errc why : {Errc::kNoSpace, Errc::kQuota, Errc::kReadOnly, Errc::kIo}) {
+    CAPTURE(why);
+    TestCluster c(kSix);
+    Model m(c, 42, 64);
+    m.write(0, 56 * kB, 1);
+    rest(c);
+    auto damage = [&](uint8_t shard, uint32_t row) {
+      c.disk(shard + 1).chunks.at(inStore(kChunk, shard)).blocks.at(row).bytes[9] ^= 1;
+      c.disk(shard + 1).failMutations = Error(why, "refused");
+    };
+    // More shards than there is parity, but each in another row.
+    for (uint8_t shard : {1, 2, 3}) damage(shard, shard);
+    auto got = c.read(1, 42, 0, 64 * kB);
+    REQUIRE(got);
+    CHECK(got->data == m.bytes);
+    if (why == Errc::kNoSpace) {
+      for (uint8_t shard : {1, 2, 3}) damage(shard, 9);
+      CHECK(c.read(1, 42, 0, 64 * kB).error().code == Errc::kCorrupt);
+    }
+    CHECK(c.osd(1).storeErrors.empty());
+  }
+}
+
 TEST_CASE("stripes: who comes back to a group that took no writes brings a lost row back") {
   TestCluster c({4, 2, 2, 5});
   Model m(c, 42, 64);
