@@ -39,6 +39,13 @@ uint64_t fitting(uint64_t room, double share, const Pool& pool) {
   return std::max(least, static_cast<uint64_t>(root * root / share * kChunkSize));
 }
 
+// True if no group has enough members to accept writes, even once they are all in sync.
+bool unplaced(const Pool& pool) {
+  return std::ranges::all_of(pool.pgs, [&](const PlacementGroup& group) {
+    return group.osds.size() + group.joining.size() + group.complete.size() < pool.minSize;
+  });
+}
+
 }  // namespace
 
 uint64_t dataBytes(uint64_t raw, const Pool& pool) {
@@ -55,6 +62,10 @@ bool isFull(const OsdEntry& osd) {
   return osd.bytesTotal != 0 && roomOn(osd) < usable(osd) / 100;
 }
 
+bool hasRoomForMoves(const OsdEntry& osd) {
+  return roomOn(osd) >= std::max(osd.bytesTotal / 80, std::min(512 * kMiB, osd.bytesTotal / 8));
+}
+
 Capacity capacity(const ClusterMap& map, const Pool& pool) {
   uint64_t total = 0, free = 0;
   for (const auto& [id, osd] : map.osds) {
@@ -63,7 +74,7 @@ Capacity capacity(const ClusterMap& map, const Pool& pool) {
     free += roomOn(osd);
   }
   const uint64_t used = dataBytes(total, pool) - dataBytes(free, pool);
-  free = dataBytes(free, pool);
+  free = unplaced(pool) ? 0 : dataBytes(free, pool);
   for (const auto& [id, share] : sharesOf(pool)) {
     const OsdEntry* osd = map.osd(id);
     if (osd == nullptr || !osd->up || !serves(*osd, pool) || osd->bytesTotal == 0) continue;

@@ -18,10 +18,14 @@ uint64_t roomOn(const OsdEntry& osd);
 // True if less than 1 % of the OSD's usable space is free. New data for such an OSD may be refused
 // (ENOSPC).
 bool isFull(const OsdEntry& osd);
+// False if the OSD keeps its remaining room for clients, so that data moves to it only to restore
+// redundancy. That room is 1.25 % of the OSD or 512 MiB, whichever is more, but at most an eighth.
+bool hasRoomForMoves(const OsdEntry& osd);
 
 // `bytesFree` is the amount of user data that the pool can still take before one of its OSDs is
 // full. Chunks go to placement groups at random, so an OSD may get more than its average share and
-// fill up early. `bytesFree` is reduced by a safety margin for this effect.
+// fill up early. `bytesFree` is reduced by a safety margin for this effect. It is 0 if the pool
+// has too few OSDs to accept writes.
 // `bytesTotal` is bytesFree + dataBytes(used). Here `used` is the raw space in use, summed over all
 // OSDs that the pool may use for its data.
 Capacity capacity(const ClusterMap& map, const Pool& pool);

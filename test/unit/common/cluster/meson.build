@@ -1,1 +1,1 @@
-common_tests += files('cluster_map_test.cc')
+common_tests += files('capacity_test.cc', 'cluster_map_test.cc')
