@@ -73,8 +73,9 @@ struct Joiner {
   // may count the joiner as in sync. So before a mutation is acknowledged, it must be durable on
   // the joiner, or else the MDS must have confirmed that the joiner is excluded.
   bool announced = false;
-  TimePoint failedAt{};  // when its recovery last failed
-  bool over = false;     // set once the joiner leaves or is in sync, or the primaryship ends
+  TimePoint failedAt{};       // when its recovery last failed
+  bool waitsForRoom = false;  // it has refused the data of a move (Recovery::checkRoom)
+  bool over = false;          // set once the joiner leaves or is in sync, or the primaryship ends
 
   [[nodiscard]] bool lacks(ChunkId chunk) const {
     return behind.contains(chunk) || working.contains(chunk);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/cluster/capacity.h"
 #include "common/logging/log.h"
 #include "osd/service/erasure/shard_ids.h"
 #include "osd/service/peering.h"
@@ -102,6 +103,8 @@ Task<void> Recovery::bringUp(GroupRef group, JoinerRef joiner) {
                                             {"group", group->id.pg.value},
                                             {"reason", done.error().text()}});
     joiner->failedAt = env_.reactor.now();
+    joiner->waitsForRoom = done.error().code == Errc::kNoSpace &&
+                           map_.spare(group->id.pool, group->id.pg) == MapState::kWhole;
     (void)co_await stop_.waitFor(kPause);
   }
   running_.erase(joiner);
@@ -115,6 +118,13 @@ Task<Result<void>> Recovery::attempt(const GroupRef& group, const JoinerRef& joi
     CO_TRY(co_await list(group, joiner));
   else if (!joiner->following)
     group->follow(*joiner);
+  if (joiner->waitsForRoom) {
+    // Ask with an empty mutation, so that no data is read in vain.
+    Mutation none;
+    none.kind = Mutation::Kind::kNone;
+    CO_TRY(co_await replicator_.send(group, joiner->id, joiner->shard, none, {}, {}));
+    joiner->waitsForRoom = false;
+  }
   std::vector<Task<Result<void>>> workers;
   for (size_t i = 0; i < kChunksPerJoiner; ++i) workers.push_back(work(group, joiner));
   for (auto& done : co_await whenAll(env_.reactor, std::move(workers))) CO_TRY(done);
@@ -276,6 +286,39 @@ RecoveryProgress Recovery::progress() {
     }
   p.bytesLeft += whole * (space.chunks == 0 ? 0 : space.usedBytes / space.chunks);
   return p;
+}
+
+// ---- Room for moves ----
+
+Result<void> Recovery::checkRoom(GroupId group, const Mutation& mutation) const {
+  if (!mutation.takesRoom() && mutation.kind != Mutation::Kind::kNone) return {};
+  const Space space = store_.space();
+  if (!space.nearlyFull || !isMovingHere(group)) return {};
+  // A former member only catches up. That may also free space, by the removals that it has missed.
+  auto state = store_.groupState(inStore(group, groups_.lists(group)->shardOf(map_.self())));
+  if (!state || state->committed) return {};
+  OsdEntry self;
+  self.bytesTotal = space.totalBytes;
+  self.bytesReserved = space.reservedBytes;
+  self.bytesUsed = space.usedBytes;
+  // Only a finished move frees space on the old holder. If a nearly full OSD took no group, or
+  // parts of many, two such OSDs could never exchange groups.
+  if (hasRoomForMoves(self) && isFirstMove(group)) return {};
+  return fail(Errc::kNoSpace,
+              "osd." + std::to_string(map_.self().value) + " keeps its remaining room for clients");
+}
+
+bool Recovery::isMovingHere(GroupId group) const {
+  const PlacementGroup* lists = groups_.lists(group);
+  return lists != nullptr && std::ranges::count(lists->joining, map_.self()) != 0 &&
+         map_.spare(group.pool, group.pg) == MapState::kWhole;
+}
+
+bool Recovery::isFirstMove(GroupId group) const {
+  for (const auto& [id, pool] : map_.map()->pools)
+    for (uint32_t i = 0; i < pool.pgs.size(); ++i)
+      if (const GroupId other{id, PgIndex{i}}; isMovingHere(other)) return other == group;
+  return false;
 }
 
 // ---- Cleanup ----

@@ -21,6 +21,9 @@
 //  - moving a group to other OSDs while the group has full redundancy;
 //  - retrying a joiner whose recovery keeps failing.
 //
+// A move must not take the room that clients need. So a joiner that is low on space refuses the
+// data of a move (checkRoom), and the primary waits until the joiner has room again.
+//
 // One reactor thread.
 #pragma once
 
@@ -59,6 +62,9 @@ class Recovery {
   // True while the local data of the group is being removed and must not be used. `stored` is a
   // *store id*: the id of a group or chunk, combined with the shard number (erasure/shard_ids.h).
   [[nodiscard]] bool dropping(GroupId stored) const { return dropping_.contains(stored); }
+  // Call before applying a primary's mutation that carries no committed number. Errors: kNoSpace if
+  // the group is moving to this OSD, and the move has to wait for room.
+  [[nodiscard]] Result<void> checkRoom(GroupId group, const Mutation& mutation) const;
 
  private:
   using JoinerRef = std::shared_ptr<Joiner>;
@@ -77,6 +83,8 @@ class Recovery {
   Task<Result<void>> forgotten(const GroupRef& group, Joiner& joiner, ChunkVersion known,
                                std::vector<Changed>& has);
   Task<Result<void>> work(GroupRef group, JoinerRef joiner);
+  [[nodiscard]] bool isMovingHere(GroupId group) const;
+  [[nodiscard]] bool isFirstMove(GroupId group) const;
   Task<void> tidyOnce();
   Task<void> tidy();
   [[nodiscard]] bool hasLeft(const PlacementGroup& lists, GroupId stored) const;

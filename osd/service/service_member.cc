@@ -51,6 +51,7 @@ Task<Result<OutMessage>> Service::replicate(Context ctx, schema::Replicate::Read
   for (const ChunkTable::Ref& chunk : locked.chunks)
     CO_TRY(MapState::checkChunk(served->at, ctx.target, unstaged(chunk.id())));
   CO_TRY(checkPrimary(served->at, sender));
+  if (!stamp.committed) CO_TRY(recovery_.checkRoom(stamp.group, *m));
   const uint64_t bytes = m->crcs.size() * kBlockSize;
   const uint8_t shard = served->at.group->shardOf(map_.self());
   const bool lost = m->kind == Mutation::Kind::kLose;

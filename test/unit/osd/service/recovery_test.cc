@@ -18,6 +18,24 @@ uint64_t blocksRead(TestCluster& c) {
   return c.disk(1).blocksRead + c.disk(2).blocksRead + c.disk(3).blocksRead;
 }
 
+void setRoom(TestCluster& c, size_t osd, uint64_t bytes) {
+  c.disk(osd).nearlyFull = bytes < kGiB / 4;
+  c.disk(osd).otherBytes = kGiB - bytes;
+}
+
+// Stores chunk 42 in two copies, on osd.1 and osd.2. Then starts to move the second copy to osd.3,
+// which has `room` bytes free.
+void startMove(TestCluster& c, uint64_t room) {
+  c.mds.map.pools[kPool].replicas = 2;
+  c.mds.map.pools[kPool].minSize = 1;
+  c.setGroup({1, 2});
+  c.waitForMap();
+  REQUIRE(c.writeUntilDone(42, 0, bytesOf(8 * kB, 1)));
+  setRoom(c, 3, room);
+  c.mds.target = {OsdId{1}, OsdId{3}};
+  c.mds.newEpoch();
+}
+
 }  // namespace
 
 TEST_CASE("a member that is in neither list is told nothing of what is committed") {
@@ -410,4 +428,61 @@ TEST_CASE("who fails a change after it was announced is sent those that begin af
   REQUIRE(c.waitForCopies(3));
   CHECK(c.everywhere(42, 0, kB) == bytesOf(kB, 2));
   CHECK(c.everywhere(43, 0, kB) == bytesOf(kB, 3));
+}
+
+TEST_CASE("a move leaves the last room of an OSD to clients") {
+  TestCluster c(3);
+  startMove(c, 100 * kMiB);
+  c.run(1s);
+  const uint64_t reads = c.disk(1).reads;
+  c.run(20s);
+  CHECK(c.disk(1).reads == reads);
+  CHECK(c.writeUntilDone(43, 0, bytesOf(kB, 2)));
+  CHECK(c.disk(3).blocks() == 0);
+  REQUIRE(c.group().joining == std::vector{OsdId{3}});
+  SUBCASE("the group is scrubbed meanwhile") {
+    c.disk(2).chunks[kChunk].blocks[0].bytes[0] ^= 1;
+    OutMessage m;
+    m.body<schema::OsdRequest>().initScrub().setDeep(true);
+    REQUIRE(c.ask(1, std::move(m), schema::Hello::Role::ADMIN));
+    c.run(5s);
+    CHECK(c.osd(1).service.scrub().errorsRepaired == 1);
+    setRoom(c, 3, kGiB);
+  }
+  SUBCASE("it goes on when there is room") {
+    setRoom(c, 3, kGiB);
+  }
+  SUBCASE("it goes on when a copy is lost") {
+    c.lose(2);
+  }
+  REQUIRE(c.waitForCopies(2));
+  CHECK(c.disk(3).content(kChunk, 0, 8 * kB) == bytesOf(8 * kB, 1));
+  CHECK(c.disk(3).content(ChunkId{43}, 0, kB) == bytesOf(kB, 2));
+}
+
+TEST_CASE("a nearly full OSD takes one moving group at a time") {
+  TestCluster c(3);
+  // A pool with a smaller id, whose group also moves to osd.3, and never arrives.
+  Pool other = c.mds.map.pools[kPool];
+  other.id = PoolId{0};
+  other.replicas = other.minSize = 1;
+  other.pgs[0].osds = {OsdId{9}};
+  other.pgs[0].joining = {OsdId{3}};
+  c.mds.map.pools[other.id] = other;
+  startMove(c, 200 * kMiB);
+  c.run(5s);
+  CHECK(c.disk(3).blocks() == 0);
+  c.mds.map.pools.erase(other.id);
+  c.mds.newEpoch();
+  REQUIRE(c.waitForCopies(2));
+  CHECK(c.disk(3).blocks() == 8);
+}
+
+TEST_CASE("a former member catches up without room for a move") {
+  TestCluster c(3);
+  REQUIRE(c.write(1, 42, 0, bytesOf(kB, 7)));
+  REQUIRE(c.write(1, 42, kB, bytesOf(kB, 7)));
+  startMove(c, 100 * kMiB);
+  REQUIRE(c.waitForCopies(2));
+  CHECK(c.disk(3).content(kChunk, 0, 8 * kB) == bytesOf(8 * kB, 1));
 }
