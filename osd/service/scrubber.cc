@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <limits>
 
 #include "common/logging/log.h"
 #include "common/reactor/pulse.h"
@@ -22,18 +23,28 @@ std::string noteOf(GroupId group) {
   return "scrub." + std::to_string(group.pool.value) + "." + std::to_string(group.pg.value);
 }
 
-// "LIGHT DEEP", Unix nanoseconds.
-std::string write(WallNs light, WallNs deep) {
-  return std::to_string(light) + " " + std::to_string(deep);
-}
-
-void read(std::string_view text, WallNs& light, WallNs& deep) {
-  const char* end = text.data() + text.size();
-  auto first = std::from_chars(text.data(), end, light);
-  if (first.ec == std::errc() && first.ptr != end) (void)std::from_chars(first.ptr + 1, end, deep);
-}
-
 }  // namespace
+
+std::string Scrubber::Times::text() const {
+  std::string out = std::to_string(light) + " " + std::to_string(deep);
+  if (lightMembers != 0 || deepMembers != 0)
+    out += " " + std::to_string(lightMembers) + " " + std::to_string(deepMembers);
+  return out;
+}
+
+Scrubber::Times Scrubber::Times::parse(std::string_view text) {
+  const char *at = text.data(), *end = at + text.size();
+  auto take = [&](auto& number) {
+    const auto [after, error] = std::from_chars(at, end, number);
+    at = error == std::errc() && after != end ? after + 1 : end;
+  };
+  Times times;
+  take(times.light);
+  take(times.deep);
+  take(times.lightMembers);
+  take(times.deepMembers);
+  return times;
+}
 
 Scrubber::Scrubber(Env& env, ScrubOptions options, Store& store, MapState& map, GroupTable& groups,
                    MemberCalls& members, DamageList& damage)
@@ -46,7 +57,7 @@ Scrubber::Scrubber(Env& env, ScrubOptions options, Store& store, MapState& map, 
       damage_(damage),
       looking_(env.reactor),
       work_(env.reactor) {
-  if (auto note = store_.note(kAsked)) read(*note, asked_.light, asked_.deep);
+  if (auto note = store_.note(kAsked)) asked_ = Times::parse(*note);
 }
 
 WallNs Scrubber::now() const {
@@ -65,70 +76,82 @@ void Scrubber::heedClock() {
   }
 }
 
-Result<void> Scrubber::request(bool deep) {
+Task<Result<void>> Scrubber::request(bool deep) {
   heedClock();
   WallNs at = now();
   for (const auto& [group, done] : known_) at = std::max({at, done.light + 1, done.deep + 1});
   asked_.light = at;
   if (deep) asked_.deep = at;
   work_.set();
-  return store_.putNote(kAsked, write(asked_.light, asked_.deep));
+  co_return co_await store_.keepNote(std::string(kAsked), asked_.text());
 }
 
 Scrubber::Times Scrubber::times(GroupId group) {
   auto [at, isNew] = known_.try_emplace(group);
   if (isNew) {
-    if (auto note = store_.note(noteOf(group))) read(*note, at->second.light, at->second.deep);
+    if (auto note = store_.note(noteOf(group))) at->second = Times::parse(*note);
     // If the group was never scrubbed here, or its time is in the future, its interval starts now.
     // A requested scrub is still due.
     if (at->second.light == 0 || std::max(at->second.light, at->second.deep) > now()) {
       auto begin = [&](WallNs asked) { return asked == 0 ? now() : std::min(now(), asked - 1); };
       at->second = {begin(asked_.light), begin(asked_.deep)};
-      (void)store_.putNote(noteOf(group), write(at->second.light, at->second.deep));
+      (void)store_.putNote(noteOf(group), at->second.text());
     }
   }
   return at->second;
 }
 
-Scrubber::Due Scrubber::due(GroupId group) {
+std::optional<Scrubber::Due> Scrubber::due(GroupId group) {
+  constexpr WallNs kNever = std::numeric_limits<WallNs>::max();
   const Times done = times(group);
-  auto over = [&](WallNs last, WallNs asked, Duration interval) {
-    return last < asked || (interval != Duration::zero() && now() - last > interval.count());
+  auto since = [&](WallNs last, size_t members, WallNs asked, Duration interval) {
+    const PlacementGroup* lists = groups_.lists(group);
+    if (members != 0 && lists != nullptr && lists->inSync() > members) return last;
+    const bool over = interval != Duration::zero() && now() - last > interval.count();
+    return std::min(last < asked ? asked : kNever, over ? last + interval.count() : kNever);
   };
-  if (over(done.deep, asked_.deep, options_.deep)) return Due::kDeep;
-  if (over(done.light, asked_.light, options_.light)) return Due::kLight;
-  return Due::kNothing;
+  const WallNs deep = since(done.deep, done.deepMembers, asked_.deep, options_.deep);
+  const WallNs light = since(done.light, done.lightMembers, asked_.light, options_.light);
+  if (deep != kNever) return Due{true, std::min(deep, light), done.deep};
+  if (light != kNever) return Due{false, light, done.light};
+  return std::nullopt;
 }
 
 GroupRef Scrubber::next(Due& what) {
   heedClock();
   if (!map_.leased()) return nullptr;
+  GroupRef first;
   for (const auto& [id, group] : groups_.all()) {
-    // A group with joiners is scrubbed after they have joined.
-    if (!group->committable || !group->joiners.empty()) continue;
+    // A group with joiners is scrubbed after they have joined. But a wait for room may never end.
+    const bool settled =
+        std::ranges::all_of(group->joiners, [](const auto& j) { return j.second->waitsForRoom; });
+    if (!group->committable || !settled) continue;
     // A group whose scrub fails must not block the others.
     if (auto at = failed_.find(id);
         at != failed_.end() && env_.reactor.now() - at->second < kAfterFailure)
       continue;
-    what = due(id);
-    if (what != Due::kNothing) return group;
+    const auto its = due(id);
+    if (!its || (first && std::pair(its->since, its->last) >= std::pair(what.since, what.last)))
+      continue;
+    what = *its;
+    first = group;
   }
-  return nullptr;
+  return first;
 }
 
 Task<void> Scrubber::run() {
   while (!stopped_) {
     work_.reset();
-    Due what = Due::kNothing;
+    Due what;
     GroupRef group = next(what);
     if (!group) {
       co_await work_.waitFor(kLookEvery);
       continue;
     }
     const WallNs began = now();
-    Result<void> done = fail(Errc::kBadMessage, "a member's answer is not readable");
+    Result<size_t> done = fail(Errc::kBadMessage, "a member's answer is not readable");
     try {
-      done = co_await scrub(group, what == Due::kDeep);
+      done = co_await scrub(group, what.deep);
     } catch (const kj::Exception&) {  // `done` already holds the error
     }
     if (stopped_) break;
@@ -142,8 +165,12 @@ Task<void> Scrubber::run() {
     failed_.erase(group->id);
     Times& times = known_[group->id];
     times.light = began;
-    if (what == Due::kDeep) times.deep = began;
-    if (auto kept = store_.putNote(noteOf(group->id), write(times.light, times.deep)); !kept)
+    times.lightMembers = *done;
+    if (what.deep) {
+      times.deep = began;
+      times.deepMembers = *done;
+    }
+    if (auto kept = store_.putNote(noteOf(group->id), times.text()); !kept)
       env_.log.warning("a scrub could not be recorded", {{"reason", kept.error().text()}});
   }
 }
@@ -219,8 +246,10 @@ void Scrubber::forgetChanged(GroupId group, const std::map<ChunkId, ChunkCopies>
   });
 }
 
-Task<Result<void>> Scrubber::scrub(GroupRef group, bool deep) {
+Task<Result<size_t>> Scrubber::scrub(GroupRef group, bool deep) {
   const PlacementGroup lists = *groups_.lists(group->id);
+  const size_t width = groups_.pool(group->id)->width();
+  size_t members = lists.inSync();
   auto all = co_await listAll(group, lists.osds, !deep);
   CO_TRY(all);
   std::set<ChunkId> existing;
@@ -232,10 +261,12 @@ Task<Result<void>> Scrubber::scrub(GroupRef group, bool deep) {
     if (!deep && versions && (sizes || wereEqual(group->id, chunk))) continue;
     if (stopped_ || group->over) co_return fail(Errc::kCanceled, "not the primary any more");
     CO_TRY(co_await look(group, chunk));
+    if (const PlacementGroup* now = groups_.lists(group->id))
+      members = std::min(members, now->inSync());
     if (!deep && versions) noteEqual(group->id, chunk, copies);
   }
   damage_.forgetOthers(group->id, [&](ChunkId chunk) { return existing.contains(chunk); });
-  co_return Result<void>{};
+  co_return members < width ? members : 0;
 }
 
 Task<Result<void>> Scrubber::look(GroupRef group, ChunkId chunk) {
@@ -263,7 +294,7 @@ ScrubProgress Scrubber::progress() {
   p.unrepairable = damage_.lost().size();
   p.damaged = damage_.damagedGroups(ScrubProgress::kMaxDamaged);
   for (const auto& [id, group] : groups_.all()) {
-    if (due(id) != Due::kNothing) ++p.groupsLeft;
+    if (due(id)) ++p.groupsLeft;
     const Times done = times(id);
     if (p.oldestNs == 0 || done.light < p.oldestNs) p.oldestNs = done.light;
   }

@@ -15,13 +15,17 @@
 // (ScrubOptions::remembered).
 //
 // A group is due for a scrub when the interval since its last scrub has passed, or when a scrub is
-// requested. The times of requests and scrubs are kept in the store, so scrubbing resumes after a
-// restart. Each OSD keeps its own times, so a new primary does not know when its predecessor
-// scrubbed the group. Throttle (throttle.h) limits the speed of scrubbing. One reactor thread.
+// requested. If members were missing during a scrub, the group is due again as soon as it has more
+// members in sync. The group that has been due longest comes first.
+//
+// The times of requests and scrubs are kept in the store, so scrubbing resumes after a restart.
+// Each OSD keeps its own times, so a new primary does not know when its predecessor scrubbed the
+// group. Throttle (throttle.h) limits the speed of scrubbing. One reactor thread.
 #pragma once
 
 #include <functional>
 #include <map>
+#include <optional>
 
 #include "common/base/env.h"
 #include "osd/service/damage_list.h"
@@ -47,7 +51,8 @@ class Scrubber {
   Scrubber& operator=(const Scrubber&) = delete;
 
   // Requests a scrub of every group that this OSD leads, including groups that it takes over later.
-  Result<void> request(bool deep);
+  // The request is durable when the call completes.
+  Task<Result<void>> request(bool deep);
 
   // Runs until stop().
   Task<void> run();
@@ -61,14 +66,23 @@ class Scrubber {
   // Unix time in nanoseconds; 0: never.
   struct Times {
     WallNs light = 0, deep = 0;
+    // If members were missing during that scrub: the fewest that were in sync. Otherwise 0.
+    size_t lightMembers = 0, deepMembers = 0;
+
+    [[nodiscard]] std::string text() const;  // as a note (osd/FORMAT.md)
+    static Times parse(std::string_view text);
   };
   void heedClock();
   Times times(GroupId group);
-  // The kind of scrub that a group is due for.
-  enum class Due : uint8_t { kNothing, kLight, kDeep };
-  Due due(GroupId group);
+  struct Due {
+    bool deep = false;
+    WallNs since = 0;
+    WallNs last = 0;  // when the group last had this kind of scrub
+  };
+  std::optional<Due> due(GroupId group);
   GroupRef next(Due& what);
-  Task<Result<void>> scrub(GroupRef group, bool deep);
+  // Returns the value for Times::lightMembers or Times::deepMembers.
+  Task<Result<size_t>> scrub(GroupRef group, bool deep);
   Task<Result<std::map<ChunkId, ChunkCopy>>> copiesOf(GroupRef group, OsdId member, bool sizes);
   Task<Result<std::map<ChunkId, ChunkCopies>>> listAll(GroupRef group, std::vector<OsdId> members,
                                                        bool sizes);

@@ -222,6 +222,7 @@ Task<Result<OutMessage>> timed(OpMetrics& op, Clock& clock, Task<Result<OutMessa
 
 // Passes kCorrupt on, because damaged data is read elsewhere. kIo and kNoSpace mean that the store
 // is unreadable, except perhaps for its cache, so other OSDs must take over our groups.
+// Requires: `task` does not pass on these two codes from another OSD.
 Task<Result<OutMessage>> Service::fromStore(Task<Result<OutMessage>> task) {
   auto result = co_await std::move(task);
   if (result || (result.error().code != Errc::kIo && result.error().code != Errc::kNoSpace))
@@ -291,7 +292,7 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
       if (peer.identity().role == schema::Hello::Role::OSD)
         co_return co_await timed(
             probe_.extents, clock,
-            shardExtents(ctx, ChunkId{e.getChunk()}, e.getOffset(), peer.identity()));
+            fromStore(shardExtents(ctx, ChunkId{e.getChunk()}, e.getOffset(), peer.identity())));
       co_return co_await timed(probe_.extents, clock,
                                fromStore(extents(ctx, ChunkId{e.getChunk()}, e.getOffset())));
     }
@@ -340,7 +341,7 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
     case schema::OsdRequest::SCRUB: {
       if (peer.identity().role != schema::Hello::Role::ADMIN)
         co_return fail(Errc::kPermission, "only administrators may request a scrub");
-      CO_TRY(scrubber_.request(body.getScrub().getDeep()));
+      CO_TRY(co_await scrubber_.request(body.getScrub().getDeep()));
       OutMessage out;
       out.body<schema::OsdReply>().setNone();
       co_return out;

@@ -592,3 +592,72 @@ TEST_CASE("a full primary does not keep a scrub from ending") {
   ask(c, false);
   CHECK(done(c));
 }
+
+TEST_CASE("the group that has waited longest is scrubbed first") {
+  TestCluster c(3);
+  REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
+  c.run(10s);
+  // A younger group with a smaller id.
+  Pool other = c.mds.map.pools[kPool];
+  other.id = PoolId{0};
+  c.mds.map.pools[other.id] = other;
+  c.mds.newEpoch();
+  c.run(3s);
+  flip(c, 2, 42, 0);
+  SUBCASE("after the interval") {
+    c.osd(1).node.reactor().simClock().setWallOffset(2h);
+  }
+  SUBCASE("after a request") {
+    OutMessage m;
+    m.body<schema::OsdRequest>().initScrub().setDeep(true);
+    (void)c.askLater(1, std::move(m), 10s, schema::Hello::Role::ADMIN);
+  }
+  auto left = [&](uint64_t groups) {
+    return c.world.runUntil([&] { return c.osd(1).service.scrub().groupsLeft == groups; }, 10s);
+  };
+  REQUIRE(left(2));
+  REQUIRE(left(1));
+  CHECK(c.osd(1).service.scrub().errorsRepaired == 1);
+}
+
+TEST_CASE("a requested scrub survives a crash") {
+  TestCluster c(3);
+  REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
+  REQUIRE(c.write(1, 43, 0, bytesOf(kB, 2)));  // commits chunk 42, so that peering skips it
+  ask(c, true);
+  c.kill(1);
+  c.disk(1).notes = c.disk(1).keptNotes;
+  flip(c, 2, 42, 0);
+  c.restart(1);
+  c.waitForMap();
+  REQUIRE(done(c));
+  CHECK(c.osd(1).service.scrub().errorsRepaired == 1);
+}
+
+TEST_CASE("a scrub that missed a member is repeated once, when the member is back") {
+  TestCluster c(3);
+  REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
+  REQUIRE(c.write(1, 43, 0, bytesOf(kB, 2)));
+  REQUIRE(c.write(1, 44, 0, bytesOf(kB, 3)));
+  flip(c, 3, 42, 0);
+  c.lose(3);
+  c.waitForMap();
+  OutMessage m;
+  m.body<schema::OsdRequest>().initScrub().setDeep(true);
+  REQUIRE(c.ask(1, std::move(m), schema::Hello::Role::ADMIN));
+  REQUIRE(done(c));
+  auto rests = [&] {
+    const uint64_t reads = c.disk(1).reads;
+    c.run(10s);
+    return c.disk(1).reads == reads;
+  };
+  CHECK(rests());
+  c.kill(1);
+  c.restart(1);
+  c.waitForMap();
+  c.restart(3);
+  REQUIRE(c.waitForCopies(3));
+  REQUIRE(done(c));
+  CHECK(c.everywhere(42, 0, kB) == bytesOf(kB, 1));
+  CHECK(rests());
+}
