@@ -483,6 +483,7 @@ Result<OutMessage> Server::status() {
   auto problems = reply.initProblems(static_cast<uint32_t>(health.problems.size()));
   for (uint32_t i = 0; i < problems.size(); ++i) problems.set(i, health.problems[i].c_str());
   auto told = judgeDisks(map, disks, env_.reactor.wallNow());
+  for (const std::string& notice : judgeDomains(map)) told.push_back(notice);
   for (const std::string& notice : tiering_->notices()) told.push_back(notice);
   for (const std::string& notice : auditor_->notices()) told.push_back(notice);
   auto notices = reply.initNotices(static_cast<uint32_t>(told.size()));

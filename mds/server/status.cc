@@ -130,6 +130,30 @@ void judgeMoves(const ClusterMap& map, const OsdEntry& osd, Health& out) {
   }
 }
 
+// Reports the OSDs that refuse the groups that should move to them (osd/README.md).
+void judgeRoom(const ClusterMap& map, Health& out) {
+  std::map<OsdId, size_t> waiting;
+  std::map<OsdId, OsdId> leaving;  // for each of these OSDs: a member that was put out, if any
+  for (const auto& [poolId, pool] : map.pools)
+    for (const PlacementGroup& pg : pool.pgs)
+      for (OsdId id : pg.joining) {
+        const OsdEntry* osd = map.osd(id);
+        if (osd == nullptr || hasRoomForMoves(*osd) || pg.inSync() < pool.width()) continue;
+        ++waiting[id];
+        for (OsdId member : pg.osds)
+          if (const OsdEntry* from = map.osd(member); from && !from->in) leaving[id] = member;
+      }
+  for (const auto& [id, groups] : waiting) {
+    std::string text = "the moves of " + std::to_string(groups) +
+                       " placement groups wait for room on " + osdName(id) +
+                       ", which keeps the rest for clients: delete files or add OSDs";
+    if (auto from = leaving.find(id); from != leaving.end())
+      text += ", or take " + osdName(from->second) + " back: cairn osd in " +
+              std::to_string(from->second.value);
+    out.problems.push_back(std::move(text));
+  }
+}
+
 void judgeOsds(const ClusterMap& map, const PoolCounts& counts,
                const std::function<Duration(OsdId)>& downFor,
                const std::map<OsdId, UnfitOsds::Unfit>& unfit, Health& out) {
@@ -180,6 +204,7 @@ Health judge(const ClusterMap& map, const std::function<Duration(OsdId)>& downFo
   PoolCounts counts;
   for (const auto& [id, pool] : map.pools) counts[id] = countPgs(map, pool);
   judgeOsds(map, counts, downFor, unfit, out);
+  judgeRoom(map, out);
   if (map.pools.empty()) out.problems.push_back(whyNotPlaced(map, nullptr));
   for (const auto& [id, pool] : map.pools) {
     const PgCounts& n = counts[id];
@@ -220,6 +245,18 @@ std::vector<std::string> judgeDisks(const ClusterMap& map, const std::map<OsdId,
                   "day, replace the disk (cairn osd out " +
                   std::to_string(id.value) + ")");
   }
+  return out;
+}
+
+std::vector<std::string> judgeDomains(const ClusterMap& map) {
+  std::vector<std::string> out;
+  for (const auto& [id, pool] : map.pools)
+    if (sharesHostsNeedlessly(map, pool))
+      out.push_back("pool " + pool.name + " keeps several " +
+                    (pool.erasureCoded() ? "shards" : "copies") +
+                    " of some data on one host, although there are enough hosts to keep them "
+                    "apart; to move them: cairn pool set " +
+                    pool.name + " failure-domain=host");
   return out;
 }
 

@@ -24,6 +24,9 @@ Health judge(const ClusterMap& map, const std::function<Duration(OsdId)>& downFo
 std::vector<std::string> judgeDisks(const ClusterMap& map, const std::map<OsdId, DiskDamage>& disks,
                                     WallNs now);
 
+// Returns one sentence for each pool that would be safer with the host as its failure domain.
+std::vector<std::string> judgeDomains(const ClusterMap& map);
+
 // Estimates the bytes of data in each pool, without redundancy. An OSD reports only its total of
 // used bytes. This function divides the sum of these totals among the pools, in proportion to each
 // pool's number of chunks and its redundancy.

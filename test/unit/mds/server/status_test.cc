@@ -239,3 +239,32 @@ TEST_CASE("the first OSD that is full ends what users can store, and is named") 
   REQUIRE(judged(map).problems.size() == 1);
   CHECK(judged(map).problems[0].starts_with("osd.2 is full"));
 }
+
+TEST_CASE("moves that wait for room are a problem, with the ways out") {
+  ClusterMap map = cluster();
+  PlacementGroup& pg = map.pools[PoolId{1}].pgs[0];
+  pg.joining = {OsdId{4}};
+  map.osds[OsdId{2}].in = false;
+  OsdEntry& joiner = map.osds[OsdId{4}];
+  joiner.bytesReserved = 20 * kGiB;
+  joiner.bytesUsed = 78 * kGiB;
+  CHECK(judged(map).problems.empty());
+  joiner.bytesUsed = 79 * kGiB;
+  CHECK(judged(map).text == "ok");
+  REQUIRE(judged(map).problems.size() == 1);
+  CHECK(judged(map).problems[0].contains("wait for room on osd.4"));
+  CHECK(judged(map).problems[0].ends_with("cairn osd in 2"));
+  pg.osds = {OsdId{1}};  // a rebuild does not wait
+  for (const std::string& problem : judged(map).problems) CHECK_FALSE(problem.contains("room"));
+}
+
+TEST_CASE("copies on one host are pointed out once there are enough hosts") {
+  ClusterMap map = cluster();
+  map.pools[PoolId{1}].failureDomain = schema::FailureDomain::OSD;
+  CHECK(judgeDomains(map).empty());
+  map.osds[OsdId{3}].host = "other";
+  REQUIRE(judgeDomains(map).size() == 1);
+  CHECK(judgeDomains(map)[0].ends_with("cairn pool set default failure-domain=host"));
+  map.osds[OsdId{2}].host = "third";
+  CHECK(judgeDomains(map).empty());
+}
