@@ -344,7 +344,7 @@ with Cluster("bad-input", osds=1, replicas=1, osd_size="512MiB") as c:
     eventually(lambda: c.status()["health"] == "ok", "the cluster is well after all that", 10)
     sh(f"grep -q serving {c.mount}/alive")
     # Spoiled commands may well be valid ones: what they do is no damage, but not foreseen.
-    hello, create = split(recorded(["pool", "create", "fuzz", "--replicas", "1"]))
+    hello, create, _status = split(recorded(["pool", "create", "fuzz", "--replicas", "1"]))
     for port in (mds, osd):
         torment(port, hello, create)
     for name, pid in pids.items():
