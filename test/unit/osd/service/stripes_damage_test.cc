@@ -84,6 +84,18 @@ TEST_CASE("stripes: damaged blocks are decoded even if their repair is refused")
   }
 }
 
+TEST_CASE("stripes: a member's unreadable store is not taken for the primary's") {
+  TestCluster c(kSix);
+  Model(c, 42, 64).write(0, 64 * kB, 1);
+  rest(c);
+  c.disk(2).failExtents = Error(Errc::kNoSpace, "the metadata cannot be written");
+  OutMessage request = c.request();
+  request.body<schema::OsdRequest>().initExtents().setChunk(42);
+  CHECK(c.ask(1, std::move(request)).error().code == Errc::kUnavailable);
+  CHECK(c.osd(1).storeErrors.empty());
+  CHECK(c.osd(2).storeErrors.size() == 1);
+}
+
 TEST_CASE("stripes: who comes back to a group that took no writes brings a lost row back") {
   TestCluster c({4, 2, 2, 5});
   Model m(c, 42, 64);
