@@ -248,6 +248,8 @@ class Filesystem {
                                       uint32_t flags, bool dropSgid, Caller caller = {}) = 0;
   virtual Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) = 0;
   virtual Task<Result<Capacity>> statfs() = 0;
+  // Fails if there is no session, or the MDS has not answered for a lease period. Sends no request.
+  [[nodiscard]] virtual Result<void> health() const = 0;
   // The time of day on the MDS, as estimated from its latest keepalive. Sends no request. The
   // estimate may step back. Returns this machine's time if the MDS has not sent its own.
   [[nodiscard]] virtual WallNs mdsTimeNs() const = 0;

@@ -126,6 +126,11 @@ Task<Result<std::unique_ptr<Filesystem>>> Filesystem::mount(Env& env, Options op
   co_return std::unique_ptr<Filesystem>(std::move(mount));
 }
 
+Result<void> Mount::health() const {
+  if (!leases_.standing()) return fail(Errc::kUnavailable, "no metadata server answers");
+  return {};
+}
+
 WallNs Mount::mdsTimeNs() const {
   const WallNs estimate = maps_.mdsTimeNs();
   return estimate != 0 ? estimate : env_.reactor.wallNow();

@@ -21,6 +21,7 @@ class Mount final : public Filesystem {
   Task<Result<void>> start();
   Task<Result<void>> unmount() override;
   Task<void> abandon() override;
+  [[nodiscard]] Result<void> health() const override;
   [[nodiscard]] WallNs mdsTimeNs() const override;
   KernelCache& kernelCache() override { return kernel_; }
   void recordAccesses(AccessPolicy policy) override { access_.follow(policy); }

@@ -44,6 +44,7 @@ class MountedViews final : public Filesystem, private KernelCache {
                               bool dropSgid, Caller caller) override;
   Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller) override;
   Task<Result<Capacity>> statfs() override { return below_->statfs(); }
+  [[nodiscard]] Result<void> health() const override { return below_->health(); }
   [[nodiscard]] WallNs mdsTimeNs() const override { return below_->mdsTimeNs(); }
   Task<Result<void>> sync() override { return below_->sync(); }
   Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) override {

@@ -1,3 +1,3 @@
 configure_file(input: 'version.h.in', output: 'version.h',
   configuration: {'version': meson.project_version()})
-common_sources += files('command_line.cc', 'daemon.cc', 'mds_probe.cc', 'notify.cc')
+common_sources += files('command_line.cc', 'daemon.cc', 'notify.cc')

@@ -1,6 +1,5 @@
 // cairn-gateway: views over HTTP and for Redis clients. See cairn-gateway(8).
 #include "common/daemon/daemon.h"
-#include "common/daemon/mds_probe.h"
 #include "common/logging/log.h"
 #include "tools/gateway/last_session.h"
 #include "tools/gateway/redis_server.h"
@@ -63,8 +62,7 @@ Task<Result<std::string>> start(const Plan& plan, Service& service, HttpServer& 
   co_return addresses;
 }
 
-Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, Plan plan,
-                        std::function<Result<void>()> health) {
+Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, Plan plan) {
   Service service(daemon.env(), fs, plan.httpViews, plan.token);
   HttpServer http(daemon.env(), plan.httpAt,
                   {.admit = [&service](const HttpHead& head) { return service.admit(head); },
@@ -75,7 +73,7 @@ Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, Plan plan,
   RedisServer redis(daemon.env(), fs, plan.token);
   auto addresses = co_await start(plan, service, http, redis);
   if (addresses) {
-    daemon.setHealth(std::move(health));
+    daemon.setHealth([&fs] { return fs.health(); });
     daemon.ready(*addresses);
     co_await daemon.stopping().wait();
     daemon.setHealth({});
@@ -101,25 +99,16 @@ Task<Result<int>> run(Daemon& daemon) {
   auto last = LastSession::open(daemon.config().text("gateway.token") + ".session");
   if (last) {
     options.replaces = (*last)->predecessor();
+    options.onSession = [&last](SessionId id) { (*last)->record(id, Daemon::pid()); };
   } else {
     daemon.env().log.info("a restart after a crash will wait for the old session to expire",
                           {{"reason", last.error().text()}});
   }
-  Result<void> session;
-  options.onSession = [&](SessionId id) {
-    session = {};
-    if (last) (*last)->record(id, Daemon::pid());
-  };
   auto fs = co_await client::Filesystem::mount(
       daemon.env(), options,
       {.mountPoint = "cairn-gateway", .host = Daemon::hostName(), .pid = Daemon::pid()});
   CO_TRY(fs);
-  (*fs)->onSessionLost = [&] { session = fail(Errc::kUnavailable, "the session has expired"); };
-  MdsProbe mds(daemon.env(), *servers);
-  if (!daemon.config().text("gateway.metrics_listen").empty()) mds.start();
-  auto served = co_await serve(daemon, **fs, std::move(*plan),
-                               [&] { return session ? mds.health() : session; });
-  co_await mds.close();
+  auto served = co_await serve(daemon, **fs, std::move(*plan));
   auto flushed = co_await (*fs)->unmount();
   CO_TRY(served);
   CO_TRY(flushed);

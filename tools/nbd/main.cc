@@ -4,7 +4,6 @@
 #include <fstream>
 
 #include "common/daemon/daemon.h"
-#include "common/daemon/mds_probe.h"
 #include "common/logging/log.h"
 #include "tools/nbd/listen.h"
 #include "tools/nbd/server.h"
@@ -52,9 +51,7 @@ Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
   const std::string name =
       config.isSet("nbd.name") ? config.text("nbd.name") : file.substr(file.rfind('/') + 1);
   Server server(daemon.env(), *options, name, (*door)->listener(), daemon.stopping());
-  MdsProbe mds(daemon.env(), options->filesystem.mds);
-  if (!config.text("nbd.metrics_listen").empty()) mds.start();
-  daemon.setHealth([&] { return mds.health() ? server.health() : mds.health(); });
+  daemon.setHealth([&server] { return server.health(); });
   Result<void> shown;
   auto served = co_await server.run([&] {
     shown = (*door)->show();
@@ -64,7 +61,6 @@ Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
       daemon.stopping().set();
   });
   daemon.setHealth({});
-  co_await mds.close();
   CO_TRY(shown);
   if (!served && served.error().code == Errc::kStale) {
     std::fprintf(stderr, "cairn-nbd: %s\n", served.error().message.c_str());

@@ -64,7 +64,7 @@ Task<Result<void>> Server::run(std::function<void()> onReady) {
 
 Result<void> Server::health() const {
   if (!attached_) return fail(Errc::kUnavailable, "the volume is not attached");
-  return {};
+  return volume_->health();
 }
 
 Task<Result<void>> Server::serveVolume() {

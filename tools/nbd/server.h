@@ -25,7 +25,7 @@ class Server {
   // volume is first attached. Fails if the first attach fails, or if a later attach fails with an
   // error that waiting cannot cure. Always sets `stopping` before it returns.
   Task<Result<void>> run(std::function<void()> onReady);
-  // Fails unless the volume is attached.
+  // Fails unless the volume is attached and the MDS answers.
   [[nodiscard]] Result<void> health() const;
 
  private:

@@ -55,6 +55,7 @@ class Volume {
   // True once the session has ended. The file lock is then lost, so another host may have attached
   // the volume. From then on, the caller must not reply to any request.
   [[nodiscard]] bool lost() const { return lost_; }
+  [[nodiscard]] Result<void> health() const { return fs_->health(); }
   // Called when lost() becomes true; must not wait. May be empty.
   std::function<void()> onLost;
 
