@@ -52,8 +52,9 @@ Task<Result<void>> writeDirectly(FuseEdge& edge, uint64_t unique, uint32_t calle
                                  Task<Result<void>> task) {
   file->failed.writes(caller);
   auto& givenUp = edge.onGivenUp[unique];
-  givenUp = [&edge, file, caller, before = std::move(givenUp)] {
+  givenUp = [&edge, ino, file, caller, before = std::move(givenUp)] {
     before();
+    edge.cache.files().endMoved(ino);  // other writes may extend the file from now on
     file->failed.killed(caller, edge.reactor.now());
   };
   auto written = co_await std::move(task);
@@ -125,17 +126,19 @@ void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t of
   const bool intoPages = !fromMapping && fillsPages(*info);
   const bool clearSuid =
       e.clearsSuid() || (!fromMapping && openFileOf(info).setId && !Asker(r).mayHave(CAP_FSETID));
+  auto direct = fromMapping || intoPages ? nullptr : e.find(info);
   const Writing how{.fromMapping = fromMapping,
                     .intoPages = intoPages,
+                    .pastPages = direct != nullptr,
                     .clearSuid = clearSuid,
                     .dropCapability = !fromMapping,
                     .flags = info->flags};
   const auto at = static_cast<uint64_t>(offset);
   openFileOf(info).closed = false;
   auto written = e.fs.write(handleOf(info), at, e.takeWritten(data, size), how);
-  if (auto file = e.find(info); !fromMapping && !intoPages && file)
+  if (direct)
     written = writeDirectly(e, e.taking(), static_cast<uint32_t>(fuse_req_ctx(r)->pid),
-                            InodeId(ino), std::move(file), at + size, std::move(written));
+                            InodeId(ino), std::move(direct), at + size, std::move(written));
   e.run(r, "write", replyWritten(r, size, std::move(written)));
 }
 

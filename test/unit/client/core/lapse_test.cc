@@ -143,7 +143,7 @@ TEST_CASE("lapse: what was written into mapped pages is taken without the MDS, a
 TEST_CASE("lapse: what was written into mapped pages is lost with the session, and told") {
   FakeCluster c(1, {.mds = {}, .flushAge = 1h});
   auto h = c.create("f");
-  REQUIRE(c.write(h, 0, "text"));
+  REQUIRE(c.write(h, 0, "tested"));
   REQUIRE(c.run(c.fs->fsync(h)));
   Silence silence(c);
   silence.cut();

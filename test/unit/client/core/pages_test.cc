@@ -170,7 +170,7 @@ TEST_CASE("pages: what was written into mapped pages goes out under the lease th
   FakeCluster c(1, {.mds = {}, .flushAge = 1h});
   auto h = c.create("f");
   const InodeId ino = inoOf(c, "f");
-  REQUIRE(c.write(h, 0, "text"));
+  REQUIRE(c.write(h, 0, "old text"));
   size_t drops = 0;
   bool plain = false;
   c.kernelCache().onForget = [&](InodeId, KernelCache::Cached what) -> Task<void> {
