@@ -58,8 +58,7 @@ Sample& findOrAdd(std::deque<Sample>& samples, std::string labels) {
 void renderSummary(std::string& out, const std::string& name, const std::string& labels,
                    const LatencyHistogram& h) {
   for (const auto& [text, q] : {std::pair{"0.5", 0.5}, {"0.95", 0.95}, {"0.99", 0.99}})
-    sample(out, name, labels + (labels.empty() ? "" : ",") + metricLabel("quantile", text),
-           number(h.quantileSeconds(q)));
+    sample(out, name, labels + "," + metricLabel("quantile", text), number(h.quantileSeconds(q)));
   sample(out, name + "_sum", labels, number(h.sumSeconds()));
   sample(out, name + "_count", labels, std::to_string(h.count()));
 }
@@ -135,11 +134,6 @@ void MetricsRegistry::gauge(std::string name, std::string help, std::function<do
   findOrAdd(family.samples, std::move(labels)).sample = std::move(sample);
 }
 
-void MetricsRegistry::summary(std::string name, std::string help,
-                              std::function<LatencyHistogram()> sample) {
-  summaries_[std::move(name)] = {std::move(help), std::move(sample)};
-}
-
 OpMetrics& MetricsRegistry::op(const std::string& name) {
   return ops_[name];
 }
@@ -165,10 +159,6 @@ std::string MetricsRegistry::render() const {
     const std::string full = "cairn_" + name;
     header(out, full, family.help, "gauge");
     for (const auto& g : family.samples) sample(out, full, g.labels, number(g.sample()));
-  }
-  for (const auto& [name, s] : summaries_) {
-    header(out, "cairn_" + name, s.help, "summary");
-    renderSummary(out, "cairn_" + name, {}, s.sample());
   }
   if (ops_.empty()) return out;
 

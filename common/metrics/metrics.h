@@ -67,9 +67,6 @@ class MetricsRegistry {
   // Sets the one function that render() calls first. It may set and remove gauges, so that several
   // gauges share one computation. It must stay callable like the `sample` of a gauge.
   void beforeRender(std::function<void()> update) { update_ = std::move(update); }
-  // Registers the summary `cairn_<name>`: three quantiles, the sum and the count. `sample`: see
-  // gauge().
-  void summary(std::string name, std::string help, std::function<LatencyHistogram()> sample);
   // Registers these metrics with the label op="<name>": cairn_op_total, cairn_op_errors_total,
   // cairn_op_in_flight, cairn_op_seconds{quantile=…} and cairn_op_latency_seconds. The quantiles
   // cover the whole time since the daemon started. cairn_op_latency_seconds is a histogram, so
@@ -93,10 +90,6 @@ class MetricsRegistry {
     std::string labels;
     std::function<double()> sample;
   };
-  struct Summary {
-    std::string help;
-    std::function<LatencyHistogram()> sample;
-  };
   // All metrics that have the same name. Prometheus requires their samples to be listed together.
   // `samples` is a deque, so that references to its elements stay valid when it grows.
   template <class Sample>
@@ -106,7 +99,6 @@ class MetricsRegistry {
   };
   std::map<std::string, Family<Counter>> counters_;
   std::map<std::string, Family<Gauge>> gauges_;
-  std::map<std::string, Summary> summaries_;
   std::map<std::string, OpMetrics> ops_;
   std::function<void()> update_;
 };

@@ -536,7 +536,7 @@ struct PoolSet {
   setReplicas @1 :Bool;     # the set* flags select the fields to change
   setMinSize @2 :Bool;
   setClass @3 :Bool;
-  replicas @4 :UInt16;      # a new number also resets minSize to its default, unless minSize is set too
+  replicas @4 :UInt16;      # also resets minSize to its default, unless minSize is set too
   minSize @5 :UInt16;       # 0: the default
   deviceClass @6 :Types.DeviceClass;
   anyClass @7 :Bool;

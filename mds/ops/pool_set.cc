@@ -17,7 +17,6 @@ namespace cairn::mds::ops {
 namespace {
 
 Result<void> change(Pool& pool, schema::PoolSet::Reader args) {
-  const uint16_t replicas = pool.replicas;
   if (args.getSetReplicas()) {
     if (pool.erasureCoded())
       return fail(Errc::kInvalid,
@@ -27,7 +26,7 @@ Result<void> change(Pool& pool, schema::PoolSet::Reader args) {
                   "a pool must have 1 to " + std::to_string(kMaxReplicas) + " copies");
     pool.replicas = args.getReplicas();
   }
-  if (pool.replicas != replicas || args.getSetMinSize())
+  if (args.getSetReplicas() || args.getSetMinSize())
     TRY(setMinSize(pool, args.getSetMinSize() ? args.getMinSize() : 0));
   if (args.getSetClass()) {
     if (args.getDeviceClass() > schema::DeviceClass::HDD)

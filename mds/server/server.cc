@@ -387,11 +387,15 @@ void Server::addGauges() {
       [](S s) { return static_cast<double>(s.sessions_.opens().size()); });
   add("mds_leases", "Leases that clients hold",
       [](S s) { return static_cast<double>(s.leases_.table().size()); });
-  env_.metrics.summary("mds_recall_seconds",
-                       "Time from a lease recall to its answer, since the daemon started",
-                       [this, alive = std::weak_ptr<bool>(alive_)] {
-                         return alive.expired() ? LatencyHistogram{} : leases_.answers();
-                       });
+  // A summary would be more usual. But this metric was released as a gauge.
+  for (const auto& [text, q] : {std::pair{"0.5", 0.5}, {"0.95", 0.95}, {"0.99", 0.99}}) {
+    env_.metrics.gauge(
+        "mds_recall_seconds", "Time from a lease recall to its answer, since the daemon started",
+        [this, q, alive = std::weak_ptr<bool>(alive_)] {
+          return alive.expired() ? 0 : leases_.answers().quantileSeconds(q);
+        },
+        metricLabel("quantile", text));
+  }
   env_.metrics.beforeRender([this, alive = std::weak_ptr<bool>(alive_)] {
     if (!alive.expired()) publishHealth();
   });

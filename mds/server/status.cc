@@ -45,6 +45,8 @@ std::string mayNeed(const ClusterMap& map, const PoolCounts& counts, const OsdEn
   for (const auto& [id, pool] : map.pools) {
     const uint32_t here = counts.at(id).unavailable;
     if (here == 0 || (!pool.anyClass && osd.deviceClass != pool.deviceClass)) continue;
+    // A pool that was never placed has no data.
+    if (std::ranges::all_of(pool.pgs, [](const auto& pg) { return pg.osds.empty(); })) continue;
     groups += here;
     pools += (pools.empty() ? "" : ", ") + pool.name;
   }

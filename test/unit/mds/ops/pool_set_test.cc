@@ -149,11 +149,11 @@ TEST_CASE("poolSet: a smaller smallest size lets writes in, and forgets who woul
   for (const auto& g : c.pool().pgs) CHECK(g.osds == std::vector{OsdId(3)});
 }
 
-TEST_CASE("poolSet: the same number of copies keeps the min-size") {
+TEST_CASE("poolSet: the same number of copies resets the min-size, as old log records expect") {
   Changes c(3, 3);
   CHECK(c.minSize(3) == Errc::kOk);
   CHECK(c.replicas(3) == Errc::kOk);
-  CHECK(c.pool().minSize == 3);
+  CHECK(c.pool().minSize == 2);
 }
 
 TEST_CASE("poolSet: a cluster that began on one host spreads its copies over hosts on request") {

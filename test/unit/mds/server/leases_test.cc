@@ -509,8 +509,7 @@ TEST_CASE("status and metrics say what is held") {
   CHECK(metrics.find("cairn_mds_leases 3\n") != std::string::npos);
   CHECK(metrics.find("cairn_mds_recalls_total 1\n") != std::string::npos);
   CHECK(metrics.find("cairn_mds_recall_seconds{quantile=\"0.5\"} 0.") != std::string::npos);
-  CHECK(metrics.contains("# TYPE cairn_mds_recall_seconds summary\n"));
-  CHECK(metrics.contains("cairn_mds_recall_seconds_count 1\n"));
+  CHECK(metrics.contains("# TYPE cairn_mds_recall_seconds gauge\n"));
 }
 
 }  // namespace cairn::mds::test::leases_test

@@ -144,6 +144,8 @@ TEST_CASE("other OSDs are not said to serve the data of groups that are unavaila
     CHECK(
         h.problems[i].contains(": 2 placement groups of default are unavailable and may need it"));
   CHECK(h.problems[2].contains("nothing waits for it"));
+  for (PlacementGroup& pg : pool.pgs) pg = {};  // never placed
+  CHECK_FALSE(judged(map).problems[0].contains("may need it"));
 }
 
 TEST_CASE("a pool that could not be placed says what it needs") {
