@@ -144,8 +144,11 @@ def mds_restart(c):
     c.cairn("view", "create", "kv", f"{c.mount}/kv")
     c.admin("volume", "create", "vm", "1MiB")
     with contextlib.ExitStack() as stack:
-        def start(*command):
-            process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        def start(*command, terminal=False):
+            ours, theirs = pty.openpty() if terminal else os.pipe()
+            process = stack.enter_context(subprocess.Popen(command, stdout=theirs, stderr=theirs))
+            os.close(theirs)
+            process.stdout = os.fdopen(ours, encoding="utf-8")
             stack.callback(process.terminate)
             return process
 
@@ -162,8 +165,9 @@ def mds_restart(c):
             process = start(f"{BUILD}/tools/{name}/cairn-{name}", *(f"--set={name}.{s}" for s in settings))
             return port, await_line(process, "ready ").split()[1:]
 
-        watch = start(CAIRN, "status", "--watch", "--data", c.data)
-        top = start(CAIRN, "top", "--interval=1", "--count=1000", "--data", c.data)
+        watch = start(CAIRN, "status", "--watch", "--data", c.data, terminal=True)
+        top = start(CAIRN, "top", "--interval=1", "--data", c.data, terminal=True)
+        piped = start(CAIRN, "status", "--watch", "--data", c.data)
         nbd, _ = daemon("nbd", "file=/.volumes/vm", f"socket={c.root}/vm.sock")
         gateway, served = daemon("gateway", "views=ts=/ts", "redis_views=/kv", "listen=127.0.0.1:0", "redis_listen=127.0.0.1:0",
                                  f"token={c.root}/token")
@@ -185,8 +189,10 @@ def mds_restart(c):
         health_is(200)
         await_line(watch, "clean")
         await_line(top, "REQUESTS/S")
+        await_line(piped, "clean")
         c.kill("mds")
         health_is(503)
+        check(piped.wait(30) == 1, "a script that watches gets an exit code")
         for process in (watch, top):
             await_line(process, "no metadata server answers")
         c.up()

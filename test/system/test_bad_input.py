@@ -134,7 +134,8 @@ with Cluster("bad-input", osds=1, replicas=1, osd_size="512MiB") as c:
     check(os.listdir(f"{d}/point") == [] and not os.path.ismount(f"{d}/point"), "nothing is mounted")
     refused([CAIRN, "mount", f"{mds}:/home", f"{d}/point"], "whole filesystem", "--bind")
     os.symlink(CAIRN, f"{d}/mount.cairn")
-    refused([f"{d}/mount.cairn", mds, f"{d}/point", "-N", "/proc/self/ns/mnt"], "nsenter", code=2)
+    refused([f"{d}/mount.cairn", mds, f"{d}/point", "-N", "/proc/self/ns/net"], "nsenter", code=2)
+    sh([f"{d}/mount.cairn", mds, f"{d}/point", "-f", "-N", "/proc/self/ns/mnt"])
     os.mkdir(f"{d}/a point")
     # The log is a relative path below the mount point, and the caller holds a lock.
     told = subprocess.run(["flock", "lock", CAIRN, "mount", "--log", "a point/mount.log", "--ready-fd", "1", f"{mds},{mds}", "a point"],

@@ -177,25 +177,44 @@ nlohmann::json ClusterView::json() const {
   return j;
 }
 
-int withClusterView(const Target& target,
-                    const std::function<Result<void>(const ClusterView&)>& use) {
+namespace {
+
+Task<Result<void>> askStatus(Env& env, std::vector<Endpoint> to,
+                             std::function<Result<void>(Result<ClusterView>)> use) {
+  MdsConnection connection(env, std::move(to));
+  auto reply = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
+  co_await connection.close();
+  if (!reply) co_return use(fail(reply.error()));
+  co_return use(ClusterView::read(reply->body<schema::MdsReply>().getStatus()));
+}
+
+int withStatus(const Target& target, const std::function<Result<void>(Result<ClusterView>)>& use) {
   auto servers = target.endpoints();
   if (!servers) {
     printError(servers.error());
     return 1;
   }
-  struct Ask {
-    static Task<Result<void>> run(Env& env, std::vector<Endpoint> to,
-                                  const std::function<Result<void>(const ClusterView&)>& use) {
-      MdsConnection connection(env, std::move(to));
-      auto reply = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
-      co_await connection.close();
-      CO_TRY(reply);
-      co_return use(ClusterView::read(reply->body<schema::MdsReply>().getStatus()));
-    }
-  };
-  return runInWorld([&](Env& env, UringReactor&) { return Ask::run(env, *servers, use); },
+  return runInWorld([&](Env& env, UringReactor&) { return askStatus(env, *servers, use); },
                     target.keyFile());
+}
+
+}  // namespace
+
+int withClusterView(const Target& target,
+                    const std::function<Result<void>(const ClusterView&)>& use) {
+  return withStatus(target, [&](Result<ClusterView> v) -> Result<void> {
+    TRY(v);
+    return use(*v);
+  });
+}
+
+ClusterView viewAfterChange(const Target& target) {
+  ClusterView view;
+  withStatus(target, [&](Result<ClusterView> v) -> Result<void> {
+    if (v) view = std::move(*v);
+    return {};
+  });
+  return view;
 }
 
 void printMoves(const ClusterView& v, const std::string& done, const std::string& moves) {

@@ -96,6 +96,10 @@ struct ClusterView {
 int withClusterView(const Target& target,
                     const std::function<Result<void>(const ClusterView&)>& use);
 
+// For wording the message of a change that has succeeded. Empty if the MDS does not answer, because
+// the command must not fail any more: a script would repeat the change.
+ClusterView viewAfterChange(const Target& target);
+
 // Prints `done`, the message of a command that has changed where data belongs, followed by `moves`.
 // While rebalancing is paused, prints that in place of `moves`.
 void printMoves(const ClusterView& v, const std::string& done, const std::string& moves);

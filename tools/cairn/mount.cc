@@ -147,6 +147,12 @@ int serve(const client::MountOptions& options, Serving serving) {
       serving.keyFile);
 }
 
+bool isOwnNamespace(const char* path) {
+  struct stat named{}, own{};
+  return ::stat(path, &named) == 0 && ::stat("/proc/self/ns/mnt", &own) == 0 &&
+         named.st_dev == own.st_dev && named.st_ino == own.st_ino;
+}
+
 // Forks before any other setup, because an io_uring belongs to the thread that created it. Returns
 // in the parent when the filesystem is mounted.
 int serveInBackground(const client::MountOptions& options, Serving serving) {
@@ -307,19 +313,19 @@ int mountHelperMain(int argc, char** argv) {
       std::printf("%sCalled by mount(8) for `mount -t cairn`; see mount.cairn(8).\n", kUsage);
       return 0;
     }
-    if (w == "-N") {
-      std::fputs(
-          "mount.cairn: -N is not supported, because the serving process must live in the mount's "
-          "namespace; run: nsenter --target PID --mount --pid mount -t cairn ADDR DIR\n",
-          stderr);
-      return 2;
-    }
-    if (w == "-o" || w == "-t") {
+    if (w == "-o" || w == "-t" || w == "-N") {
       if (++i == argc) {
         std::fprintf(stderr, "mount.cairn: %s needs a value\n%s", w.c_str(), kUsage);
         return 2;
       }
       if (w == "-o") a.options.emplace_back(argv[i]);
+      if (w == "-N" && !isOwnNamespace(argv[i])) {
+        std::fputs(
+            "mount.cairn: -N names another namespace, but the serving process must live in the "
+            "mount's own; run: nsenter --target PID --mount --pid mount -t cairn ADDR DIR\n",
+            stderr);
+        return 2;
+      }
     } else if (w.size() > 1 && w[0] == '-') {
       if (size_t bad = w.find_first_not_of("sfnv", 1); bad != std::string::npos) {
         std::fprintf(stderr, "mount.cairn: -%c is not known\n%s", w[bad], kUsage);

@@ -49,8 +49,10 @@ int changeCluster(const Target& target, const FillMutation& fill, const std::str
 // Like changeCluster(), but `report` prints the outcome, from the state of the cluster afterwards.
 int changeAndReport(const Target& target, const FillMutation& fill,
                     const std::function<Result<void>(const ClusterView&)>& report) {
-  const int code = changeCluster(target, fill, "");
-  return code != 0 ? code : withClusterView(target, report);
+  if (const int code = changeCluster(target, fill, ""); code != 0) return code;
+  const auto reported = report(viewAfterChange(target));
+  if (!reported) printError(reported.error());
+  return reported ? 0 : 1;
 }
 
 std::string osdName(uint32_t id) {

@@ -238,7 +238,8 @@ int watchStatus(const ShowOptions& o) {
       }
       return {};
     });
-    if (code != 0 && first) return code;  // later, the MDS may only be restarting
+    // A person can wait out a restart of the MDS. A script relies on the exit code.
+    if (code != 0 && (first || !terminal || o.json)) return code;
     std::this_thread::sleep_for(1s);
   }
 }

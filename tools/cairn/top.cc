@@ -106,8 +106,8 @@ void printLoad(const ClusterView& v, const AllLooks& looks, size_t mostMounts) {
     std::cout << "and " << busiest.size() - mostMounts << " less busy ones\n";
 }
 
-// Without --count, repeats until interrupted on a terminal, and prints once elsewhere. After the
-// first sample, an error takes the place of one update. Returns the exit code of the last update.
+// Without --count, repeats until interrupted on a terminal, and prints once elsewhere. On a terminal,
+// an error after the first sample takes the place of one update.
 int top(const TopOptions& o) {
   const bool terminal = ::isatty(STDOUT_FILENO) == 1 && !o.json;
   const unsigned count = o.count != 0 ? o.count : terminal ? 0 : 1;
@@ -124,7 +124,8 @@ int top(const TopOptions& o) {
       std::cout << std::flush;
       return {};
     });
-    if (update == 0 ? code != 0 : update == count) return code;
+    if (code != 0 && (update == 0 || !terminal)) return code;
+    if (count != 0 && update == count) return code;
     std::this_thread::sleep_for(std::chrono::seconds(o.interval));
   }
 }

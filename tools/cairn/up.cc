@@ -395,12 +395,8 @@ Result<void> addRunning(Embedded& e, unsigned count, const Words& classes) {
     }
     Target cluster;
     cluster.data = e.directory;
-    const int code = withClusterView(cluster, [&](const ClusterView& v) -> Result<void> {
-      printMoves(v, name + " serves",
-                 "; its share of the data moves to it (cairn status --watch).");
-      return {};
-    });
-    if (code != 0) return fail(Errc::kCanceled);  // printed already
+    printMoves(viewAfterChange(cluster), name + " serves",
+               "; its share of the data moves to it (cairn status --watch).");
   }
   return {};
 }

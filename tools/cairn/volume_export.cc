@@ -165,10 +165,11 @@ Result<void> checkSocketFree(const Exported& e, const std::string& socket) {
   return {};
 }
 
-// A socket's path has at most 107 bytes, so a long name gives way to its checksum.
+// A socket's path has at most 107 bytes, and cairn-nbd first binds it with ".new" appended. So a
+// long name gives way to its checksum.
 std::string defaultSocket(const Exported& e) {
   const std::string path = e.base + "/run/nbd-" + e.name + ".sock";
-  if (path.size() < sizeof(sockaddr_un::sun_path)) return path;
+  if (path.size() + 4 < sizeof(sockaddr_un::sun_path)) return path;
   const Bytes name(reinterpret_cast<const uint8_t*>(e.name.data()), e.name.size());
   return e.base + "/run/" + std::to_string(crc32c(name)) + ".sock";
 }
