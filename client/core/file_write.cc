@@ -84,11 +84,9 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     co_return fail(Errc::kCanceled, "the calling process was killed");
   if (how.fromMapping) {
     // A mapping cannot extend the file, but the kernel's size may be stale.
-    const uint64_t end = kernel_.writesBack(size());
-    if (end <= offset) co_return Result<void>{};
-    data = data.slice(0, std::min<uint64_t>(data.size(), end - offset));
+    if (size() <= offset) co_return Result<void>{};
+    data = data.slice(0, std::min<uint64_t>(data.size(), size() - offset));
   }
-  if (how.pastPages && offset + data.size() > size()) kernel_.endMoves(size());
   if (roundDown(offset, kBlockSize) > roundUp(size(), kBlockSize)) holes_ = true;
   if (how.intoPages && offset != asked) {
     // O_APPEND was set by fcntl(2), and the kernel cached the bytes at its stale end of file.

@@ -38,19 +38,9 @@ class KernelFiles {
 
   // A cached page holds zeros after the end of the file. A write that bypasses the page cache does
   // not replace them, but moves the end. Readers would then see the zeros, and the write-back of a
-  // mapping would store them. So call takeCachedEnd() after such a write. If it has a result, drop
-  // the pages before replying.
-  struct CachedEnd {
-    uint64_t from = 0;  // drop the pages from this offset on
-    // Not 0 if a mapping stores into the file. A write-back zeroes its page past the kernel's size,
-    // which spoils even a fresh page. So raise the kernel's size to `size`, and drop again.
-    uint64_t size = 0;
-  };
-  virtual std::optional<CachedEnd> takeCachedEnd(InodeId ino) = 0;
-  // Call after the drops, even if there was nothing to drop. From the write (Writing::pastPages)
-  // until this call, the write-back of a mapping stops at the old end. The kernel's own limit is
-  // not enough: its size is too large if another client has truncated the file.
-  virtual void endMoved(InodeId ino) = 0;
+  // mapping would store them. So call takeCachedEnd() after such a write. If it returns an offset,
+  // drop the pages from that offset on before replying.
+  virtual std::optional<uint64_t> takeCachedEnd(InodeId ino) = 0;
   // After copy_file_range(2), the kernel discards each page that the target range touches, even a
   // dirty one. Returns true if that could lose stores of a mapping outside the range.
   [[nodiscard]] virtual bool copyLosesStores(InodeId ino, uint64_t from, uint64_t to) const = 0;

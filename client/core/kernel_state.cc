@@ -43,18 +43,6 @@ void KernelState::pagesUntrue(bool open) {
   if (core_.kernel.onDataChanged) core_.kernel.onDataChanged(ino_);
 }
 
-std::optional<KernelFiles::CachedEnd> KernelState::takeCachedEnd(uint64_t size) {
-  const auto end = std::exchange(cachedEnd_, std::nullopt);
-  if (wroteBack_ && oldEnd_ < size) return {{std::min(oldEnd_, end.value_or(size)), size}};
-  if (end) return {{*end}};
-  return std::nullopt;
-}
-
-uint64_t KernelState::writesBack(uint64_t size) {
-  wroteBack_ = true;
-  return std::min(size, oldEnd_);
-}
-
 uint64_t KernelState::forgetPages() {
   shown_ = 0;
   attrsKept_ = false;

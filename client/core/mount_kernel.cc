@@ -39,13 +39,9 @@ void MountKernel::sizeRaised(InodeId ino, SizeDoubt doubt) {
   if (auto file = table_.find(ino)) file->kernel().sizeRaised(doubt);
 }
 
-std::optional<KernelFiles::CachedEnd> MountKernel::takeCachedEnd(InodeId ino) {
+std::optional<uint64_t> MountKernel::takeCachedEnd(InodeId ino) {
   auto file = table_.find(ino);
-  return file ? file->kernel().takeCachedEnd(file->size()) : std::nullopt;
-}
-
-void MountKernel::endMoved(InodeId ino) {
-  if (auto file = table_.find(ino)) file->kernel().endMoved();
+  return file ? file->kernel().takeCachedEnd() : std::nullopt;
 }
 
 bool MountKernel::copyLosesStores(InodeId ino, uint64_t from, uint64_t to) const {

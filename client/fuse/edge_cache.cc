@@ -111,16 +111,8 @@ Task<void> FuseEdge::writeFailed(InodeId ino, OpenFile& file, uint32_t caller, u
 }
 
 Task<void> FuseEdge::dropCachedEnd(InodeId ino) {
-  if (const auto end = files_.takeCachedEnd(ino); end && mounted_) {
-    const PageDrops::Span span{roundDown(end->from, kBlockSize), UINT64_MAX};
-    co_await drops_.drop(ino, span);
-    if (end->size != 0) {
-      auto again = drops_.drop(ino, span);  // from here on, replies with the new size wait
-      co_await raiseSize(ino, end->size);
-      co_await std::move(again);
-    }
-  }
-  files_.endMoved(ino);
+  if (const auto end = files_.takeCachedEnd(ino); end && mounted_)
+    co_await drops_.drop(ino, {roundDown(*end, kBlockSize), UINT64_MAX});
 }
 
 // Asks the kernel to store the file's last byte from an unreadable address. The kernel raises the

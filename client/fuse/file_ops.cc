@@ -48,15 +48,17 @@ Task<Result<void>> replyWritten(fuse_req_t request, size_t size, Task<Result<voi
 
 // A write that bypasses the page cache.
 Task<Result<void>> writeDirectly(FuseEdge& edge, uint64_t unique, uint32_t caller, InodeId ino,
-                                 std::shared_ptr<OpenFile> file, uint64_t end,
+                                 std::shared_ptr<OpenFile> file, uint64_t end, bool append,
                                  Task<Result<void>> task) {
   file->failed.writes(caller);
   auto& givenUp = edge.onGivenUp[unique];
-  givenUp = [&edge, ino, file, caller, before = std::move(givenUp)] {
+  givenUp = [&edge, file, caller, before = std::move(givenUp)] {
     before();
-    edge.cache.files().endMoved(ino);  // other writes may extend the file from now on
     file->failed.killed(caller, edge.reactor.now());
   };
+  // The kernel's size is too large if another mount has truncated the file. So a dirty last page
+  // must be written back before the append, while the true size still cuts off its zeros.
+  if (append) co_await edge.dropCachedEnd(ino);
   auto written = co_await std::move(task);
   co_await edge.dropCachedEnd(ino);
   if (!written) co_await edge.writeFailed(ino, *file, caller, end);
@@ -126,19 +128,18 @@ void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t of
   const bool intoPages = !fromMapping && fillsPages(*info);
   const bool clearSuid =
       e.clearsSuid() || (!fromMapping && openFileOf(info).setId && !Asker(r).mayHave(CAP_FSETID));
-  auto direct = fromMapping || intoPages ? nullptr : e.find(info);
   const Writing how{.fromMapping = fromMapping,
                     .intoPages = intoPages,
-                    .pastPages = direct != nullptr,
                     .clearSuid = clearSuid,
                     .dropCapability = !fromMapping,
                     .flags = info->flags};
   const auto at = static_cast<uint64_t>(offset);
   openFileOf(info).closed = false;
   auto written = e.fs.write(handleOf(info), at, e.takeWritten(data, size), how);
-  if (direct)
+  if (auto file = e.find(info); !fromMapping && !intoPages && file)
     written = writeDirectly(e, e.taking(), static_cast<uint32_t>(fuse_req_ctx(r)->pid),
-                            InodeId(ino), std::move(direct), at + size, std::move(written));
+                            InodeId(ino), std::move(file), at + size, (info->flags & O_APPEND) != 0,
+                            std::move(written));
   e.run(r, "write", replyWritten(r, size, std::move(written)));
 }
 

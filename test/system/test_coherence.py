@@ -234,6 +234,21 @@ def beside_stores(a, b, _dice):
         check(data[24:] == b"appended" * ROUNDS if flags else data[:16] == b"source.." * 2, f"the {name} bytes are kept")
 
 
+def stores_after_cut(a, b, _dice):
+    """A mapping whose kernel has missed a truncation neither grows the file again nor zeroes an append."""
+    for tail in (b"", b"appended"):
+        write(f"{a}/log", b"x" * 4096)
+        fd, log = os.open(f"{a}/log", os.O_RDWR), os.open(f"{a}/log", os.O_WRONLY | os.O_APPEND)
+        with mmap.mmap(fd, 4096) as page:
+            os.truncate(f"{b}/log", 4)
+            page[:4] = b"head"
+            os.write(log, tail)
+            page.flush()
+        os.close(fd)
+        os.close(log)
+        check((data := read(f"{b}/log")) == b"head" + tail, f"the file holds {len(data)} bytes: {data[:16]}")
+
+
 def appended_later(a, b, dice):
     """O_APPEND that comes with fcntl(2), as from fdopen(3); a write with O_DIRECT that fails beyond the end that its kernel knows."""
     path = "appended later"
@@ -405,8 +420,8 @@ with Cluster("coherence") as c:
     sh([CAIRN, "mount", mds, second], timeout=60)
     try:
         say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
-        for part in (names, attributes, privileges, closed, opened, mapped, appended, beside_stores, appended_later, failed_at_the_end,
-                     exclusive, unlinked, inside, walked):
+        for part in (names, attributes, privileges, closed, opened, mapped, appended, beside_stores, stores_after_cut, appended_later,
+                     failed_at_the_end, exclusive, unlinked, inside, walked):
             say(part.__doc__.splitlines()[0] if part.__doc__ else part.__name__)
             os.mkdir(f"{c.mount}/{part.__name__}")
             part(f"{c.mount}/{part.__name__}", f"{second}/{part.__name__}", random.Random(f"{SEED} {part.__name__}"))

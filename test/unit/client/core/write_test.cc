@@ -80,10 +80,9 @@ TEST_CASE("write: bytes of a mapping stay where they are in a file that is open 
   CHECK(c.stored("f") == "some TEXT");
 }
 
-TEST_CASE("write: a mapping neither extends a file nor overwrites an append under way") {
+TEST_CASE("write: a mapping does not extend a file") {
   FakeCluster c;
   auto h = c.create("f", O_RDWR | O_APPEND);
-  const InodeId ino = c.run(c.fs->lookup(kRootInode, "f"))->ino;
   const auto writeBack = [&](uint64_t at, const std::string& page) {
     REQUIRE(c.run(c.fs->write(h, at, c.bytes(page), {.fromMapping = true})));
     REQUIRE(c.run(c.fs->fsync(h)));
@@ -92,10 +91,6 @@ TEST_CASE("write: a mapping neither extends a file nor overwrites an append unde
   REQUIRE(c.write(h, 0, "old"));
   CHECK(writeBack(0, "OLD.....") == "OLD");
   CHECK(writeBack(4096, "....") == "OLD");
-  REQUIRE(c.run(c.fs->write(h, 0, c.bytes("new"), {.pastPages = true})));
-  CHECK(writeBack(0, "Old.....") == "Oldnew");
-  c.kernelFiles().endMoved(ino);
-  CHECK(writeBack(0, "OldNEW..") == "OldNEW");
 }
 
 TEST_CASE("write: synchronous appends at once do not overwrite each other") {
