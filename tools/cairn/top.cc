@@ -106,8 +106,8 @@ void printLoad(const ClusterView& v, const AllLooks& looks, size_t mostMounts) {
     std::cout << "and " << busiest.size() - mostMounts << " less busy ones\n";
 }
 
-// Without --count, repeats until interrupted on a terminal, and prints once elsewhere. On a terminal,
-// an error after the first sample takes the place of one update.
+// Without --count, repeats until interrupted on a terminal, and prints once elsewhere. On a
+// terminal, an error after the first sample takes the place of one update.
 int top(const TopOptions& o) {
   const bool terminal = ::isatty(STDOUT_FILENO) == 1 && !o.json;
   const unsigned count = o.count != 0 ? o.count : terminal ? 0 : 1;
