@@ -70,4 +70,18 @@ std::pair<ChunkId, BlockSet> Backlog::takeFirst() {
   return {first.key(), std::move(first.mapped())};
 }
 
+std::optional<BlockSet> Backlog::take(ChunkId chunk) {
+  auto entry = chunks_.extract(chunk);
+  if (!entry) return std::nullopt;
+  count(entry.mapped(), -1);
+  return std::move(entry.mapped());
+}
+
+std::vector<ChunkId> Backlog::ids() const {
+  std::vector<ChunkId> ids;
+  ids.reserve(chunks_.size());
+  for (const auto& [chunk, blocks] : chunks_) ids.push_back(chunk);
+  return ids;
+}
+
 }  // namespace cairn::osd

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "common/base/ids.h"
@@ -47,11 +48,13 @@ class Backlog {
   void insert(ChunkId chunk, const BlockSet& blocks);
   void insert(const Backlog& more);
   std::pair<ChunkId, BlockSet> takeFirst();  // requires: not empty
+  std::optional<BlockSet> take(ChunkId chunk);
   void clear() { *this = {}; }
 
   [[nodiscard]] bool empty() const { return chunks_.empty(); }
   [[nodiscard]] bool contains(ChunkId chunk) const { return chunks_.contains(chunk); }
   [[nodiscard]] size_t size() const { return chunks_.size(); }
+  [[nodiscard]] std::vector<ChunkId> ids() const;
   // The number of chunks to compare completely.
   [[nodiscard]] size_t wholeChunks() const { return wholeChunks_; }
   // The total number of blocks to compare in the chunks that are compared only in part.

@@ -75,6 +75,7 @@ struct Joiner {
   bool announced = false;
   TimePoint failedAt{};       // when its recovery last failed
   bool waitsForRoom = false;  // it has refused the data of a move (Recovery::checkRoom)
+  TimePoint nextRemovals{};   // while it waits for room: when it next gets the removals it missed
   bool over = false;          // set once the joiner leaves or is in sync, or the primaryship ends
 
   [[nodiscard]] bool lacks(ChunkId chunk) const {

@@ -16,6 +16,7 @@ constexpr size_t kChunksPerJoiner = 4;
 constexpr Duration kPause = 200ms;  // after a failure
 constexpr Duration kProbe = 1s;
 constexpr Duration kTidyEvery = 2s;
+constexpr Duration kRemovalsEvery = 30s;  // for a joiner that waits for room
 constexpr Duration kLeftFor = 10s;
 constexpr Duration kStagedFor = 4s;
 constexpr size_t kStagedAtOnce = 1024;
@@ -118,13 +119,7 @@ Task<Result<void>> Recovery::attempt(const GroupRef& group, const JoinerRef& joi
     CO_TRY(co_await list(group, joiner));
   else if (!joiner->following)
     group->follow(*joiner);
-  if (joiner->waitsForRoom) {
-    // Ask with an empty mutation, so that no data is read in vain.
-    Mutation none;
-    none.kind = Mutation::Kind::kNone;
-    CO_TRY(co_await replicator_.send(group, joiner->id, joiner->shard, none, {}, {}));
-    joiner->waitsForRoom = false;
-  }
+  if (joiner->waitsForRoom) CO_TRY(co_await askForRoom(group, joiner));
   std::vector<Task<Result<void>>> workers;
   for (size_t i = 0; i < kChunksPerJoiner; ++i) workers.push_back(work(group, joiner));
   for (auto& done : co_await whenAll(env_.reactor, std::move(workers))) CO_TRY(done);
@@ -251,24 +246,31 @@ Task<Result<void>> Recovery::forgotten(const GroupRef& group, Joiner& joiner, Ch
 }
 
 Task<Result<void>> Recovery::work(GroupRef group, JoinerRef joiner) {
-  PoolKind& kind = groups_.kind(group->id);
   while (!stopped_ && !joiner->over && joiner->following && !joiner->behind.empty()) {
-    const auto [chunk, blocks] = joiner->behind.takeFirst();
-    const auto working = joiner->working.insert(chunk);
-    Result<uint64_t> done = fail(Errc::kBadMessage, "its answer is not readable");
-    try {
-      done = co_await sharer_.bring(group, *joiner, chunk, blocks, [&](BlockSet rest) {
-        return kind.bringUp(group, chunk, {joiner->id, joiner->shard}, std::move(rest));
-      });
-    } catch (const kj::Exception&) {  // `done` already holds the error
-    }
-    joiner->working.erase(working);
-    if (!done) {
-      joiner->behind.insert(chunk, blocks);
-      co_return fail(done.error());
-    }
-    bytesDone_ += *done;
+    auto [chunk, blocks] = joiner->behind.takeFirst();
+    CO_TRY(co_await bring(group, joiner, chunk, std::move(blocks)));
   }
+  co_return Result<void>{};
+}
+
+// Recovers an entry that was taken from the backlog. Puts the entry back on failure.
+Task<Result<void>> Recovery::bring(const GroupRef& group, const JoinerRef& joiner, ChunkId chunk,
+                                   BlockSet blocks) {
+  PoolKind& kind = groups_.kind(group->id);
+  const auto working = joiner->working.insert(chunk);
+  Result<uint64_t> done = fail(Errc::kBadMessage, "its answer is not readable");
+  try {
+    done = co_await sharer_.bring(group, *joiner, chunk, blocks, [&](BlockSet rest) {
+      return kind.bringUp(group, chunk, {joiner->id, joiner->shard}, std::move(rest));
+    });
+  } catch (const kj::Exception&) {  // `done` already holds the error
+  }
+  joiner->working.erase(working);
+  if (!done) {
+    joiner->behind.insert(chunk, blocks);
+    co_return fail(done.error());
+  }
+  bytesDone_ += *done;
   co_return Result<void>{};
 }
 
@@ -289,6 +291,33 @@ RecoveryProgress Recovery::progress() {
 }
 
 // ---- Room for moves ----
+
+Task<Result<void>> Recovery::askForRoom(const GroupRef& group, const JoinerRef& joiner) {
+  if (env_.reactor.now() >= joiner->nextRemovals) {
+    joiner->nextRemovals = env_.reactor.now() + kRemovalsEvery;
+    CO_TRY(co_await passRemovals(group, joiner));
+  }
+  // Ask with an empty mutation, so that no data is read in vain.
+  Mutation none;
+  none.kind = Mutation::Kind::kNone;
+  CO_TRY(co_await replicator_.send(group, joiner->id, joiner->shard, none, {}, {}));
+  joiner->waitsForRoom = false;
+  co_return Result<void>{};
+}
+
+// Recovers only the chunks that were removed. That takes no room, and may free enough of it.
+Task<Result<void>> Recovery::passRemovals(const GroupRef& group, const JoinerRef& joiner) {
+  for (ChunkId chunk : joiner->behind.ids()) {
+    co_await yield(env_.reactor);
+    if (stopped_ || joiner->over || group->over) break;
+    const auto exists = co_await groups_.kind(group->id).exists(group, chunk);
+    CO_TRY(exists);
+    if (*exists || joiner->over || group->over) continue;
+    if (auto blocks = joiner->behind.take(chunk))
+      CO_TRY(co_await bring(group, joiner, chunk, std::move(*blocks)));
+  }
+  co_return Result<void>{};
+}
 
 Result<void> Recovery::checkRoom(GroupId group, const Mutation& mutation) const {
   if (!mutation.takesRoom() && mutation.kind != Mutation::Kind::kNone) return {};
@@ -314,10 +343,15 @@ bool Recovery::isMovingHere(GroupId group) const {
          map_.spare(group.pool, group.pg) == MapState::kWhole;
 }
 
+// A group whose primary is down cannot move, and must not hold up the others.
 bool Recovery::isFirstMove(GroupId group) const {
   for (const auto& [id, pool] : map_.map()->pools)
-    for (uint32_t i = 0; i < pool.pgs.size(); ++i)
-      if (const GroupId other{id, PgIndex{i}}; isMovingHere(other)) return other == group;
+    for (uint32_t i = 0; i < pool.pgs.size(); ++i) {
+      const GroupId other{id, PgIndex{i}};
+      if (!isMovingHere(other) || pool.pgs[i].osds.empty()) continue;
+      const OsdEntry* primary = map_.map()->osd(pool.pgs[i].osds.front());
+      if (primary != nullptr && primary->up) return other == group;
+    }
   return false;
 }
 

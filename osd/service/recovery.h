@@ -83,6 +83,10 @@ class Recovery {
   Task<Result<void>> forgotten(const GroupRef& group, Joiner& joiner, ChunkVersion known,
                                std::vector<Changed>& has);
   Task<Result<void>> work(GroupRef group, JoinerRef joiner);
+  Task<Result<void>> bring(const GroupRef& group, const JoinerRef& joiner, ChunkId chunk,
+                           BlockSet blocks);
+  Task<Result<void>> askForRoom(const GroupRef& group, const JoinerRef& joiner);
+  Task<Result<void>> passRemovals(const GroupRef& group, const JoinerRef& joiner);
   [[nodiscard]] bool isMovingHere(GroupId group) const;
   [[nodiscard]] bool isFirstMove(GroupId group) const;
   Task<void> tidyOnce();

@@ -126,13 +126,15 @@ GroupRef Scrubber::next(Due& what) {
     const bool settled =
         std::ranges::all_of(group->joiners, [](const auto& j) { return j.second->waitsForRoom; });
     if (!group->committable || !settled) continue;
-    // A group whose scrub fails must not block the others.
-    if (auto at = failed_.find(id);
-        at != failed_.end() && env_.reactor.now() - at->second < kAfterFailure)
-      continue;
-    const auto its = due(id);
-    if (!its || (first && std::pair(its->since, its->last) >= std::pair(what.since, what.last)))
-      continue;
+    auto its = due(id);
+    if (!its) continue;
+    // A group whose scrub fails must not block the others, so it counts as due since its failure.
+    if (auto at = failed_.find(id); at != failed_.end()) {
+      const Duration ago = env_.reactor.now() - at->second;
+      if (ago < kAfterFailure) continue;
+      its->since = std::max(its->since, now() - ago.count());
+    }
+    if (first && std::pair(its->since, its->last) >= std::pair(what.since, what.last)) continue;
     what = *its;
     first = group;
   }

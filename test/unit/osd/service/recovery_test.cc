@@ -460,6 +460,22 @@ TEST_CASE("a move leaves the last room of an OSD to clients") {
   CHECK(c.disk(3).content(ChunkId{43}, 0, kB) == bytesOf(kB, 2));
 }
 
+TEST_CASE("a joiner that waits for room gets the removals that it has missed") {
+  TestCluster c(3);
+  startMove(c, 100 * kMiB);
+  c.run(1100ms);  // between two retries of the recovery, each of which makes the joiner follow
+  c.disk(3).chunks[kChunk] = c.disk(1).chunks[kChunk];  // as if it had arrived in time
+  REQUIRE(c.writeUntilDone(43, 0, bytesOf(kB, 2)));     // refused, so the joiner stops following
+  OutMessage m = c.request();
+  m.body<schema::OsdRequest>().initRemove().initChunks(1).set(0, 42);
+  REQUIRE(c.ask(1, std::move(m), schema::Hello::Role::MDS));
+  c.run(1s);
+  REQUIRE(c.disk(3).blocks() == 8);
+  c.run(30s);
+  CHECK(c.disk(3).blocks() == 0);
+  CHECK(c.group().joining == std::vector{OsdId{3}});
+}
+
 TEST_CASE("a nearly full OSD takes one moving group at a time") {
   TestCluster c(3);
   // A pool with a smaller id, whose group also moves to osd.3, and never arrives.
@@ -469,10 +485,17 @@ TEST_CASE("a nearly full OSD takes one moving group at a time") {
   other.pgs[0].osds = {OsdId{9}};
   other.pgs[0].joining = {OsdId{3}};
   c.mds.map.pools[other.id] = other;
+  OsdEntry& source = c.mds.map.osds[OsdId{9}] = c.mds.map.osds[OsdId{1}];
+  source.id = OsdId{9};
   startMove(c, 200 * kMiB);
   c.run(5s);
   CHECK(c.disk(3).blocks() == 0);
-  c.mds.map.pools.erase(other.id);
+  SUBCASE("the first move is over") {
+    c.mds.map.pools.erase(other.id);
+  }
+  SUBCASE("the source of the first move goes down") {
+    c.mds.map.osds[OsdId{9}].up = false;
+  }
   c.mds.newEpoch();
   REQUIRE(c.waitForCopies(2));
   CHECK(c.disk(3).blocks() == 8);
