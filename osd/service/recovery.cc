@@ -294,8 +294,9 @@ RecoveryProgress Recovery::progress() {
 
 Task<Result<void>> Recovery::askForRoom(const GroupRef& group, const JoinerRef& joiner) {
   if (env_.reactor.now() >= joiner->nextRemovals) {
+    const auto passed = co_await passRemovals(group, joiner);
     joiner->nextRemovals = env_.reactor.now() + kRemovalsEvery;
-    CO_TRY(co_await passRemovals(group, joiner));
+    CO_TRY(passed);
   }
   // Ask with an empty mutation, so that no data is read in vain.
   Mutation none;
@@ -310,6 +311,8 @@ Task<Result<void>> Recovery::passRemovals(const GroupRef& group, const JoinerRef
   for (ChunkId chunk : joiner->behind.ids()) {
     co_await yield(env_.reactor);
     if (stopped_ || joiner->over || group->over) break;
+    // A group that has lost a member needs the joiner at once, and may take its last room.
+    if (map_.spare(group->id.pool, group->id.pg) != MapState::kWhole) break;
     const auto exists = co_await groups_.kind(group->id).exists(group, chunk);
     CO_TRY(exists);
     if (*exists || joiner->over || group->over) continue;

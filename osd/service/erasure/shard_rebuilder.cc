@@ -54,6 +54,11 @@ Task<Result<ShardRebuilder::Survey>> ShardRebuilder::survey(GroupRef group, Chun
 }
 
 Task<Result<bool>> ShardRebuilder::exists(GroupRef group, ChunkId chunk) {
+  if (group->over || groups_.lists(group->id) == nullptr) co_return fail(ended());
+  // A survey costs a read on every member, and most chunks have a shard here.
+  auto own = co_await first(group, chunk, map_.self());
+  CO_TRY(own);
+  if (own->exists) co_return true;
   auto known = co_await survey(group, chunk, {});
   CO_TRY(known);
   co_return known->exists;

@@ -134,6 +134,7 @@ Task<Result<void>> StripeWriter::settle(Op& op, const std::vector<Result<void>>&
       good.push_back(party);
       continue;
     }
+    if (party.id == map_.self()) co_return fail(results[i].error());
     auto joiner = op.group->joiners.find(party.id);
     if (joiner == op.group->joiners.end() || joiner->second->announced) {
       env_.log.warning("a member lacks a change and is removed from the group",
@@ -142,7 +143,6 @@ Task<Result<void>> StripeWriter::settle(Op& op, const std::vector<Result<void>>&
                         {"reason", results[i].error().text()}});
       out.push_back(party.id);
     }
-    if (party.id == map_.self()) co_return fail(results[i].error());
     if (joiner == op.group->joiners.end()) continue;
     // It follows again when its recovery is retried.
     joiner->second->following = false;
