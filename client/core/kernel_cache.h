@@ -38,8 +38,8 @@ class KernelFiles {
 
   // A cached page holds zeros after the end of the file. A write that bypasses the page cache does
   // not replace them, but moves the end. Readers would then see the zeros, and the write-back of a
-  // mapping would store them. So call takeCachedEnd() after such a write. If it returns an offset,
-  // drop the pages from that offset on before replying.
+  // mapping would store them. So call takeCachedEnd() after such a write, and also before an
+  // append. If it returns an offset, drop the pages from that offset on before continuing.
   virtual std::optional<uint64_t> takeCachedEnd(InodeId ino) = 0;
   // After copy_file_range(2), the kernel discards each page that the target range touches, even a
   // dirty one. Returns true if that could lose stores of a mapping outside the range.

@@ -208,8 +208,9 @@ class FuseEdge {
   // and `end` is the offset at which the write would have ended. Send the write's error reply only
   // after writeFailed() completes.
   Task<void> writeFailed(InodeId ino, OpenFile& file, uint32_t caller, uint64_t end);
-  // Await this between a direct write and its reply; see KernelFiles::takeCachedEnd().
-  Task<void> dropCachedEnd(InodeId ino);
+  // Drops the pages that KernelFiles::takeCachedEnd() names, and returns that offset. A drop skips
+  // locked pages. To repeat an earlier drop as well, pass its result as `again`.
+  Task<std::optional<uint64_t>> dropCachedEnd(InodeId ino, std::optional<uint64_t> again = {});
   // Adds one to the kernel's lookup count of the inode.
   void entryGiven(uint64_t ino) { ++known_[InodeId(ino)]; }
   // Subtracts `count` from the kernel's lookup count of the inode.

@@ -110,9 +110,11 @@ Task<void> FuseEdge::writeFailed(InodeId ino, OpenFile& file, uint32_t caller, u
   file.failed.failed(caller, size, end, reactor.now());
 }
 
-Task<void> FuseEdge::dropCachedEnd(InodeId ino) {
-  if (const auto end = files_.takeCachedEnd(ino); end && mounted_)
-    co_await drops_.drop(ino, {roundDown(*end, kBlockSize), UINT64_MAX});
+Task<std::optional<uint64_t>> FuseEdge::dropCachedEnd(InodeId ino, std::optional<uint64_t> again) {
+  std::optional<uint64_t> end = files_.takeCachedEnd(ino);
+  if (again) end = std::min(*again, end.value_or(*again));
+  if (end && mounted_) co_await drops_.drop(ino, {roundDown(*end, kBlockSize), UINT64_MAX});
+  co_return end;
 }
 
 // Asks the kernel to store the file's last byte from an unreadable address. The kernel raises the

@@ -58,9 +58,10 @@ Task<Result<void>> writeDirectly(FuseEdge& edge, uint64_t unique, uint32_t calle
   };
   // The kernel's size is too large if another mount has truncated the file. So a dirty last page
   // must be written back before the append, while the true size still cuts off its zeros.
-  if (append) co_await edge.dropCachedEnd(ino);
+  std::optional<uint64_t> dropped;
+  if (append) dropped = co_await edge.dropCachedEnd(ino);
   auto written = co_await std::move(task);
-  co_await edge.dropCachedEnd(ino);
+  (void)co_await edge.dropCachedEnd(ino, dropped);
   if (!written) co_await edge.writeFailed(ino, *file, caller, end);
   co_return written;
 }

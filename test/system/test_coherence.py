@@ -209,7 +209,7 @@ def appended(a, b, dice):
 
 
 def beside_stores(a, b, _dice):
-    """Appends and copies into a page lose nothing, while a mapping stores into it and the other mount reads it."""
+    """A mapping loses no store while its page is appended or copied to, and the other mount reads it."""
     for name, flags in (("appended", os.O_APPEND), ("copied", 0)):
         write(f"{a}/{name}", b"source.." + bytes(16))
         fd, source = os.open(f"{a}/{name}", os.O_RDWR | flags), os.open(f"{a}/{name}", os.O_RDWR)
@@ -228,10 +228,16 @@ def beside_stores(a, b, _dice):
                 told[0] = 1
                 os.waitpid(counter, 0)
             check(not told[1], f"{name}: every store is kept")
+            if flags:  # a concurrent write-back may zero an append (cairn-posix(7)), a later one may not
+                page[16] = 0
+                os.write(fd, b"the last")
+                page[16] = 1
+                page.flush()
         os.close(fd)
         os.close(source)
         data = read(f"{b}/{name}")
-        check(data[24:] == b"appended" * ROUNDS if flags else data[:16] == b"source.." * 2, f"the {name} bytes are kept")
+        kept = data[24 + 8 * ROUNDS:] == b"the last" if flags else data[:16] == b"source.." * 2
+        check(kept, f"the {name} bytes are kept")
 
 
 def stores_after_cut(a, b, _dice):
