@@ -221,7 +221,9 @@ void printMoves(const ClusterView& v, const std::string& done, const std::string
   constexpr const char* kPaused =
       ", but rebalancing is paused: data moves only to replace missing copies and shards; continue "
       "with: cairn osd rebalance resume";
-  std::cout << printable(done + (v.map.rebalancePaused ? kPaused : moves)) << std::endl;
+  std::string line = done;
+  if (!v.map.osds.empty()) line += v.map.rebalancePaused ? kPaused : moves;
+  std::cout << printable(line) << std::endl;
 }
 
 void printTable(const std::vector<std::vector<std::string>>& rows) {

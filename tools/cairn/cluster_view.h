@@ -101,7 +101,8 @@ int withClusterView(const Target& target,
 ClusterView viewAfterChange(const Target& target);
 
 // Prints `done`, the message of a command that has changed where data belongs, followed by `moves`.
-// While rebalancing is paused, prints that in place of `moves`.
+// While rebalancing is paused, prints that in place of `moves`. With an empty view, prints only
+// `done`.
 void printMoves(const ClusterView& v, const std::string& done, const std::string& moves);
 
 // Prints left-aligned columns. The first row is the heading.

@@ -231,7 +231,10 @@ int removeOsd(const OsdOptions& o) {
 Result<void> printPoolSet(const ClusterView& v, const std::string& name,
                           std::optional<schema::FailureDomain> domain) {
   const Pool* pool = v.map.poolByName(name);
-  if (domain && pool != nullptr && pool->failureDomain != *domain)
+  if (domain && pool == nullptr)
+    return fail(Errc::kUnavailable, "cannot confirm the failure domain of pool " + name +
+                                        ": check it with `cairn pool ls`, or run this again");
+  if (domain && pool->failureDomain != *domain)
     return fail(Errc::kNotSupported,
                 "the metadata server is too old to change the failure domain of pool " + name +
                     ", and has applied only the other settings: upgrade it, then run this again");
