@@ -11,10 +11,12 @@
 #include <filesystem>
 #include <thread>
 
+#include "client/core/filesystem.h"
 #include "client/fuse/mount.h"
 #include "client/fuse/mount_table.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
+#include "common/daemon/daemon.h"
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
@@ -232,6 +234,23 @@ Result<void> startMds(const Embedded& e) {
       kStartSec);
 }
 
+// The MDS gives the root directory of a new filesystem to root, so another user could not write.
+Task<Result<void>> takeRootDirectory(Env& env, Endpoint mds) {
+  client::Options options;
+  options.mds = {std::move(mds)};
+  auto fs = co_await client::Filesystem::mount(env, std::move(options),
+                                               {"cairn up", Daemon::hostName(), Daemon::pid()});
+  CO_TRY(fs);
+  client::AttrChange change;
+  change.caller = client::ownCaller();
+  change.uid = change.caller.uid;
+  change.gid = change.caller.gid;
+  auto changed = co_await (*fs)->setattr(kRootInode, std::move(change));
+  auto ended = co_await (*fs)->unmount();
+  CO_TRY(changed);
+  co_return ended;
+}
+
 Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o) {
   std::string name = "osd" + std::to_string(o.number);
   DaemonProcess process(e, name);
@@ -433,6 +452,11 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
     TRY(makeKey(e, fresh, o.secure));
     TRY(e.save());
     TRY(startMds(e));
+    const auto takeRoot = [&](Env& env, UringReactor&) {
+      return takeRootDirectory(env, e.mdsEndpoint());
+    };
+    if (fresh && ::geteuid() != 0 && runInWorld(takeRoot, e.keyFile()) != 0)
+      return fail(Errc::kUnavailable, "no cluster was made; run this again");
     if (e.cluster.empty()) {
       e.cluster = e.storedCluster();
       TRY(e.save());

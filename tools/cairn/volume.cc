@@ -73,11 +73,20 @@ Task<Result<InodeId>> findDirectory(Filesystem& fs) {
   co_return found->ino;
 }
 
+// New files get the owner of their directory. So the volumes of a user's own cluster belong to that
+// user, and those of a shared cluster stay with root.
+Task<Result<client::Maker>> makerIn(Filesystem& fs, InodeId directory) {
+  auto attr = co_await fs.getattr(directory);
+  CO_TRY(attr);
+  co_return client::Maker{.uid = attr->uid, .gid = attr->gid, .caller = client::ownCaller()};
+}
+
 Task<Result<InodeId>> makeDirectory(Filesystem& fs) {
   auto found = co_await findDirectory(fs);
   if (found || found.error().code != Errc::kNotFound) co_return found;
-  auto made =
-      co_await fs.mkdir(kRootInode, std::string(kDirectory), 0700, {.caller = client::ownCaller()});
+  auto maker = co_await makerIn(fs, kRootInode);
+  CO_TRY(maker);
+  auto made = co_await fs.mkdir(kRootInode, std::string(kDirectory), 0700, *maker);
   if (made) co_return made->ino;
   if (made.error().code != Errc::kExists) co_return fail(made.error());
   co_return co_await findDirectory(fs);  // another command created it first
@@ -140,7 +149,9 @@ Task<Result<void>> create(Session s, const VolumeCommand& o) {
   CO_TRY(size);
   auto directory = co_await makeDirectory(s.fs);
   CO_TRY(directory);
-  auto file = co_await s.fs.tmpfile(*directory, 0600, {.caller = client::ownCaller()}, O_WRONLY);
+  auto maker = co_await makerIn(s.fs, *directory);
+  CO_TRY(maker);
+  auto file = co_await s.fs.tmpfile(*directory, 0600, *maker, O_WRONLY);
   CO_TRY(file);
   auto done = co_await shape(s, o, *size, *directory, *file);
   co_await s.fs.release(file->handle);
