@@ -4,10 +4,10 @@ project('cairn', 'cpp',
   meson_version: '>=1.0',
   default_options: [
     'buildtype=release',
-    # Eight sources make one translation unit: a whole build takes two thirds of the time. It is the default,
-    # so that what users and packages build is what tools/check has built.
+    # 32 sources make one translation unit, so headers and templates are compiled once for all of them.
+    # It is the default, so that users and packages build what tools/check has built.
     'unity=on',
-    'unity_size=8',
+    'unity_size=32',
     'b_ndebug=false',
     'warning_level=3',
     'werror=true',

@@ -8,7 +8,7 @@ namespace cairn::client {
 
 namespace {
 // Starts again while data moves on a slow link (RpcClient::Options::waitsForSlowLink).
-constexpr Duration kAttemptTimeout = 10s;
+constexpr Duration kOsdAttemptTimeout = 10s;
 // Repeated damage is not a random transmission error.
 constexpr int kMaxDamaged = 5;
 
@@ -110,7 +110,7 @@ Task<Result<void>> ChunkIo::ask(SessionId session, ChunkAddr at, Fill fill,
       co_return fail(Errc::kStale, "the chunk's pool was removed");
     if (emptied(*map, at) > began)
       co_return fail(Errc::kStale, "the data of the chunk's placement group was declared lost");
-    auto reply = co_await attempt(*map, at, fill, payload, retry.limit(kAttemptTimeout));
+    auto reply = co_await attempt(*map, at, fill, payload, retry.limit(kOsdAttemptTimeout));
     Error why;
     if (reply) {
       auto taken = decode(*reply, [&](const InMessage& answer) {

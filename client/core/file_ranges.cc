@@ -6,7 +6,7 @@
 namespace cairn::client {
 
 namespace {
-constexpr size_t kMaxRanges = 1024;
+constexpr size_t kMaxDataRanges = 1024;
 
 uint32_t indexOf(uint64_t offset) {
   return static_cast<uint32_t>(offset / kChunkSize);
@@ -69,7 +69,7 @@ Task<Result<Filesystem::DataRanges>> File::rangesHeld(uint64_t from, uint64_t to
   const uint32_t chunks = indexOf(roundUp(to, kChunkSize));
   uint64_t at = from;
   int tries = 0;
-  while (at < to && out.data.size() < kMaxRanges) {
+  while (at < to && out.data.size() < kMaxDataRanges) {
     if (core_.stop.isSet()) co_return fail(Errc::kCanceled, "unmounting");
     auto index = co_await chunks_.firstFrom(indexOf(at), chunks);
     CO_TRY(index);

@@ -28,9 +28,6 @@ constexpr size_t kMaxReleases = 1024;
 // The minimum time between two scans for data buffered for a nearly full pool.
 constexpr Duration kPushOutPause = 100ms;
 
-bool writable(int flags) {
-  return (flags & O_ACCMODE) != O_RDONLY;
-}
 // Whether the flags allow writable mappings.
 bool mappable(int flags) {
   return (flags & O_ACCMODE) == O_RDWR;

@@ -3,6 +3,8 @@
 // outlives the table. Before destruction, call stop() and let flushAging() and sendReleases() end.
 #pragma once
 
+#include <fcntl.h>
+
 #include <list>
 #include <map>
 #include <set>
@@ -11,6 +13,11 @@
 #include "client/core/file.h"
 
 namespace cairn::client {
+
+// True if a file that is opened with these open(2) flags can be written.
+inline bool writable(int flags) {
+  return (flags & O_ACCMODE) != O_RDONLY;
+}
 
 class FileTable {
  public:

@@ -26,10 +26,6 @@ MakeRequest openFile(InodeId parent, std::string name, uint32_t mode, const Make
           .unnamed = false,
           .caller = maker.caller};
 }
-
-bool writable(int flags) {
-  return (flags & O_ACCMODE) != O_RDONLY;
-}
 }  // namespace
 
 Task<Result<Filesystem::Opened>> Mount::open(InodeId ino, int flags, bool clearSuid,

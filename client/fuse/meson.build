@@ -3,6 +3,5 @@ client_fuse_lib = static_library('cairn_client_fuse',
     'edge.cc', 'edge_cache.cc', 'errno_map.cc', 'file_ops.cc', 'kernel_names.cc', 'lock_ops.cc', 'mount.cc',
     'mount_options.cc', 'mount_table.cc', 'namespace_ops.cc', 'newer_ops.cc', 'page_drops.cc', 'privileges.cc',
     'processes.cc', 'thread_state.cc', 'under_way.cc'),
-  include_directories: root_inc, dependencies: [dep_client, dep_fuse],
-  override_options: ['unity_size=100'])
+  include_directories: root_inc, dependencies: [dep_client, dep_fuse])
 dep_client_fuse = declare_dependency(link_with: client_fuse_lib, dependencies: [dep_client, dep_fuse])

@@ -5,10 +5,10 @@
 namespace cairn::mds {
 namespace {
 
-constexpr size_t kBatch = 256;
-constexpr uint32_t kChunksAtOnce = 1024;  // of one purge command
+constexpr size_t kOrphansAtOnce = 256;
+constexpr uint32_t kChunksPerPurge = 1024;
 // Delay between passes, so that one pass handles many removals.
-constexpr Duration kPause = 50ms;
+constexpr Duration kPurgePause = 50ms;
 
 }  // namespace
 
@@ -28,7 +28,7 @@ void OrphanKeeper::stop() {
 Task<void> OrphanKeeper::run() {
   while (!stopped_.isSet()) {
     co_await work_.wait();
-    if (co_await stopped_.waitFor(kPause)) break;
+    if (co_await stopped_.waitFor(kPurgePause)) break;
     work_.reset();
     passing_ = true;
     co_await pass();
@@ -39,7 +39,7 @@ Task<void> OrphanKeeper::run() {
 Task<void> OrphanKeeper::pass() {
   InodeId after;
   while (!stopped_.isSet()) {
-    auto batch = state_.orphans(after, kBatch);
+    auto batch = state_.orphans(after, kOrphansAtOnce);
     if (!batch || batch->empty()) break;
     after = batch->back().ino;
     for (const Orphan& orphan : *batch) {
@@ -76,7 +76,7 @@ Task<Result<void>> OrphanKeeper::purge(InodeId ino) {
     Draft draft;
     auto p = draft.mutation().initPurge();
     p.setIno(ino.value);
-    p.setLimit(kChunksAtOnce);
+    p.setLimit(kChunksPerPurge);
     auto done = co_await proposer_.propose(std::move(draft));
     if (done) continue;
     if (done.error().code == Errc::kCanceled || done.error().retryable())

@@ -12,7 +12,7 @@ using timeseries::Database;
 using timeseries::dayOf;
 using timeseries::kDayMs;
 using timeseries::kHourMs;
-using Content = SeriesView::Content;
+using Samples = SeriesView::Content;
 
 constexpr int64_t kMidnightMs = kWorldWallStart / 1'000'000;
 constexpr size_t kSeriesWriters = 3;
@@ -42,7 +42,7 @@ Task<Result<void>> removeDay(Database& database, std::string name, timeseries::D
 struct SeriesWriter {
   size_t number;
   uint64_t seed;
-  Content own = {}, shared = {};
+  Samples own = {}, shared = {};
   uint64_t steps = 0;
   bool running = false;
 
@@ -66,7 +66,7 @@ struct SeriesWriter {
     } else if (random.chance(1, 12)) {
       CO_TRY(co_await database.compact());
     } else {
-      Content fresh;
+      Samples fresh;
       fresh[seriesNamed(metric, random.below(4))][someTime()] = static_cast<double>(steps);
       auto& samples = fresh[seriesNamed("shared", steps / 8 + random.below(2))];
       for (int i = 0; i < 14; ++i)
@@ -90,7 +90,7 @@ struct SeriesWriter {
   }
 };
 
-void checkSeriesFiles(SeriesView& view, size_t mount, const Content& model) {
+void checkSeriesFiles(SeriesView& view, size_t mount, const Samples& model) {
   CHECK(view.content(mount) == model);
   timeseries::Store& store = view.database(mount).store();
   for (const auto& [name, samples] : model) {
@@ -142,7 +142,7 @@ TEST_CASE("time series: acknowledged changes survive kills, stops and power cuts
     }
     runUpTo(kSteps);
     REQUIRE(world.runUntil(idle, 5min));
-    Content model;
+    Samples model;
     for (SeriesWriter& writer : writers) {
       REQUIRE(writer.steps == kSteps);
       model.merge(writer.own);
@@ -157,9 +157,9 @@ TEST_CASE("time series: acknowledged changes survive kills, stops and power cuts
 TEST_CASE("time series: a compactor that was stopped does not undo the work of the next one") {
   SeriesView view(1, {.osds = 1, .replicas = 1}, kTinyLogs);
   SimWorld& world = view.cluster.world;
-  Content model;
+  Samples model;
   const auto write = [&](size_t mount) {
-    Content fresh{{seriesNamed("up", model.size()), {{kMidnightMs, 1}}}};
+    Samples fresh{{seriesNamed("up", model.size()), {{kMidnightMs, 1}}}};
     view.must(mount, view.database(mount).append(SeriesView::batchOf(fresh)));
     model.merge(fresh);
   };
@@ -183,12 +183,12 @@ TEST_CASE("time series: a compactor that was stopped does not undo the work of t
 
 TEST_CASE("time series: a writer revives a series whose name has left the index") {
   SeriesView view(1, {.osds = 1, .replicas = 1}, kTinyLogs);
-  const Content lone{{seriesNamed("lone", 0), {{kMidnightMs, 1}}}};
-  Content model = lone;
+  const Samples lone{{seriesNamed("lone", 0), {{kMidnightMs, 1}}}};
+  Samples model = lone;
   view.must(0, view.database(0).append(SeriesView::batchOf(lone)));
   view.must(1, removeDay(view.database(1), lone.begin()->first, dayOf(kMidnightMs)));
   for (uint64_t log = 0; log <= kTinyLogs.logs.maxLogs; ++log) {
-    Content fresh{{seriesNamed("up", log), {{kMidnightMs, 1}}}};
+    Samples fresh{{seriesNamed("up", log), {{kMidnightMs, 1}}}};
     view.must(1, view.database(1).append(SeriesView::batchOf(fresh)));
     view.must(1, view.database(1).compact());
     model.merge(fresh);
@@ -203,7 +203,7 @@ TEST_CASE("time series: a sample of an expiring day is refused or reaches the ro
   SeriesView view(1, {.osds = 1, .replicas = 1}, {.logs = {.logBytes = 64 * kKiB}});
   int64_t accepted = 0;
   const auto write = [&] {
-    const Content late{{seriesNamed("up", 0), {{kMidnightMs - 9 * kDayMs + accepted, 1}}}};
+    const Samples late{{seriesNamed("up", 0), {{kMidnightMs - 9 * kDayMs + accepted, 1}}}};
     const bool taken = view.must(0, view.database(0).append(SeriesView::batchOf(late))).count == 0;
     accepted += taken ? 1 : 0;
     return taken;
@@ -225,9 +225,9 @@ TEST_CASE("time series: a sample of an expiring day is refused or reaches the ro
 TEST_CASE("time series: one wrong clock drops no sample and closes no day") {
   SeriesView view(1, {.osds = 1, .replicas = 1}, kTinyLogs);
   view.setSettings(R"({"retention": "1d"})");
-  Content model;
+  Samples model;
   const auto writeAndCompact = [&] {
-    Content fresh{{seriesNamed("up", model.size()), {{kMidnightMs, 1}}}};
+    Samples fresh{{seriesNamed("up", model.size()), {{kMidnightMs, 1}}}};
     CHECK(view.must(1, view.database(1).append(SeriesView::batchOf(fresh))).count == 0);
     model.merge(fresh);
     view.must(0, view.database(0).compact());
@@ -246,14 +246,14 @@ TEST_CASE("time series: compact() erases and expires beside a busy writer, and e
   SeriesView view(1, {.osds = 1, .replicas = 1}, kTinyLogs);
   Database& database = view.database(1);
   const timeseries::Day yesterday = dayOf(kMidnightMs) - 1;
-  Content past{{seriesNamed("old", 0), {{kMidnightMs - 9 * kDayMs, 1}}}};
+  Samples past{{seriesNamed("old", 0), {{kMidnightMs - 9 * kDayMs, 1}}}};
   // One deleted series of 16 is too little for a compaction in the background.
   for (uint64_t host = 0; host < 16; ++host) past[seriesNamed("up", host)][kMidnightMs - 1] = 1;
   view.must(1, database.append(SeriesView::batchOf(past)));
   view.must(1, database.compact());
   view.must(1, removeDay(database, seriesNamed("up", 0), yesterday));
   view.setSettings(R"({"retention": "5d"})");
-  const Content busy{{seriesNamed("busy", 0), {{kMidnightMs, 1}}}};
+  const Samples busy{{seriesNamed("busy", 0), {{kMidnightMs, 1}}}};
   timeseries::Store& store = database.store();
   const auto compacted = view.cluster.clientNode(1).start(database.compact());
   for (int writes = 0; !compacted->has_value(); ++writes) {
@@ -274,7 +274,7 @@ TEST_CASE("time series: compact() ends above max_size beside steady deletions") 
   Database& database = view.database(1);
   timeseries::Store& store = database.store();
   constexpr uint64_t kHosts = 60;
-  Content today;
+  Samples today;
   // With many runs, a purge takes longer than the next deletion.
   for (uint64_t host = 0; host < kHosts; ++host)
     for (int64_t hour = 0; hour < 24; hour += 2)
@@ -307,7 +307,7 @@ TEST_CASE("time series: max_size drops no day for the names of removed series") 
   SeriesView view(1, {.osds = 1, .replicas = 1}, {.logs = {.logBytes = 64 * kKiB}});
   Database& database = view.database(1);
   const auto addJunk = [&](int64_t timeMs) {
-    Content junk;
+    Samples junk;
     while (junk.size() < 30) {
       std::string metric = "junk";
       while (metric.size() < 1900) metric += std::to_string(view.cluster.world.random().next());
@@ -316,11 +316,11 @@ TEST_CASE("time series: max_size drops no day for the names of removed series") 
     view.must(0, view.database(0).append(SeriesView::batchOf(junk)));
     return junk;
   };
-  Content model;
+  Samples model;
   for (int64_t day = 1; day <= 3; ++day)
     model[seriesNamed("up", 0)][kMidnightMs - day * kDayMs] = 1;
   view.must(0, view.database(0).append(SeriesView::batchOf(model)));
-  const Content junk = addJunk(kMidnightMs);
+  const Samples junk = addJunk(kMidnightMs);
   for (const auto& [name, samples] : junk)
     view.must(1, removeDay(database, name, dayOf(kMidnightMs)));
   view.must(1, database.compact());
@@ -331,7 +331,7 @@ TEST_CASE("time series: max_size drops no day for the names of removed series") 
   CHECK(database.store().catalog().sizeBytes() < 4 * kKiB);
 
   // The other mount has cached the number of this series.
-  const Content revived{*junk.begin()};
+  const Samples revived{*junk.begin()};
   view.must(0, view.database(0).append(SeriesView::batchOf(revived)));
   model.insert(*junk.begin());
   CHECK(view.content(1) == model);
@@ -343,8 +343,8 @@ TEST_CASE("time series: max_size drops no day for the names of removed series") 
 }
 
 // Each of these series takes about 2 KiB in the index.
-Content longNames(SeriesView& view, size_t count) {
-  Content junk;
+Samples longNames(SeriesView& view, size_t count) {
+  Samples junk;
   while (junk.size() < count) {
     std::string metric = "junk";
     while (metric.size() < 1900) metric += std::to_string(view.cluster.world.random().next());
@@ -403,7 +403,7 @@ TEST_CASE("time series: a merge or a roll-up that has filled the pool is put off
   Database& database = view.database(0);
   timeseries::Store& store = database.store();
   const auto addRun = [&](int64_t fromMs, int64_t stepMs, int64_t steps) {
-    Content noise;
+    Samples noise;
     for (int64_t i = 0; i < 2000 * steps; ++i)
       noise[seriesNamed("noise", i / steps)][fromMs + i % steps * stepMs] =
           std::bit_cast<double>(view.cluster.world.random().next() >> 2);
@@ -441,7 +441,7 @@ TEST_CASE("time series: an index rewrite that has filled the pool is put off") {
                   {.logs = {.logBytes = kMiB}});
   Database& database = view.database(0);
   timeseries::Store& store = database.store();
-  Content model = longNames(view, 599);
+  Samples model = longNames(view, 599);
   model[seriesNamed("up", 0)][kMidnightMs - kDayMs] = 1;
   view.must(0, database.append(SeriesView::batchOf(model)));
   view.must(0, removeDay(database, model.begin()->first, dayOf(kMidnightMs)));
@@ -456,7 +456,7 @@ TEST_CASE("time series: an index rewrite that has filled the pool is put off") {
 
   // compact() tries again, even if a log fills up while it erases a series.
   view.must(0, removeDay(database, std::next(model.begin())->first, dayOf(kMidnightMs)));
-  const Content busy{{seriesNamed("busy", 0), {{kMidnightMs, 1}}}};
+  const Samples busy{{seriesNamed("busy", 0), {{kMidnightMs, 1}}}};
   const auto compacted = view.cluster.clientNode(0).start(database.compact());
   for (int writes = 0; !compacted->has_value(); ++writes) {
     REQUIRE(writes < 200);
@@ -472,7 +472,7 @@ TEST_CASE("time series: blocks stay below their limit, and retention works in a 
   SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},
                   {.logs = {.logBytes = kMiB}, .blockBytes = kBlockLimit});
   Database& database = view.database(0);
-  Content model;
+  Samples model;
   for (int64_t i = 0; i < 40'000; ++i)
     model[seriesNamed("noise", i / 30'000)][kMidnightMs - kHourMs + i] =
         std::bit_cast<double>(view.cluster.world.random().next() >> 2);
@@ -490,7 +490,7 @@ TEST_CASE("time series: blocks stay below their limit, and retention works in a 
     while (view.attempt(0, database.store().files.replace("filler" + std::to_string(fillers),
                                                           std::string(size, 'x'))))
       ++fillers;
-  const Content fresh{{seriesNamed("up", 0), {{kMidnightMs + kDayMs, 12}}}};
+  const Samples fresh{{seriesNamed("up", 0), {{kMidnightMs + kDayMs, 12}}}};
   const auto input = timeseries::openInput(database);
   const auto write = [&](std::string_view text) {
     return view.attempt(

@@ -1,4 +1,3 @@
-# The sources with the JSON and RE2 headers come first, and share one translation unit.
 views_documents_lib = static_library('cairn_views_documents',
   files('decimal.cc', 'json.cc', 'json_text.cc', 'rules.cc', 'schema_check.cc', 'schema_compile.cc',
     'schema_reference.cc', 'catalog.cc',

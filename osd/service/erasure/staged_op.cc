@@ -19,7 +19,7 @@ struct Head {
   uint32_t fromRow, toRow, shards, slot, zero;
   uint32_t crc;  // CRC32C of all before it
 };
-constexpr char kMagic[] = "CairnOp2";
+constexpr char kOpMagic[] = "CairnOp2";
 constexpr size_t kExtentsAtOnce = 256;
 
 // Counts the places that a change of these rows frees. A place that is shared with an earlier slot
@@ -64,7 +64,7 @@ Result<bool> grows(Store& store, const Mutation& slot) {
 
 void encodeStaged(const StagedOp& op, ChunkId chunk, MutBytes block) {
   Head h{};
-  std::memcpy(h.magic, kMagic, sizeof h.magic);
+  std::memcpy(h.magic, kOpMagic, sizeof h.magic);
   h.number = op.number.value;
   h.chunk = chunk.value;
   h.fromRow = op.rows.from;
@@ -81,7 +81,7 @@ void encodeStaged(const StagedOp& op, ChunkId chunk, MutBytes block) {
 Result<StagedOp> decodeStaged(Bytes block, ChunkId chunk, uint32_t slot) {
   Head h;
   std::memcpy(&h, block.data(), sizeof h);
-  const bool good = std::memcmp(h.magic, kMagic, sizeof h.magic) == 0 &&
+  const bool good = std::memcmp(h.magic, kOpMagic, sizeof h.magic) == 0 &&
                     h.crc == crc32c({block.data(), offsetof(Head, crc)}) &&
                     h.chunk == chunk.value && h.slot == slot && h.fromRow < h.toRow &&
                     h.toRow <= kBlocksPerChunk && h.shards != 0 && h.zero <= 1;

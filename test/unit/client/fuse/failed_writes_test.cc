@@ -6,7 +6,7 @@ using namespace cairn;
 using namespace cairn::client;
 
 namespace {
-constexpr uint32_t kCaller = 7, kOther = 8;
+constexpr uint32_t kCaller = 7, kOtherProcess = 8;
 }  // namespace
 
 TEST_CASE("failed writes: the kernel's truncation is told from a program's") {
@@ -15,7 +15,7 @@ TEST_CASE("failed writes: the kernel's truncation is told from a program's") {
   CHECK_FALSE(writes.explain(kCaller, kMiB, now));
 
   writes.failed(kCaller, 10 * kMiB, 12 * kMiB, now);
-  CHECK_FALSE(writes.explain(kOther, 10 * kMiB, now));
+  CHECK_FALSE(writes.explain(kOtherProcess, 10 * kMiB, now));
   CHECK_FALSE(writes.explain(kCaller, 9 * kMiB, now));
   CHECK_FALSE(writes.explain(kCaller, 12 * kMiB, now));
   CHECK(writes.explain(kCaller, 10 * kMiB, now));

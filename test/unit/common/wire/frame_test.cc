@@ -37,7 +37,7 @@ OutMessage request(uint64_t id, const std::string& payload, BufferPool& pool) {
   return m;
 }
 
-std::string randomBytes(SeededRandom& random, size_t n) {
+std::string randomPayload(SeededRandom& random, size_t n) {
   std::string s(n, '\0');
   for (auto& c : s) c = static_cast<char>(random.next());
   return s;
@@ -53,7 +53,7 @@ TEST_CASE("frames arrive whole and in order however the stream is cut") {
     std::vector<std::string> payloads;
     for (size_t size : {size_t{0}, size_t{1}, size_t{4096}, size_t{70001},
                         piece == 1 ? size_t{5000} : size_t{3} << 20}) {
-      payloads.push_back(randomBytes(random, size));
+      payloads.push_back(randomPayload(random, size));
       messages.push_back(request(payloads.size(), payloads.back(), pool));
     }
     ByteStream in(framesOf(std::move(messages)), piece);
@@ -123,7 +123,7 @@ TEST_CASE("random bytes are never a message") {
   BufferPool pool;
   SeededRandom random(99);
   for (int round = 0; round < 2000; ++round) {
-    std::string bytes = randomBytes(random, random.below(300));
+    std::string bytes = randomPayload(random, random.below(300));
     if (round % 2 == 0 && bytes.size() >= 4) bytes.replace(0, 4, "CRN1");
     ByteStream in(bytes, 1 + random.below(50));
     FrameReader reader(in, pool, kLimits);

@@ -14,7 +14,7 @@ using namespace cairn::mds::statetest;
 namespace {
 
 // Only a few cookie values, so that many names collide.
-uint64_t poorCookie(std::string_view name) {
+uint64_t cookieOfInitial(std::string_view name) {
   return 3 + static_cast<uint64_t>(name.front()) % 3;
 }
 
@@ -431,7 +431,7 @@ TEST_CASE("snapshots: each shows its moment, whatever is changed and removed sin
   for (uint64_t seed = 1; seed <= 10; ++seed) {
     CAPTURE(seed);
     StateOptions options;
-    if (seed % 2 == 0) options.cookieOf = poorCookie;
+    if (seed % 2 == 0) options.cookieOf = cookieOfInitial;
     World world(seed, options);
     for (int i = 0; i < 200; ++i) {
       CAPTURE(i);

@@ -18,7 +18,7 @@ Mutation write(uint64_t chunk, uint32_t block, uint32_t blocks = 1) {
   return m;
 }
 
-Changed changed(uint64_t number, uint64_t chunk) {
+Changed entryOf(uint64_t number, uint64_t chunk) {
   return {ChunkVersion{number}, ChunkId{chunk}, false};
 }
 
@@ -48,12 +48,12 @@ TEST_CASE("recent changes: only the blocks that changed behind what is known") {
   m.take(102, write(7, 10, 2));
   m.take(103, write(7, 12));
   m.take(104, write(8, 5));
-  auto lacks = m.lacks(101, {changed(103, 7), changed(104, 8)});
+  auto lacks = m.lacks(101, {entryOf(103, 7), entryOf(104, 8)});
   REQUIRE(lacks.size() == 2);
   CHECK(lacks[ChunkId{7}].ranges() == std::vector<BlockRange>{{10, 13}});
   CHECK(lacks[ChunkId{8}].ranges() == std::vector<BlockRange>{{5, 6}});
   // For changes made before the start, the blocks are unknown.
-  for (auto& [chunk, blocks] : m.lacks(99, {changed(103, 7), changed(104, 8)}))
+  for (auto& [chunk, blocks] : m.lacks(99, {entryOf(103, 7), entryOf(104, 8)}))
     CHECK(blocks.isAll());
 }
 
@@ -62,13 +62,13 @@ TEST_CASE("recent changes: what a member has alone is compared as a whole") {
   m.take(101, write(7, 3));
   m.take(102, write(7, 4));
   m.take(104, write(7, 5));  // 103 was never seen here
-  const std::vector<Changed> here{changed(104, 7)};
-  CHECK_FALSE(m.lacks(101, here, {changed(102, 7)})[ChunkId{7}].isAll());
-  CHECK(m.lacks(101, here, {changed(103, 7)})[ChunkId{7}].isAll());
-  CHECK(m.lacks(101, here, {changed(104, 7)})[ChunkId{7}].isAll());
-  CHECK(m.lacks(101, here, {changed(103, 9)})[ChunkId{9}].isAll());
+  const std::vector<Changed> here{entryOf(104, 7)};
+  CHECK_FALSE(m.lacks(101, here, {entryOf(102, 7)})[ChunkId{7}].isAll());
+  CHECK(m.lacks(101, here, {entryOf(103, 7)})[ChunkId{7}].isAll());
+  CHECK(m.lacks(101, here, {entryOf(104, 7)})[ChunkId{7}].isAll());
+  CHECK(m.lacks(101, here, {entryOf(103, 9)})[ChunkId{9}].isAll());
   // A change in the store that RecentChanges did not record.
-  CHECK(m.lacks(101, {changed(105, 7)})[ChunkId{7}].isAll());
+  CHECK(m.lacks(101, {entryOf(105, 7)})[ChunkId{7}].isAll());
 }
 
 TEST_CASE("recent changes: who was brought up to date knows nothing of the time before") {
@@ -77,8 +77,8 @@ TEST_CASE("recent changes: who was brought up to date knows nothing of the time 
   m.take(110, write(7, 4), false);
   m.take(105, write(8, 4), false);
   m.take(111, write(7, 5));
-  CHECK(m.lacks(109, {changed(111, 7)})[ChunkId{7}].isAll());
-  CHECK(m.lacks(110, {changed(111, 7)})[ChunkId{7}].ranges() == std::vector<BlockRange>{{5, 6}});
+  CHECK(m.lacks(109, {entryOf(111, 7)})[ChunkId{7}].isAll());
+  CHECK(m.lacks(110, {entryOf(111, 7)})[ChunkId{7}].ranges() == std::vector<BlockRange>{{5, 6}});
 }
 
 TEST_CASE("recent changes: a removed chunk is looked at as a whole") {
@@ -88,7 +88,7 @@ TEST_CASE("recent changes: a removed chunk is looked at as a whole") {
   gone.removed = {ChunkId{7}, ChunkId{8}};
   m.take(101, gone);
   m.take(103, write(9, 1));
-  auto lacks = m.lacks(100, {}, {changed(102, 8)});
+  auto lacks = m.lacks(100, {}, {entryOf(102, 8)});
   CHECK(lacks[ChunkId{7}].isAll());
   CHECK(lacks[ChunkId{8}].isAll());
   CHECK_FALSE(lacks[ChunkId{9}].isAll());
@@ -98,8 +98,8 @@ TEST_CASE("recent changes: when there is no room for more, the oldest are forgot
   Member m(100);
   for (uint64_t n = 101; n <= 1000; ++n) m.take(n, write(n % 5, static_cast<uint32_t>(n)));
   CHECK(m.recent.size() <= 100);
-  CHECK(m.lacks(101, {changed(1000, 0)})[ChunkId{0}].isAll());
-  CHECK(m.lacks(990, {changed(1000, 0)})[ChunkId{0}].count() == 2);
+  CHECK(m.lacks(101, {entryOf(1000, 0)})[ChunkId{0}].isAll());
+  CHECK(m.lacks(990, {entryOf(1000, 0)})[ChunkId{0}].count() == 2);
 }
 
 TEST_CASE("blocks: ranges that touch become one, and too many become all") {

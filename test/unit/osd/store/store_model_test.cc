@@ -17,7 +17,7 @@ using namespace cairn::osd::test;
 namespace {
 
 constexpr uint32_t kChunks = 6;
-constexpr uint32_t kBlocks = 640;  // used in each chunk
+constexpr uint32_t kModelBlocks = 640;  // used in each chunk
 constexpr uint32_t kGroups = 2;    // placement groups, for even and odd chunks
 
 struct ModelBlock {
@@ -35,7 +35,7 @@ struct Last {
 
 struct ModelChunk {
   explicit ModelChunk(Reactor& reactor) : lock(std::make_unique<RangeLock>(reactor)) {}
-  std::vector<ModelBlock> blocks = std::vector<ModelBlock>(kBlocks);
+  std::vector<ModelBlock> blocks = std::vector<ModelBlock>(kModelBlocks);
   Last last;                // after the acknowledged mutations
   std::vector<Last> maybe;  // alternatives after unacknowledged ones
   std::unique_ptr<RangeLock> lock;
@@ -56,9 +56,10 @@ struct Op {
   uint32_t source = 0, sourceFirst = 0;  // kClone
 };
 
-class Model {
+class StoreModel {
  public:
-  Model(uint64_t seed, StoreOptions options) : host_(seed, options), random_(seed * 1001 + 7) {}
+  StoreModel(uint64_t seed, StoreOptions options)
+      : host_(seed, options), random_(seed * 1001 + 7) {}
 
   void run(int sessions, int opsPerSession) {
     REQUIRE(host_.create() == Errc::kOk);
@@ -113,14 +114,14 @@ class Model {
     // Small ones go through the log, large ones to fresh places.
     const uint32_t most = random_.chance(2, 3) ? 15 : 300;
     op.count = 1 + static_cast<uint32_t>(random_.below(most));
-    op.first = static_cast<uint32_t>(random_.below(kBlocks - op.count + 1));
+    op.first = static_cast<uint32_t>(random_.below(kModelBlocks - op.count + 1));
     if (op.kind == Op::Kind::kRemove) {
       op.first = 0;
-      op.count = kBlocks;
+      op.count = kModelBlocks;
     }
     if (op.kind == Op::Kind::kClone) {
       op.source = static_cast<uint32_t>(random_.below(kChunks));
-      op.sourceFirst = static_cast<uint32_t>(random_.below(kBlocks - op.count + 1));
+      op.sourceFirst = static_cast<uint32_t>(random_.below(kModelBlocks - op.count + 1));
       if (op.source == op.chunk && op.sourceFirst < op.first + op.count &&
           op.first < op.sourceFirst + op.count)
         op.source = (op.source + 1) % kChunks;
@@ -153,10 +154,10 @@ class Model {
     group.trimming = std::max(group.trimming, state->trimmed.value);
   }
 
-  static Task<void> runDrop(Model& m, uint32_t g) {
+  static Task<void> runDrop(StoreModel& m, uint32_t g) {
     std::vector<RangeLock::Guard> locks;
     for (uint32_t c = g; c < kChunks; c += kGroups)
-      locks.push_back(co_await m.chunks_[c].lock->lock(0, kBlocks, true));
+      locks.push_back(co_await m.chunks_[c].lock->lock(0, kModelBlocks, true));
     ModelGroup& group = m.groups_[g];
     group.dropping = true;
     Store& store = *m.host_.store;
@@ -164,7 +165,7 @@ class Model {
     for (uint32_t c = g; c < kChunks; c += kGroups) {
       ModelChunk& chunk = m.chunks_[c];
       if (done) {
-        chunk.blocks = std::vector<ModelBlock>(kBlocks);
+        chunk.blocks = std::vector<ModelBlock>(kModelBlocks);
         chunk.last = {};
       } else {
         for (ModelBlock& block : chunk.blocks) block.maybe.push_back(0);
@@ -178,12 +179,12 @@ class Model {
     CHECK(store.groupState(idOf(g))->last == ChunkVersion(0));
   }
 
-  static Task<void> runOp(Model& m, Op op) {
+  static Task<void> runOp(StoreModel& m, Op op) {
     if (op.kind == Op::Kind::kDrop) co_return co_await runDrop(m, groupOf(op.chunk));
     ModelChunk& chunk = m.chunks_[op.chunk];
     RangeLock::Guard lock, sourceLock;
     if (op.kind == Op::Kind::kClone && op.source == op.chunk) {
-      lock = co_await chunk.lock->lock(0, kBlocks, true);
+      lock = co_await chunk.lock->lock(0, kModelBlocks, true);
     } else {
       const bool clone = op.kind == Op::Kind::kClone;
       RangeLock& source = *m.chunks_[op.source].lock;
@@ -345,10 +346,10 @@ class Model {
     for (const auto& c : *listed) blocks += c.info.blocks;
     for (uint32_t c = 0; c < kChunks; ++c) {
       ModelChunk& chunk = chunks_[c];
-      auto data = host_.read(c + 1, 0, kBlocks);
+      auto data = host_.read(c + 1, 0, kModelBlocks);
       REQUIRE_MESSAGE(data, data.error().text());
-      compare(chunk, {Op::Kind::kRead, c, 0, kBlocks, 0}, *data);
-      for (uint32_t i = 0; i < kBlocks; ++i) {
+      compare(chunk, {Op::Kind::kRead, c, 0, kModelBlocks, 0}, *data);
+      for (uint32_t i = 0; i < kModelBlocks; ++i) {
         chunk.blocks[i] = {
             data->hole ? 0 : tagOf(data->data.bytes().subspan(i * kBlockSize, kBlockSize)), {}};
         if (chunk.blocks[i].tag == 0) continue;
@@ -443,16 +444,16 @@ class Model {
   void verifyExtents(uint32_t c, const ModelChunk& chunk, const ChunkInfo& info) {
     auto extents = host_.store->extents(ChunkId(c + 1), 0, 100'000);
     REQUIRE(extents);
-    std::vector<bool> data(kBlocks);
+    std::vector<bool> data(kModelBlocks);
     uint64_t end = 0, written = 0;
     for (auto [offset, length] : *extents) {
       CHECK((end == 0 || offset > end));  // merged, ascending
       end = offset + length;
-      REQUIRE(end <= kBlocks * kBlockSize);
+      REQUIRE(end <= kModelBlocks * kBlockSize);
       for (uint64_t b = offset / kBlockSize; b < end / kBlockSize; ++b) data[b] = true;
       written += length / kBlockSize;
     }
-    for (uint32_t i = 0; i < kBlocks; ++i) CHECK(data[i] == (chunk.blocks[i].tag != 0));
+    for (uint32_t i = 0; i < kModelBlocks; ++i) CHECK(data[i] == (chunk.blocks[i].tag != 0));
     CHECK(info.blocks >= written);
   }
 
@@ -513,7 +514,7 @@ TEST_CASE("store: random work and crashes leave exactly what was acknowledged") 
   uint64_t removals = 0, forgotten = 0, trims = 0, drops = 0;
   for (uint64_t seed = 1; seed <= 8; ++seed) {
     CAPTURE(seed);
-    Model model(seed, smallStore());
+    StoreModel model(seed, smallStore());
     model.run(10, 250);
     CHECK(model.acknowledged > 300);
     CHECK(model.clones > 30);
@@ -535,7 +536,7 @@ TEST_CASE("store: the same on a store that is nearly always full") {
     CAPTURE(seed);
     StoreOptions options = smallStore();
     options.sizeBytes = 10 * kMiB;  // 5 MiB of data
-    Model model(seed, options);
+    StoreModel model(seed, options);
     model.run(8, 250);
     full += model.fullAnswers;
   }
@@ -549,7 +550,7 @@ TEST_CASE("store: the same when writes take long and end in any order") {
     StoreOptions options = smallStore();
     options.sizeBytes = 8 * kMiB;
     options.reserveBytes = 0;
-    Model model(seed, options);
+    StoreModel model(seed, options);
     model.jitterDisk(4ms);
     model.run(6, 300);
   }
