@@ -4,6 +4,7 @@
 Every round changes something through one mount and looks at it through the other, whose kernel has just cached what was
 there before. The mounts take turns.
 """
+import contextlib
 import ctypes
 import errno
 import fcntl
@@ -208,36 +209,54 @@ def appended(a, b, dice):
         check(len(lines) == 2 * ROUNDS, "and no other line")
 
 
+@contextlib.contextmanager
+def storing(fd):
+    """Another process counts in byte 16 of the file, through a mapping. None of its stores may be lost."""
+    with mmap.mmap(fd, 24) as page, mmap.mmap(-1, 16) as told:  # told: whether to stop; whether a store was lost
+        if (counter := os.fork()) == 0:
+            count = 0
+            while not told[0]:
+                told[1] |= page[16] != count
+                page[16] = count = (count + 1) % 256
+            os._exit(0)
+        try:
+            yield
+        finally:
+            told[0] = 1
+            os.waitpid(counter, 0)
+        check(not told[1], "every store is kept")
+
+
 def beside_stores(a, b, _dice):
     """A mapping loses no store while its page is appended or copied to, and the other mount reads it."""
     for name, flags in (("appended", os.O_APPEND), ("copied", 0)):
         write(f"{a}/{name}", b"source.." + bytes(16))
         fd, source = os.open(f"{a}/{name}", os.O_RDWR | flags), os.open(f"{a}/{name}", os.O_RDWR)
-        with mmap.mmap(source, 24) as page, mmap.mmap(-1, 16) as told:  # told: whether to stop; whether a store was lost
-            if (counter := os.fork()) == 0:
-                count = 0
-                while not told[0]:
-                    told[1] |= page[16] != count
-                    page[16] = count = (count + 1) % 256
-                os._exit(0)
-            try:
-                for i in range(ROUNDS):
-                    done = os.write(fd, b"appended") if flags else os.copy_file_range(source, fd, 8, 0, 8)
-                    check(done == 8 and (i % 4 or read(f"{b}/{name}").startswith(b"source..")), f"round {i}")
-            finally:
-                told[0] = 1
-                os.waitpid(counter, 0)
-            check(not told[1], f"{name}: every store is kept")
-            if flags:  # a concurrent write-back may zero an append (cairn-posix(7)), a later one may not
-                page[16] = 0
-                os.write(fd, b"the last")
-                page[16] = 1
-                page.flush()
+        with storing(source):
+            for i in range(ROUNDS):
+                done = os.write(fd, b"appended") if flags else os.copy_file_range(source, fd, 8, 0, 8)
+                check(done == 8 and (i % 4 or read(f"{b}/{name}").startswith(b"source..")), f"round {i}")
         os.close(fd)
         os.close(source)
-        data = read(f"{b}/{name}")
-        kept = data[24 + 8 * ROUNDS:] == b"the last" if flags else data[:16] == b"source.." * 2
-        check(kept, f"the {name} bytes are kept")
+    # These reads force write-backs, which may zero appends (cairn-posix(7)), but not copies.
+    check(read(f"{b}/copied")[:16] == b"source.." * 2, "the copied bytes are kept")
+
+
+def appends_beside_stores(a, b, _dice):
+    """Appends to a page are kept while a mapping stores into it and nothing forces a write-back."""
+    lost = 0
+    for name in ("one", "two", "three"):
+        write(f"{a}/{name}", bytes(24))
+        log, mapped_fd = os.open(f"{a}/{name}", os.O_WRONLY | os.O_APPEND), os.open(f"{a}/{name}", os.O_RDWR)
+        with storing(mapped_fd):
+            for i in range(500):  # they fill the first page
+                os.write(log, b"appended")
+                os.pread(mapped_fd, 8, 24 + 8 * i)
+        os.close(log)
+        os.close(mapped_fd)
+        lost += 500 - read(f"{b}/{name}").count(b"appended")
+    # A sync(2) of any other program forces a write-back, and so may zero one append.
+    check(lost <= 1, f"{lost} appends were zeroed")
 
 
 def stores_after_cut(a, b, _dice):
@@ -426,8 +445,8 @@ with Cluster("coherence") as c:
     sh([CAIRN, "mount", mds, second], timeout=60)
     try:
         say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
-        for part in (names, attributes, privileges, closed, opened, mapped, appended, beside_stores, stores_after_cut, appended_later,
-                     failed_at_the_end, exclusive, unlinked, inside, walked):
+        for part in (names, attributes, privileges, closed, opened, mapped, appended, beside_stores, appends_beside_stores,
+                     stores_after_cut, appended_later, failed_at_the_end, exclusive, unlinked, inside, walked):
             say(part.__doc__.splitlines()[0] if part.__doc__ else part.__name__)
             os.mkdir(f"{c.mount}/{part.__name__}")
             part(f"{c.mount}/{part.__name__}", f"{second}/{part.__name__}", random.Random(f"{SEED} {part.__name__}"))
