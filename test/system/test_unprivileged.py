@@ -77,6 +77,8 @@ with desktop():
     uri = user("cairn volume create disk 16MiB >/dev/null; cairn volume export disk").splitlines()[0]
     user(f"qemu-io -f raw -c 'write -P 65 0 4k' '{uri}'; cairn volume unexport disk")
     check(user("head -c 4 cairn/.volumes/disk") == "AAAA", "the mount shows what was written over NBD")
+    sh(["/mnt/build/tools/cairn", "volume", "create", "roots", "16MiB", "--data", DATA])
+    check(user("stat -c %u cairn/.volumes/roots").strip() == "0", "a volume that root creates belongs to root")
 
     say("a second mount finds the key, and fusermount3 ends it")
     address = user("findmnt -no SOURCE cairn").strip()

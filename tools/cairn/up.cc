@@ -234,7 +234,7 @@ Result<void> startMds(const Embedded& e) {
       kStartSec);
 }
 
-// The MDS gives the root directory of a new filesystem to root, so another user could not write.
+// Makes this user the owner of the root directory. In a new filesystem only root may write there.
 Task<Result<void>> takeRootDirectory(Env& env, Endpoint mds) {
   client::Options options;
   options.mds = {std::move(mds)};

@@ -73,12 +73,14 @@ Task<Result<InodeId>> findDirectory(Filesystem& fs) {
   co_return found->ino;
 }
 
-// New files get the owner of their directory. So the volumes of a user's own cluster belong to that
-// user, and those of a shared cluster stay with root.
+// A new file belongs to the caller if the caller owns `directory`, as in a user's own cluster.
+// Otherwise it belongs to root.
 Task<Result<client::Maker>> makerIn(Filesystem& fs, InodeId directory) {
   auto attr = co_await fs.getattr(directory);
   CO_TRY(attr);
-  co_return client::Maker{.uid = attr->uid, .gid = attr->gid, .caller = client::ownCaller()};
+  const client::Caller& caller = client::ownCaller();
+  if (attr->uid != caller.uid) co_return client::Maker{.caller = caller};
+  co_return client::Maker{.uid = caller.uid, .gid = caller.gid, .caller = caller};
 }
 
 Task<Result<InodeId>> makeDirectory(Filesystem& fs) {
