@@ -8,7 +8,7 @@ cairn_sources = files(
   'cairn/osd.cc', 'cairn/scrub.cc', 'cairn/snapshot.cc', 'cairn/osd_calls.cc', 'cairn/path_walk.cc', 'cairn/why.cc',
   'cairn/chunk_findings.cc', 'cairn/stored_chunks.cc', 'cairn/erasure_code.cc', 'cairn/fsck_repair.cc',
   'cairn/second_look.cc', 'cairn/snapshot_list.cc', 'cairn/fsck.cc', 'cairn/key.cc', 'cairn/mds.cc', 'cairn/view.cc')
-cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc')
+cairn_sources += files('cairn/quota.cc', 'cairn/volume.cc', 'cairn/volume_export.cc')
 cairn_sources += files('cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')
 
 cairn_sources += files('cairn/audit.cc', 'cairn/audit_query.cc', 'cairn/audit_search.cc', 'cairn/audit_verify.cc')

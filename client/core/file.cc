@@ -37,6 +37,7 @@ File::File(Core& core, InodeId ino)
       appending_(core.env.reactor),
       dropping_(core.env.reactor),
       owning_(core.env.reactor),
+      reserving_(core.env.reactor),
       flushed_(core.env.reactor) {}
 
 // ---- Cached state ----
@@ -319,6 +320,7 @@ Task<void> File::settle() {
 }
 
 Task<void> File::writeBack() {
+  reservedSize_ = 0;
   do {
     const SessionId session = core_.io.session();
     const auto done = co_await sync(false);  // errors are kept in errors_
@@ -349,6 +351,7 @@ Task<Result<void>> File::holdToMap() {
 }
 
 void File::loseUnflushed(const std::string& why) {
+  reservedSize_ = 0;
   if (!pending()) return;
   // Flushes in flight end by themselves, before new writes to the same range are sent.
   dirty_.drop();

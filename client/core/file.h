@@ -16,6 +16,7 @@
 //   appending_  lets only one append run at a time.
 //   gate_       is held shared by writes, and exclusively by truncate, fallocate (including hole
 //               punching) and cloneFrom(). So no write runs during one of those operations.
+//   reserving_  lets only one request for quota run at a time.
 //   onDisk_     locks the byte ranges that are being changed on the OSDs. So no two overlapping
 //               changes are in flight, and retrying a change is safe (see chunk_io.h).
 //   committing_ lets only one commit run at a time.
@@ -293,6 +294,13 @@ class File : public std::enable_shared_from_this<File> {
   static Task<Result<void>> storePiece(std::shared_ptr<File> self, uint64_t offset, Buffer data,
                                        SessionId session);
 
+  // file_quota.cc
+  // True if the file may not grow to `end` without reserveQuota().
+  [[nodiscard]] bool needsQuota(uint64_t end) const;
+  // Requires: the caller uses the write lease, and holds gate_ until the file has grown.
+  Task<Result<void>> reserveQuota(uint64_t end, SessionId session);
+  static Task<void> returnQuota(std::shared_ptr<File> self);
+
   // file_read.cc
   Task<Result<std::vector<Buffer>>> readHeld(Handle& handle, uint64_t offset, uint32_t length,
                                              SessionId session);
@@ -357,6 +365,7 @@ class File : public std::enable_shared_from_this<File> {
   AsyncMutex appending_;
   AsyncMutex dropping_;
   AsyncMutex owning_;
+  AsyncMutex reserving_;
   Pulse flushed_;  // fires when a flush ends, or dirty data is lost with the session
   size_t flushesInFlight_ = 0;
   uint64_t flushBytesInFlight_ = 0;
@@ -364,6 +373,8 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t learnedUnder_ = 0;    // LeaseTable::since() when the state was learned
   uint64_t learnedAt_ = 0;       // Core::nameChanges when the state was requested
   uint64_t incapableUnder_ = 0;  // LeaseTable::since() when security.capability was absent
+  uint64_t reservedSize_ = 0;    // the quota lets the file grow to this size under this write lease
+  uint64_t grantedSize_ = 0;     // the last reservation, under any lease; 0 after returnQuota()
   bool wasPending_ = false;
   bool settling_ = false;
   bool readyToMap_ = false;

@@ -42,6 +42,7 @@ Task<Result<Attr>> File::mutateAttr(AttrChange change, SessionId session) {
   if (change.size) {
     state_.learnOwn(*attr);
     state_.resized();
+    reservedSize_ = 0;
   } else {
     learn(*attr);
   }
@@ -52,6 +53,7 @@ Task<Result<Attr>> File::mutateAttr(AttrChange change, SessionId session) {
 Task<Result<Attr>> File::resize(AttrChange change, SessionId session) {
   const uint64_t to = *change.size, before = state_.server().size;
   if (to > kMaxFileSize) co_return fail(Errc::kTooBig, "a file holds at most 2^50 bytes");
+  CO_TRY(co_await reserveQuota(to, session));
   if (to > before && state_.server().tailUnclean) CO_TRY(co_await cleanTail(session));
   if (to == 0 && before == 0) CO_TRY(co_await unreserveEmpty(session));
   auto attr = co_await mutateAttr(std::move(change), session);
@@ -106,6 +108,7 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
     CO_TRY(handle.usable());
     CO_TRY(co_await sync(false));
     if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
+    if (what != FALLOC_FL_PUNCH_HOLE) CO_TRY(co_await reserveQuota(end, session));
     CO_TRY(co_await clearPrivileges({.clearSuid = clearSuid, .dropCapability = true}, session));
     CO_TRY(co_await uncount(session));
     holes_ = true;
@@ -120,6 +123,12 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
                               {{"inode", ino_.value}, {"reason", freed.error().text()}});
     CO_TRY(reserved);
     if (chunks_.anyReplaced()) CO_TRY(co_await commitIn(session, true));
+    if (keepSize && next > size()) {
+      auto attr = co_await core_.mds.commitWrite({.ino = ino_, .allocatedEnd = next}, session);
+      CO_TRY(stillIn(session));
+      CO_TRY(attr);
+      state_.learnOwn(*attr);
+    }
     // Also extend before the lease goes: another writer would remove the chunks past the end.
     if (!keepSize && (next == end || core_.leases.givingUp(ino_)))
       CO_TRY(co_await extendTo(next, session, handle.opener));

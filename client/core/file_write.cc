@@ -65,6 +65,10 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     CO_TRY(checkEnd(offset, data.size()));
     const uint64_t end = offset + data.size();
     if (end > how.endAtMost) co_return fail(Errc::kTooBig, "the write exceeds its size limit");
+    if (!how.fromMapping && needsQuota(end)) {
+      CO_TRY(co_await reserveQuota(end, accepted));
+      continue;
+    }
     if (tailInTheWay(end)) {
       CO_TRY(co_await cleanTail(accepted));
       continue;

@@ -247,7 +247,8 @@ class Filesystem {
   virtual Task<Result<void>> setxattr(InodeId ino, std::string name, std::string value,
                                       uint32_t flags, bool dropSgid, Caller caller = {}) = 0;
   virtual Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) = 0;
-  virtual Task<Result<Capacity>> statfs() = 0;
+  // The capacity of the filesystem, or of the quota that applies to `ino`.
+  virtual Task<Result<Capacity>> statfs(InodeId ino) = 0;
   // Fails if there is no session, or the MDS has not answered for a lease period. Sends no request.
   [[nodiscard]] virtual Result<void> health() const = 0;
   // The time of day on the MDS, as estimated from its latest keepalive. Sends no request. The

@@ -59,6 +59,7 @@ ServerAttr readAttr(schema::Attr::Reader a) {
   out.changeVersion = a.getChangeVersion();
   out.lease = static_cast<LeaseMode>(std::min<uint16_t>(static_cast<uint16_t>(a.getLease()), 2));
   out.bare = a.getBare();
+  out.underQuota = a.getUnderQuota();
   out.sparse = a.getSparse();
   if (a.getBlocks() != 0) out.blocks = a.getBlocks() - 1;
   out.blocks512 = blocksOf(out);

@@ -356,8 +356,11 @@ Task<Result<void>> MdsOps::audit(Filesystem::Audited what, InodeId ino, std::str
   co_return Result<void>{};
 }
 
-Task<Result<Capacity>> MdsOps::statfs() {
-  auto reply = co_await session_.query([](Request r) { r.setStatfs(); });
+Task<Result<Capacity>> MdsOps::statfs(InodeId ino) {
+  auto reply = co_await session_.query([ino](Request r) {
+    r.setStatfs();
+    r.setStatfsOf(ino.value);
+  });
   CO_TRY(reply);
   co_return decode(*reply, [](const InMessage& m) -> Result<Capacity> {
     auto body = m.body<schema::MdsReply>();
@@ -523,6 +526,7 @@ Task<Result<ServerAttr>> MdsOps::commitWrite(CommitRequest what, SessionId holde
         }
         c.setDropCapability(what.dropCapability);
         c.setSparse(what.sparse);
+        c.setAllocatedEnd(what.allocatedEnd);
         c.setBlocks(what.blocks ? *what.blocks + 1 : 0);
         auto writers = c.initWriters(static_cast<uint32_t>(what.writers.size()));
         for (uint32_t i = 0; i < writers.size(); ++i) writeCaller(what.writers[i], writers[i]);

@@ -55,6 +55,7 @@ struct CommitRequest {
   std::optional<uint64_t> blocks = {};
   bool dropCapability = false;  // remove security.capability
   std::vector<Caller> writers = {};
+  uint64_t allocatedEnd = 0;  // fallocate(2) has reserved space up to this offset
 };
 
 struct LockAnswer {
@@ -116,7 +117,12 @@ class MdsOps {
   Task<Result<void>> setxattr(InodeId ino, std::string name, std::string value, uint32_t flags,
                               bool dropSgid, Caller caller);
   Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller);
-  Task<Result<Capacity>> statfs();
+  Task<Result<Capacity>> statfs(InodeId ino);
+  // Reserves `size`, and up to `slack` bytes more. Returns the size that the file may grow to.
+  // Requires: the write lease is in use. Errors: kQuota.
+  Task<Result<uint64_t>> reserveQuota(Clock& clock, InodeId ino, uint64_t size, uint64_t slack);
+  // Lowers the file's reservation to `size`.
+  Task<Result<void>> returnQuota(InodeId ino, uint64_t size);
   // See Filesystem::audit(). If the MDS has no audit trail, records nothing and succeeds.
   Task<Result<void>> audit(Filesystem::Audited what, InodeId ino, std::string path, Caller caller);
 

@@ -11,6 +11,7 @@ client_sources += files(
   'file_held.cc',
   'file_locks.cc',
   'file_own.cc',
+  'file_quota.cc',
   'file_ranges.cc',
   'file_read.cc',
   'file_space.cc',

@@ -50,7 +50,7 @@ class Mount final : public Filesystem {
   Task<Result<void>> setxattr(InodeId ino, std::string name, std::string value, uint32_t flags,
                               bool dropSgid, Caller caller = {}) override;
   Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) override;
-  Task<Result<Capacity>> statfs() override;
+  Task<Result<Capacity>> statfs(InodeId ino) override;
   Task<Result<void>> sync() override;
   Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) override;
 

@@ -330,10 +330,10 @@ Task<Result<void>> Mount::audit(Audited what, InodeId ino, std::string path, Cal
   co_return co_await mds_.audit(what, ino, std::move(path), std::move(caller));
 }
 
-Task<Result<Capacity>> Mount::statfs() {
+Task<Result<Capacity>> Mount::statfs(InodeId ino) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
-  co_return co_await mds_.statfs();
+  co_return co_await mds_.statfs(ino);
 }
 
 }  // namespace cairn::client

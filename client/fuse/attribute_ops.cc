@@ -193,9 +193,9 @@ void removexattr(fuse_req_t r, fuse_ino_t ino, const char* name) {
   e.run(r, "removexattr", replyDone(r, e.fs.removexattr(InodeId(ino), name, e.callerOf(r))));
 }
 
-void statfs(fuse_req_t r, fuse_ino_t) {
+void statfs(fuse_req_t r, fuse_ino_t ino) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "statfs", replyStatfs(r, e.fs.statfs()));
+  e.run(r, "statfs", replyStatfs(r, e.fs.statfs(InodeId(ino))));
 }
 
 }  // namespace

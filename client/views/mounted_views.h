@@ -43,7 +43,10 @@ class MountedViews final : public Filesystem, private KernelCache {
   Task<Result<void>> setxattr(InodeId ino, std::string name, std::string value, uint32_t flags,
                               bool dropSgid, Caller caller) override;
   Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller) override;
-  Task<Result<Capacity>> statfs() override { return below_->statfs(); }
+  Task<Result<Capacity>> statfs(InodeId ino) override {
+    const auto place = places_.find(ino);
+    return below_->statfs(place != places_.end() ? place->second.view->directory : ino);
+  }
   [[nodiscard]] Result<void> health() const override { return below_->health(); }
   [[nodiscard]] WallNs mdsTimeNs() const override { return below_->mdsTimeNs(); }
   Task<Result<void>> sync() override { return below_->sync(); }

@@ -72,6 +72,8 @@ struct Error {
   explicit Error(Errc c, std::string m = {}) : code(c), message(std::move(m)) {}
   // Returns "message (code)". If the message is empty, returns only the code's name.
   [[nodiscard]] std::string text() const;
+  // True if a disk, a pool or a quota is full.
+  [[nodiscard]] bool outOfSpace() const { return code == Errc::kNoSpace || code == Errc::kQuota; }
   // True if a retry may succeed.
   [[nodiscard]] bool retryable() const {
     return static_cast<uint16_t>(code) >= 60 && static_cast<uint16_t>(code) < 80;

@@ -49,9 +49,13 @@ struct MdsRequest {
     dump @37 :DumpPart;             # from administrators: all metadata as a file -> dump
     audit @38 :AuditRequest;        # from administrators -> audit
     tier @40 :AnyPointer;           # from administrators: TierRequest (tiering.capnp) -> tier
+    quotas @42 :QuotaList;          # from administrators -> quotas
+    quotaReserve @43 :QuotaReserve; # from the holder of the write lease -> reserved
+    quotaReturn @44 :QuotaReserve;  # lowers the file's reservation to `size`
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
+  statfsOf @45 :UInt64;     # statfs: the reply shows the quotas that apply to this inode; 0: the whole filesystem
 }
 
 struct Reach {
@@ -285,6 +289,9 @@ struct Mutation {
     audit @39 :AuditChange;
     tier @40 :AnyPointer;           # from the leader: TierCommand (tiering.capnp)
     osdProgress @41 :List(OsdProgress);  # from the leader: what heartbeats have reported
+    quotaSet @42 :QuotaSet;         # from administrators
+    quotaRemove @43 :QuotaRemove;   # from administrators
+    quotaRecount @44 :Void;         # from the leader: one step of the recount
   }
 }
 
@@ -373,6 +380,7 @@ struct CommitWrite {
   blocks @10 :UInt64;       # the number of stored 4 KiB blocks, plus one; 0: not counted. After it reports a count, the
                             # writer must commit again before it stores more.
   writers @11 :List(Caller);  # processes that wrote for the first time since they opened the file; at most 64
+  allocatedEnd @12 :UInt64; # fallocate(2) has reserved space up to this offset, past the end of the file; for quotas
 }
 
 struct TailCleaned {
@@ -597,6 +605,8 @@ struct MdsReply {
     schedules @23 :List(SnapshotSchedule);
     audit @28 :AuditReply;
     tier @29 :AnyPointer;         # TierReply (tiering.capnp)
+    quotas @31 :QuotaReport;
+    reserved @32 :UInt64;         # quotaReserve: the size that the file may grow to
   }
 }
 
@@ -751,6 +761,43 @@ struct StatusReply {
   struct ActiveOsd { osd @0 :UInt32; activity @1 :Activity; }
   struct DownOsd { osd @0 :UInt32; forMs @1 :UInt64; }  # as far as this MDS knows since it was started
   struct Recovery { chunksLeft @0 :UInt64; bytesLeft @1 :UInt64; bytesPerSec @2 :UInt64; }
+}
+
+# ---- quotas: mds/quota/README.md ----
+
+struct QuotaSet {
+  const keep :UInt64 = 0xffffffffffffffff;  # leaves a limit as it is; 0 removes the limit
+  dir @0 :UInt64;
+  softBytes @1 :UInt64 = .QuotaSet.keep;
+  hardBytes @2 :UInt64 = .QuotaSet.keep;
+  softInodes @3 :UInt64 = .QuotaSet.keep;
+  hardInodes @4 :UInt64 = .QuotaSet.keep;
+  graceSec @5 :UInt32;        # 0: leaves it as it is
+}
+
+struct QuotaRemove {
+  dir @0 :UInt64;
+}
+
+struct QuotaReserve {
+  ino @0 :UInt64;
+  size @1 :UInt64;            # the size that the file needs
+  slack @2 :UInt64;           # further bytes that the sender would like to have
+  patient @3 :Bool;           # if other files may soon free enough, the MDS replies kBusyTryLater instead of kQuota
+}
+
+struct QuotaList {
+  ino @0 :UInt64;             # lists the quotas that apply to this inode; 0: all
+  after @1 :UInt64;           # the last `dir` of the previous page
+}
+
+struct QuotaReport {
+  struct Meter { used @0 :UInt64; soft @1 :UInt64; hard @2 :UInt64; graceEndsNs @3 :Int64; }  # 0: none
+  struct Entry { dir @0 :UInt64; path @1 :Data; graceSec @2 :UInt32; bytes @3 :Meter; inodes @4 :Meter; }
+  entries @0 :List(Entry);
+  more @1 :Bool;              # another page follows
+  counting @2 :Bool;          # a recount is in progress, so the usage may be out of date
+  clockNs @3 :Int64;          # the time of day at the MDS
 }
 
 # ---- the audit trail: mds/audit/README.md ----

@@ -11,7 +11,7 @@
 namespace cairn::mds::ops {
 
 Result<void> commitWrite(OpContext& ctx, schema::CommitWrite::Reader args) {
-  if (args.getSize() > kMaxFileSize) return fail(Errc::kTooBig);
+  if (std::max(args.getSize(), args.getAllocatedEnd()) > kMaxFileSize) return fail(Errc::kTooBig);
   auto found = ctx.regularFile(InodeId(args.getIno()));
   TRY(found);
   Inode& file = **found;
@@ -20,6 +20,7 @@ Result<void> commitWrite(OpContext& ctx, schema::CommitWrite::Reader args) {
   if (args.getTailCleaned()) file.tailUnclean = false;
   noteWriter(file, ctx.session(), args.getTailCleaned() || extends);
   file.size = std::max(file.size, args.getSize());
+  file.allocatedEnd = std::max(file.allocatedEnd, args.getAllocatedEnd());
   for (auto c : args.getReplaced())
     TRY(replaceBySpare(ctx, file, c.getIndex(), ChunkId(c.getChunk()), c.getWritten()));
   for (auto c : args.getWritten()) TRY(markWritten(ctx, file, c.getIndex(), ChunkId(c.getChunk())));

@@ -17,6 +17,7 @@ Result<Inode*> OpContext::storedInode(InodeId ino) {
   TRY(inode);
   if (!*inode) return nullptr;
   auto [it, isNew] = inodes_.try_emplace(ino);
+  it->second.charged = Charge::of(**inode);
   it->second.inode = std::move(**inode);
   return &it->second.inode;
 }
@@ -146,6 +147,7 @@ void OpContext::attach(Inode& dir, std::string_view name, Inode& child) {
   const auto type = static_cast<uint8_t>((child.mode & S_IFMT) >> 12);  // DT_*, as IFTODT(3)
   state_.putDentry(dir.ino, name, {child.ino, type, state_.snapshots.last});
   if (auto noted = state_.trail.attached(dir.ino, name, child); !noted) failure_ = noted.error();
+  if (auto noted = quotas_.attached(dir, name, child); !noted) failure_ = noted.error();
   ++dir.size;
   if (child.isDirectory()) ++dir.nlink;
   if (!child.isDirectory() && child.nlink != 1) {
@@ -164,6 +166,7 @@ void OpContext::detach(Inode& dir, std::string_view name, const Inode& child) {
   }
   state_.eraseDentry(dir.ino, name);
   if (auto noted = state_.trail.detached(dir.ino, name, child); !noted) failure_ = noted.error();
+  if (auto noted = quotas_.detached(dir, name, child); !noted) failure_ = noted.error();
   --dir.size;
   if (child.isDirectory()) --dir.nlink;
 }
@@ -179,6 +182,16 @@ uint64_t OpContext::snapshotOf(InodeId ino) {
       failure_ = std::move(newest).error();
   }
   return it->second;
+}
+
+Result<void> OpContext::chargeQuotas() {
+  if (failure_) return fail(*failure_);
+  if (!quotas_.active()) return {};
+  TRY(quotas_.recount());
+  for (const auto& [ino, entry] : inodes_)
+    if (entry.gone || entry.dirty)
+      quotas_.transfer(entry.charged, entry.gone ? Charge() : Charge::of(entry.inode));
+  return quotas_.judge();
 }
 
 Result<void> OpContext::preserveInodes() {
@@ -277,6 +290,7 @@ void OpContext::finish() {
       state_.dropSchedule(dir);
   }
   versions_.finish();
+  quotas_.finish();
   if (newCluster_) state_.setCluster(std::move(*newCluster_));
   state_.counters = counters_;
 }

@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "mds/quota/ledger.h"
 #include "mds/state/kept_versions.h"
 #include "mds/state/state.h"
 
@@ -31,6 +32,7 @@ class OpContext {
 
   [[nodiscard]] State& state() { return state_; }
   [[nodiscard]] Counters& counters() { return counters_; }
+  [[nodiscard]] QuotaLedger& quotas() { return quotas_; }
   [[nodiscard]] schema::Command::Reader command() const { return command_; }
   [[nodiscard]] SessionId session() const { return SessionId(command_.getSession()); }
   [[nodiscard]] int64_t timeNs() const { return command_.getTimeNs(); }
@@ -128,6 +130,8 @@ class OpContext {
   void replyEntry(const Inode& inode, const std::vector<Chunk>& chunks = {});
   void replyChunks(const std::vector<Chunk>& chunks);
 
+  // Counts the changed inodes for their quotas. Call after the operation. Errors: kQuota.
+  Result<void> chargeQuotas();
   // For each changed inode, saves the previous record if a snapshot sees it. Call before finish().
   Result<void> preserveInodes();
   // Ends a command that succeeded: moves the changed inodes, and all other changes that this object
@@ -139,6 +143,7 @@ class OpContext {
  private:
   struct Loaded {
     Inode inode;
+    Charge charged;  // before this command
     bool dirty = false, gone = false;
     bool changed = false;  // true for a new inode and after touch(); store() does not set it
     bool dated = false;    // true if this command has set the inode's ctime
@@ -160,7 +165,8 @@ class OpContext {
   bool parentsFilled_ = false;
   std::map<InodeId, uint64_t> snapshotOf_;
   KeptVersions versions_{state_};
-  std::optional<Error> failure_;  // set if a read for snapshots or the audit trail failed
+  QuotaLedger quotas_{*this, state_.quotas};
+  std::optional<Error> failure_;  // set if a read for snapshots, quotas or the audit trail failed
   kj::ArrayPtr<capnp::word> scratch_;
   std::optional<capnp::MallocMessageBuilder> message_;
 };

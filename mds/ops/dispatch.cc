@@ -91,6 +91,13 @@ Result<void> dispatch(OpContext& ctx) {
       return fillParents(ctx, m.getFillParents());
     case Kind::SNAPSHOT_PURGE:
       return snapshotPurge(ctx, m.getSnapshotPurge());
+    case Kind::QUOTA_SET:
+      return quotaSet(ctx, m.getQuotaSet());
+    case Kind::QUOTA_REMOVE:
+      return quotaRemove(ctx, m.getQuotaRemove());
+    case Kind::QUOTA_RECOUNT:
+      ctx.quotas().resume();
+      return {};
     case Kind::AUDIT:
       return ctx.state().trail.apply(m.getAudit(), ctx.timeNs());
   }

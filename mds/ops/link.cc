@@ -34,6 +34,7 @@ Result<void> link(OpContext& ctx, schema::Link::Reader args) {
   ++inode.nlink;
   ctx.changed(inode);
   ctx.attach(**parent, name, inode);
+  ctx.quotas().enforce(**parent);
   ctx.modified(**parent);
   ctx.replyEntry(inode);
   return {};

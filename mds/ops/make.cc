@@ -1,7 +1,7 @@
 // mknod, mkdir, symlink, create and O_TMPFILE in one (make), as POSIX and open(2) have them.
 //
 // Errors: kNotDirectory, kNotFound (the directory was removed), kStale, kExists, kNameTooLong,
-// kInvalid (name, type or target), kTooManyLinks (subdirectories).
+// kInvalid (name, type or target), kTooManyLinks (subdirectories), kQuota.
 #include <sys/stat.h>
 
 #include "mds/ops/chunk_map.h"
@@ -69,6 +69,8 @@ Result<void> make(OpContext& ctx, schema::Make::Reader args) {
     if (S_ISDIR(mode)) mode |= S_ISGID;
   }
   Inode& made = ctx.newInode(mode, args.getUid(), gid, dir.pool);
+  made.quota = ctx.quotas().inside(dir);
+  ctx.quotas().enforce(dir);
   if (S_ISCHR(mode) || S_ISBLK(mode)) made.rdev = args.getRdev();
   if (S_ISLNK(mode)) {
     made.target = nameOf(args.getTarget());

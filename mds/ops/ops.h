@@ -47,6 +47,8 @@ Result<void> snapshotRemove(OpContext& ctx, schema::SnapshotCreate::Reader args)
 Result<void> snapshotSchedule(OpContext& ctx, schema::SnapshotSchedule::Reader args);
 Result<void> fillParents(OpContext& ctx, schema::FillParents::Reader args);
 Result<void> snapshotPurge(OpContext& ctx, schema::SnapshotPurge::Reader args);
+Result<void> quotaSet(OpContext& ctx, schema::QuotaSet::Reader args);
+Result<void> quotaRemove(OpContext& ctx, schema::QuotaRemove::Reader args);
 Result<void> bootstrap(OpContext& ctx, schema::Bootstrap::Reader args);
 
 // Runs the operation of `ctx.command()`. Errors: kUnavailable before the cluster is bootstrapped;

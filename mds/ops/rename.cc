@@ -104,6 +104,10 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
     TRY(inheritAcl(ctx, from, whiteout, 0));
     ctx.attach(from, name, whiteout);
   }
+  if (ctx.quotas().inside(from) != ctx.quotas().inside(to) || (flags & kWhiteout) != 0) {
+    ctx.quotas().enforce(from);
+    ctx.quotas().enforce(to);
+  }
   ctx.modified(from);
   ctx.modified(to);
   ctx.changed(*source);

@@ -30,6 +30,7 @@ Result<void> resize(OpContext& ctx, Inode& file, uint64_t size) {
       file.tailUnclean = *tail && !file.condemns(index, (*tail)->id);
     }
   }
+  if (size < file.size || size == 0) file.allocatedEnd = 0;
   if (size > file.size) file.sparse = true;
   if (size != file.size) uncount(file);
   file.size = size;

@@ -19,6 +19,7 @@ Result<void> tailCleaned(OpContext& ctx, schema::TailCleaned::Reader args) {
       TRY(discardFrom(ctx, file,
                       static_cast<uint32_t>(roundUp(file.size, kChunkSize) / kChunkSize)));
     file.tailUnclean = false;
+    file.allocatedEnd = 0;
     uncount(file);
     noteWriter(file, ctx.session(), true);
     ctx.touch(file);  // no readable data changed, so times stay

@@ -43,6 +43,7 @@ Result<void> dropName(OpContext& ctx, Inode& victim, bool keep) {
   ctx.changed(victim);
   victim.nlink = victim.isDirectory() ? 0 : victim.nlink - 1;
   if (victim.nlink != 0) return {};
+  if (ctx.quotas().hasQuota(victim.ino)) ctx.quotas().remove(victim);
   const bool kept = keep && !victim.isRegular() && ctx.state().sessions.contains(ctx.session());
   if (kept) ctx.reply().setKept(victim.ino.value);
   auto heldBy = holders(ctx, kept);

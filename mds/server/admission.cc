@@ -246,6 +246,12 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       TRY(checkName(m.getSnapshotRemove().getName()));
       needsSession = false;
       break;
+    case Mutation::QUOTA_SET:
+    case Mutation::QUOTA_REMOVE:
+      TRY(only(role, Role::ADMIN, "administrators"));
+      (void)(m.isQuotaSet() ? m.getQuotaSet().getDir() : m.getQuotaRemove().getDir());
+      needsSession = false;
+      break;
     case Mutation::POOL_CREATE:
       TRY(only(role, Role::ADMIN, "administrators"));
       TRY(checkPool(m.getPoolCreate()));
@@ -261,6 +267,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::CHUNKS_LEAKED:
     case Mutation::SNAPSHOT_PURGE:
     case Mutation::FILL_PARENTS:
+    case Mutation::QUOTA_RECOUNT:
     case Mutation::BOOTSTRAP:
     case Mutation::TIER:
     case Mutation::STARTED:
@@ -341,6 +348,10 @@ std::string_view mutationName(Mutation::Which which) {
       return "snapshot_schedule";
     case Mutation::AUDIT:
       return "audit_change";
+    case Mutation::QUOTA_SET:
+      return "quota_set";
+    case Mutation::QUOTA_REMOVE:
+      return "quota_remove";
     default:
       return "other";
   }
@@ -387,6 +398,8 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
     case MdsRequest::LEASE_RETURN:
     case MdsRequest::LOCK_CANCEL:
     case MdsRequest::LOCK_PROBED:
+    case MdsRequest::QUOTA_RESERVE:
+    case MdsRequest::QUOTA_RETURN:
       if (request.getSession() == 0) return fail(Errc::kInvalid, "this request needs a session");
       return {};
     case MdsRequest::HEARTBEAT:
@@ -395,6 +408,7 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
       TRY(checkLabel("an OSD's address", request.getReach().getAddr()));
       return only(role, Role::OSD, "OSDs");
     case MdsRequest::TIER:
+    case MdsRequest::QUOTAS:
     case MdsRequest::SNAPSHOTS:
     case MdsRequest::SNAPSHOT_SCHEDULES:
     case MdsRequest::SNAPSHOT_CHUNKS:
@@ -489,6 +503,12 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "reach";
     case MdsRequest::AUDIT:
       return "audit";
+    case MdsRequest::QUOTAS:
+      return "quotas";
+    case MdsRequest::QUOTA_RESERVE:
+      return "quota_reserve";
+    case MdsRequest::QUOTA_RETURN:
+      return "quota_return";
     default:
       return "other";
   }

@@ -122,8 +122,7 @@ Leases::Freeze::~Freeze() {
 std::vector<InodeId> Leases::Freeze::recall() {
   std::vector<InodeId> covered;
   std::ranges::copy_if(leases_.table_.written(), std::back_inserter(covered), covers_);
-  for (InodeId ino : covered)
-    leases_.push(leases_.table_.recall(ino, {}, LeaseMode::kRead, leases_.reactor_.now()));
+  for (InodeId ino : covered) leases_.recallWriter(ino);
   return covered;
 }
 

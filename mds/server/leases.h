@@ -156,6 +156,8 @@ class Leases {
   }
   // Recalls all leases on inodes for which `wanted` is true. Does not wait.
   void recallAll(const std::function<bool(InodeId)>& wanted);
+  // Reduces the write lease on the file, if there is one, to a read lease. Does not wait.
+  void recallWriter(InodeId ino) { push(table_.recall(ino, {}, LeaseMode::kRead, reactor_.now())); }
 
   // True if a session other than `session` may be writing the file. The MDS's attributes of the
   // file may then be stale.

@@ -130,7 +130,8 @@ bool isOutsideSessions(Mutation::Which which) {
          which == Mutation::POOL_CREATE || which == Mutation::OSD_SET ||
          which == Mutation::OSD_REMOVE || which == Mutation::POOL_SET ||
          which == Mutation::POOL_REMOVE || which == Mutation::REBALANCE_PAUSE ||
-         which == Mutation::SNAPSHOT_REMOVE || which == Mutation::SNAPSHOT_SCHEDULE;
+         which == Mutation::SNAPSHOT_REMOVE || which == Mutation::SNAPSHOT_SCHEDULE ||
+         which == Mutation::QUOTA_SET || which == Mutation::QUOTA_REMOVE;
 }
 
 // Limit on the map's estimated message size. The whole map must fit in one message.
@@ -353,6 +354,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (!repeated) CO_TRY(checkNotInView(m));
   if (!repeated && m.isMake() && m.getMake().getOpen()) CO_TRY(sessions_.mayOpen(session, {}));
   if (takesLeases) CO_TRY(checkWriteLease(request, repeated));
+  if (!repeated) CO_TRY(co_await quotas_.prepare(m, callerOf(peer)));
   Names names = namesOf(m);
   for (std::string& key : names.keys) {
     auto lock = co_await names_.lock(std::move(key), callerOf(peer));

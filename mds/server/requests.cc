@@ -110,7 +110,21 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return co_await tiering_->handle(request.getTier().getAs<schema::TierRequest>(),
                                           callerOf(peer), {request.getCaller(), peer.address()});
     case MdsRequest::STATFS:
-      co_return statfs();
+      co_return statfs(InodeId{request.getStatfsOf()});
+    case MdsRequest::QUOTAS:
+      co_return quotas_.list(request.getQuotas());
+    case MdsRequest::QUOTA_RESERVE: {
+      auto size = quotas_.reservations().reserve(session, request.getQuotaReserve());
+      CO_TRY(size);
+      OutMessage out;
+      out.body<schema::MdsReply>().setReserved(*size);
+      co_return out;
+    }
+    case MdsRequest::QUOTA_RETURN: {
+      const auto kept = request.getQuotaReturn();
+      quotas_.reservations().lower(session, InodeId{kept.getIno()}, kept.getSize());
+      co_return none();
+    }
     case MdsRequest::MAP: {
       OutMessage out;
       auto reply = out.body<schema::MdsReply>().initMap();
@@ -350,7 +364,7 @@ Task<Result<OutMessage>> Server::removeLeaked(capnp::List<schema::StoredChunk>::
   co_return out;
 }
 
-Result<OutMessage> Server::statfs() {
+Result<OutMessage> Server::statfs(InodeId of) {
   auto root = state_.inode(kRootInode);
   TRY(root);
   const ClusterMap map = osds_.currentMap();
@@ -363,6 +377,7 @@ Result<OutMessage> Server::statfs() {
   reply.setInodes(state_.counts().inodes);
   // Inodes are not preallocated. Free space limits them, at one block each.
   reply.setInodesFree(space.bytesFree / kBlockSize);
+  quotas_.limit(of, reply);
   return out;
 }
 
@@ -486,6 +501,9 @@ Result<OutMessage> Server::status() {
   for (const std::string& notice : judgeDomains(map)) told.push_back(notice);
   for (const std::string& notice : tiering_->notices()) told.push_back(notice);
   for (const std::string& notice : auditor_->notices()) told.push_back(notice);
+  if (const size_t n = quotas_.exceeded(); n != 0)
+    told.push_back(std::to_string(n) + (n == 1 ? " quota is" : " quotas are") +
+                   " at or over a limit; see: cairn quota ls");
   auto notices = reply.initNotices(static_cast<uint32_t>(told.size()));
   for (uint32_t i = 0; i < notices.size(); ++i) notices.set(i, told[i].c_str());
   tiering_->listDaemons(reply);

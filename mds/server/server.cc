@@ -121,6 +121,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   scope_.spawn(garbage_.run());
   scope_.spawn(orphans_.run());
   scope_.spawn(tiering_->run(stopped_));
+  scope_.spawn(quotas_.run(stopped_));
   snapshotRemoved_.set();
   scope_.spawn(purgeSnapshots());
   scope_.spawn(keepSchedules());
@@ -228,6 +229,9 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
       orphans_.kick();
       break;
     case Kind::SETATTR:
+      if (const auto set = mutation.getSetattr(); set.getSetSize() && result.code == Errc::kOk)
+        quotas_.reservations().lower(SessionId{command.getSession()}, InodeId{set.getIno()}, 0);
+      [[fallthrough]];
     case Kind::REMOVE_CHUNKS:
       orphans_.kick();
       break;
@@ -414,6 +418,8 @@ void Server::addGauges() {
       [](S s) { return static_cast<double>(s.state_.counts().chunks); });
   add("mds_garbage_chunks", "Deleted chunks whose space has not been freed yet",
       [](S s) { return static_cast<double>(s.state_.counts().garbage); });
+  add("mds_quotas_exceeded", "Quotas that are above a soft limit or have reached a hard limit",
+      [](S s) { return static_cast<double>(s.quotas_.exceeded()); });
   add("mds_audit_records", "Records of the audit trail since the cluster was created",
       [](S s) { return static_cast<double>(s.state_.trail().last()); });
   add("mds_audit_problems", "Problems that keep the audit trail from being archived or forwarded",

@@ -22,6 +22,7 @@
 #include "mds/audit/options.h"
 #include "mds/audit/origin.h"
 #include "mds/log/command_log.h"
+#include "mds/quota/service.h"
 #include "mds/server/backups.h"
 #include "mds/server/checkpointer.h"
 #include "mds/server/garbage_collector.h"
@@ -187,7 +188,7 @@ class Server final : public RpcHandler {
   Result<void> checkMayWrite(SessionId session, InodeId ino);
   Task<void> purgeSnapshots();
   Task<Answer> reach(schema::Reach::Reader sender);  // reach.cc
-  Answer statfs();
+  Answer statfs(InodeId of);
   Health health(const ClusterMap& map);  // for status() and the metrics
   Answer status();
   [[nodiscard]] Activity activity() const;
@@ -236,6 +237,7 @@ class Server final : public RpcHandler {
   SpaceWatch space_;
   Backups backups_;
   MapSearch search_;
+  QuotaService quotas_{env_, state_, proposer_, leases_};
   std::unique_ptr<Auditor> auditor_;
   // The map epoch that the metadata had when this server started. If an OSD's first heartbeat
   // reports a higher epoch, this server's metadata is an old copy (map_search.h).

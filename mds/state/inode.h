@@ -61,6 +61,9 @@ struct Inode {
   bool sparse = false;
   std::optional<uint64_t> blocks;  // stored 4 KiB blocks of a sparse file; empty if not counted
   bool view = false;  // true for a directory with the xattr user.cairn.kind (client/views)
+  InodeId quota;      // the quota that the inode is charged to (mds/quota/README.md); 0: none
+  // The end of the space that fallocate(2) has reserved. Has no meaning unless it is above `size`.
+  uint64_t allocatedEnd = 0;
 
   // True if the chunk is condemned (see Condemned). Queries hide such chunks.
   [[nodiscard]] bool condemns(uint32_t index, ChunkId id) const;

@@ -127,6 +127,28 @@ std::string mapGroups(PoolId pool) {
   return Key(kMap).sub('g').u32(pool.value).take();
 }
 
+std::string quota(InodeId dir) {
+  return Key(kQuota).sub('d').u64(dir.value).take();
+}
+std::string quotas() {
+  return Key(kQuota).sub('d').take();
+}
+std::string quotaQueue(InodeId dir) {
+  return Key(kQuota).sub('c').u64(dir.value).take();
+}
+std::string quotaQueue() {
+  return Key(kQuota).sub('c').take();
+}
+std::string quotaLink(InodeId file, InodeId dir, std::string_view name) {
+  return Key(kQuota).sub('l').u64(file.value).u64(dir.value).name(name).take();
+}
+std::string quotaLinks(InodeId file) {
+  return Key(kQuota).sub('l').u64(file.value).take();
+}
+std::string quotaLinks() {
+  return Key(kQuota).sub('l').take();
+}
+
 std::string snapshotHeader() {
   return Key(kVersion).sub('h').take();
 }

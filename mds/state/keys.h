@@ -21,7 +21,7 @@ namespace keys {
 
 inline constexpr char kInode = 'I', kDentry = 'D', kChunk = 'C', kXattr = 'X', kOrphan = 'O',
                       kGarbage = 'G', kSession = 'S', kReply = 'R', kMap = 'M', kPoolUse = 'U',
-                      kCounters = 'N', kVersion = 'V', kDentriesEnd = 'E';
+                      kCounters = 'N', kVersion = 'V', kDentriesEnd = 'E', kQuota = 'Q';
 
 std::string inode(InodeId ino);
 std::string dentry(InodeId parent, uint64_t cookie, std::string_view name);
@@ -52,6 +52,14 @@ std::string mapTargets(PoolId pool);
 std::string mapPool(PoolId id);
 std::string mapGroup(PoolId pool, PgIndex pg);
 std::string mapGroups(PoolId pool);  // prefix
+
+std::string quota(InodeId dir);
+std::string quotas();  // prefix
+std::string quotaQueue(InodeId dir);
+std::string quotaQueue();  // prefix
+std::string quotaLink(InodeId file, InodeId dir, std::string_view name);
+std::string quotaLinks(InodeId file);  // prefix
+std::string quotaLinks();              // prefix
 
 // Snapshots and versions. A *version* is an old value of a record, kept because a snapshot shows
 // that value (versions.h). `last` is the number of the newest snapshot that shows the version. The

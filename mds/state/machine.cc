@@ -77,6 +77,7 @@ void Inode::write(schema::Attr::Builder attr) const {
   attr.setDataVersion(dataVersion);
   attr.setBare(xattrCount == 0);
   attr.setView(view);
+  attr.setUnderQuota(static_cast<bool>(quota));
   attr.setSparse(sparse);
   attr.setBlocks(blocks ? *blocks + 1 : 0);
 }
@@ -262,6 +263,7 @@ Result<Applied> Machine::execute(schema::Command::Reader command) {
     records = describeCommand(state_, command);
     TRY(records);
     done = ops::dispatch(ctx);
+    if (done) done = ctx.chargeQuotas();
     if (done) done = ctx.preserveInodes();
   } catch (const kj::Exception& e) {
     // The message has invalid pointers, which its proposer should have caught. Every member of the

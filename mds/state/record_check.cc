@@ -1,5 +1,6 @@
 #include "mds/state/record_check.h"
 
+#include "mds/quota/table.h"
 #include "mds/state/keys.h"
 #include "mds/state/records.h"
 #include "mds/tiering/records.h"
@@ -64,6 +65,10 @@ Result<void> checkRecord(std::string_view key, std::string_view value) {
       return outcome(decodePoolUse(key, value));
     case keys::kCounters:
       return key == keys::counters() ? outcome(decodeCounters(key, value)) : Result<void>{};
+    case keys::kQuota:
+      if (key.starts_with(keys::quotas())) return outcome(decodeQuota(key, value));
+      return key.starts_with(keys::quotaQueue()) ? outcome(decodeNumber(key, value))
+                                                 : Result<void>{};
     case keys::kTiering:
       return checkTierRecord(key, value);
     case keys::kMap:

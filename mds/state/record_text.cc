@@ -3,6 +3,7 @@
 #include <iomanip>
 #include <sstream>
 
+#include "mds/quota/table.h"
 #include "mds/state/keys.h"
 #include "mds/state/record_check.h"
 #include "mds/state/records.h"
@@ -35,6 +36,7 @@ void show(std::ostream& out, std::string_view, const Inode& i) {
       << " nlink=" << i.nlink << " uid=" << i.uid << " gid=" << i.gid << " size=" << i.size
       << " mtime_ns=" << i.mtimeNs << " parent=" << i.parent.value << " pool=" << i.pool.value
       << " chunks=" << i.chunkCount << " since=" << i.since << " seen=" << i.seen;
+  if (i.quota) out << " quota=" << i.quota.value;
   if (i.isSymlink()) out << " target=" << inQuotes(i.target);
 }
 
@@ -75,6 +77,13 @@ void show(std::ostream& out, std::string_view, const Counters& c) {
       << " next_inode=" << c.nextInode << " next_chunk=" << c.nextChunk;
 }
 
+void show(std::ostream& out, std::string_view, const Quota& q) {
+  out << "quota " << q.dir.value << " outer=" << q.outer.value << " removed=" << q.removed;
+  for (const auto& [name, m] : {std::pair{"bytes", q.bytes}, {"inodes", q.inodes}})
+    out << " " << name << "=" << m.used << " soft_" << name << "=" << m.soft << " hard_" << name
+        << "=" << m.hard;
+}
+
 template <class Record>
 Result<std::string> lineOf(std::string_view key, const Result<Record>& record) {
   if (!record) return fail(record.error());
@@ -98,6 +107,7 @@ Result<std::string> recordText(std::string_view key, std::string_view value) {
   }
   if (key == keys::counters()) return lineOf(key, decodeCounters(key, value));
   if (key.starts_with(keys::snapshots())) return lineOf(key, decodeSnapshot(key, value));
+  if (key.starts_with(keys::quotas())) return lineOf(key, decodeQuota(key, value));
   switch (key.empty() ? '\0' : key[0]) {
     case keys::kInode:
       return lineOf(key, decodeInode(key, value));

@@ -45,7 +45,9 @@ enum InodeFlag : uint64_t {
   kSparse = 512,
   kHasBlocks = 1024,
   kView = 2048,
-  kKnownInodeFlags = 127 | kSparse | kHasBlocks | kView,
+  kHasQuota = 4096,
+  kAllocatedPastEnd = 8192,
+  kKnownInodeFlags = 127 | kSparse | kHasBlocks | kView | kHasQuota | kAllocatedPastEnd,
 };
 
 bool hasDevice(uint32_t mode) {
@@ -82,7 +84,8 @@ std::string encodeInode(const Inode& i) {
                    (i.condemned.empty() ? 0u : kHasCondemned) | (i.writer ? kHasWriter : 0u) |
                    (i.linkable ? kLinkable : 0u) | (i.since != 0 || i.seen != 0 ? kHasSince : 0u) |
                    (i.parent && !i.isDirectory() ? kHasParent : 0u) | (i.sparse ? kSparse : 0u) |
-                   (i.blocks ? kHasBlocks : 0u) | (i.view ? kView : 0u);
+                   (i.blocks ? kHasBlocks : 0u) | (i.view ? kView : 0u) |
+                   (i.quota ? kHasQuota : 0u) | (i.allocatedEnd > i.size ? kAllocatedPastEnd : 0u);
   Encoder out;
   out.u8(kRecordVersion).varint(flags).varint(i.mode).varint(i.nlink).varint(i.uid).varint(i.gid);
   out.varint(i.size).varint(i.generation).varint(i.pool.value).varint(i.chunkCount);
@@ -102,6 +105,8 @@ std::string encodeInode(const Inode& i) {
   if (i.since != 0 || i.seen != 0) out.varint(i.since).varint(i.seen);
   if (i.parent && !i.isDirectory()) out.varint(i.parent.value);
   if (i.blocks) out.varint(*i.blocks);
+  if (i.quota) out.varint(i.quota.value);
+  if (i.allocatedEnd > i.size) out.varint(i.allocatedEnd);
   return out.take();
 }
 
@@ -152,6 +157,8 @@ Result<Inode> decodeInode(std::string_view key, std::string_view value) {
   if ((flags & kHasParent) != 0) i.parent = InodeId(in.varint());
   i.sparse = (flags & kSparse) != 0;
   if ((flags & kHasBlocks) != 0) i.blocks = in.varint();
+  if ((flags & kHasQuota) != 0) i.quota = InodeId(in.varint());
+  if ((flags & kAllocatedPastEnd) != 0) i.allocatedEnd = in.varint();
   if (!in.done()) return fail(damaged(key, version));
   return i;
 }

@@ -5,21 +5,6 @@
 #include "mds/state/keys.h"
 
 namespace cairn::mds {
-namespace {
-
-// Scans a prefix and hands each pair to `visit`, which may fail.
-Result<void> eachRecord(
-    Txn& txn, std::string_view prefix,
-    const std::function<Result<void>(std::string_view, std::string_view)>& visit) {
-  Result<void> failure;
-  TRY(txn.scan(prefix, prefix, [&](std::string_view key, std::string_view value) {
-    failure = visit(key, value);
-    return failure.has_value();
-  }));
-  return failure;
-}
-
-}  // namespace
 
 Result<void> State::load() {
   auto stored = txn.get(keys::counters());
@@ -38,6 +23,7 @@ Result<void> State::load() {
   TRY(loadSnapshots());
   TRY(loadSessions());
   TRY(trail.load());
+  TRY(quotas.load());
   TRY(loadMap());
   if (counters.old) placeOld();
   TRY(eachRecord(txn, std::string(1, keys::kOrphan),

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "mds/audit/trail.h"
+#include "mds/quota/table.h"
 #include "mds/state/records.h"
 #include "mds/state/txn.h"
 
@@ -96,6 +97,7 @@ struct State {
   // The orphans that have *condemned* chunks: chunks that are cut off the file but not yet freed.
   std::set<InodeId> condemned;
   AuditTrail trail{*this};
+  QuotaTable quotas{txn};
   Snapshots snapshots;
   bool parentsFilled = false;             // see StateMachine::parentsFilled()
   std::map<InodeId, Schedule> schedules;  // by directory

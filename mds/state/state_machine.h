@@ -156,6 +156,7 @@ struct StateOptions {
   uint64_t (*cookieOf)(std::string_view name) = nullptr;
 };
 
+class QuotaTable;
 class TierRecords;
 
 class StateMachine {
@@ -249,6 +250,8 @@ class StateMachine {
 
   // For queries only (mds/audit/trail.h).
   virtual AuditTrail& trail() = 0;
+  // For queries only (mds/quota/table.h).
+  virtual QuotaTable& quotas() = 0;
 
   // Reads all records and reports each broken invariant; for tests.
   virtual std::vector<std::string> verify() = 0;

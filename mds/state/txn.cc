@@ -101,4 +101,15 @@ Result<void> Txn::commit() {
   return {};
 }
 
+Result<void> eachRecord(
+    Txn& txn, std::string_view prefix,
+    const std::function<Result<void>(std::string_view, std::string_view)>& visit) {
+  Result<void> failure;
+  TRY(txn.scan(prefix, prefix, [&](std::string_view key, std::string_view value) {
+    failure = visit(key, value);
+    return failure.has_value();
+  }));
+  return failure;
+}
+
 }  // namespace cairn::mds

@@ -64,4 +64,9 @@ class Txn {
   std::optional<Error> failure_;
 };
 
+// Calls `visit` for each key that starts with `prefix`, and stops at its first error.
+Result<void> eachRecord(
+    Txn& txn, std::string_view prefix,
+    const std::function<Result<void>(std::string_view, std::string_view)>& visit);
+
 }  // namespace cairn::mds

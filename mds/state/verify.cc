@@ -8,6 +8,7 @@
 #include <unordered_set>
 
 #include "mds/audit/keys.h"
+#include "mds/quota/verify.h"
 #include "mds/state/keys.h"
 #include "mds/state/machine.h"
 #include "mds/tiering/records.h"
@@ -32,6 +33,9 @@ class Verifier {
     checkCounts();
     checkMap();
     checkVersions();
+    // This check relies on a sound tree.
+    if (problems_.empty())
+      if (auto quotas = verifyQuotas(state_); !quotas) say(quotas.error().message);
     return std::move(problems_);
   }
 
@@ -68,6 +72,7 @@ class Verifier {
         with(decodeDentry(key, value), [&](DentryRecord d) { dentry(key, d); });
         break;
       case keys::kDentriesEnd:
+      case keys::kQuota:  // see verifyQuotas()
         break;
       case keys::kChunk:
         with(decodeChunk(key, value), [&](ChunkRecord c) {

@@ -95,7 +95,7 @@ std::unexpected<Error> ChunkStore::stop(const Error& error, const std::string& w
   if (!stopped_) {
     std::string text = "the store in " + options_.directory + " takes no more changes, its " +
                        what + " failed: " + error.message;
-    if (error.code == Errc::kNoSpace || error.code == Errc::kQuota)
+    if (error.outOfSpace())
       text += "; free space on the file system of " + options_.directory +
               " (removing its file `ballast` frees some) and start the daemon again";
     else

@@ -34,6 +34,8 @@ SimCluster::SimCluster(uint64_t seed, ClusterOptions options, Idle)
 SimCluster::SimCluster(uint64_t seed, ClusterOptions options) : SimCluster(seed, options, Idle{}) {
   startDaemons();
   if (options_.striped) makeStripedPool(*options_.striped);
+  // Some runs have a quota without limits, so that its counting and reservations meet all faults.
+  if (seed % 3 == 2) administer([](auto m) { m.initQuotaSet().setDir(kRootInode.value); });
 }
 
 SimCluster::~SimCluster() {

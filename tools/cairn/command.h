@@ -108,6 +108,7 @@ void addScrubCommand(CLI::App& app, int& exitCode);
 void addMdsCommand(CLI::App& app, int& exitCode);
 void addFsckCommand(CLI::App& app, int& exitCode);
 void addSnapshotCommand(CLI::App& app, int& exitCode);
+void addQuotaCommand(CLI::App& app, int& exitCode);
 void addKeyCommand(CLI::App& app, int& exitCode);
 void addViewCommand(CLI::App& app, int& exitCode);
 

@@ -38,6 +38,7 @@ int main(int argc, char** argv) {
   addFsckCommand(app, exitCode);
   addMdsCommand(app, exitCode);
   addSnapshotCommand(app, exitCode);
+  addQuotaCommand(app, exitCode);
   tier::addCommand(app, exitCode);
   addAuditCommand(app, exitCode);
   addKeyCommand(app, exitCode);

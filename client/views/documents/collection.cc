@@ -114,7 +114,7 @@ Task<Result<void>> Collection::commit(std::span<Change> changes, Caller caller) 
 Task<Result<void>> Collection::remove(std::string name, Caller caller) {
   Change removal{.name = name};
   auto done = co_await commit({&removal, 1}, caller);
-  if (done || done.error().code != Errc::kNoSpace || !isDocumentName(name)) co_return done;
+  if (done || !done.error().outOfSpace() || !isDocumentName(name)) co_return done;
   // The turn can fail for another step's append, which does not undo this one.
   (void)co_await write([&](Catalog&) {
     return keepOutcome(stage_.removeUnlogged(name, caller, store_.fence()), done);

@@ -57,7 +57,7 @@ Task<Result<Totals>> Collection::settle(Step reading) {
 
 Task<Result<void>> Collection::expire() {
   auto done = co_await write([this](Catalog& c) { return enterExpired(c, true); });
-  if (!done && done.error().code == Errc::kNoSpace)
+  if (!done && done.error().outOfSpace())
     CO_TRY(co_await write([this](Catalog& c) { return enterExpired(c, false); }));
   co_return done;
 }

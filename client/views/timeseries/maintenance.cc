@@ -132,7 +132,7 @@ Task<Result<void>> Maintenance::pass(bool thorough) {
   auto done = co_await workUnder((*lock)->handle, thorough);
   // A full pool has no room for a manifest. The expired days give EIO until the next pass stores
   // one.
-  if (failedWith(done, Errc::kNoSpace))
+  if (!done && done.error().outOfSpace())
     for (const TableId table : expendableBlocks(store_.catalog(), circumstances(false)))
       CO_TRY(co_await store_.files.remove(storage::tableName(table), (*lock)->handle));
   auto cleaned = co_await store_.manifest.removeLeftovers((*lock)->handle);
@@ -222,7 +222,7 @@ Task<Result<void>> Maintenance::shrinkIndex(std::shared_ptr<Handle> lock) {
 }
 
 void Maintenance::noteOutcome(Job::Kind job, const Result<void>& outcome) {
-  if (!failedWith(outcome, Errc::kNoSpace)) return;
+  if (outcome || !outcome.error().outOfSpace()) return;
   const TimePoint retry = env_.reactor.now() + kRewriteRetry;
   if (job == Job::kMergeIndex || job == Job::kShrinkIndex) noIndexRewriteBefore_ = retry;
   if (job == Job::kMergeWindow || job == Job::kRollUp) noBlockRewriteBefore_ = retry;
@@ -245,7 +245,7 @@ Task<Result<void>> Maintenance::runJobs(std::shared_ptr<Handle> lock, Circumstan
       co_return Result<void>{};
     }
     // The jobs so far may free room.
-    if (!finished.empty() && failedWith(done, Errc::kNoSpace)) break;
+    if (!finished.empty() && !done && done.error().outOfSpace()) break;
     noteOutcome(job->kind, done);
     CO_TRY(done);
     finished.insert(job->kind);

@@ -2,6 +2,7 @@ mds_state_tests = files()
 subdir('state')
 subdir('ops')
 subdir('log')
+subdir('quota')
 test('mds_state', executable('test_mds_state', mds_state_tests, dependencies: dep_mds, kwargs: test_program),
   timeout: 600)
 

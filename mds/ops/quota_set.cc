@@ -1,0 +1,38 @@
+// Creates a directory's quota, or changes its limits. A limit may be below the current usage.
+//
+// Errors: kStale, kNotFound, kNotDirectory, kInvalid (a soft limit above the hard one), kBusy.
+#include "mds/ops/ops.h"
+
+namespace cairn::mds::ops {
+namespace {
+
+Result<void> setLimits(QuotaMeter& meter, uint64_t soft, uint64_t hard, const std::string& unit) {
+  if (soft != schema::QuotaSet::KEEP) meter.soft = soft;
+  if (hard != schema::QuotaSet::KEEP) meter.hard = hard;
+  if (meter.hard == 0 || meter.soft <= meter.hard) return {};
+  return fail(Errc::kInvalid, "the soft limit of " + std::to_string(meter.soft) + " " + unit +
+                                  " is above the hard limit of " + std::to_string(meter.hard) +
+                                  "; give both limits, with the soft one lower");
+}
+
+}  // namespace
+
+Result<void> quotaSet(OpContext& ctx, schema::QuotaSet::Reader args) {
+  // fillParents() does not maintain the link index.
+  if (!ctx.state().parentsFilled)
+    return fail(Errc::kBusy,
+                "the metadata of an earlier release is still being converted; try again later");
+  auto dir = ctx.directory(InodeId(args.getDir()));
+  TRY(dir);
+  auto found = ctx.quotas().ensure(**dir);
+  TRY(found);
+  Quota& quota = **found;
+  if (args.getGraceSec() != 0) {
+    quota.graceSec = args.getGraceSec();
+    quota.bytes.graceEndsNs = quota.inodes.graceEndsNs = 0;  // running periods start again
+  }
+  TRY(setLimits(quota.bytes, args.getSoftBytes(), args.getHardBytes(), "bytes"));
+  return setLimits(quota.inodes, args.getSoftInodes(), args.getHardInodes(), "inodes");
+}
+
+}  // namespace cairn::mds::ops

@@ -1,0 +1,223 @@
+#include "mds/quota/ledger.h"
+
+#include <algorithm>
+#include <ranges>
+
+#include "mds/ops/context.h"
+
+namespace cairn::mds {
+
+bool QuotaLedger::active() const {
+  return !table_.all().empty() || !table_.queue().empty() || !changed_.empty();
+}
+
+const Quota* QuotaLedger::find(InodeId dir) const {
+  const auto it = changed_.find(dir);
+  return it != changed_.end() ? &it->second : table_.find(dir);
+}
+
+bool QuotaLedger::hasQuota(InodeId dir) const {
+  const Quota* quota = find(dir);
+  return quota != nullptr && !quota->removed;
+}
+
+Quota& QuotaLedger::change(InodeId dir) {
+  const Quota* stored = table_.find(dir);
+  Quota& quota = changed_.try_emplace(dir, stored != nullptr ? *stored : Quota()).first->second;
+  quota.dir = dir;
+  return quota;
+}
+
+Result<Inode*> QuotaLedger::existing(InodeId ino) {
+  auto inode = ctx_.storedInode(ino);
+  if (inode && *inode == nullptr)
+    return fail(Errc::kCorrupt,
+                "inode " + std::to_string(ino.value) + " is part of the tree, but has no record");
+  return inode;
+}
+
+// ---- Creating and removing quotas ----
+
+Result<Quota*> QuotaLedger::ensure(Inode& dir) {
+  if (hasQuota(dir.ino)) return &change(dir.ino);
+  TRY(placeFromRoot(dir));
+  Quota& quota = change(dir.ino);
+  quota.removed = false;
+  nest(quota, dir.quota);
+  enqueue(dir);
+  return &quota;
+}
+
+void QuotaLedger::remove(const Inode& dir) {
+  Quota& quota = change(dir.ino);
+  quota.removed = true;
+  quota.graceSec = Quota().graceSec;
+  for (QuotaMeter* meter : {&quota.bytes, &quota.inodes}) *meter = {.used = meter->used};
+  enqueue(dir);
+}
+
+// ---- Names ----
+
+Result<void> QuotaLedger::attached(const Inode& dir, std::string_view name, const Inode& child) {
+  if (!active()) return {};
+  renamed_.push_back(child.ino);
+  if (child.isDirectory() || child.nlink == 1) return {};
+  if (inside(dir)) table_.putLink(child.ino, dir.ino, name);
+  if (!child.parent) return {};
+  // This is the file's second name. The inode records only the directory of the first one.
+  auto first = existing(child.parent);
+  TRY(first);
+  if (inside(**first)) table_.putLink(child.ino, child.parent, "");
+  return {};
+}
+
+Result<void> QuotaLedger::detached(const Inode& dir, std::string_view name, const Inode& child) {
+  if (!active()) return {};
+  renamed_.push_back(child.ino);
+  return child.parent ? Result<void>{} : table_.eraseLink(child.ino, dir.ino, name);
+}
+
+// ---- Recounting ----
+
+// Sets the inode's quota from its directory. Requires: the inode has a name.
+Result<void> QuotaLedger::place(Inode& inode) {
+  const auto home = inode.parent ? inode.parent : table_.firstLink(inode.ino);
+  TRY(home);
+  InodeId quota;
+  if (*home) {
+    auto dir = existing(*home);
+    TRY(dir);
+    quota = inside(**dir);
+  }
+  if (quota != inode.quota && hasQuota(inode.ino)) return placeFromRoot(inode);
+  assign(inode, quota);
+  return {};
+}
+
+// Sets the quota of `dir` and of all directories above it. During a recount their quotas can be out
+// of date, and relying on them could nest a quota in itself.
+Result<void> QuotaLedger::placeFromRoot(Inode& dir) {
+  std::vector<Inode*> path{&dir};
+  while (path.back()->ino != kRootInode) {
+    auto parent = existing(path.back()->parent);
+    TRY(parent);
+    path.push_back(*parent);
+  }
+  for (size_t i = path.size() - 1; i > 0; --i) assign(*path[i - 1], inside(*path[i]));
+  return {};
+}
+
+void QuotaLedger::assign(Inode& inode, InodeId quota) {
+  if (inode.quota == quota) return;
+  if (!inode.quota && inode.isRegular()) covered_.push_back(inode.ino);
+  inode.quota = quota;
+  ctx_.store(inode);
+  if (hasQuota(inode.ino))
+    nest(change(inode.ino), quota);
+  else if (inode.isDirectory())
+    enqueue(inode);
+}
+
+void QuotaLedger::nest(Quota& quota, InodeId outer) {
+  const Charge before = Charge::of(quota);
+  quota.outer = outer;
+  transfer(before, Charge::of(quota));
+}
+
+void QuotaLedger::enqueue(const Inode& dir) {
+  if (dir.size != 0) queued_[dir.ino] = 0;
+}
+
+// Returns the number of entries that were read. Queues the directory again if more may follow.
+Result<size_t> QuotaLedger::recountEntries(InodeId ino, uint64_t cookie, size_t limit) {
+  auto found = ctx_.storedInode(ino);
+  TRY(found);
+  if (*found == nullptr) return 0;  // removed since it was queued
+  const Inode& dir = **found;
+  limit = std::min<size_t>(limit, dir.size + 1);
+  auto entries = ctx_.state().dentriesBehind(ino, cookie, limit);
+  TRY(entries);
+  std::erase_if(*entries, [&](const auto& entry) { return entry.first != ino; });
+  if (entries->size() >= limit) queued_[ino] = entries->back().second.cookie;
+  for (const Dentry& entry : *entries | std::views::values) {
+    auto child = existing(entry.ino);
+    TRY(child);
+    if (!(*child)->parent) {
+      TRY(table_.eraseLink(entry.ino, ino, entry.name));
+      if (inside(dir)) table_.putLink(entry.ino, ino, entry.name);
+    }
+    TRY(place(**child));
+  }
+  return entries->size();
+}
+
+Result<void> QuotaLedger::recount() {
+  for (InodeId ino : renamed_) {
+    auto inode = ctx_.storedInode(ino);
+    TRY(inode);
+    if (*inode != nullptr && (*inode)->nlink != 0) TRY(place(**inode));
+  }
+  // The newest directory comes first. That is roughly depth first, which keeps the queue short.
+  auto older = table_.queue().rbegin();
+  for (size_t done = 0; done < kEntriesAtOnce;) {
+    for (; resumes_ && queued_.empty() && older != table_.queue().rend(); ++older)
+      if (!taken_.contains(older->first)) queued_.insert(*older);
+    if (queued_.empty()) break;
+    const auto next = queued_.extract(std::prev(queued_.end()));
+    taken_.insert(next.key());
+    auto read = recountEntries(next.key(), next.mapped(), kEntriesAtOnce - done);
+    TRY(read);
+    done += std::max<size_t>(*read, 1);
+  }
+  return {};
+}
+
+// ---- Usage and limits ----
+
+void QuotaLedger::transfer(const Charge& before, const Charge& after) {
+  if (before == after) return;
+  const Charge refund{before.quota, -before.bytes, -before.inodes, -before.members,
+                      -before.unlinkedBytes};
+  for (const Charge& charge : {refund, after}) {
+    for (InodeId at = charge.quota; at;) {
+      Quota& quota = change(at);
+      quota.bytes.used += charge.bytes;
+      quota.inodes.used += charge.inodes;
+      quota.members += charge.members;
+      quota.unlinkedBytes += charge.unlinkedBytes;
+      at = quota.outer;
+    }
+  }
+}
+
+Result<void> QuotaLedger::judge() {
+  const int64_t now = ctx_.timeNs();
+  for (auto& [dir, quota] : changed_) {
+    for (QuotaMeter* meter : {&quota.bytes, &quota.inodes}) {
+      if (meter->soft == 0 || meter->used <= meter->soft)
+        meter->graceEndsNs = 0;
+      else if (meter->graceEndsNs == 0)
+        meter->graceEndsNs = now + int64_t{quota.graceSec} * 1'000'000'000;
+    }
+  }
+  // Clients report a close in the background, so a removed or replaced file may only seem open.
+  auto namedBytes = [](const Quota& q) { return q.bytes.used - q.unlinkedBytes; };
+  for (const Inode* dir : enforced_) {
+    for (const Quota* quota = find(inside(*dir)); quota != nullptr; quota = find(quota->outer)) {
+      const Quota& before = table_.all().at(quota->dir);
+      if (namedBytes(*quota) > std::max(namedBytes(before), quota->bytes.limit(now)) ||
+          quota->inodes.used > std::max(before.inodes.used, quota->inodes.limit(now)))
+        return fail(Errc::kQuota, "the directory's quota is used up; see: cairn quota ls");
+    }
+  }
+  return {};
+}
+
+void QuotaLedger::finish() {
+  for (const auto& [dir, quota] : changed_) table_.set(quota);
+  for (InodeId dir : taken_) table_.setQueued(dir, std::nullopt);
+  for (const auto& [dir, cookie] : queued_) table_.setQueued(dir, cookie);
+  if (table_.onCovered) std::ranges::for_each(covered_, std::ref(table_.onCovered));
+}
+
+}  // namespace cairn::mds

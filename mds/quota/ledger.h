@@ -1,0 +1,74 @@
+// The changes that one command makes to quotas (README.md). Part of the command's OpContext, and
+// like it, holds the changes back until the command has succeeded.
+//
+// OpContext reports all changes of names and inodes, so an operation does no counting. An operation
+// that a limit may refuse calls enforce().
+#pragma once
+
+#include <set>
+
+#include "mds/quota/table.h"
+
+namespace cairn::mds {
+
+class OpContext;
+
+class QuotaLedger {
+ public:
+  // One command recounts at most this many directory entries.
+  static constexpr size_t kEntriesAtOnce = 1024;
+
+  QuotaLedger(OpContext& ctx, QuotaTable& table) : ctx_(ctx), table_(table) {}
+
+  // ---- for operations ----
+  // The quota that the directory's entries are charged to; 0: none.
+  [[nodiscard]] InodeId inside(const Inode& dir) const {
+    return hasQuota(dir.ino) ? dir.ino : dir.quota;
+  }
+  [[nodiscard]] bool hasQuota(InodeId dir) const;
+  // Makes the command fail if it takes a quota of `dir`, or one around it, over a limit.
+  void enforce(const Inode& dir) { enforced_.push_back(&dir); }
+  // Returns the directory's quota for the caller to change. Creates the quota if there is none.
+  Result<Quota*> ensure(Inode& dir);
+  // Requires: hasQuota(dir.ino).
+  void remove(const Inode& dir);
+  // Makes this command work on the directories that earlier commands have left in the queue.
+  void resume() { resumes_ = true; }
+
+  // ---- for OpContext, in this order ----
+  // False if there are no quotas, so that none of the following calls is needed.
+  [[nodiscard]] bool active() const;
+  // Call these two before `child.parent` changes.
+  Result<void> attached(const Inode& dir, std::string_view name, const Inode& child);
+  Result<void> detached(const Inode& dir, std::string_view name, const Inode& child);
+  // Updates Inode::quota of the inodes that gained or lost a name, and of the inodes below them.
+  Result<void> recount();
+  // Call for each changed inode. A default Charge stands for an inode that does not exist.
+  void transfer(const Charge& before, const Charge& after);
+  // Starts and ends grace periods. Errors: kQuota, see enforce().
+  Result<void> judge();
+  void finish();
+
+ private:
+  [[nodiscard]] const Quota* find(InodeId dir) const;
+  Quota& change(InodeId dir);
+  Result<Inode*> existing(InodeId ino);
+  Result<void> place(Inode& inode);
+  Result<void> placeFromRoot(Inode& dir);
+  void assign(Inode& inode, InodeId quota);
+  void nest(Quota& quota, InodeId outer);
+  void enqueue(const Inode& dir);
+  Result<size_t> recountEntries(InodeId dir, uint64_t cookie, size_t limit);
+
+  OpContext& ctx_;
+  QuotaTable& table_;
+  std::map<InodeId, Quota> changed_;
+  std::map<InodeId, uint64_t> queued_;  // as QuotaTable::queue()
+  std::set<InodeId> taken_;             // directories that this command has taken off the queue
+  std::vector<InodeId> renamed_;        // inodes that gained or lost a name
+  std::vector<InodeId> covered_;        // for QuotaTable::onCovered
+  std::vector<const Inode*> enforced_;
+  bool resumes_ = false;
+};
+
+}  // namespace cairn::mds

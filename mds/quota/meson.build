@@ -1,0 +1,1 @@
+mds_sources += files('ledger.cc', 'reservations.cc', 'service.cc', 'table.cc', 'verify.cc')

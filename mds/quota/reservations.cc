@@ -1,0 +1,104 @@
+#include "mds/quota/reservations.h"
+
+#include <algorithm>
+
+#include "common/base/units.h"
+
+namespace cairn::mds {
+namespace {
+
+constexpr uint64_t kMaxSlack = kChunkSize;
+constexpr uint64_t kSlackShare = 8;  // one file's slack is at most an eighth of the free bytes
+constexpr Duration kTightFor = 2s;
+
+uint64_t excess(uint64_t value, uint64_t bound) {
+  return value > bound ? value - bound : 0;
+}
+
+}  // namespace
+
+// The free bytes of the file's tightest quota, after the reservations of other files.
+uint64_t Reservations::left(const Inode& file, Outlook outlook) const {
+  const bool soon = outlook == Outlook::kSoon;
+  std::map<InodeId, uint64_t> promised;  // by quota
+  for (const auto& [ino, reservation] : all_) {
+    auto other = state_.inode(ino);
+    if (!other || ino == file.ino || (soon && other->nlink == 0)) continue;
+    const uint64_t size = soon ? reservation.needed : reservation.granted;
+    for (const Quota* quota : state_.quotas().chain(other->quota))
+      promised[quota->dir] += excess(size, Charge::of(*other).bytes);
+  }
+  uint64_t least = QuotaMeter::kUnlimited;
+  for (const Quota* quota : state_.quotas().chain(file.quota)) {
+    QuotaMeter meter = quota->bytes;
+    meter.used += promised[quota->dir];
+    // Clients report a close in the background, so a file can count for a moment after rm(1).
+    const auto tight = tight_.find(quota->dir);
+    if (soon && (tight == tight_.end() || tight->second.heldOpen != quota->unlinkedBytes))
+      meter.used -= quota->unlinkedBytes - Charge::of(file).unlinkedBytes;
+    if (meter.used <= meter.soft) meter.graceEndsNs = 0;
+    least = std::min(least, meter.left(reactor_.wallNow()));
+  }
+  return least;
+}
+
+Result<uint64_t> Reservations::reserve(SessionId session, schema::QuotaReserve::Reader request) {
+  const InodeId ino(request.getIno());
+  if (request.getSize() > kMaxFileSize) return fail(Errc::kTooBig);
+  auto file = state_.inode(ino);
+  TRY(file);
+  if (leases_.held(session, ino) != LeaseMode::kWrite) return fail(Errc::kLeaseLost);
+  const uint64_t charged = Charge::of(*file).bytes;
+  const uint64_t needed = std::max(charged, roundUp(request.getSize(), kBlockSize));
+  const uint64_t gain = needed - charged;
+  const auto chain = state_.quotas().chain(file->quota);
+  const bool tight =
+      std::ranges::any_of(chain, [&](const Quota* q) { return tight_.contains(q->dir); });
+  uint64_t slack = tight ? 0 : std::min(request.getSlack(), kMaxSlack);
+
+  // Far from the limit, assume that all reservations are in this quota, instead of reading them.
+  uint64_t free = QuotaMeter::kUnlimited;
+  for (const Quota* quota : chain)
+    free = std::min(free, excess(quota->bytes.left(reactor_.wallNow()), growth_));
+  if (free < gain + slack * kSlackShare) {
+    sweep();
+    free = left(*file, Outlook::kNow);
+  }
+  if (gain > free) {
+    if (gain <= left(*file, Outlook::kSoon)) {
+      const bool waits = request.getPatient();
+      for (const Quota* quota : chain)
+        tight_[quota->dir] = {reactor_.now() + kTightFor, waits ? 0 : quota->unlinkedBytes};
+      if (waits) return fail(Errc::kBusyTryLater, "other files may give back a part of the quota");
+    }
+    return fail(Errc::kQuota, "the directory's quota is used up; see: cairn quota ls");
+  }
+  slack = roundDown(std::min(slack, (free - gain) / kSlackShare), kBlockSize);
+  Reservation& reservation = all_[ino];
+  growth_ -= reservation.growth;
+  reservation = {session, needed, needed + slack, excess(needed + slack, file->size)};
+  growth_ += reservation.growth;
+  return reservation.granted;
+}
+
+void Reservations::lower(SessionId session, InodeId ino, uint64_t size) {
+  const auto it = all_.find(ino);
+  if (it == all_.end() || it->second.session != session) return;
+  Reservation& reservation = it->second;
+  reservation.needed = reservation.granted =
+      roundUp(std::min(size, reservation.granted), kBlockSize);
+}
+
+void Reservations::sweep() {
+  std::erase_if(tight_, [&](const auto& entry) { return entry.second.until <= reactor_.now(); });
+  std::erase_if(all_, [&](const auto& entry) {
+    const auto& [ino, reservation] = entry;
+    auto file = state_.inode(ino);
+    const bool over = !file || roundUp(file->size, kBlockSize) >= reservation.granted ||
+                      leases_.held(reservation.session, ino) != LeaseMode::kWrite;
+    if (over) growth_ -= reservation.growth;
+    return over;
+  });
+}
+
+}  // namespace cairn::mds

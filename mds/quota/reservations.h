@@ -1,0 +1,52 @@
+// Keeps buffered writes within the limits on bytes. A client *reserves* a size before it lets a
+// file grow to that size (README.md). Kept in memory only. One reactor thread; no call waits.
+#pragma once
+
+#include <map>
+
+#include "mds/quota/table.h"
+#include "mds/server/leases.h"
+
+namespace cairn::mds {
+
+class Reservations {
+ public:
+  // The references must outlive this object.
+  Reservations(Reactor& reactor, StateMachine& state, const Leases& leases)
+      : reactor_(reactor), state_(state), leases_(leases) {}
+
+  // Returns the size that the file may grow to. Errors:
+  //   - kQuota: the needed size does not fit.
+  //   - kBusyTryLater: it may fit soon, and the client is willing to wait.
+  //   - kLeaseLost: the session does not hold the file's write lease.
+  Result<uint64_t> reserve(SessionId session, schema::QuotaReserve::Reader request);
+  // Reduces the session's reservation for the file to `size`.
+  void lower(SessionId session, InodeId ino, uint64_t size);
+  // Ends the reservations that are used up, or whose write lease has ended. Call periodically.
+  void sweep();
+
+ private:
+  struct Reservation {
+    SessionId session;
+    uint64_t needed = 0, granted = 0;  // sizes of the file; the difference is the *slack*
+    uint64_t growth = 0;               // an upper bound on the bytes that the file may still gain
+  };
+  // How left() treats the bytes that may be free soon: slack, and files without a name.
+  enum class Outlook : uint8_t { kNow, kSoon };
+  // A quota in which a writer has recently had to wait. It grants no slack.
+  struct Tight {
+    TimePoint until;
+    uint64_t heldOpen = 0;  // Quota::unlinkedBytes when a writer last gave up waiting
+  };
+
+  [[nodiscard]] uint64_t left(const Inode& file, Outlook outlook) const;
+
+  Reactor& reactor_;
+  StateMachine& state_;
+  const Leases& leases_;
+  std::map<InodeId, Reservation> all_;
+  uint64_t growth_ = 0;  // the sum over all_
+  std::map<InodeId, Tight> tight_;
+};
+
+}  // namespace cairn::mds

@@ -1,0 +1,44 @@
+// The server's part of quotas (README.md): requests, the recount in the background, and reports.
+// One reactor thread.
+#pragma once
+
+#include "common/wire/rpc.h"
+#include "mds/quota/reservations.h"
+#include "mds/server/proposer.h"
+
+namespace cairn::mds {
+
+class QuotaService {
+ public:
+  // The references must outlive this object.
+  QuotaService(Env& env, StateMachine& state, Proposer& proposer, Leases& leases);
+  ~QuotaService();
+  QuotaService(const QuotaService&) = delete;
+  QuotaService& operator=(const QuotaService&) = delete;
+
+  // Does the background work until `stopped` is set.
+  Task<void> run(Event& stopped);
+
+  // If the mutation brings files under a quota, waits until their buffered writes are committed.
+  // Requires: the request holds no name lock and no claim.
+  Task<Result<void>> prepare(schema::Mutation::Reader mutation, Caller& caller);
+  Reservations& reservations() { return reservations_; }
+
+  Result<OutMessage> list(schema::QuotaList::Reader request);
+  // Lowers the figures in `reply` to those of the quotas that apply to the inode.
+  void limit(InodeId ino, schema::StatfsReply::Builder reply);
+  // The number of quotas that are above a soft limit, or have reached a hard limit.
+  [[nodiscard]] size_t exceeded() const;
+
+ private:
+  InodeId quotaInside(uint64_t ino);
+  std::vector<Inode> entering(schema::Mutation::Reader mutation);
+
+  Env& env_;
+  StateMachine& state_;
+  Proposer& proposer_;
+  Leases& leases_;
+  Reservations reservations_;
+};
+
+}  // namespace cairn::mds

@@ -1,0 +1,138 @@
+#include "mds/quota/table.h"
+
+#include <algorithm>
+
+#include "common/base/units.h"
+#include "mds/state/record_version.h"
+#include "mds/state/records.h"
+#include "mds/state/txn.h"
+
+namespace cairn::mds {
+namespace {
+
+std::string encodeQuota(const Quota& q) {
+  Encoder out;
+  out.u8(kRecordVersion).u8(q.removed ? 1 : 0);
+  out.varint(q.outer.value).varint(q.graceSec).varint(q.members).varint(q.unlinkedBytes);
+  for (const QuotaMeter& m : {q.bytes, q.inodes})
+    out.varint(m.soft).varint(m.hard).varint(m.used).delta(m.graceEndsNs, 0);
+  return out.take();
+}
+
+}  // namespace
+
+Result<Quota> decodeQuota(std::string_view key, std::string_view value) {
+  uint8_t version;
+  Decoder in = open(value, version);
+  Quota q;
+  q.dir = InodeId(keys::be64(key, 2));
+  const uint8_t flags = in.u8();
+  q.removed = flags == 1;
+  q.outer = InodeId(in.varint());
+  q.graceSec = in.varint32();
+  q.members = in.varint();
+  q.unlinkedBytes = in.varint();
+  for (QuotaMeter* m : {&q.bytes, &q.inodes})
+    *m = {in.varint(), in.varint(), in.varint(), in.delta(0)};
+  if (version != kRecordVersion || flags > 1 || !in.done()) return fail(damaged(key, version));
+  return q;
+}
+
+uint64_t QuotaMeter::limit(int64_t nowNs) const {
+  if (graceEndsNs != 0 && nowNs >= graceEndsNs) return soft;
+  return hard != 0 ? hard : kUnlimited;
+}
+
+uint64_t QuotaMeter::left(int64_t nowNs) const {
+  return std::max(limit(nowNs), used) - used;
+}
+
+Charge Charge::of(const Inode& inode) {
+  const uint64_t bytes =
+      inode.isRegular() ? roundUp(std::max(inode.size, inode.allocatedEnd), kBlockSize) : 0;
+  const bool named = inode.nlink != 0;
+  return {inode.quota, bytes, named ? 1u : 0u, 1, named ? 0 : bytes};
+}
+
+Charge Charge::of(const Quota& quota) {
+  return {quota.outer, quota.bytes.used, quota.inodes.used, quota.members, quota.unlinkedBytes};
+}
+
+Result<void> QuotaTable::load() {
+  TRY(eachRecord(txn_, keys::quotas(),
+                 [&](std::string_view key, std::string_view value) -> Result<void> {
+                   auto quota = decodeQuota(key, value);
+                   TRY(quota);
+                   all_[quota->dir] = *quota;
+                   return {};
+                 }));
+  return eachRecord(txn_, keys::quotaQueue(),
+                    [&](std::string_view key, std::string_view value) -> Result<void> {
+                      auto cookie = decodeNumber(key, value);
+                      TRY(cookie);
+                      queue_[InodeId(keys::be64(key, 2))] = *cookie;
+                      return {};
+                    });
+}
+
+const Quota* QuotaTable::find(InodeId dir) const {
+  const auto it = all_.find(dir);
+  return it == all_.end() ? nullptr : &it->second;
+}
+
+InodeId QuotaTable::inside(const Inode& inode) const {
+  const Quota* own = find(inode.ino);
+  return own != nullptr && !own->removed ? inode.ino : inode.quota;
+}
+
+std::vector<const Quota*> QuotaTable::chain(InodeId quota) const {
+  std::vector<const Quota*> out;
+  for (const Quota* q = find(quota); q != nullptr; q = find(q->outer))
+    if (!q->removed) out.push_back(q);
+  return out;
+}
+
+void QuotaTable::set(const Quota& quota) {
+  if (quota.removed && quota.members == 0) {
+    txn_.del(keys::quota(quota.dir));
+    all_.erase(quota.dir);
+  } else if (std::exchange(all_[quota.dir], quota) != quota) {
+    txn_.put(keys::quota(quota.dir), encodeQuota(quota));
+  }
+}
+
+void QuotaTable::setQueued(InodeId dir, std::optional<uint64_t> cookie) {
+  if (cookie) {
+    txn_.put(keys::quotaQueue(dir), encodeNumber(*cookie));
+    queue_[dir] = *cookie;
+  } else if (queue_.erase(dir) != 0) {
+    txn_.del(keys::quotaQueue(dir));
+  }
+}
+
+void QuotaTable::putLink(InodeId file, InodeId dir, std::string_view name) {
+  txn_.put(keys::quotaLink(file, dir, name), encodeMark());
+}
+
+Result<void> QuotaTable::eraseLink(InodeId file, InodeId dir, std::string_view name) {
+  for (const auto& key : {keys::quotaLink(file, dir, name), keys::quotaLink(file, dir, "")}) {
+    auto stored = txn_.get(key);
+    TRY(stored);
+    if (!*stored) continue;
+    txn_.del(key);
+    break;
+  }
+  return {};
+}
+
+Result<InodeId> QuotaTable::firstLink(InodeId file) {
+  const std::string prefix = keys::quotaLinks(file);
+  InodeId dir;
+  TRY(txn_.scan(prefix, prefix, [&](std::string_view key, std::string_view) {
+    dir = InodeId(keys::be64(key, prefix.size()));
+    return false;
+  }));
+  return dir;
+}
+
+}  // namespace cairn::mds

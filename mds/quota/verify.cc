@@ -1,0 +1,78 @@
+#include "mds/quota/verify.h"
+
+#include "mds/state/keys.h"
+
+namespace cairn::mds {
+namespace {
+
+using InodesByNumber = std::map<InodeId, Inode>;
+
+std::unexpected<Error> quotaFault(InodeId ino, const char* what) {
+  return fail(Errc::kCorrupt, "inode " + std::to_string(ino.value) + " " + what);
+}
+
+Result<void> verifyUsage(const QuotaTable& table, const InodesByNumber& inodes) {
+  std::map<InodeId, Charge> sums;
+  for (const auto& [ino, inode] : inodes) {
+    const Charge charge = Charge::of(inode);
+    size_t depth = 0;
+    for (InodeId at = inode.quota; at; at = table.find(at)->outer) {
+      if (table.find(at) == nullptr) return quotaFault(ino, "is charged to a missing quota");
+      if (++depth > table.all().size()) return quotaFault(at, "has a quota that contains itself");
+      sums[at].bytes += charge.bytes;
+      sums[at].inodes += charge.inodes;
+      sums[at].members += charge.members;
+      sums[at].unlinkedBytes += charge.unlinkedBytes;
+    }
+  }
+  for (const auto& [dir, quota] : table.all()) {
+    sums[dir].quota = quota.outer;
+    if (sums[dir] != Charge::of(quota)) return quotaFault(dir, "has a quota with a wrong usage");
+    if (!quota.removed && (!inodes.contains(dir) || inodes.at(dir).quota != quota.outer))
+      return quotaFault(dir, "has a quota that is nested in the wrong one");
+  }
+  return {};
+}
+
+// Requires: no recount is in progress.
+Result<void> verifyPlaces(State& state, InodesByNumber& inodes) {
+  std::map<InodeId, InodeId> expected;
+  std::map<std::pair<InodeId, InodeId>, int64_t> unindexed;  // names, by file and directory
+  auto entries = state.dentriesBehind({}, 0, SIZE_MAX);
+  TRY(entries);
+  for (const auto& [dir, entry] : *entries) {
+    const InodeId quota = state.quotas.inside(inodes[dir]);
+    if (!expected[entry.ino]) expected[entry.ino] = quota;
+    if (quota && !inodes[entry.ino].parent) ++unindexed[{entry.ino, dir}];
+  }
+  TRY(eachRecord(state.txn, keys::quotaLinks(), [&](std::string_view key, std::string_view) {
+    --unindexed[{InodeId(keys::be64(key, 2)), InodeId(keys::be64(key, 10))}];
+    return Result<void>{};
+  }));
+  for (const auto& [ino, quota] : expected)
+    if (inodes[ino].quota != quota) return quotaFault(ino, "is charged to the wrong quota");
+  for (const auto& [link, count] : unindexed)
+    if (count != 0) return quotaFault(link.first, "has wrong names in the quotas' link index");
+  return {};
+}
+
+}  // namespace
+
+Result<void> verifyQuotas(State& state) {
+  QuotaTable stored(state.txn);
+  TRY(stored.load());
+  if (stored.all() != state.quotas.all() || stored.queue() != state.quotas.queue())
+    return fail(Errc::kCorrupt, "the stored quotas differ from those in memory");
+  InodesByNumber inodes;
+  TRY(eachRecord(state.txn, std::string(1, keys::kInode),
+                 [&](std::string_view key, std::string_view value) -> Result<void> {
+                   auto inode = decodeInode(key, value);
+                   TRY(inode);
+                   inodes[inode->ino] = *inode;
+                   return {};
+                 }));
+  TRY(verifyUsage(stored, inodes));
+  return stored.queue().empty() ? verifyPlaces(state, inodes) : Result<void>{};
+}
+
+}  // namespace cairn::mds

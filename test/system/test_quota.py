@@ -1,0 +1,174 @@
+#!/usr/bin/env python3
+"""Quotas on two mounts: the call that would pass a limit gets EDQUOT, and no accepted byte is lost."""
+import errno
+import json
+import os
+import subprocess
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import CAIRN, Cluster, check, eventually, say, sh, write
+
+MIB = 1 << 20
+PIECE = os.urandom(1 << 16)
+
+
+def refused(call: Callable[..., object], *arguments: object) -> bool:
+    try:
+        call(*arguments)
+    except OSError as e:
+        check(e.errno == errno.EDQUOT, f"{e} instead of EDQUOT")
+        return True
+    return False
+
+
+def limited(name: str, *limits: str) -> str:
+    path = f"{c.mount}/{name}"
+    os.makedirs(path, exist_ok=True)
+    c.cairn("quota", "set", path, *limits)
+    return path
+
+
+def usage(path: str) -> tuple[int, int]:
+    c.cairn("sync", c.mount)
+    quota = max(json.loads(c.cairn("quota", "ls", path, "--json")), key=lambda q: len(q["dir"]))
+    return quota["bytes"]["used"], quota["inodes"]["used"]
+
+
+def append_until_refused(fd: int) -> int:
+    for count in range(1024):
+        if refused(os.write, fd, PIECE):
+            return count * len(PIECE)
+    raise AssertionError("64 MiB were accepted")
+
+
+def fill(path: str) -> int:
+    with open(path, "wb", buffering=0) as f:
+        accepted = append_until_refused(f.fileno())
+    with open(path, "rb") as f:
+        check(f.read() == PIECE * (accepted // len(PIECE)), f"{path} lacks accepted bytes")
+    return accepted
+
+
+def writers_share_the_limit() -> None:
+    q = limited("shared", "--size", "24MiB")
+    with ThreadPoolExecutor(6) as pool:
+        accepted = sum(pool.map(fill, [f"{(c.mount, other)[i % 2]}/shared/{i}" for i in range(6)]))
+    check(accepted == 24 * MIB, f"six writers stored {accepted} bytes")
+    df = os.statvfs(f"{other}/shared")
+    check(df.f_blocks * df.f_frsize == 24 * MIB, f"df shows {df}")
+    eventually(lambda: "1 quota is at or over" in c.admin("status"), "status reports the quota")
+    sh(f"rm {q}/*")
+    with open(f"{other}/shared/idle", "wb", buffering=0) as idle:
+        for _ in range(33):
+            idle.write(PIECE)
+        check(fill(f"{q}/rest") == 24 * MIB - 33 * len(PIECE), "an idle writer keeps a part of the quota")
+
+
+def every_way_to_grow() -> None:
+    q = limited("grow", "--size", "4MiB", "--inodes", "2")
+    write(f"{c.mount}/large", PIECE * 80)
+    with open(f"{q}/f", "wb") as f, open(f"{c.mount}/large", "rb") as large:
+        fd = f.fileno()
+        check(refused(os.ftruncate, fd, 4 * MIB + 1), "truncate")
+        check(refused(os.posix_fallocate, fd, 0, 5 * MIB), "fallocate")
+        check(refused(os.pwrite, fd, b"x", 4 * MIB), "a write after a hole")
+        check(refused(os.copy_file_range, large.fileno(), fd, 5 * MIB), "copy_file_range")
+    check(refused(os.link, f"{c.mount}/large", f"{q}/large"), "link")
+    with open(f"{c.mount}/buffered", "wb", buffering=0) as f:
+        f.write(PIECE * 80)
+        check(refused(os.rename, f.name, f"{q}/buffered"), "rename of a file with buffered data")
+    sh(f"fallocate --keep-size -l 1M {q}/f")
+    check(usage(q) == (MIB, 1), "space past the end of a file counts")
+    with open(os.open(q, os.O_TMPFILE | os.O_WRONLY), "wb") as f:
+        check(append_until_refused(f.fileno()) == 3 * MIB, "an unnamed file beside preallocated space")
+    check(fill(f"{q}/g") == 3 * MIB, "the closed file's bytes are free at once")
+    check(fill(f"{q}/g") == 3 * MIB, "a truncated file's bytes are free at once")
+    sh(f"dd if=/dev/zero of={q}/g bs=1M count=3 conv=notrunc,fsync")
+    check(refused(os.mkdir, f"{q}/third"), "mkdir")
+    c.cairn("quota", "set", q, "--inodes", "none")
+    os.mkdir(f"{q}/third")
+    check(fill(f"{q}/third/f") == 0, "a limit that is not given stays")
+    c.cairn("quota", "rm", q)
+    os.rename(f"{c.mount}/large", f"{q}/large")
+
+
+def preallocated_space_is_kept() -> None:
+    q = limited("log", "--size", "4MiB")
+    c.admin("pool", "create", "coded", "--ec", "2+1")
+    c.cairn("layout", "set", q, "--pool", "coded")
+    with open(f"{q}/log", "wb", buffering=0) as log:
+        sh(f"fallocate --keep-size -l 3M {q}/log")
+        log.write(PIECE)
+        check(usage(q) == (3 * MIB, 1), "preallocated space counts while it is written")
+        check(fill(f"{q}/rest") == MIB, "another file gets only the rest")
+        check(append_until_refused(log.fileno()) == 3 * MIB - len(PIECE), "the log gets its space")
+    sh(f"cd {q} && : > log && fallocate --keep-size -l 1M log && : > log")
+    check(usage(q) == (MIB, 2), "truncation frees preallocated space")
+
+
+def slack_returns_after_a_recall() -> None:
+    q = limited("recall", "--size", "8MiB")
+    with open(f"{q}/f", "wb", buffering=0) as f:
+        f.truncate(MIB)
+        os.pwrite(f.fileno(), PIECE, MIB)
+        os.stat(f"{other}/recall/f")
+        f.write(b"x")
+        check(fill(f"{q}/rest") == 7 * MIB - len(PIECE), "the slack of an earlier lease is still reserved")
+
+
+def open_files_learn_of_a_quota() -> None:
+    os.mkdir(f"{other}/late")
+    with open(f"{other}/late/f", "wb", buffering=0) as f:
+        f.write(PIECE * 16)
+        limited("late", "--size", "3MiB")
+        check(append_until_refused(f.fileno()) == 2 * MIB, "a file that was open before the quota")
+    q = limited("arrival", "--size", "2MiB")
+    with open(f"{c.mount}/moving", "wb", buffering=0) as f:
+        os.rename(f.name, f"{q}/f")
+        check(append_until_refused(f.fileno()) == 2 * MIB, "a file that was moved in while open")
+
+
+def grace_period() -> None:
+    q = limited("soft", "--soft-size", "1MiB", "--grace", "1s")
+    write(f"{q}/f", PIECE * 17)
+    eventually(lambda: "ended" in c.cairn("quota", "ls", q), "the grace period ends")
+    check(fill(f"{q}/g") == 0, "a write after the grace period")
+    os.remove(f"{q}/f")
+    write(f"{q}/g", PIECE)
+
+
+def recount_survives_a_kill() -> None:
+    os.makedirs(f"{c.mount}/from/tree")
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(os.mknod, [f"{c.mount}/from/tree/{i}" for i in range(1100)]))
+    write(f"{c.mount}/from/tree/0", b"x")
+    source, target = limited("from", "--size", "1GiB"), limited("to", "--size", "1GiB")
+    check(usage(source) == (4096, 1101), "set returns when the files are counted")
+    os.rename(f"{source}/tree", f"{target}/tree")
+    c.set_mds()
+    eventually(lambda: usage(target) == (4096, 1101), "the usage follows the tree")
+    check(usage(source) == (0, 0), "the source is empty")
+
+
+def bad_input() -> None:
+    q = limited("bad", "--size", "1MiB")
+    write(f"{q}/f", b"")
+    for words, code, text in [
+            (["set", q], 2, "--size"), (["set", q, "--size", "0"], 2, "none"), (["set", q, "--inodes", "1k"], 2, "1k"),
+            (["set", q, "--soft-size", "2MiB"], 1, "above the hard limit"), (["rm", c.mount], 1, "has no quota"),
+            (["rm", f"{q}/f"], 1, "not a directory"), (["rm", f"{q}/.snap"], 1, "snapshot")]:
+        run = subprocess.run([CAIRN, "quota", *words], capture_output=True, text=True, check=False)
+        check(run.returncode == code and text in run.stderr, f"{words}: exit {run.returncode}, {run.stderr}")
+    check("hard-bytes=1048576" in c.admin("audit", "search", "--op", "quota-set", "--path", "/bad"), "the audit trail")
+
+
+with Cluster("quota", replicas=2) as c:
+    other = f"{c.root}/other"
+    os.mkdir(other)
+    c.cairn("mount", c.status()["mds"][0]["addr"], other)
+    for part in (writers_share_the_limit, every_way_to_grow, open_files_learn_of_a_quota, grace_period,
+                 preallocated_space_is_kept, slack_returns_after_a_recall, recount_survives_a_kill, bad_input):
+        say(part.__name__.replace("_", " "))
+        part()
+    sh(["umount", other])

@@ -1,0 +1,187 @@
+#include "mds/quota/ledger.h"
+
+#include <cstdio>
+
+#include "common/reactor/clock.h"
+#include "test/unit/mds/state/fixture.h"
+
+namespace cairn::mds::statetest {
+namespace {
+
+struct QuotaMds : Mds {
+  Errc limit(InodeId dir, uint64_t bytes, uint64_t inodes, uint64_t softInodes = 0) {
+    return run([&](auto m) {
+             auto q = m.initQuotaSet();
+             q.setDir(dir.value);
+             q.setHardBytes(bytes);
+             q.setHardInodes(inodes);
+             q.setSoftInodes(softInodes);
+           })
+        .code();
+  }
+  Errc lift(InodeId dir) {
+    return run([&](auto m) { m.initQuotaRemove().setDir(dir.value); }).code();
+  }
+  InodeId limited(std::string_view name, uint64_t bytes, uint64_t inodes, InodeId in = kRootInode) {
+    const InodeId made = dir(name, in);
+    REQUIRE(limit(made, bytes, inodes) == Errc::kOk);
+    return made;
+  }
+  InodeId sized(std::string_view name, InodeId in, uint64_t size) {
+    const InodeId made = file(name, in);
+    REQUIRE(commit(made, size).ok());
+    return made;
+  }
+  // Adds more entries than one command recounts.
+  void crowd(InodeId dir) {
+    for (size_t i = 0; i <= QuotaLedger::kEntriesAtOnce; ++i) file("n" + std::to_string(i), dir);
+  }
+  bool counting() { return !(*this)->quotas().queue().empty(); }
+  void step() {
+    REQUIRE(run([](auto m) { m.setQuotaRecount(); }).ok());
+  }
+  void settle() {
+    while (counting()) step();
+    for (const std::string& problem : (*this)->verify()) FAIL(problem);
+  }
+  uint64_t bytes(InodeId dir) { return (*this)->quotas().all().at(dir).bytes.used; }
+  uint64_t inodes(InodeId dir) { return (*this)->quotas().all().at(dir).inodes.used; }
+};
+
+}  // namespace
+
+TEST_CASE("quota: an outer limit holds for inner quotas, and a refusal changes nothing") {
+  QuotaMds mds;
+  const auto outer = mds.limited("outer", 0, 2), inner = mds.limited("inner", 0, 100, outer);
+  mds.sized("f", inner, 1);
+  CHECK(mds.bytes(outer) == kBlockSize);
+  mds.file("g");
+  const std::string before = mds.records();
+  CHECK(mds.make(inner, "g", S_IFREG).code() == Errc::kQuota);
+  CHECK(mds.rename(kRootInode, "g", inner, "g").code() == Errc::kQuota);
+  CHECK(mds.rename(inner, "f", inner, "h", RENAME_WHITEOUT).code() == Errc::kQuota);
+  CHECK(mds.records() == before);
+  CHECK(mds.rename(kRootInode, "g", inner, "f").ok());
+  CHECK(mds.bytes(outer) == 0);
+}
+
+TEST_CASE("quota: above the limit, files can be committed, renamed and removed") {
+  QuotaMds mds;
+  const auto q = mds.limited("q", kMiB, 0), inner = mds.limited("inner", 0, 0, q);
+  mds.sized("f", q, 2 * kMiB);
+  CHECK(mds.rename(q, "f", inner, "f").ok());
+  CHECK(mds.rename(q, "inner", kRootInode, "inner").ok());
+  CHECK(mds.bytes(q) == 0);
+  CHECK(mds.rename(kRootInode, "inner", q, "inner").code() == Errc::kQuota);
+}
+
+TEST_CASE("quota: a file with several names counts once, where it has a name") {
+  QuotaMds mds;
+  const auto a = mds.limited("a", 0, 0), b = mds.limited("b", 1, 0);
+  const auto f = mds.sized("f", a, kMiB);
+  for (InodeId dir : {a, b, kRootInode}) CHECK(mds.link(f, dir, "g").ok());
+  CHECK(mds.remove(a, "f", false).ok());
+  CHECK(mds.bytes(a) == kMiB);
+  CHECK(mds.bytes(b) == 0);
+  CHECK(mds.remove(a, "g", false).ok());  // although it takes `b` over its limit
+  CHECK(mds.bytes(a) == 0);
+  CHECK(mds.bytes(b) == kMiB);
+  CHECK(mds.remove(b, "g", false).ok());
+  CHECK(mds.bytes(b) == 0);
+  CHECK(mds.link(f, b, "g").code() == Errc::kQuota);
+}
+
+TEST_CASE("quota: an unlinked file counts until it is closed, even after its directory is gone") {
+  QuotaMds mds;
+  const auto outer = mds.limited("outer", 0, 0), inner = mds.limited("inner", 0, 0, outer);
+  const auto f = mds.sized("f", inner, kMiB);
+  const uint64_t session = mds.session();
+  CHECK(mds.remove(inner, "f", false, {.openBy = {session}}).ok());
+  CHECK(mds.remove(outer, "inner", true).ok());
+  CHECK(mds.bytes(outer) == kMiB);
+  CHECK(mds.inodes(outer) == 0);
+  CHECK(mds.releaseOrphan(f, session).ok());
+  CHECK(mds.bytes(outer) == 0);
+  CHECK(mds->quotas().all().size() == 1);
+}
+
+TEST_CASE("quota: a file that fills the quota can be replaced while it is open") {
+  QuotaMds mds;
+  const auto q = mds.limited("q", kMiB, 1);
+  for (InodeId dir : {q, kRootInode}) mds.sized("f", dir, kMiB);
+  CHECK(mds.rename(kRootInode, "f", q, "f", 0, {.openBy = {mds.session()}}).ok());
+  CHECK(mds.bytes(q) == 2 * kMiB);
+}
+
+TEST_CASE("quota: a soft limit binds after the grace period, until the usage is back") {
+  QuotaMds mds;
+  const auto q = mds.dir("q");
+  CHECK(mds.limit(q, 0, 1, 2) == Errc::kInvalid);
+  CHECK(mds.limit(q, 0, 0, 1) == Errc::kOk);
+  for (const char* name : {"a", "b", "c"}) mds.file(name, q);
+  mds.reopen();
+  mds.now += Duration(7 * 24h).count();
+  for (const char* name : {"a", "b"}) {
+    CHECK(mds.make(q, "d", S_IFREG).code() == Errc::kQuota);
+    CHECK(mds.remove(q, name, false).ok());
+  }
+  CHECK(mds.make(q, "d", S_IFREG).ok());
+}
+
+TEST_CASE("quota: two quotas can swap their nesting during a recount and a restart") {
+  QuotaMds mds;
+  const auto a = mds.limited("a", 0, 0), top = mds.dir("top", a);
+  const auto b = mds.limited("b", 0, 0, mds.dir("older", top));
+  mds.crowd(mds.dir("newer", top));
+  CHECK(mds.rename(a, "top", kRootInode, "top").ok());
+  REQUIRE(mds->quotas().find(b)->outer == a);
+  CHECK(mds.rename(kRootInode, "a", b, "a").ok());
+  mds.reopen();
+  REQUIRE(mds.counting());
+  mds.settle();
+  CHECK(mds.inodes(a) == 0);
+  CHECK(mds.inodes(b) == 1);
+}
+
+TEST_CASE("quota: the usage stays exact under random changes, also during recounts") {
+  QuotaMds mds;
+  SeededRandom random(1);
+  std::vector<InodeId> dirs{kRootInode};
+  for (int i = 0; i < 7; ++i) dirs.push_back(mds.dir("d" + std::to_string(i + 1)));
+  mds.crowd(dirs.back());
+  auto anyDir = [&] { return dirs[random.below(dirs.size())]; };
+  auto anyName = [&] { return std::to_string(random.below(3)); };
+  int duringRecounts = 0;
+  for (int i = 1; i <= 1500; ++i) {
+    const InodeId from = anyDir(), to = anyDir();
+    const std::string name = anyName(), newName = anyName();
+    const auto file = mds->lookup(from, name);
+    duringRecounts += mds.counting();
+    const uint64_t kind = random.below(20);
+    if (kind == 0) {
+      mds.limit(from, random.below(2) * 2 * kMiB, 0);
+    } else if (kind == 1) {
+      mds.lift(from);
+    } else if (kind == 2) {
+      mds.step();
+    } else if (kind < 6) {
+      const std::string own = "d" + std::to_string(std::ranges::find(dirs, from) - dirs.begin());
+      mds.rename(mds.inode(from).parent, own, to, own);
+    } else if (!file) {
+      if (kind < 10) mds.sized(name, from, random.below(kMiB));
+    } else if (kind < 13) {
+      mds.link(file->ino, to, newName);
+    } else if (kind < 17) {
+      mds.rename(from, name, to, newName, kind == 13 ? RENAME_EXCHANGE : 0);
+    } else {
+      CHECK(mds.remove(from, name, false).ok());
+    }
+    if (i % 100 == 0) mds.settle();
+  }
+  CHECK(duringRecounts > 100);
+  for (InodeId dir : dirs) mds.lift(dir);
+  mds.settle();
+  CHECK(mds->quotas().all().empty());
+}
+
+}  // namespace cairn::mds::statetest

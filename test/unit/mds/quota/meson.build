@@ -1,0 +1,1 @@
+mds_state_tests += files('ledger_test.cc')
