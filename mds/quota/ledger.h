@@ -1,5 +1,5 @@
-// The changes that one command makes to quotas (README.md). Part of the command's OpContext, and
-// like it, holds the changes back until the command has succeeded.
+// The changes that one command makes to quotas (README.md). The ledger is part of the command's
+// OpContext. It holds the changes back until the command has succeeded.
 //
 // OpContext reports all changes of names and inodes, so an operation does no counting. An operation
 // that a limit may refuse calls enforce().

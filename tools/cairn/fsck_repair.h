@@ -10,7 +10,7 @@
 //                 its own. If the primary lacks a replicated chunk that other members hold, a scrub
 //                 would remove their copies. Such a primary is therefore not asked to scrub
 //   stray         the OSD removes the stray copy by itself; the repair only waits for that
-//   wrong group   not repaired: that group is never asked for the copy, whose origin is unknown
+//   wrong group   not repaired: the copy's origin is unknown, and clients never read it
 //   damaged       not repaired: no valid copy exists
 //   lost          not repaired: no copy exists
 #pragma once

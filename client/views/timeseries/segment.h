@@ -30,9 +30,9 @@ class Segment {
   // The series that have samples in this segment. May include series whose samples were deleted.
   const SeriesSet& sampled();
 
-  // Maps each deleted day of a series to the number of samples, of all series, that the segment had
-  // received when that day was last deleted. For example, with the value 100, the segment's 101st
-  // sample and all later ones arrived after the deletion, and stay visible.
+  // Records when each day of a series was last deleted. The value is the segment's total number of
+  // samples at that moment. For example, with the value 100, the segment's 101st sample and all
+  // later ones arrived after the deletion, and stay visible.
   using DeletedDays = std::map<Day, uint64_t>;
   [[nodiscard]] const std::map<SeriesId, DeletedDays>& deletions() const { return deletions_; }
   [[nodiscard]] bool deletes(SeriesId series, Day day) const { return hidden(series, day, 0); }
