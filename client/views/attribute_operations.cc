@@ -1,8 +1,76 @@
 // Attributes and extended attributes. Those of ordinary files are handed on.
+#include <algorithm>
+
 #include "client/views/acl.h"
 #include "client/views/mounted_views.h"
 
 namespace cairn::client::views {
+
+namespace {
+
+Task<Result<void>> keepAttr(Task<Result<Attr>> task, Attr& kept) {
+  auto attr = co_await std::move(task);
+  CO_TRY(attr);
+  kept = *attr;
+  co_return {};
+}
+
+// True if the kernel's check of the caller's rights to `checked` also holds for `current`.
+Task<Result<bool>> givesSameRights(Filesystem& fs, Attr checked, Attr current, bool ownerOnly) {
+  // If the inode is gone, its attributes at the last lookup count.
+  auto fresh = co_await keepAttr(fs.getattr(checked.ino), checked);
+  if (!fresh && fresh.error().code != Errc::kStale) co_return fail(fresh.error());
+  if (checked.uid != current.uid) co_return false;
+  if (ownerOnly) co_return true;
+  if (checked.gid != current.gid || checked.mode != current.mode) co_return false;
+  auto checkedAcl = co_await readAcl(fs, checked.ino, kAccessAcl);
+  if (!checkedAcl && checkedAcl.error().code == Errc::kStale) co_return true;
+  CO_TRY(checkedAcl);
+  auto currentAcl = co_await readAcl(fs, current.ino, kAccessAcl);
+  CO_TRY(currentAcl);
+  co_return *checkedAcl == *currentAcl;
+}
+
+}  // namespace
+
+Task<Result<void>> MountedViews::changeMetadata(InodeId ino, MetadataChange change) {
+  if (const auto place = placeOf(ino); place && !place->item.directory && change.inherited)
+    co_return co_await place->view->engine->betweenCommits(
+        [&] { return changeVersions(ino, change); });
+  CO_TRY(co_await onStored<void>(ino, change.apply));
+  co_return co_await announce(ino, change);
+}
+
+// A commit may have replaced the file since the kernel's lookup. The request does not tell chmod(2)
+// from fchmod(2), so the change goes to both versions.
+Task<Result<void>> MountedViews::changeVersions(InodeId ino, const MetadataChange& change) {
+  auto place = placeOf(ino);
+  CO_TRY(place);
+  const Attr named = *place->item.file;
+  Result<Attr> current = named;
+  if (!place->created) current = co_await below_->lookup(place->view->directory, place->path);
+  if (!current && current.error().code != Errc::kNotFound) co_return fail(current.error());
+  const bool replaced = current && current->ino != named.ino;
+  Result<bool> follows = false;
+  if (replaced) follows = co_await givesSameRights(*below_, named, *current, change.ownerOnly);
+  CO_TRY(follows);
+  if (*follows) {
+    CO_TRY(co_await change.apply(current->ino));
+    (void)co_await change.apply(named.ino);  // it may be gone, or have other extended attributes
+  } else {
+    // After ESTALE the kernel looks the name up again. A draft needs the change for its commit.
+    const auto files = openFilesOf(ino);
+    if (replaced ? std::ranges::all_of(files, &OpenShown::readOnly) : !current && files.empty())
+      co_return fail(Errc::kStale);
+    CO_TRY(co_await change.apply(named.ino));
+  }
+  co_return co_await announce(ino, change);
+}
+
+Task<Result<void>> MountedViews::announce(InodeId ino, const MetadataChange& change) {
+  for (const auto& open : openFilesOf(ino)) CO_TRY(co_await change.announce(*open->item));
+  co_return {};
+}
 
 Task<Result<Attr>> MountedViews::getattr(InodeId ino, bool toRead) {
   if (!isShown(ino)) co_return co_await noted(below_->getattr(ino, toRead));
@@ -37,11 +105,11 @@ Task<Result<Attr>> MountedViews::setattr(InodeId ino, AttrChange change) {
   if (change.size) {
     CO_TRY(co_await truncate(ino, change));
   } else if (!isDerived(ino)) {
-    attr = co_await onStored<Attr>(ino, [&](InodeId i) { return below_->setattr(i, change); });
-    CO_TRY(attr);
+    CO_TRY(co_await changeMetadata(
+        ino, {.apply = [&](InodeId i) { return keepAttr(below_->setattr(i, change), *attr); },
+              .announce = [&](OpenItem& open) { return open.attributesChanged(change); },
+              .inherited = change.mode || change.uid || change.gid}));
     attr->ino = ino;
-    for (const auto& open : openFilesOf(ino))
-      CO_TRY(co_await open->item->attributesChanged(change));
   }
   co_return attr;
 }
@@ -111,23 +179,19 @@ Task<Result<void>> MountedViews::setDerivedAttribute(InodeId ino, std::string na
                                                        std::move(value));
 }
 
-Task<Result<void>> MountedViews::xattrChanged(InodeId ino, std::string name,
-                                              std::optional<std::string> value, Caller caller) {
-  for (const auto& open : openFilesOf(ino))
-    CO_TRY(co_await open->item->xattrChanged(name, value, caller));
-  co_return {};
-}
-
 Task<Result<void>> MountedViews::setxattr(InodeId ino, std::string name, std::string value,
                                           uint32_t flags, bool dropSgid, Caller caller) {
   if (isDerived(ino))
     co_return co_await setDerivedAttribute(ino, std::move(name), std::move(value));
   if (name != kViewMark) {
-    auto set = co_await onStored<void>(
-        ino, [&](InodeId i) { return below_->setxattr(i, name, value, flags, dropSgid, caller); });
+    auto set = co_await changeMetadata(
+        ino,
+        {.apply =
+             [&](InodeId i) { return below_->setxattr(i, name, value, flags, dropSgid, caller); },
+         .announce = [&](OpenItem& open) { return open.xattrChanged(name, value, caller); },
+         .ownerOnly = !name.starts_with("user.")});
     co_await forgetDerived(ino);  // an access control list changes the mode
-    CO_TRY(set);
-    co_return co_await xattrChanged(ino, std::move(name), std::move(value), std::move(caller));
+    co_return set;
   }
   if (value.empty()) co_return fail(Errc::kInvalid, "the kind of view is missing");
   if (value != kDeleteView) co_return co_await makeView(ino, std::move(value), caller);
@@ -140,11 +204,13 @@ Task<Result<void>> MountedViews::removexattr(InodeId ino, std::string name, Call
   if (name == kViewMark && viewAt(ino))
     co_return fail(Errc::kPermission,
                    "a view can only be removed with its directory: use cairn view rm");
-  auto removed =
-      co_await onStored<void>(ino, [&](InodeId i) { return below_->removexattr(i, name, caller); });
+  auto removed = co_await changeMetadata(
+      ino,
+      {.apply = [&](InodeId i) { return below_->removexattr(i, name, caller); },
+       .announce = [&](OpenItem& open) { return open.xattrChanged(name, std::nullopt, caller); },
+       .ownerOnly = !name.starts_with("user.")});
   co_await forgetDerived(ino);
-  CO_TRY(removed);
-  co_return co_await xattrChanged(ino, std::move(name), std::nullopt, std::move(caller));
+  co_return removed;
 }
 
 }  // namespace cairn::client::views

@@ -13,6 +13,7 @@
 
 #include <fcntl.h>
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -91,6 +92,10 @@ class Engine {
   virtual Task<Result<void>> rename(RenameRequest request) { co_return fail(Errc::kCrossDevice); }
   virtual Task<Result<void>> removeStored(std::string path, Caller caller) {
     co_return fail(Errc::kPermission);
+  }
+  // Runs `action` while no mount can replace a stored file. `action` must not call the engine.
+  virtual Task<Result<void>> betweenCommits(std::function<Task<Result<void>>()> action) {
+    co_return co_await action();
   }
 
   // ---- Extended attributes of derived files ----

@@ -217,8 +217,16 @@ class MountedViews final : public Filesystem, private KernelCache {
 
   // attribute_operations.cc
   Task<Result<void>> truncate(InodeId ino, AttrChange change);
-  Task<Result<void>> xattrChanged(InodeId ino, std::string name, std::optional<std::string> value,
-                                  Caller caller);
+  // A change of the mode, the owner, the times or an extended attribute of a real inode.
+  struct MetadataChange {
+    std::function<Task<Result<void>>(InodeId)> apply;
+    std::function<Task<Result<void>>(OpenItem&)> announce;
+    bool inherited = true;  // the next version of a stored file must keep the change
+    bool ownerOnly = true;  // the mode, the group and the ACL give no right to make the change
+  };
+  Task<Result<void>> changeMetadata(InodeId ino, MetadataChange change);
+  Task<Result<void>> changeVersions(InodeId ino, const MetadataChange& change);
+  Task<Result<void>> announce(InodeId ino, const MetadataChange& change);
   Task<Result<std::string>> derivedAcl(InodeId ino);
   Task<Result<void>> setDerivedAttribute(InodeId ino, std::string name,
                                          std::optional<std::string> value);

@@ -4,6 +4,7 @@ import fcntl
 import json
 import os
 import subprocess
+import threading
 
 from harness import check, eventually
 from view_tools import allowed, bash, equal, fails, last_refusal, lines, load, read, save
@@ -62,6 +63,43 @@ def a_save_keeps_attributes_that_changed_since_the_open(a, b):
             bash(b, f"echo 1 > t; chown {owner} t; chmod {mode} t; mv t d.json")
             f.write(b"2")
         equal((os.stat(there).st_uid, os.stat(there).st_mode & 0o777), (0, wanted))
+
+
+def a_save_keeps_attributes_that_change_while_it_runs(a, b):
+    def keep_saving(name, mode, stop):
+        while not stop.is_set():
+            save(f"{a}/{name}", {"id": "d"}, mode)
+
+    save(f"{a}/d.json", {})
+    for name, mode in (("d.json", "wb"), (".merge/d.json", "wb"), (".all.jsonl", "ab")):
+        for i in range(1, 9):
+            path, stop = f"{(a, b)[i % 2]}/d.json", threading.Event()
+            os.setxattr(path, "user.old", b"")
+            with concurrent.futures.ThreadPoolExecutor(1) as pool:
+                saving = pool.submit(keep_saving, name, mode, stop)
+                try:
+                    os.chmod(path, 0o600 + i)
+                    os.chown(path, i, i)
+                    os.setxattr(path, "user.new", b"%d" % i, os.XATTR_CREATE)
+                    os.removexattr(path, "user.old")
+                finally:
+                    stop.set()
+                saving.result()
+            found = os.stat(path)
+            equal((name, found.st_mode & 0o777, found[4:6], os.listxattr(path)), (name, 0o600 + i, (i, i), ["user.new"]))
+            os.removexattr(path, "user.new")
+
+
+def an_old_version_gives_no_rights_to_the_new_one(a, b):
+    save(f"{a}/d.json", [1])
+    with open(f"{a}/d.json", "rb") as old:
+        save(f"{b}/d.json", [2])
+        os.fchmod(old.fileno(), 0o666)
+        equal(os.stat(f"{b}/d.json").st_mode & 0o777, 0o666)
+        bash(b, "setfacl -m u:1234:r d.json")
+        fails("ESTALE", os.setxattr, old.fileno(), "user.a", b"")
+        os.chown(f"{b}/d.json", 1234, 1234)
+        fails("ESTALE", os.fchmod, old.fileno(), 0o600)
 
 
 def wrong_input_is_refused_with_its_cause(a, b):
@@ -246,6 +284,7 @@ def a_snapshot_in_the_middle_of_a_commit_shows_all_of_it(a, b, raw):
 # These cases also get the collection through a mount with -o noviews.
 RAW_CASES = [a_restored_document_is_not_removed_again, a_snapshot_in_the_middle_of_a_commit_shows_all_of_it]
 CASES = [ordinary_tools_save_documents, a_save_keeps_attributes_that_changed_since_the_open,
+         a_save_keeps_attributes_that_change_while_it_runs, an_old_version_gives_no_rights_to_the_new_one,
          wrong_input_is_refused_with_its_cause, readers_see_whole_versions,
          several_documents_change_together, rules_change_while_writers_go_on, tail_follows_the_feed,
          private_documents_stay_private, the_acl_of_a_collection_covers_its_derived_files,

@@ -157,18 +157,23 @@ class LinesDraft final : public Draft {
       change.name = newName();
       co_return {};
     }
+    change.refresh = std::bind_front(&LinesDraft::inherit, this, std::cref(change));
     for (InodeId replaced;;) {
       auto old = co_await collection_.fs.lookup(parent.ino, change.name);
       if (!old && old.error().code == Errc::kNotFound) co_return {};
       CO_TRY(old);
-      auto taken =
-          co_await kv::Store::assign(metadataOf(collection_.fs, old->ino), change.metadata);
-      if (taken && !mayAccess(user_, change.metadata, W_OK))
-        co_return fail(Errc::kAccess,
-                       change.label + "the mode of " + change.name + " does not allow the change");
+      auto taken = co_await inherit(change, old->ino, change.metadata);
       if (taken || taken.error().code != Errc::kStale || old->ino == replaced) co_return taken;
       replaced = old->ino;
     }
+  }
+
+  Task<Result<void>> inherit(const Change& change, InodeId old, Metadata& metadata) {
+    if (!old) co_return {};
+    CO_TRY(co_await refreshMetadata(collection_.fs, old, metadata));
+    if (mayAccess(user_, metadata, W_OK)) co_return {};
+    co_return fail(Errc::kAccess,
+                   change.label + "the mode of " + change.name + " does not allow the change");
   }
 
   Task<void> refused(Error why) override {

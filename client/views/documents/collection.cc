@@ -128,6 +128,8 @@ Task<Result<void>> Collection::enter(Catalog& catalog, std::span<Change> changes
     if (isRulesName(change.name)) CO_TRY(co_await enterRules(catalog, change, caller));
   }
   CO_TRY(co_await examine(changes, rules_));  // again only if the rules have changed
+  CO_TRY(co_await forEach(env.reactor, changes.size(),
+                          [&](size_t i) { return updateMetadata(changes[i], caller); }));
   for (Change& change : changes) {
     if (!isRulesName(change.name)) CO_TRY(co_await enterDocument(catalog, change));
     catalog.saveTotals();
@@ -145,6 +147,23 @@ Task<Result<void>> Collection::checkExpected(const Change& change) {
   if (!change.expected || change.expected == *current) co_return {};
   if (!*change.expected) co_return fail(Errc::kExists, change.name + " was created meanwhile");
   co_return fail(Errc::kStale, change.name + " was changed meanwhile");
+}
+
+// A chmod takes the lock too, so none can come between this call and the rename.
+Task<Result<void>> Collection::updateMetadata(Change& change, Caller caller) {
+  if (!change.refresh) co_return {};
+  auto current = co_await stage_.current(change.name);
+  CO_TRY(current);
+  const Metadata written = change.metadata;
+  CO_TRY(co_await change.refresh(*current, change.metadata));
+  const auto values = [](const Metadata& m) {
+    return std::tie(m.exact, m.mode, m.uid, m.gid, m.xattrs);
+  };
+  if (values(written) == values(change.metadata)) co_return {};
+  auto file = co_await fs.getattr(change.file.attr.ino);
+  CO_TRY(file);
+  CO_TRY(co_await makeExact(fs, *file, change.metadata, std::move(caller)));
+  co_return co_await fs.fsync(change.file.handle);
 }
 
 Task<Result<void>> Collection::enterRules(Catalog& catalog, const Change& change, Caller caller) {

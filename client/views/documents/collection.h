@@ -19,6 +19,9 @@ struct Change {
   std::string name;
   std::optional<std::string_view> text = {};  // null: a removal
   Metadata metadata = {};
+  // Set if `metadata` comes from a stored document. commit() calls it under the lock to bring
+  // `metadata` up to date. `current` is the file that has `name` then, or 0.
+  std::function<Task<Result<void>>(InodeId current, Metadata&)> refresh = {};
   std::optional<InodeId> expected = {};  // if set, `name` must have this inode; 0: must be absent
   // True if `text` comes from a stored document that is being renamed. The text is then accepted
   // even if it violates the rules.
@@ -91,6 +94,7 @@ class Collection {
   Task<Result<void>> writeFile(Change& change, Caller caller);
   Task<Result<void>> enter(Catalog& catalog, std::span<Change> changes, Caller caller);
   Task<Result<void>> checkExpected(const Change& change);
+  Task<Result<void>> updateMetadata(Change& change, Caller caller);
   Task<Result<void>> enterRules(Catalog& catalog, const Change& change, Caller caller);
   Task<Result<void>> enterDocument(Catalog& catalog, Change& change);
   Task<Result<void>> enterRemoval(Catalog& catalog, std::string name, const char* operation);

@@ -22,23 +22,6 @@ Task<Result<Content>> contentOf(Filesystem& fs, const Filesystem::Opened& file) 
   co_return Content{file.attr, std::move(*text), std::move(*metadata)};
 }
 
-// A new file can inherit another group, an ACL and with it another mode.
-Task<Result<void>> makeExact(Filesystem& fs, Attr file, const Metadata& wanted, Caller caller) {
-  auto inherited = co_await fs.listxattr(file.ino);
-  CO_TRY(inherited);
-  for (const std::string& name : *inherited)
-    if (!wanted.xattrs.contains(name)) CO_TRY(co_await fs.removexattr(file.ino, name, caller));
-  for (const auto& [name, value] : wanted.xattrs)
-    CO_TRY(co_await fs.setxattr(file.ino, name, value, 0, false, caller));
-  if ((file.mode & 07777) == wanted.mode && file.gid == wanted.gid) co_return {};
-  AttrChange change;
-  change.mode = wanted.mode;
-  change.gid = wanted.gid;
-  change.caller = std::move(caller);
-  CO_TRY(co_await fs.setattr(file.ino, std::move(change)));
-  co_return {};
-}
-
 Task<void> runJobs(size_t& next, size_t count, const std::function<Task<Result<void>>(size_t)>& job,
                    Result<void>& outcome) {
   while (outcome && next < count)
@@ -51,6 +34,7 @@ Task<Result<Metadata>> metadataOf(Filesystem& fs, InodeId ino) {
   auto attr = co_await fs.getattr(ino);
   CO_TRY(attr);
   Metadata metadata{.mode = attr->mode & 0777, .uid = attr->uid, .gid = attr->gid, .exact = true};
+  metadata.source = {ino, attr->ctimeNs};
   auto names = co_await fs.listxattr(ino);
   CO_TRY(names);
   for (const std::string& name : *names) {
@@ -61,6 +45,35 @@ Task<Result<Metadata>> metadataOf(Filesystem& fs, InodeId ino) {
     metadata.xattrs.emplace(name, std::move(*value));
   }
   co_return metadata;
+}
+
+Task<Result<void>> refreshMetadata(Filesystem& fs, InodeId ino, Metadata& metadata) {
+  auto attr = co_await fs.getattr(ino);
+  CO_TRY(attr);
+  if (metadata.source == std::pair(ino, attr->ctimeNs)) co_return {};
+  auto fresh = co_await metadataOf(fs, ino);
+  CO_TRY(fresh);
+  fresh->mtimeNs = metadata.mtimeNs;
+  metadata = std::move(*fresh);
+  co_return {};
+}
+
+Task<Result<void>> makeExact(Filesystem& fs, Attr file, const Metadata& wanted, Caller caller) {
+  auto inherited = co_await fs.listxattr(file.ino);
+  CO_TRY(inherited);
+  for (const std::string& name : *inherited)
+    if (!wanted.xattrs.contains(name)) CO_TRY(co_await fs.removexattr(file.ino, name, caller));
+  for (const auto& [name, value] : wanted.xattrs)
+    CO_TRY(co_await fs.setxattr(file.ino, name, value, 0, false, caller));
+  if ((file.mode & 07777) == wanted.mode && file.uid == wanted.uid && file.gid == wanted.gid)
+    co_return {};
+  AttrChange change;
+  change.mode = wanted.mode;
+  change.uid = wanted.uid;
+  change.gid = wanted.gid;
+  change.caller = std::move(caller);
+  CO_TRY(co_await fs.setattr(file.ino, std::move(change)));
+  co_return {};
 }
 
 Task<Result<std::string>> readRange(Filesystem& fs, std::shared_ptr<Handle> file, uint64_t offset,
@@ -107,6 +120,7 @@ Task<Result<void>> writeUnnamed(Env& env, Filesystem& fs, InodeId directory, std
                                     {metadata.uid, metadata.gid, metadata.umask, caller}, O_WRONLY);
     CO_TRY(made);
     file = std::move(*made);
+    // A new file can inherit another group, an ACL and with it another mode.
     if (metadata.exact) CO_TRY(co_await makeExact(fs, file.attr, metadata, caller));
   }
   for (size_t at = 0; at < text.size(); at += kPieceBytes)

@@ -17,6 +17,7 @@ struct Metadata {
   bool exact = false;
   std::map<std::string, std::string> xattrs = {};
   std::optional<int64_t> mtimeNs = {};
+  std::pair<InodeId, int64_t> source = {};  // the inode that was read, and its ctime
 };
 
 struct Content {
@@ -28,6 +29,11 @@ struct Content {
 // Returns the file's metadata, with `exact` true. The result has no mtime and no privileges
 // (set-user-ID, capabilities).
 Task<Result<Metadata>> metadataOf(Filesystem& fs, InodeId ino);
+// Makes `metadata` that of the file, but keeps `mtimeNs`. Reads no extended attributes if
+// `metadata` is from this file and the file has not changed since.
+Task<Result<void>> refreshMetadata(Filesystem& fs, InodeId ino, Metadata& metadata);
+// Gives `file` exactly the owner, the mode and the extended attributes of `wanted`.
+Task<Result<void>> makeExact(Filesystem& fs, Attr file, const Metadata& wanted, Caller caller);
 
 Task<Result<std::string>> readRange(Filesystem& fs, std::shared_ptr<Handle> file, uint64_t offset,
                                     uint64_t length, Reading how = {.quiet = true});

@@ -119,6 +119,10 @@ class CollectionFiles final : public Engine {
     co_return co_await collection_.remove(std::move(path), std::move(caller));
   }
 
+  Task<Result<void>> betweenCommits(std::function<Task<Result<void>>()> action) override {
+    return collection_.store().betweenTurns(std::move(action));
+  }
+
   Task<Result<void>> rename(RenameRequest request) override {
     const bool batch = request.to == kBatchCommit && request.fromDirectory;
     if (!batch && ((manages(request.to) && !isStoredName(request.to)) ||

@@ -66,7 +66,7 @@ class DocumentDraft final : public Draft {
       auto now = co_await collection_.fs.lookup(collection_.directory, name_);
       if (!now && now.error().code == Errc::kNotFound) break;
       CO_TRY(now);
-      if (now->ino == replaced || (now->ino != committed_ && opensToOthers(*now))) break;
+      if (now->ino == replaced || opensToOthers(*now)) break;
       auto done = co_await operation(now->ino);
       if (done || done.error().code != Errc::kStale) co_return done;
       replaced = now->ino;
@@ -74,7 +74,16 @@ class DocumentDraft final : public Draft {
     co_return co_await operation(base_.attr.ino);
   }
 
+  // Makes the same choice as onLatest(), for Change::refresh.
+  Task<Result<void>> refresh(InodeId current, Metadata& metadata) {
+    auto now = co_await collection_.fs.getattr(current ? current : base_.attr.ino);
+    CO_TRY(now);
+    const InodeId latest = opensToOthers(*now) ? base_.attr.ino : now->ino;
+    co_return co_await refreshMetadata(collection_.fs, latest, metadata);
+  }
+
   [[nodiscard]] bool opensToOthers(const Attr& version) const {
+    if (version.ino == committed_) return false;
     const Attr& opened = base_.attr;
     return version.uid != opened.uid || version.gid != opened.gid ||
            (version.mode & ~opened.mode & 077) != 0;
@@ -107,6 +116,7 @@ class DocumentDraft final : public Draft {
       CO_TRY(co_await onLatest([&](InodeId ino) {
         return kv::Store::assign(metadataOf(collection_.fs, ino), change.metadata);
       }));
+    if (!baseUnused_) change.refresh = std::bind_front(&DocumentDraft::refresh, this);
     if (mtimeSetAt_ == changes()) change.metadata.mtimeNs = mtimeNs_;
     auto done = co_await collection_.commit({&change, 1}, caller_);
     baseUnused_ = change.file.handle != nullptr;

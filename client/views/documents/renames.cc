@@ -88,6 +88,10 @@ Task<Result<void>> moveDocument(Collection& c, RenameRequest request) {
                        .text = source.text,
                        .metadata = source.metadata,
                        .renamed = !fromOrdinary && isDocumentName(request.from)});
+    if (!fromOrdinary)
+      changes.back().refresh = [&](InodeId, Metadata& metadata) {
+        return refreshMetadata(c.fs, source.attr.ino, metadata);
+      };
     if (request.noReplace) changes.back().expected = InodeId{};
   } else {
     Filesystem::Opened copy;

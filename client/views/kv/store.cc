@@ -48,6 +48,11 @@ Task<Result<void>> Store::write(Step step) {
   co_return co_await submit(writes_, std::move(step));
 }
 
+Task<Result<void>> Store::betweenTurns(std::function<Task<Result<void>>()> action) {
+  if (readOnly()) co_return fail(Errc::kReadOnly, "the view is in a snapshot");
+  co_return co_await submit(actions_, [&](Transaction&) { return action(); });
+}
+
 Task<Result<void>> Store::submit(Requests& queue, Step step) {
   if (closed_) co_return fail(Errc::kStale, "the view is closed");
   Request request{std::move(step), Event(env_.reactor)};
@@ -58,7 +63,8 @@ Task<Result<void>> Store::submit(Requests& queue, Step step) {
 }
 
 Task<void> Store::work() {
-  while (!reads_.empty() || !writes_.empty()) {
+  while (!reads_.empty() || !writes_.empty() || !actions_.empty()) {
+    if (!actions_.empty()) co_await serveActions();
     if (!writes_.empty()) co_await serveWrites();
     if (!reads_.empty()) co_await serveReads();
     if (locked_ && (writes_.empty() || env_.reactor.now() - lockedAt_ > kLockSlice))
@@ -109,6 +115,21 @@ Task<void> Store::serveWrites() {
   if (map_.needsCompaction() && env_.reactor.now() >= nextCompaction_ &&
       !std::exchange(compacting_, true))
     tasks_.spawn(compact());
+}
+
+Task<void> Store::serveActions() {
+  const Requests batch = std::exchange(actions_, {});
+  Result<void> current = co_await lock();
+  if (current) current = co_await catchUp();
+  // Actions do not read the map, so a damaged map does not stop them.
+  const bool mayRun = current || (locked_ && current.error().code == Errc::kCorrupt);
+  for (Request* request : batch) {
+    Transaction unused = begin();
+    request->outcome = current;
+    if (mayRun) request->outcome = co_await request->step(unused);
+    request->done.set();
+  }
+  if (!current) co_await unlock();
 }
 
 Task<Result<void>> Store::commit(Transaction& turn) {

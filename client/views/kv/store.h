@@ -49,6 +49,9 @@ class Store {
   // The step runs at most once. Its changes are durable when write() succeeds, and are dropped if
   // the step fails. If write() fails with kIo or kLeaseLost, the changes may or may not be stored.
   Task<Result<void>> write(Step step);
+  // Runs `action` once, with the lock held and the side effects of all turns complete. Appends
+  // nothing, so it also works in a full pool. `action` must not call the store.
+  Task<Result<void>> betweenTurns(std::function<Task<Result<void>>()> action);
 
   // Like read(), for a step that returns a value.
   template <class T>
@@ -85,6 +88,7 @@ class Store {
   Task<void> work();
   Task<void> serveReads();
   Task<void> serveWrites();
+  Task<void> serveActions();
   Task<Result<void>> commit(Transaction& turn);
   Task<Result<void>> catchUp();
   Task<Result<void>> lock();
@@ -96,7 +100,7 @@ class Store {
   storage::Files files_;
   SortedMap map_;
   SideEffects* const effects_;
-  Requests reads_, writes_;
+  Requests reads_, writes_, actions_;
   // The side effects of all turns up to this sequence number (SortedMap::sequence()) are complete.
   std::optional<uint64_t> applied_;
 
