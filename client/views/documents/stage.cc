@@ -8,6 +8,7 @@ namespace cairn::client::views::documents {
 namespace {
 // The moves of the last turn that had any (FORMAT.md).
 constexpr const char* kIntentKey = "p";
+constexpr const char* kStagedName = "staged";
 constexpr Duration kNotesInterval = 5s;
 }  // namespace
 
@@ -25,7 +26,7 @@ Task<Result<InodeId>> Stage::current(std::string name) {
 
 Task<Result<void>> Stage::findDirectory() {
   if (staged_) co_return {};
-  auto attr = co_await findOrMakeDirectory(fs_, state_, "staged", 0700, owner_);
+  auto attr = co_await findOrMakeDirectory(fs_, state_, kStagedName, 0700, owner_);
   CO_TRY(attr);
   staged_ = attr->ino;
   co_return {};
@@ -33,7 +34,12 @@ Task<Result<void>> Stage::findDirectory() {
 
 Task<Result<std::set<std::string>>> Stage::listDirectory() {
   nextRefresh_ = reactor_.now() + kNotesInterval;
-  CO_TRY(co_await findDirectory());
+  if (!staged_) {  // a reader must not need room for the directory
+    auto attr = co_await fs_.lookup(state_, kStagedName);
+    if (!attr && attr.error().code == Errc::kNotFound) co_return std::set<std::string>{};
+    CO_TRY(attr);
+    staged_ = attr->ino;
+  }
   auto entries = co_await namesIn(fs_, staged_);
   CO_TRY(entries);
   std::set<std::string> files;
@@ -53,6 +59,12 @@ Task<Result<void>> Stage::removeUnlogged(std::string name, Caller caller,
                                          std::shared_ptr<Handle> lock) {
   CO_TRY(co_await findDirectory());
   auto noted = co_await fs_.mknod(staged_, name, S_IFREG | 0600, 0, owner_);
+  if (!noted && noted.error().code == Errc::kQuota) {
+    // Another name of an existing empty file needs no inode.
+    auto empty = co_await fs_.lookup(state_, kv::kWriteLockName);
+    CO_TRY(empty);
+    noted = co_await fs_.link(empty->ino, staged_, name, caller, lock);
+  }
   if (!noted && noted.error().code != Errc::kExists) co_return fail(noted.error());
   notes_.insert(name);
   co_return co_await finish({std::move(name), {}, std::move(caller)}, std::move(lock));
@@ -139,7 +151,6 @@ Task<Result<std::vector<Stage::Move>>> Stage::unfinished(kv::Transaction& stored
 Task<Result<void>> Stage::readPending(kv::Transaction& stored) {
   if (pendingRead_) co_return {};
   auto staged = co_await listDirectory();
-  if (!staged && staged.error().code == Errc::kReadOnly) staged.emplace();  // no such directory
   CO_TRY(staged);
   auto moves = co_await unfinished(stored, *staged);
   CO_TRY(moves);

@@ -161,7 +161,7 @@ Task<Result<void>> Store::catchUp() {
 Task<Result<void>> Store::lock() {
   if (locked_) co_return {};
   if (!lockFile_) {
-    auto attr = co_await files_.findOrCreate("write.lock");
+    auto attr = co_await files_.findOrCreate(kWriteLockName);
     CO_TRY(attr);
     lockFile_ = attr->ino;
   }

@@ -16,6 +16,9 @@
 
 namespace cairn::client::views::kv {
 
+// The empty file in the store's directory on which the view's file lock is taken.
+inline constexpr const char* kWriteLockName = "write.lock";
+
 // *Side effects* are changes outside the map, such as renames of files. They must happen if and
 // only if their turn is *stored*, that is, appended to the log. After a turn is stored, apply()
 // carries out its side effects. If apply() fails or the mount dies, recover() completes the side
