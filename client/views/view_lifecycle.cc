@@ -139,11 +139,17 @@ Task<Result<void>> MountedViews::makeView(InodeId directory, std::string kind, C
   // The record first: `cairn view ls` passes over one without a view.
   CO_TRY(co_await below_->setxattr(kRootInode, recordOf(directory), *mark, 0, false, caller));
   CO_TRY(co_await below_->setxattr(directory, std::string(kViewMark), *mark, 0, false, caller));
-  CO_TRY(co_await noted(below_->getattr(directory)));
-  if (const ViewPtr view = viewAt(directory)) co_return co_await view->engine->created();
-  CO_TRY(co_await removeView(directory, caller));
-  co_return fail(Errc::kNotSupported,
-                 "the metadata server does not support views: update it first");
+  Result<void> done;
+  if (auto loaded = co_await noted(below_->getattr(directory)); !loaded)
+    done = fail(loaded.error());
+  else if (const ViewPtr view = viewAt(directory))
+    done = co_await view->engine->created();
+  else
+    done = fail(Errc::kNotSupported, "the metadata server does not support views: update it first");
+  // A view without room for its hidden directory would fail every lookup.
+  if (!done && (done.error().outOfSpace() || done.error().code == Errc::kNotSupported))
+    CO_TRY(co_await removeView(directory, caller));
+  co_return done;
 }
 
 // The directory gets its name last, so no mount can use it as an ordinary directory.
@@ -155,6 +161,8 @@ Task<Result<Attr>> MountedViews::makeNested(ViewPtr parent, std::string name, ui
   CO_TRY(made);
   auto done = co_await below_->setxattr(made->ino, std::string(kViewMark), parent->kind, 0, false,
                                         maker.caller);
+  if (done)
+    if (auto state = co_await stateDirectory(*below_, *made); !state) done = fail(state.error());
   if (done) done = co_await below_->rename(in, temporary, in, name, RENAME_NOREPLACE, maker.caller);
   if (!done) (void)co_await removeTree(*below_, in, temporary, 1, maker.caller);
   CO_TRY(done);
