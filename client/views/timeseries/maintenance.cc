@@ -18,6 +18,24 @@ bool failedWith(const Result<void>& result, Errc code) {
   return !result && result.error().code == code;
 }
 
+// Removes expired blocks when there is no room for a manifest. Their days give EIO until the next
+// pass stores one. That pass seals a log, and a quota counts a sealed log with its full size. So
+// under a quota the blocks stay until their removal makes that much room.
+Task<Result<void>> removeEarly(Store& store, std::vector<TableId> blocks, Errc shortage,
+                               std::shared_ptr<Handle> lock) {
+  storage::Files& files = store.files;
+  if (shortage == Errc::kQuota) {
+    auto room = co_await files.fs.statfs(files.directory);
+    CO_TRY(room);
+    for (const TableId table : blocks)
+      if (auto attr = co_await files.fs.lookup(files.directory, storage::tableName(table)))
+        room->bytesFree += attr->size;
+    if (room->bytesFree <= store.geometry.logs.logBytes) co_return {};
+  }
+  for (const TableId table : blocks) CO_TRY(co_await files.remove(storage::tableName(table), lock));
+  co_return {};
+}
+
 }  // namespace
 
 Maintenance::Maintenance(Store& store, OwnFiles& own)
@@ -130,11 +148,9 @@ Task<Result<void>> Maintenance::pass(bool thorough) {
   auto lock = co_await store_.files.lock(kCompactionLock);
   CO_TRY(lock);
   auto done = co_await workUnder((*lock)->handle, thorough);
-  // A full pool has no room for a manifest. The expired days give EIO until the next pass stores
-  // one.
   if (!done && done.error().outOfSpace())
-    for (const TableId table : expendableBlocks(store_.catalog(), circumstances(false)))
-      CO_TRY(co_await store_.files.remove(storage::tableName(table), (*lock)->handle));
+    CO_TRY(co_await removeEarly(store_, expendableBlocks(store_.catalog(), circumstances(false)),
+                                done.error().code, (*lock)->handle));
   auto cleaned = co_await store_.manifest.removeLeftovers((*lock)->handle);
   co_return done ? cleaned : done;
 }
