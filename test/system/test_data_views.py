@@ -6,6 +6,7 @@ import subprocess
 
 import view_documents
 import view_kv
+import view_quotas
 from harness import CAIRN, Cluster, need, say, sh
 from view_tools import another_mount, equal, fails, load, read, save
 
@@ -28,6 +29,11 @@ with Cluster("data_views", osds=1, replicas=1) as c:
         for case in view_kv.CASES:
             say(case.__name__.replace("_", " "))
             case(f"{a}/kv", f"{b}/kv")
+        for case in view_quotas.CASES:
+            say(case.__name__.replace("_", " "))
+            os.mkdir(f"{a}/limited")
+            case(c, f"{a}/limited", f"{b}/limited")
+            sh(f"rm -r {a}/limited")
         say("the end of a mount commits only closed keys")
         view_kv.the_end_of_a_mount_commits_only_closed_keys(c, f"{a}/kv")
         view_kv.the_end_of_a_mount_does_not_cancel_a_last_line(c)
