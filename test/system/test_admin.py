@@ -270,7 +270,7 @@ def killed_mount(c):
     os.kill(c.pid("mount"), signal.SIGKILL)  # it may still be ending when `up` looks
     c.up()
     check(os.path.ismount(c.mount) and "kept" in os.listdir(c.mount), "it is mounted again")
-    with open("/proc/mounts", encoding="utf-8") as f:
+    with open("/proc/mounts", encoding="utf-8", errors="replace") as f:
         check(f.read().count(f" {c.mount} ") == 1, "once")
 
 

@@ -118,7 +118,7 @@ def beside_ext4(d, root):
 def options_of(directory):
     """Of the mount and of the file system, as the kernel lists them."""
     found = None
-    with open("/proc/self/mountinfo", encoding="utf-8") as f:
+    with open("/proc/self/mountinfo", encoding="utf-8", errors="replace") as f:
         for line in f:
             fields = line.split()
             if fields[4] == directory:
