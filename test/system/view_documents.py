@@ -100,6 +100,15 @@ def an_old_version_gives_no_rights_to_the_new_one(a, b):
         fails("ESTALE", os.setxattr, old.fileno(), "user.a", b"")
         os.chown(f"{b}/d.json", 1234, 1234)
         fails("ESTALE", os.fchmod, old.fileno(), 0o600)
+    with open(f"{a}/d.json", "wb", buffering=0) as draft:
+        draft.write(b"[3]")
+        os.fsync(draft.fileno())
+        os.chown(f"{b}/d.json", 4321, 4321)
+        os.seteuid(1234)
+        try:
+            fails("EPERM", os.fchmod, draft.fileno(), 0o777)
+        finally:
+            os.seteuid(0)
 
 
 def wrong_input_is_refused_with_its_cause(a, b):

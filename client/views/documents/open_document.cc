@@ -89,15 +89,28 @@ class DocumentDraft final : public Draft {
            (version.mode & ~opened.mode & 077) != 0;
   }
 
+  // The kernel has checked the caller's rights to `base_`, which a chown by path does not reach.
+  Task<Result<void>> checkOwner(InodeId version, uint32_t caller) {
+    auto checked = co_await collection_.fs.getattr(base_.attr.ino);
+    CO_TRY(checked);
+    auto now = co_await collection_.fs.getattr(version);
+    CO_TRY(now);
+    if (caller == 0 || now->uid == checked->uid) co_return {};
+    co_return fail(Errc::kPermission, name_ + " has got another owner since it was opened");
+  }
+
   // A change through the descriptor has reached only `base_`.
   Task<Result<void>> repeatChange(InodeId ino, AttrChange change) {
-    if (ino != base_.attr.ino) CO_TRY(co_await collection_.fs.setattr(ino, std::move(change)));
+    if (ino == base_.attr.ino) co_return {};
+    CO_TRY(co_await checkOwner(ino, change.caller.uid));
+    CO_TRY(co_await collection_.fs.setattr(ino, std::move(change)));
     co_return {};
   }
 
   Task<Result<void>> repeatXattr(InodeId ino, std::string name, std::optional<std::string> value,
                                  Caller caller) {
     if (ino == base_.attr.ino) co_return {};
+    CO_TRY(co_await checkOwner(ino, caller.uid));
     Filesystem& fs = collection_.fs;
     auto done = co_await (value ? fs.setxattr(ino, name, *value, 0, false, caller)
                                 : fs.removexattr(ino, name, caller));
