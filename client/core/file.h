@@ -288,6 +288,7 @@ class File : public std::enable_shared_from_this<File> {
   Result<void> checkMapping(uint64_t lossesBefore);
   Task<Result<void>> clearPrivileges(const Writing& how, SessionId session);
   Task<Result<void>> uncount(SessionId session);
+  Task<Result<void>> commitOnly(CommitRequest request, SessionId session);
   [[nodiscard]] bool tailInTheWay(uint64_t end) const;
   Task<Result<void>> cleanTail(SessionId session);
   Task<Result<void>> writeThrough(uint64_t offset, Buffer data, SessionId session);

@@ -123,12 +123,8 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
                               {{"inode", ino_.value}, {"reason", freed.error().text()}});
     CO_TRY(reserved);
     if (chunks_.anyReplaced()) CO_TRY(co_await commitIn(session, true));
-    if (keepSize && next > size()) {
-      auto attr = co_await core_.mds.commitWrite({.ino = ino_, .allocatedEnd = next}, session);
-      CO_TRY(stillIn(session));
-      CO_TRY(attr);
-      state_.learnOwn(*attr);
-    }
+    if ((keepSize || next != end) && next > size())
+      CO_TRY(co_await commitOnly({.ino = ino_, .allocatedEnd = next}, session));
     // Also extend before the lease goes: another writer would remove the chunks past the end.
     if (!keepSize && (next == end || core_.leases.givingUp(ino_)))
       CO_TRY(co_await extendTo(next, session, handle.opener));
@@ -235,7 +231,9 @@ Task<Result<void>> File::unreserve(uint64_t from, uint64_t to, SessionId session
   const uint64_t firstWhole = roundUp(from, kChunkSize);
   CO_TRY(co_await removeWhole(chunkOf(firstWhole), chunkOf(roundUp(to, kChunkSize) - firstWhole),
                               session));
-  co_return co_await zeroStored(from, firstWhole, session);
+  CO_TRY(co_await zeroStored(from, firstWhole, session));
+  co_return co_await commitOnly(
+      {.ino = ino_, .freedFrom = from, .freedTo = roundUp(to, kChunkSize)}, session);
 }
 
 // The MDS removes chunks only if the size shrinks, but an empty file can have reserved space. Only

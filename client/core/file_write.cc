@@ -171,7 +171,12 @@ Task<Result<void>> File::clearPrivileges(const Writing& how, SessionId session) 
 // blocks if this client died midway.
 Task<Result<void>> File::uncount(SessionId session) {
   if (!state_.server().blocks) co_return Result<void>{};
-  auto attr = co_await core_.mds.commitWrite({.ino = ino_}, session);
+  co_return co_await commitOnly({.ino = ino_}, session);
+}
+
+// Sends a commit that reports no written data.
+Task<Result<void>> File::commitOnly(CommitRequest request, SessionId session) {
+  auto attr = co_await core_.mds.commitWrite(std::move(request), session);
   CO_TRY(stillIn(session));
   CO_TRY(attr);
   state_.learnOwn(*attr);

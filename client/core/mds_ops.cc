@@ -527,6 +527,10 @@ Task<Result<ServerAttr>> MdsOps::commitWrite(CommitRequest what, SessionId holde
         c.setDropCapability(what.dropCapability);
         c.setSparse(what.sparse);
         c.setAllocatedEnd(what.allocatedEnd);
+        if (what.freedTo != 0) {
+          c.initFreed().setFrom(what.freedFrom);
+          c.getFreed().setTo(what.freedTo);
+        }
         c.setBlocks(what.blocks ? *what.blocks + 1 : 0);
         auto writers = c.initWriters(static_cast<uint32_t>(what.writers.size()));
         for (uint32_t i = 0; i < writers.size(); ++i) writeCaller(what.writers[i], writers[i]);

@@ -55,7 +55,8 @@ struct CommitRequest {
   std::optional<uint64_t> blocks = {};
   bool dropCapability = false;  // remove security.capability
   std::vector<Caller> writers = {};
-  uint64_t allocatedEnd = 0;  // fallocate(2) has reserved space up to this offset
+  uint64_t allocatedEnd = 0;            // fallocate(2) has reserved space up to this offset
+  uint64_t freedFrom = 0, freedTo = 0;  // a failed fallocate(2) has freed this range
 };
 
 struct LockAnswer {

@@ -381,6 +381,7 @@ struct CommitWrite {
                             # writer must commit again before it stores more.
   writers @11 :List(Caller);  # processes that wrote for the first time since they opened the file; at most 64
   allocatedEnd @12 :UInt64; # fallocate(2) has reserved space up to this offset, past the end of the file; for quotas
+  freed @13 :SeqRange;      # a failed fallocate(2) has freed these bytes, past the end of the file
 }
 
 struct TailCleaned {

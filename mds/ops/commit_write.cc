@@ -21,6 +21,8 @@ Result<void> commitWrite(OpContext& ctx, schema::CommitWrite::Reader args) {
   noteWriter(file, ctx.session(), args.getTailCleaned() || extends);
   file.size = std::max(file.size, args.getSize());
   file.allocatedEnd = std::max(file.allocatedEnd, args.getAllocatedEnd());
+  if (const auto freed = args.getFreed(); file.allocatedEnd <= freed.getTo())
+    file.allocatedEnd = std::min(file.allocatedEnd, freed.getFrom());
   for (auto c : args.getReplaced())
     TRY(replaceBySpare(ctx, file, c.getIndex(), ChunkId(c.getChunk()), c.getWritten()));
   for (auto c : args.getWritten()) TRY(markWritten(ctx, file, c.getIndex(), ChunkId(c.getChunk())));

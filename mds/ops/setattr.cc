@@ -30,7 +30,9 @@ Result<void> resize(OpContext& ctx, Inode& file, uint64_t size) {
       file.tailUnclean = *tail && !file.condemns(index, (*tail)->id);
     }
   }
-  if (size < file.size || size == 0) file.allocatedEnd = 0;
+  // In an empty file the client frees reserved space only up to this offset (File::unreserveEmpty).
+  constexpr uint64_t kFreedByClient = 4096 * kChunkSize;
+  if (size < file.size || (size == 0 && file.allocatedEnd <= kFreedByClient)) file.allocatedEnd = 0;
   if (size > file.size) file.sparse = true;
   if (size != file.size) uncount(file);
   file.size = size;

@@ -205,7 +205,8 @@ Result<void> QuotaLedger::judge() {
   for (const Inode* dir : enforced_) {
     for (const Quota* quota = find(inside(*dir)); quota != nullptr; quota = find(quota->outer)) {
       const Quota& before = table_.all().at(quota->dir);
-      if (namedBytes(*quota) > std::max(namedBytes(before), quota->bytes.limit(now)) ||
+      const bool grew = quota->bytes.used > before.bytes.used;
+      if ((grew && namedBytes(*quota) > std::max(namedBytes(before), quota->bytes.limit(now))) ||
           quota->inodes.used > std::max(before.inodes.used, quota->inodes.limit(now)))
         return fail(Errc::kQuota, "the directory's quota is used up; see: cairn quota ls");
     }

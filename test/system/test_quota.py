@@ -105,6 +105,9 @@ def preallocated_space_is_kept() -> None:
         check(append_until_refused(log.fileno()) == 3 * MIB - len(PIECE), "the log gets its space")
     sh(f"cd {q} && : > log && fallocate --keep-size -l 1M log && : > log")
     check(usage(q) == (MIB, 2), "truncation frees preallocated space")
+    huge = limited("huge", "--size", "1TiB")
+    sh(f"cd {huge} && : > f && fallocate --keep-size -l 100G f 2>&1 | grep 'No space'")
+    check(usage(huge) == (0, 1), "a failed fallocate stays charged")
 
 
 def slack_returns_after_a_recall() -> None:

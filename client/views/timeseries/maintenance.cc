@@ -20,7 +20,8 @@ bool failedWith(const Result<void>& result, Errc code) {
 
 // Removes expired blocks when there is no room for a manifest. Their days give EIO until the next
 // pass stores one. That pass seals a log, and a quota counts a sealed log with its full size. So
-// under a quota the blocks stay until their removal makes that much room.
+// under a quota the blocks stay until their removal makes that much room. The estimate of the
+// room ignores any usage above the limit.
 Task<Result<void>> removeEarly(Store& store, std::vector<TableId> blocks, Errc shortage,
                                std::shared_ptr<Handle> lock) {
   storage::Files& files = store.files;

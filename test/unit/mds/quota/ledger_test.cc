@@ -113,6 +113,15 @@ TEST_CASE("quota: a file that fills the quota can be replaced while it is open")
   CHECK(mds.bytes(q) == 2 * kMiB);
 }
 
+TEST_CASE("quota: an O_TMPFILE file that is counted already can be linked above the limit") {
+  QuotaMds mds;
+  const auto q = mds.limited("q", kMiB, 0);
+  const auto f =
+      mds.make(q, "", S_IFREG, {.open = true, .unnamed = true}, {.session = mds.session()}).ino();
+  REQUIRE(mds.commit(f, 2 * kMiB).ok());
+  CHECK(mds.link(f, q, "f").ok());
+}
+
 TEST_CASE("quota: a soft limit binds after the grace period, until the usage is back") {
   QuotaMds mds;
   const auto q = mds.dir("q");
