@@ -10,6 +10,7 @@ cairn_sources = files(
   'cairn/second_look.cc', 'cairn/snapshot_list.cc', 'cairn/fsck.cc', 'cairn/key.cc', 'cairn/mds.cc', 'cairn/view.cc')
 cairn_sources += files('cairn/quota.cc', 'cairn/volume.cc', 'cairn/volume_export.cc')
 cairn_sources += files('cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')
+cairn_sources += files('cairn/trash.cc', 'cairn/trash_files.cc', 'cairn/trash_tree.cc')
 
 cairn_sources += files('cairn/audit.cc', 'cairn/audit_query.cc', 'cairn/audit_search.cc', 'cairn/audit_verify.cc')
 

@@ -100,6 +100,7 @@ class Handle;
 Attr lastKnownAttr(const Handle& handle);
 
 class KernelCache;
+class Trash;
 
 // The changes for setattr(). An attribute whose field is unset keeps its value.
 struct AttrChange {
@@ -249,6 +250,8 @@ class Filesystem {
   virtual Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) = 0;
   // The capacity of the filesystem, or of the quota that applies to `ino`.
   virtual Task<Result<Capacity>> statfs(InodeId ino) = 0;
+  // The removed names that can be restored (trash.h).
+  virtual Trash& trash() = 0;
   // Fails if there is no session, or the MDS has not answered for a lease period. Sends no request.
   [[nodiscard]] virtual Result<void> health() const = 0;
   // The time of day on the MDS, as estimated from its latest keepalive. Sends no request. The

@@ -32,5 +32,6 @@ client_sources += files(
   'read_pattern.cc',
   'retry.cc',
   'session.cc',
+  'trash.cc',
   'walk_pattern.cc',
 )

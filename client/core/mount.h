@@ -8,6 +8,7 @@
 #include "client/core/file_table.h"
 #include "client/core/mount_kernel.h"
 #include "client/core/op_gate.h"
+#include "client/core/trash.h"
 #include "client/core/walk_pattern.h"
 
 namespace cairn::client {
@@ -51,6 +52,7 @@ class Mount final : public Filesystem {
                               bool dropSgid, Caller caller = {}) override;
   Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) override;
   Task<Result<Capacity>> statfs(InodeId ino) override;
+  Trash& trash() override { return trash_; }
   Task<Result<void>> sync() override;
   Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) override;
 
@@ -120,6 +122,7 @@ class Mount final : public Filesystem {
   Event stop_;
   TaskScope scope_;
   OpGate gate_;
+  Trash trash_{session_, gate_};
   OsdLinks links_;
   Session session_;
   MapCache maps_;

@@ -174,7 +174,7 @@ Task<Result<void>> setAccessAcl(FuseEdge& edge, fuse_req_t request, InodeId ino,
 
 void setxattr(fuse_req_t r, fuse_ino_t ino, const char* name, const char* value, size_t size,
               int flags) {
-  if (refuse(r, name)) return;
+  if (takeControlXattr(r, InodeId(ino), name, {value, size}) || refuse(r, name)) return;
   auto& e = FuseEdge::of(r);
   std::string bytes(value, size);
   auto how = static_cast<uint32_t>(flags);

@@ -1,13 +1,22 @@
-// Commands that tools send to a mount. Each command is an ioctl(2) without an argument, and works
-// on any file or directory of the mount.
+// Commands that tools send to a mount.
 #pragma once
 
 #include <sys/ioctl.h>
 
+#include "client/core/trash.h"
+
 namespace cairn::client {
 
-// Makes everything written through the mount durable. Errors: ENOTTY if the mount runs an older
-// version of Cairn, or is not a Cairn mount.
+// An ioctl(2) on any file or directory. Makes everything written through the mount durable.
+// Errors: ENOTTY if the mount runs an older version of Cairn, or is not a Cairn mount.
 constexpr unsigned kSyncMount = _IO(0xCA, 1);
+
+// An ioctl(2) on a directory: Trash::list(). Errors: ENOTTY as above.
+constexpr unsigned kListTrash = _IOWR(0xCA, 2, TrashPage);
+
+// Names for setxattr(2) on a directory: Trash::restore() and Trash::purge(). The value is the
+// request, and no attribute is stored. An ioctl would also work through a read-only bind mount.
+constexpr const char* kRestoreFromTrash = "system.cairn.trash.restore";
+constexpr const char* kPurgeFromTrash = "system.cairn.trash.purge";
 
 }  // namespace cairn::client

@@ -1,8 +1,10 @@
-// ioctl: see control.h.
+// The commands of control.h.
 #include "client/fuse/control.h"
 
 #include <cerrno>
+#include <cstring>
 
+#include "client/fuse/asker.h"
 #include "client/fuse/edge.h"
 
 namespace cairn::client {
@@ -15,14 +17,60 @@ Task<Result<void>> syncMount(fuse_req_t request, Task<Result<void>> task) {
   co_return Result<void>{};
 }
 
-void ioctl(fuse_req_t r, fuse_ino_t, unsigned command, void*, fuse_file_info*, unsigned,
-           const void*, size_t, size_t) {
+template <class Argument>
+Result<Argument> argumentOf(std::string_view bytes) {
+  Argument argument;
+  if (bytes.size() != sizeof argument) return fail(Errc::kInvalid);
+  std::memcpy(&argument, bytes.data(), sizeof argument);
+  return argument;
+}
+
+Task<Result<void>> listTrash(fuse_req_t request, InodeId dir, Result<TrashPage> page) {
+  CO_TRY(page);
+  auto& e = FuseEdge::of(request);
+  CO_TRY(co_await e.fs.trash().list(dir, *page, e.callerOf(request)));
+  fuse_reply_ioctl(request, 0, &*page,
+                   offsetof(TrashPage, items) + page->count * sizeof(TrashItem));
+  co_return Result<void>{};
+}
+
+Task<Result<void>> restoreFromTrash(fuse_req_t request, InodeId dir, Result<TrashRestore> what) {
+  CO_TRY(what);
+  auto& e = FuseEdge::of(request);
+  const Caller caller = e.callerOf(request);
+  auto groups = caller.uid == 0 ? std::vector<uint32_t>() : supplementaryGroups(caller);
+  if (!groups) co_return fail(Errc::kAccess);  // a group can also take rights away
+  co_return co_await replyDone(request, e.fs.trash().restore(dir, *what, caller, *groups));
+}
+
+Task<Result<void>> purgeFromTrash(fuse_req_t request, InodeId dir, Result<TrashPurge> what) {
+  CO_TRY(what);
+  auto& e = FuseEdge::of(request);
+  co_return co_await replyDone(request, e.fs.trash().purge(dir, *what, e.callerOf(request)));
+}
+
+void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info*, unsigned,
+           const void* in, size_t size, size_t) {
   auto& e = FuseEdge::of(r);
   if (command == kSyncMount) return e.run(r, "sync", syncMount(r, e.fs.sync()));
+  const std::string_view bytes(static_cast<const char*>(in), size);
+  if (command == kListTrash)
+    return e.run(r, "trash_list", listTrash(r, InodeId(ino), argumentOf<TrashPage>(bytes)));
   fuse_reply_err(r, ENOTTY);
 }
 
 }  // namespace
+
+bool takeControlXattr(fuse_req_t r, InodeId ino, std::string_view name, std::string_view value) {
+  auto& e = FuseEdge::of(r);
+  if (name == kRestoreFromTrash)
+    e.run(r, "trash_restore", restoreFromTrash(r, ino, argumentOf<TrashRestore>(value)));
+  else if (name == kPurgeFromTrash)
+    e.run(r, "trash_purge", purgeFromTrash(r, ino, argumentOf<TrashPurge>(value)));
+  else
+    return false;
+  return true;
+}
 
 void addControlOps(fuse_lowlevel_ops& ops) {
   ops.ioctl = ioctl;

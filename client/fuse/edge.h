@@ -308,6 +308,10 @@ class FuseEdge {
 // Replies success when `task` has succeeded.
 Task<Result<void>> replyDone(fuse_req_t request, Task<Result<void>> task);
 
+// If a setxattr request is a command (control.h), starts that command and returns true.
+bool takeControlXattr(fuse_req_t request, InodeId ino, std::string_view name,
+                      std::string_view value);
+
 // Each function adds the callbacks of one source file to the table.
 void addNamespaceOps(fuse_lowlevel_ops& ops);
 void addAttributeOps(fuse_lowlevel_ops& ops);

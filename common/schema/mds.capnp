@@ -52,6 +52,8 @@ struct MdsRequest {
     quotas @42 :QuotaList;          # from administrators -> quotas
     quotaReserve @43 :QuotaReserve; # from the holder of the write lease -> reserved
     quotaReturn @44 :QuotaReserve;  # lowers the file's reservation to `size`
+    trashList @46 :TrashList;       # -> trashPage
+    trashBins @47 :UInt64;          # from administrators: the last `dir` of the previous page -> trashBins
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -292,6 +294,10 @@ struct Mutation {
     quotaSet @42 :QuotaSet;         # from administrators
     quotaRemove @43 :QuotaRemove;   # from administrators
     quotaRecount @44 :Void;         # from the leader: one step of the recount
+    trashSet @45 :TrashSet;         # from administrators
+    trashRestore @46 :TrashRestore;
+    trashPurge @47 :TrashPurge;     # -> purged
+    trashExpire @48 :List(TrashRef);  # from the leader -> purged
   }
 }
 
@@ -608,6 +614,9 @@ struct MdsReply {
     tier @29 :AnyPointer;         # TierReply (tiering.capnp)
     quotas @31 :QuotaReport;
     reserved @32 :UInt64;         # quotaReserve: the size that the file may grow to
+    trashPage @33 :TrashPage;
+    trashBins @34 :List(TrashBin);  # empty after the last page
+    purged @35 :List(UInt64);     # the inodes that lost an entry in the trash
   }
 }
 
@@ -799,6 +808,67 @@ struct QuotaReport {
   more @1 :Bool;              # another page follows
   counting @2 :Bool;          # a recount is in progress, so the usage may be out of date
   clockNs @3 :Int64;          # the time of day at the MDS
+}
+
+# ---- the trash: mds/trash/README.md. The MDS checks the rights of MdsRequest.caller. ----
+
+struct TrashSet {
+  dir @0 :UInt64;
+  keepSec @1 :UInt32;         # 0: files that are removed below `dir` are not kept
+  maxBytes @2 :UInt64;        # 0: no limit
+  unset @3 :Bool;             # the setting of the directory above applies again
+}
+
+struct TrashBin {
+  dir @0 :UInt64;
+  path @1 :Data;              # empty if the directory is removed
+  state @2 :Text;             # on, off or unset
+  keepSec @3 :UInt32;
+  maxBytes @4 :UInt64;
+  entries @5 :UInt64;
+  bytes @6 :UInt64;
+  oldestNs @7 :Int64;         # 0: no entries
+}
+
+struct TrashRef {
+  dir @0 :UInt64;             # the directory from which the name was removed
+  id @1 :UInt64;
+}
+
+struct TrashList {
+  via @0 :UInt64;             # a directory that the caller has reached
+  dir @1 :UInt64;             # `via`, or a removed directory below it
+  after @2 :UInt64;           # 0, or TrashPage.next
+  name @3 :Data;              # not empty: only entries with this name
+  limit @4 :UInt32;
+}
+
+struct TrashPage {
+  struct Entry {
+    id @0 :UInt64;
+    name @1 :Data;
+    attr @2 :Types.Attr;
+    timeNs @3 :Int64;         # of the removal
+    uid @4 :UInt32;           # these three identify the removing process
+    session @5 :UInt64;
+    pid @6 :UInt32;
+  }
+  entries @0 :List(Entry);    # the oldest first
+  next @1 :UInt64;            # 0: this page is the last
+  hidden @2 :UInt32;          # the number of other users' entries that this page leaves out
+}
+
+struct TrashRestore {
+  dir @0 :UInt64;
+  id @1 :UInt64;
+  name @2 :Data;              # the name to create in `dir`
+  groups @3 :List(UInt32);    # the caller's supplementary groups
+}
+
+struct TrashPurge {
+  via @0 :UInt64;             # these two as in TrashList
+  dir @1 :UInt64;
+  ids @2 :List(UInt64);       # at most 256
 }
 
 # ---- the audit trail: mds/audit/README.md ----

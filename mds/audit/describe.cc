@@ -66,6 +66,10 @@ class Describer {
       case Kind::COMMIT_WRITE:
         if (m.getCommitWrite().getWriters().size() == 0) return {};
         return byNumber("write", m.getCommitWrite().getIno());
+      case Kind::TRASH_RESTORE:
+        return restored(m.getTrashRestore());
+      case Kind::TRASH_PURGE:
+        return purged(m.getTrashPurge());
       case Kind::AUDIT:
         return reported(m.getAudit());
       case Kind::SESSION_OPEN:
@@ -172,6 +176,20 @@ class Describer {
       say((exchange ? "exchanged with #" : "replaces #") + std::to_string((*target)->ino.value));
     TRY(newName(m.getNewParent(), m.getNewName()));
     return byName("rename", m.getParent(), m.getName());
+  }
+
+  Result<void> restored(schema::TrashRestore::Reader m) {
+    TRY(byName("trash-restore", m.getDir(), m.getName()));
+    if (auto entry = state_.trash.entry({InodeId(m.getDir()), m.getId()}))
+      r_.ino = entry->ino.value;
+    return {};
+  }
+
+  Result<void> purged(schema::TrashPurge::Reader m) {
+    for (uint64_t id : m.getIds())
+      if (auto entry = state_.trash.entry({InodeId(m.getDir()), id}))
+        say("#" + std::to_string(entry->ino.value));
+    return byNumber("trash-purge", m.getVia());
   }
 
   Result<void> setattr(schema::Setattr::Reader m) {

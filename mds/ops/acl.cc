@@ -120,6 +120,22 @@ void Acl::setMode(uint32_t mode) {
     classEntry(shift).permissions = static_cast<uint16_t>(mode >> shift & 7);
 }
 
+// acl(5), "Access check algorithm". The entries of users come before those of groups.
+bool Acl::permits(uint32_t uid, const std::vector<uint32_t>& groups, uint32_t fileGid,
+                  uint32_t rights) const {
+  const uint32_t mask = mode() >> 3;
+  bool inGroup = false;
+  for (const Entry& e : entries_) {
+    const bool grants = (e.permissions & mask & rights) == rights;
+    if (e.tag == kUser && e.id == uid) return grants;
+    if (e.tag != kGroup && e.tag != kGroupObj) continue;
+    if (std::ranges::count(groups, e.tag == kGroup ? e.id : fileGid) == 0) continue;
+    if (grants) return true;
+    inGroup = true;
+  }
+  return !inGroup && (mode() & rights) == rights;
+}
+
 void Acl::limit(uint32_t mode) {
   setMode(this->mode() & mode);
 }

@@ -39,6 +39,10 @@ class Acl {
   // Removes the permissions that `mode` lacks. Call this on the access list of a new inode that is
   // created with `mode`.
   void limit(uint32_t mode);
+  // True if the list grants all `rights` (bits of rwx) to a user who is in `groups`. `fileGid` is
+  // the inode's group. Requires: the user does not own the inode.
+  [[nodiscard]] bool permits(uint32_t uid, const std::vector<uint32_t>& groups, uint32_t fileGid,
+                             uint32_t rights) const;
 
  private:
   enum Tag : uint16_t {

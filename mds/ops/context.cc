@@ -223,6 +223,11 @@ ClusterState& OpContext::changeCluster() {
   return *newCluster_;
 }
 
+TrashBin& OpContext::changeBin(InodeId dir) {
+  const auto& bins = state_.trash.bins();
+  return newBins_.try_emplace(dir, bins.contains(dir) ? bins.at(dir) : TrashBin{dir}).first->second;
+}
+
 schema::MdsReply::Builder OpContext::reply() {
   if (!message_) {
     message_.emplace(scratch_);
@@ -291,6 +296,7 @@ void OpContext::finish() {
   }
   versions_.finish();
   quotas_.finish();
+  for (const auto& [dir, bin] : newBins_) state_.trash.set(bin);
   if (newCluster_) state_.setCluster(std::move(*newCluster_));
   state_.counters = counters_;
 }

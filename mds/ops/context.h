@@ -123,6 +123,8 @@ class OpContext {
     return newCluster_ ? *newCluster_ : state_.cluster;
   }
   ClusterState& changeCluster();
+  // Returns a copy of the directory's trash bin that the command may change.
+  TrashBin& changeBin(InodeId dir);
 
   // ---- the reply ----
   schema::MdsReply::Builder reply();
@@ -162,6 +164,7 @@ class OpContext {
   std::optional<ClusterState> newCluster_;
   std::map<uint64_t, std::optional<Snapshot>> newSnapshots_;  // nullopt: delete the snapshot
   std::map<InodeId, Schedule> newSchedules_;
+  std::map<InodeId, TrashBin> newBins_;
   bool parentsFilled_ = false;
   std::map<InodeId, uint64_t> snapshotOf_;
   KeptVersions versions_{state_};

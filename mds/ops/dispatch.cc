@@ -98,6 +98,14 @@ Result<void> dispatch(OpContext& ctx) {
     case Kind::QUOTA_RECOUNT:
       ctx.quotas().resume();
       return {};
+    case Kind::TRASH_SET:
+      return trashSet(ctx, m.getTrashSet());
+    case Kind::TRASH_RESTORE:
+      return trashRestore(ctx, m.getTrashRestore());
+    case Kind::TRASH_PURGE:
+      return trashPurge(ctx, m.getTrashPurge());
+    case Kind::TRASH_EXPIRE:
+      return trashExpire(ctx, m.getTrashExpire());
     case Kind::AUDIT:
       return ctx.state().trail.apply(m.getAudit(), ctx.timeNs());
   }

@@ -4,6 +4,7 @@
 // kTooManyLinks, kExists, and those of a directory and a name (make.cc).
 #include "mds/ops/limits.h"
 #include "mds/ops/ops.h"
+#include "mds/ops/unlink.h"
 
 namespace cairn::mds::ops {
 
@@ -24,17 +25,9 @@ Result<void> link(OpContext& ctx, schema::Link::Reader args) {
   if (*taken) return fail(Errc::kExists);
   if (inode.nlink >= kMaxLinks) return fail(Errc::kTooManyLinks);
 
-  if (inode.linkable) {
-    inode.linkable = false;
-    if (inode.condemned.empty())
-      ctx.dropOrphan(inode.ino);
-    else
-      ctx.setOrphan(inode.ino, {});  // there is still something to free
-  }
-  ++inode.nlink;
+  inode.linkable = false;
   ctx.changed(inode);
-  ctx.attach(**parent, name, inode);
-  ctx.quotas().enforce(**parent);
+  addName(ctx, **parent, name, inode);
   ctx.modified(**parent);
   ctx.replyEntry(inode);
   return {};

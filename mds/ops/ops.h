@@ -47,6 +47,10 @@ Result<void> snapshotRemove(OpContext& ctx, schema::SnapshotCreate::Reader args)
 Result<void> snapshotSchedule(OpContext& ctx, schema::SnapshotSchedule::Reader args);
 Result<void> fillParents(OpContext& ctx, schema::FillParents::Reader args);
 Result<void> snapshotPurge(OpContext& ctx, schema::SnapshotPurge::Reader args);
+Result<void> trashSet(OpContext& ctx, schema::TrashSet::Reader args);
+Result<void> trashRestore(OpContext& ctx, schema::TrashRestore::Reader args);
+Result<void> trashPurge(OpContext& ctx, schema::TrashPurge::Reader args);
+Result<void> trashExpire(OpContext& ctx, capnp::List<schema::TrashRef>::Reader args);
 Result<void> quotaSet(OpContext& ctx, schema::QuotaSet::Reader args);
 Result<void> quotaRemove(OpContext& ctx, schema::QuotaRemove::Reader args);
 Result<void> bootstrap(OpContext& ctx, schema::Bootstrap::Reader args);

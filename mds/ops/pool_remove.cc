@@ -23,7 +23,8 @@ Result<void> poolRemove(OpContext& ctx, capnp::Text::Reader text) {
                                  std::to_string(use.inodes) + " files and directories, " +
                                  std::to_string(use.chunks) + " chunks, and " +
                                  std::to_string(use.garbage) +
-                                 " deleted chunks still to be freed; delete or move what uses it");
+                                 " deleted chunks still to be freed; delete or move what uses it" +
+                                 (ctx.state().trash.bins().empty() ? "" : ", also in the trash"));
   ClusterState& cluster = ctx.changeCluster();
   cluster.map.pools.erase(id);
   cluster.autoDomain.erase(id);

@@ -8,6 +8,7 @@
 #include "mds/ops/chunk_map.h"
 #include "mds/ops/ops.h"
 #include "mds/ops/unlink.h"
+#include "mds/trash/entries.h"
 
 namespace cairn::mds::ops {
 
@@ -28,12 +29,13 @@ Result<void> purge(OpContext& ctx, schema::Purge::Reader args) {
     return discardCondemned(ctx, inode, budget);
   }
   bool done;
-  if (inode.nlink == 0) {
+  if (inode.nlink == 0 && inode.trashNames == 0) {
     TRY(freeContents(ctx, inode, budget));
     done = inode.chunkCount == 0 && inode.xattrCount == 0;
   } else {
     TRY(discardCondemned(ctx, inode, budget));
     done = inode.condemned.empty();
+    if (done && inode.nlink == 0) return retire(ctx, inode);
   }
   if (done) ctx.dropOrphan(ino);
   return {};

@@ -24,7 +24,7 @@ Result<void> remove(OpContext& ctx, schema::Remove::Reader args) {
   }
   ctx.detach(**parent, name, victim);
   ctx.modified(**parent);
-  return dropName(ctx, victim, args.getKeep());
+  return dropName(ctx, **parent, name, victim, args.getKeep());
 }
 
 }  // namespace cairn::mds::ops

@@ -112,7 +112,7 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
   ctx.modified(to);
   ctx.changed(*source);
   if (exchange) ctx.changed(*target);
-  if (target != nullptr && !exchange) return dropName(ctx, *target, args.getKeep());
+  if (target != nullptr && !exchange) return dropName(ctx, to, newName, *target, args.getKeep());
   return {};
 }
 

@@ -6,6 +6,7 @@
 #include "mds/ops/chunk_map.h"
 #include "mds/ops/xattrs.h"
 #include "mds/tiering/ops.h"
+#include "mds/trash/entries.h"
 
 namespace cairn::mds::ops {
 namespace {
@@ -39,8 +40,19 @@ Result<void> freeXattrs(OpContext& ctx, Inode& inode, size_t& budget) {
 
 }  // namespace
 
-Result<void> dropName(OpContext& ctx, Inode& victim, bool keep) {
+void addName(OpContext& ctx, Inode& dir, std::string_view name, Inode& inode) {
+  if (inode.condemned.empty())
+    ctx.dropOrphan(inode.ino);
+  else
+    ctx.setOrphan(inode.ino, {});  // there is still something to free
+  inode.nlink += inode.isDirectory() ? 2 : 1;
+  ctx.attach(dir, name, inode);
+  ctx.quotas().enforce(dir);
+}
+
+Result<void> dropName(OpContext& ctx, Inode& dir, std::string_view name, Inode& victim, bool keep) {
   ctx.changed(victim);
+  TRY(trashName(ctx, dir, name, victim));
   victim.nlink = victim.isDirectory() ? 0 : victim.nlink - 1;
   if (victim.nlink != 0) return {};
   if (ctx.quotas().hasQuota(victim.ino)) ctx.quotas().remove(victim);
@@ -53,7 +65,9 @@ Result<void> dropName(OpContext& ctx, Inode& victim, bool keep) {
 }
 
 Result<void> release(OpContext& ctx, Inode& inode) {
-  if (inode.chunkCount <= kMaxFreedAtOnce && inode.xattrCount <= kMaxFreedAtOnce) {
+  if (inode.trashNames != 0) {
+    if (inode.condemned.empty()) return retire(ctx, inode);
+  } else if (inode.chunkCount <= kMaxFreedAtOnce && inode.xattrCount <= kMaxFreedAtOnce) {
     size_t budget = 2 * kMaxFreedAtOnce;
     if (inode.chunkCount == 1) {
       // Most files are small: use one get instead of an iterator.
@@ -87,6 +101,7 @@ Result<void> freeContents(OpContext& ctx, Inode& inode, size_t& budget) {
   TRY(freeXattrs(ctx, inode, budget));
   if (inode.chunkCount != 0 || inode.xattrCount != 0) return {};
   ctx.dropInode(inode);
+  if (inode.isDirectory()) ctx.changeBin(inode.ino).setting = TrashBin::Setting::kUnset;
   return dropPolicy(ctx, inode.ino);
 }
 

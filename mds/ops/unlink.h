@@ -1,10 +1,13 @@
-// Helpers that delete an inode. They drop its names, and free it once no session has it open.
+// Helpers that add and drop the names of an inode, and free the inode once nothing keeps it.
 #pragma once
 
 #include "mds/ops/context.h"
 
 namespace cairn::mds::ops {
 
+// Gives an existing inode another name. The command fails if that takes a quota over its limit. The
+// caller updates the times.
+void addName(OpContext& ctx, Inode& dir, std::string_view name, Inode& inode);
 // Drops one name of `victim` (a directory has only one). If that was the last name, the outcome
 // depends on the inode's *holders*. Without holders, dropName() calls release(), so `victim` may be
 // gone afterwards. With holders, the inode stays as an *orphan*: an inode without a name. The
@@ -13,9 +16,10 @@ namespace cairn::mds::ops {
 //   - the session that sent the command, if `keep` is set. `keep` means that the client may still
 //     be using the inode (Remove.keep in mds.capnp). The flag is needed because the MDS tracks
 //     opens only for regular files. For a regular file, the flag is ignored.
-Result<void> dropName(OpContext& ctx, Inode& victim, bool keep);
+Result<void> dropName(OpContext& ctx, Inode& dir, std::string_view name, Inode& victim, bool keep);
 // Frees an unlinked inode that has no holders. An inode with few chunks and xattrs is freed at
 // once. A larger inode becomes an orphan, which later `purge` commands free in steps.
+// An inode with a name in the trash is not freed, but retired (mds/trash/README.md).
 Result<void> release(OpContext& ctx, Inode& inode);
 // Frees up to `budget` chunks and xattrs of an unlinked inode without holders. Frees the inode
 // itself once it has no chunks or xattrs left. Subtracts the work done from `budget`.

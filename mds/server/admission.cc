@@ -7,6 +7,7 @@
 #include "common/net/network.h"
 #include "mds/audit/origin.h"
 #include "mds/server/retention.h"
+#include "mds/trash/table.h"
 
 namespace cairn::mds {
 namespace {
@@ -246,6 +247,19 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       TRY(checkName(m.getSnapshotRemove().getName()));
       needsSession = false;
       break;
+    case Mutation::TRASH_SET:
+      TRY(only(role, Role::ADMIN, "administrators"));
+      (void)m.getTrashSet().getDir();
+      needsSession = false;
+      break;
+    case Mutation::TRASH_RESTORE:
+      TRY(checkName(m.getTrashRestore().getName()));
+      (void)m.getTrashRestore().getGroups();
+      break;
+    case Mutation::TRASH_PURGE:
+      if (m.getTrashPurge().getIds().size() > kMaxPurgedAtOnce)
+        return fail(Errc::kTooBig, "too many entries are purged at once");
+      break;
     case Mutation::QUOTA_SET:
     case Mutation::QUOTA_REMOVE:
       TRY(only(role, Role::ADMIN, "administrators"));
@@ -268,6 +282,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::SNAPSHOT_PURGE:
     case Mutation::FILL_PARENTS:
     case Mutation::QUOTA_RECOUNT:
+    case Mutation::TRASH_EXPIRE:
     case Mutation::BOOTSTRAP:
     case Mutation::TIER:
     case Mutation::STARTED:
@@ -352,6 +367,12 @@ std::string_view mutationName(Mutation::Which which) {
       return "quota_set";
     case Mutation::QUOTA_REMOVE:
       return "quota_remove";
+    case Mutation::TRASH_SET:
+      return "trash_set";
+    case Mutation::TRASH_RESTORE:
+      return "trash_restore";
+    case Mutation::TRASH_PURGE:
+      return "trash_purge";
     default:
       return "other";
   }
@@ -409,6 +430,7 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
       return only(role, Role::OSD, "OSDs");
     case MdsRequest::TIER:
     case MdsRequest::QUOTAS:
+    case MdsRequest::TRASH_BINS:
     case MdsRequest::SNAPSHOTS:
     case MdsRequest::SNAPSHOT_SCHEDULES:
     case MdsRequest::SNAPSHOT_CHUNKS:
@@ -509,6 +531,10 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "quota_reserve";
     case MdsRequest::QUOTA_RETURN:
       return "quota_return";
+    case MdsRequest::TRASH_LIST:
+      return "trash_list";
+    case MdsRequest::TRASH_BINS:
+      return "trash_bins";
     default:
       return "other";
   }

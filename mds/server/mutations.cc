@@ -47,6 +47,9 @@ Names namesOf(Mutation::Reader m) {
     case Mutation::LINK:
       add(m.getLink().getParent(), m.getLink().getName());
       break;
+    case Mutation::TRASH_RESTORE:
+      add(m.getTrashRestore().getDir(), m.getTrashRestore().getName());
+      break;
     case Mutation::REMOVE:
       add(m.getRemove().getParent(), m.getRemove().getName());
       n.victim = name(m.getRemove().getParent(), m.getRemove().getName());
@@ -81,6 +84,8 @@ Changed changedBy(Mutation::Reader m) {
       return {InodeId{m.getMake().getParent()}, {}, {}};
     case Mutation::LINK:
       return {InodeId{m.getLink().getParent()}, {}, InodeId{m.getLink().getIno()}};
+    case Mutation::TRASH_RESTORE:
+      return {InodeId{m.getTrashRestore().getDir()}, {}, {}};
     case Mutation::REMOVE:
       return {InodeId{m.getRemove().getParent()}, {}, {}};
     case Mutation::RENAME:
@@ -131,7 +136,8 @@ bool isOutsideSessions(Mutation::Which which) {
          which == Mutation::OSD_REMOVE || which == Mutation::POOL_SET ||
          which == Mutation::POOL_REMOVE || which == Mutation::REBALANCE_PAUSE ||
          which == Mutation::SNAPSHOT_REMOVE || which == Mutation::SNAPSHOT_SCHEDULE ||
-         which == Mutation::QUOTA_SET || which == Mutation::QUOTA_REMOVE;
+         which == Mutation::QUOTA_SET || which == Mutation::QUOTA_REMOVE ||
+         which == Mutation::TRASH_SET;
 }
 
 // Limit on the map's estimated message size. The whole map must fit in one message.
@@ -235,6 +241,7 @@ Result<void> checkNotInView(Mutation::Reader m) {
   for (InodeId ino : {changed.directory, changed.otherDirectory, changed.inode, made})
     if (viewOf(ino) != 0) return fail(Errc::kReadOnly, "snapshots are read-only");
   if ((m.isMake() && nameOf(m.getMake().getName()) == kSnapshotsName) ||
+      (m.isTrashRestore() && nameOf(m.getTrashRestore().getName()) == kSnapshotsName) ||
       (m.isLink() && nameOf(m.getLink().getName()) == kSnapshotsName) ||
       (m.isRename() && nameOf(m.getRename().getNewName()) == kSnapshotsName))
     return fail(Errc::kExists,
@@ -368,19 +375,25 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     return found ? found->ino : InodeId{};
   };
   const InodeId victim = inodeOf(names.victim);
-  const Changed changed = changedBy(m);
+  Changed changed = changedBy(m);
+  if (m.isTrashRestore())
+    if (auto entry = state_.trash().entry({changed.directory, m.getTrashRestore().getId()}))
+      changed.inode = entry->ino;
   MaybeClaim claim;
   // Sessions without leases may send a holder's mutations, which then need a claim like any other.
   if (!repeated && (changed.directory || changed.inode) && !(takesLeases && isHolders(m))) {
     const InodeId second = names.exchanged ? inodeOf(names.exchanged) : victim;
-    claim.emplace(leases_, callerOf(peer), session, ClaimKind::kChange,
+    // The sender's kernel does not know that a restore adds a name, so its leases are recalled too.
+    const SessionId exempt = m.isTrashRestore() ? SessionId{} : session;
+    claim.emplace(leases_, callerOf(peer), exempt, ClaimKind::kChange,
                   std::initializer_list<InodeId>{
                       changed.directory, changed.otherDirectory,
                       changed.inode ? changed.inode : inodeOf(names.moved), second});
     if (!claim->ready()) CO_TRY(co_await claim->wait());
   }
   Leases::Moving moving;
-  if (!repeated && (m.isLink() || (m.isRename() && changed.directory != changed.otherDirectory))) {
+  if (!repeated && (m.isLink() || m.isTrashRestore() ||
+                    (m.isRename() && changed.directory != changed.otherDirectory))) {
     auto moves = co_await leases_.move(callerOf(peer));
     CO_TRY(moves);
     moving = std::move(*moves);

@@ -9,6 +9,7 @@
 #include "mds/server/server.h"
 #include "mds/server/status.h"
 #include "mds/tiering/service.h"
+#include "mds/trash/queries.h"
 
 namespace cairn::mds {
 namespace {
@@ -111,6 +112,10 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
                                           callerOf(peer), {request.getCaller(), peer.address()});
     case MdsRequest::STATFS:
       co_return statfs(InodeId{request.getStatfsOf()});
+    case MdsRequest::TRASH_LIST:
+      co_return listTrash(state_, request.getTrashList(), request.getCaller().getUid());
+    case MdsRequest::TRASH_BINS:
+      co_return listTrashBins(state_, InodeId{request.getTrashBins()});
     case MdsRequest::QUOTAS:
       co_return quotas_.list(request.getQuotas());
     case MdsRequest::QUOTA_RESERVE: {
@@ -348,7 +353,7 @@ void Server::writeSpace(schema::MapReply::Builder reply) {
   }
   auto pools = reply.initNearlyFull(static_cast<uint32_t>(full.size()));
   for (uint32_t i = 0; i < pools.size(); ++i) pools.set(i, full[i].value);
-  reply.setFreeing(state_.counts().garbage != 0 || orphans_.busy());
+  reply.setFreeing(state_.counts().garbage != 0 || orphans_.busy() || trash_.mayFree());
   reply.setClockNs(env_.reactor.wallNow());
 }
 

@@ -122,6 +122,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   scope_.spawn(orphans_.run());
   scope_.spawn(tiering_->run(stopped_));
   scope_.spawn(quotas_.run(stopped_));
+  scope_.spawn(trash_.run(stopped_));
   snapshotRemoved_.set();
   scope_.spawn(purgeSnapshots());
   scope_.spawn(keepSchedules());
@@ -241,6 +242,15 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
       break;
     case Kind::PURGE:
       forgetIfGone(InodeId{mutation.getPurge().getIno()});
+      break;
+    case Kind::TRASH_PURGE:
+    case Kind::TRASH_EXPIRE:
+      if (result.code == Errc::kOk) {
+        FlatReader reply(
+            {reinterpret_cast<const uint8_t*>(result.reply.data()), result.reply.size()});
+        for (uint64_t ino : reply.root<schema::MdsReply>().getPurged()) forgetIfGone(InodeId{ino});
+        orphans_.kick();
+      }
       break;
     case Kind::MAKE:
       // Record the open before a later command can remove the file.
@@ -420,6 +430,10 @@ void Server::addGauges() {
       [](S s) { return static_cast<double>(s.state_.counts().garbage); });
   add("mds_quotas_exceeded", "Quotas that are above a soft limit or have reached a hard limit",
       [](S s) { return static_cast<double>(s.quotas_.exceeded()); });
+  add("mds_trash_entries", "Removed names that the trash keeps",
+      [](S s) { return static_cast<double>(s.trash_.total(&TrashBin::entries)); });
+  add("mds_trash_bytes", "Size of the files that the trash keeps",
+      [](S s) { return static_cast<double>(s.trash_.total(&TrashBin::bytes)); });
   add("mds_audit_records", "Records of the audit trail since the cluster was created",
       [](S s) { return static_cast<double>(s.state_.trail().last()); });
   add("mds_audit_problems", "Problems that keep the audit trail from being archived or forwarded",

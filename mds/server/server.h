@@ -40,6 +40,7 @@
 #include "mds/server/unfit_osds.h"
 #include "mds/server/unreached_osds.h"
 #include "mds/server/victims.h"
+#include "mds/trash/expiry.h"
 
 namespace cairn::mds {
 
@@ -238,6 +239,7 @@ class Server final : public RpcHandler {
   Backups backups_;
   MapSearch search_;
   QuotaService quotas_{env_, state_, proposer_, leases_};
+  TrashExpiry trash_{env_, state_, proposer_, osds_};
   std::unique_ptr<Auditor> auditor_;
   // The map epoch that the metadata had when this server started. If an OSD's first heartbeat
   // reports a higher epoch, this server's metadata is an old copy (map_search.h).

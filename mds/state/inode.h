@@ -28,6 +28,13 @@ struct Condemned {
   bool operator==(const Condemned&) const = default;
 };
 
+// Identifies an entry in the trash (mds/trash/README.md).
+struct TrashRef {
+  InodeId dir;  // the directory from which the name was removed
+  uint64_t id = 0;
+  bool operator==(const TrashRef&) const = default;
+};
+
 struct Inode {
   InodeId ino;
   uint32_t generation = 0, mode = 0, nlink = 0, uid = 0, gid = 0;
@@ -64,6 +71,9 @@ struct Inode {
   InodeId quota;      // the quota that the inode is charged to (mds/quota/README.md); 0: none
   // The end of the space that fallocate(2) has reserved. Has no meaning unless it is above `size`.
   uint64_t allocatedEnd = 0;
+  uint64_t trashNames = 0;    // the number of this inode's names that are in the trash
+  TrashRef lastTrashed;       // the entry of the name that went to the trash last
+  uint64_t trashEntries = 0;  // directories: the number of their entries that are in the trash
 
   // True if the chunk is condemned (see Condemned). Queries hide such chunks.
   [[nodiscard]] bool condemns(uint32_t index, ChunkId id) const;

@@ -149,6 +149,31 @@ std::string quotaLinks() {
   return Key(kQuota).sub('l').take();
 }
 
+std::string trashBin(InodeId dir) {
+  return Key(kTrash).sub('b').u64(dir.value).take();
+}
+std::string trashBins() {
+  return Key(kTrash).sub('b').take();
+}
+std::string trashEntry(InodeId dir, uint64_t id) {
+  return Key(kTrash).sub('e').u64(dir.value).u64(id).take();
+}
+std::string trashEntries(InodeId dir) {
+  return Key(kTrash).sub('e').u64(dir.value).take();
+}
+std::string trashEntries() {
+  return Key(kTrash).sub('e').take();
+}
+std::string trashQueue(InodeId bin, uint64_t id) {
+  return Key(kTrash).sub('q').u64(bin.value).u64(id).take();
+}
+std::string trashQueue(InodeId bin) {
+  return Key(kTrash).sub('q').u64(bin.value).take();
+}
+std::string trashQueue() {
+  return Key(kTrash).sub('q').take();
+}
+
 std::string snapshotHeader() {
   return Key(kVersion).sub('h').take();
 }

@@ -21,7 +21,8 @@ namespace keys {
 
 inline constexpr char kInode = 'I', kDentry = 'D', kChunk = 'C', kXattr = 'X', kOrphan = 'O',
                       kGarbage = 'G', kSession = 'S', kReply = 'R', kMap = 'M', kPoolUse = 'U',
-                      kCounters = 'N', kVersion = 'V', kDentriesEnd = 'E', kQuota = 'Q';
+                      kCounters = 'N', kVersion = 'V', kDentriesEnd = 'E', kQuota = 'Q',
+                      kTrash = 'T';
 
 std::string inode(InodeId ino);
 std::string dentry(InodeId parent, uint64_t cookie, std::string_view name);
@@ -60,6 +61,15 @@ std::string quotaQueue();  // prefix
 std::string quotaLink(InodeId file, InodeId dir, std::string_view name);
 std::string quotaLinks(InodeId file);  // prefix
 std::string quotaLinks();              // prefix
+
+std::string trashBin(InodeId dir);
+std::string trashBins();  // prefix
+std::string trashEntry(InodeId dir, uint64_t id);
+std::string trashEntries(InodeId dir);  // prefix
+std::string trashEntries();             // prefix
+std::string trashQueue(InodeId bin, uint64_t id);
+std::string trashQueue(InodeId bin);  // prefix
+std::string trashQueue();             // prefix
 
 // Snapshots and versions. A *version* is an old value of a record, kept because a snapshot shows
 // that value (versions.h). `last` is the number of the newest snapshot that shows the version. The

@@ -52,6 +52,7 @@ class Machine final : public StateMachine {
   TierRecords tiering() override;
   AuditTrail& trail() override { return state_.trail; }
   QuotaTable& quotas() override { return state_.quotas; }
+  TrashTable& trash() override { return state_.trash; }
   std::vector<std::string> verify() override;
   Result<std::vector<FileChunk>> fileChunks(InodeId ino, uint32_t index, size_t limit) override;
   [[nodiscard]] bool mapLost() const override { return state_.cluster.mapLost; }

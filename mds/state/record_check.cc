@@ -4,6 +4,7 @@
 #include "mds/state/keys.h"
 #include "mds/state/records.h"
 #include "mds/tiering/records.h"
+#include "mds/trash/table.h"
 
 namespace cairn::mds {
 namespace {
@@ -69,6 +70,10 @@ Result<void> checkRecord(std::string_view key, std::string_view value) {
       if (key.starts_with(keys::quotas())) return outcome(decodeQuota(key, value));
       return key.starts_with(keys::quotaQueue()) ? outcome(decodeNumber(key, value))
                                                  : Result<void>{};
+    case keys::kTrash:
+      if (key.starts_with(keys::trashBins())) return outcome(decodeTrashBin(key, value));
+      if (key.starts_with(keys::trashEntries())) return outcome(decodeTrashEntry(key, value));
+      return outcome(decodeNumber(key, value));
     case keys::kTiering:
       return checkTierRecord(key, value);
     case keys::kMap:

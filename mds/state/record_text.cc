@@ -7,6 +7,7 @@
 #include "mds/state/keys.h"
 #include "mds/state/record_check.h"
 #include "mds/state/records.h"
+#include "mds/trash/table.h"
 
 namespace cairn::mds {
 namespace {
@@ -84,6 +85,16 @@ void show(std::ostream& out, std::string_view, const Quota& q) {
         << "=" << m.hard;
 }
 
+void show(std::ostream& out, std::string_view, const TrashBin& b) {
+  out << "bin " << b.dir.value << " " << b.stateText() << " keep_s=" << b.keepSec
+      << " max_bytes=" << b.maxBytes << " entries=" << b.entries << " bytes=" << b.bytes;
+}
+
+void show(std::ostream& out, std::string_view, const TrashEntry& e) {
+  out << "trash " << e.ref.dir.value << " " << inQuotes(e.name) << " id=" << e.ref.id
+      << " inode=" << e.ino.value << " bin=" << e.bin.value << " time_ns=" << e.timeNs;
+}
+
 template <class Record>
 Result<std::string> lineOf(std::string_view key, const Result<Record>& record) {
   if (!record) return fail(record.error());
@@ -108,6 +119,8 @@ Result<std::string> recordText(std::string_view key, std::string_view value) {
   if (key == keys::counters()) return lineOf(key, decodeCounters(key, value));
   if (key.starts_with(keys::snapshots())) return lineOf(key, decodeSnapshot(key, value));
   if (key.starts_with(keys::quotas())) return lineOf(key, decodeQuota(key, value));
+  if (key.starts_with(keys::trashBins())) return lineOf(key, decodeTrashBin(key, value));
+  if (key.starts_with(keys::trashEntries())) return lineOf(key, decodeTrashEntry(key, value));
   switch (key.empty() ? '\0' : key[0]) {
     case keys::kInode:
       return lineOf(key, decodeInode(key, value));

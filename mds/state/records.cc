@@ -47,7 +47,10 @@ enum InodeFlag : uint64_t {
   kView = 2048,
   kHasQuota = 4096,
   kAllocatedPastEnd = 8192,
-  kKnownInodeFlags = 127 | kSparse | kHasBlocks | kView | kHasQuota | kAllocatedPastEnd,
+  kHasTrashNames = 16384,
+  kHasTrashEntries = 32768,
+  kKnownInodeFlags = 127 | kSparse | kHasBlocks | kView | kHasQuota | kAllocatedPastEnd |
+                     kHasTrashNames | kHasTrashEntries,
 };
 
 bool hasDevice(uint32_t mode) {
@@ -85,7 +88,9 @@ std::string encodeInode(const Inode& i) {
                    (i.linkable ? kLinkable : 0u) | (i.since != 0 || i.seen != 0 ? kHasSince : 0u) |
                    (i.parent && !i.isDirectory() ? kHasParent : 0u) | (i.sparse ? kSparse : 0u) |
                    (i.blocks ? kHasBlocks : 0u) | (i.view ? kView : 0u) |
-                   (i.quota ? kHasQuota : 0u) | (i.allocatedEnd > i.size ? kAllocatedPastEnd : 0u);
+                   (i.quota ? kHasQuota : 0u) | (i.allocatedEnd > i.size ? kAllocatedPastEnd : 0u) |
+                   (i.trashNames != 0 ? kHasTrashNames : 0u) |
+                   (i.trashEntries != 0 ? kHasTrashEntries : 0u);
   Encoder out;
   out.u8(kRecordVersion).varint(flags).varint(i.mode).varint(i.nlink).varint(i.uid).varint(i.gid);
   out.varint(i.size).varint(i.generation).varint(i.pool.value).varint(i.chunkCount);
@@ -107,6 +112,9 @@ std::string encodeInode(const Inode& i) {
   if (i.blocks) out.varint(*i.blocks);
   if (i.quota) out.varint(i.quota.value);
   if (i.allocatedEnd > i.size) out.varint(i.allocatedEnd);
+  if (i.trashNames != 0)
+    out.varint(i.trashNames).varint(i.lastTrashed.dir.value).varint(i.lastTrashed.id);
+  if (i.trashEntries != 0) out.varint(i.trashEntries);
   return out.take();
 }
 
@@ -159,6 +167,11 @@ Result<Inode> decodeInode(std::string_view key, std::string_view value) {
   if ((flags & kHasBlocks) != 0) i.blocks = in.varint();
   if ((flags & kHasQuota) != 0) i.quota = InodeId(in.varint());
   if ((flags & kAllocatedPastEnd) != 0) i.allocatedEnd = in.varint();
+  if ((flags & kHasTrashNames) != 0) {
+    i.trashNames = in.varint();
+    i.lastTrashed = {InodeId(in.varint()), in.varint()};
+  }
+  if ((flags & kHasTrashEntries) != 0) i.trashEntries = in.varint();
   if (!in.done()) return fail(damaged(key, version));
   return i;
 }

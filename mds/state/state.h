@@ -17,6 +17,7 @@
 #include "mds/quota/table.h"
 #include "mds/state/records.h"
 #include "mds/state/txn.h"
+#include "mds/trash/table.h"
 
 namespace cairn::mds {
 
@@ -98,6 +99,7 @@ struct State {
   std::set<InodeId> condemned;
   AuditTrail trail{*this};
   QuotaTable quotas{txn};
+  TrashTable trash{*this};
   Snapshots snapshots;
   bool parentsFilled = false;             // see StateMachine::parentsFilled()
   std::map<InodeId, Schedule> schedules;  // by directory

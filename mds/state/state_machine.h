@@ -158,6 +158,7 @@ struct StateOptions {
 
 class QuotaTable;
 class TierRecords;
+class TrashTable;
 
 class StateMachine {
  public:
@@ -252,6 +253,8 @@ class StateMachine {
   virtual AuditTrail& trail() = 0;
   // For queries only (mds/quota/table.h).
   virtual QuotaTable& quotas() = 0;
+  // For queries only (mds/trash/table.h).
+  virtual TrashTable& trash() = 0;
 
   // Reads all records and reports each broken invariant; for tests.
   virtual std::vector<std::string> verify() = 0;

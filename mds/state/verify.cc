@@ -12,6 +12,7 @@
 #include "mds/state/keys.h"
 #include "mds/state/machine.h"
 #include "mds/tiering/records.h"
+#include "mds/trash/verify.h"
 
 namespace cairn::mds {
 namespace {
@@ -33,6 +34,7 @@ class Verifier {
     checkCounts();
     checkMap();
     checkVersions();
+    if (auto trash = verifyTrash(state_); !trash) say(trash.error().message);
     // This check relies on a sound tree.
     if (problems_.empty())
       if (auto quotas = verifyQuotas(state_); !quotas) say(quotas.error().message);
@@ -73,6 +75,7 @@ class Verifier {
         break;
       case keys::kDentriesEnd:
       case keys::kQuota:  // see verifyQuotas()
+      case keys::kTrash:  // see verifyTrash()
         break;
       case keys::kChunk:
         with(decodeChunk(key, value), [&](ChunkRecord c) {
@@ -293,6 +296,8 @@ class Verifier {
           say(name(ino) + " has truncations out of order");
       if (i.condemned.empty() == state_.condemned.contains(ino))
         say(name(ino) + " disagrees with the index of inodes that have condemned chunks");
+      if (unlinked && i.trashNames != 0 && i.condemned.empty())
+        continue;  // an orphan until retired
       if ((unlinked || !i.condemned.empty()) != orphans_.contains(ino))
         say(name(ino) + (unlinked || !i.condemned.empty() ? " is missing from the orphans"
                                                           : " is wrongly listed as an orphan"));

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "common/erasure/erasure_code.h"
+#include "mds/trash/table.h"
 #include "osd/service/erasure/shard_ids.h"
 #include "osd/service/erasure/shard_layout.h"
 
@@ -224,6 +225,9 @@ void checkDrained(SimCluster& cluster) {
   auto drained = [&] {
     why = std::to_string(state.counts().garbage) + " chunks of garbage";
     if (state.counts().garbage != 0) return false;
+    why = "entries in the trash";
+    for (const auto& [dir, bin] : state.trash().bins())
+      if (bin.entries != 0) return false;
     why = "orphans";
     auto orphans = state.orphans(InodeId{}, 1);
     if (!orphans || !orphans->empty()) return false;

@@ -36,6 +36,12 @@ SimCluster::SimCluster(uint64_t seed, ClusterOptions options) : SimCluster(seed,
   if (options_.striped) makeStripedPool(*options_.striped);
   // Some runs have a quota without limits, so that its counting and reservations meet all faults.
   if (seed % 3 == 2) administer([](auto m) { m.initQuotaSet().setDir(kRootInode.value); });
+  // In some runs, removed files pass through the trash.
+  if (seed % 4 == 2)
+    administer([](auto m) {
+      m.initTrashSet().setDir(kRootInode.value);
+      m.getTrashSet().setKeepSec(1);
+    });
 }
 
 SimCluster::~SimCluster() {

@@ -109,6 +109,7 @@ void addMdsCommand(CLI::App& app, int& exitCode);
 void addFsckCommand(CLI::App& app, int& exitCode);
 void addSnapshotCommand(CLI::App& app, int& exitCode);
 void addQuotaCommand(CLI::App& app, int& exitCode);
+void addTrashCommand(CLI::App& app, int& exitCode);
 void addKeyCommand(CLI::App& app, int& exitCode);
 void addViewCommand(CLI::App& app, int& exitCode);
 

@@ -292,7 +292,8 @@ std::string pathText(const Finding& f, const Paths& paths) {
   const std::string& path = paths.at(f.file->ino.value);
   if (!path.empty()) return shownName(path);
   return "inode " + std::to_string(liveOf(f.file->ino).value) +
-         (inSnapshot(f.file->ino) ? " in a snapshot" : ", which has no name");
+         (inSnapshot(f.file->ino) ? " in a snapshot"
+                                  : ", which has no name (open or in the trash)");
 }
 
 void printText(const KnownChunks& known, const Checked& c, const Paths& paths) {

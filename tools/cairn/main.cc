@@ -39,6 +39,7 @@ int main(int argc, char** argv) {
   addMdsCommand(app, exitCode);
   addSnapshotCommand(app, exitCode);
   addQuotaCommand(app, exitCode);
+  addTrashCommand(app, exitCode);
   tier::addCommand(app, exitCode);
   addAuditCommand(app, exitCode);
   addKeyCommand(app, exitCode);

@@ -3,6 +3,7 @@ subdir('state')
 subdir('ops')
 subdir('log')
 subdir('quota')
+subdir('trash')
 test('mds_state', executable('test_mds_state', mds_state_tests, dependencies: dep_mds, kwargs: test_program),
   timeout: 600)
 

@@ -48,6 +48,7 @@ Command command(const Build& build, const By& by) {
   auto c = message->initRoot<schema::Command>();
   c.setTimeNs(by.timeNs);
   c.setSession(by.session);
+  if (by.uid != UINT32_MAX) c.initCaller().setUid(by.uid);
   c.setSeq(by.seq);
   c.setAckedBelow(by.acked);
   c.setRandom(static_cast<uint64_t>(by.timeNs) * 0x9e3779b97f4a7c15ull);

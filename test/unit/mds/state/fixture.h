@@ -27,7 +27,8 @@ struct By {
   // sequence numbers in these ranges [from, to).
   std::vector<std::pair<uint64_t, uint64_t>> answered = {};
   std::vector<uint64_t> openBy = {};
-  int64_t timeNs = 0;  // if 0, Mds::run() advances Mds::now by 1 s and uses the new value
+  int64_t timeNs = 0;         // if 0, Mds::run() advances Mds::now by 1 s and uses the new value
+  uint32_t uid = UINT32_MAX;  // of the caller; unknown by default
 };
 
 using Build = std::function<void(schema::Mutation::Builder)>;

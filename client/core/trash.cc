@@ -1,0 +1,93 @@
+#include "client/core/trash.h"
+
+#include <cstring>
+
+#include "client/core/decode.h"
+#include "client/core/mds_codec.h"
+#include "client/core/op_gate.h"
+
+namespace cairn::client {
+namespace {
+
+capnp::Data::Reader trashNameData(const TrashName& name) {
+  return kj::arrayPtr(name.data(), ::strnlen(name.data(), name.size())).asBytes();
+}
+
+TrashItem readTrashItem(schema::TrashPage::Entry::Reader e) {
+  const auto attr = e.getAttr();
+  TrashItem item{.id = e.getId(),
+                 .ino = attr.getIno(),
+                 .size = attr.getSize(),
+                 .timeNs = e.getTimeNs(),
+                 .session = e.getSession(),
+                 .pid = e.getPid(),
+                 .uid = e.getUid(),
+                 .mode = attr.getMode(),
+                 .owner = attr.getUid(),
+                 .name = {}};
+  text(e.getName()).copy(item.name.data(), item.name.size() - 1);
+  return item;
+}
+
+}  // namespace
+
+Task<Result<void>> Trash::list(InodeId via, TrashPage& page, Caller caller) {
+  OpGate::Pass pass(gate_);
+  CO_TRY(pass.admitted());
+  auto reply = co_await session_.query([&](schema::MdsRequest::Builder r) {
+    writeCaller(caller, r.initCaller());
+    auto q = r.initTrashList();
+    q.setVia(via.value);
+    q.setDir(page.dir != 0 ? page.dir : via.value);
+    q.setAfter(page.after);
+    q.setName(trashNameData(page.name));
+    q.setLimit(static_cast<uint32_t>(page.items.size()));
+  });
+  CO_TRY(reply);
+  co_return decode(*reply, [&](const InMessage& m) -> Result<void> {
+    const auto body = m.body<schema::MdsReply>();
+    if (!body.isTrashPage() || body.getTrashPage().getEntries().size() > page.items.size())
+      return fail(Errc::kBadMessage, "unexpected reply from the MDS");
+    page.after = body.getTrashPage().getNext();
+    page.hidden = body.getTrashPage().getHidden();
+    page.count = 0;
+    for (auto e : body.getTrashPage().getEntries()) page.items[page.count++] = readTrashItem(e);
+    return {};
+  });
+}
+
+// The caches need no update, because the MDS recalls this mount's leases too.
+Task<Result<void>> Trash::restore(InodeId via, TrashRestore what, Caller caller,
+                                  std::vector<uint32_t> groups) {
+  OpGate::Pass pass(gate_);
+  CO_TRY(pass.admitted());
+  CO_TRY(co_await session_.mutate(
+      [&](schema::MdsRequest::Builder r) {
+        writeCaller(caller, r.initCaller());
+        auto m = r.initMutate().initTrashRestore();
+        m.setDir(via.value);
+        m.setId(what.id);
+        m.setName(trashNameData(what.name));
+        m.setGroups(kj::arrayPtr(groups.data(), groups.size()));
+      },
+      Repeat::kNever));
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Trash::purge(InodeId via, TrashPurge what, Caller caller) {
+  OpGate::Pass pass(gate_);
+  CO_TRY(pass.admitted());
+  if (what.count > what.ids.size()) co_return fail(Errc::kInvalid);
+  CO_TRY(co_await session_.mutate(
+      [&](schema::MdsRequest::Builder r) {
+        writeCaller(caller, r.initCaller());
+        auto m = r.initMutate().initTrashPurge();
+        m.setVia(via.value);
+        m.setDir(what.dir != 0 ? what.dir : via.value);
+        m.setIds(kj::arrayPtr(what.ids.data(), what.count));
+      },
+      Repeat::kNever));
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::client

@@ -1,0 +1,112 @@
+#include "mds/trash/entries.h"
+
+#include "mds/ops/unlink.h"
+#include "mds/tiering/ops.h"
+
+namespace cairn::mds::ops {
+namespace {
+
+uint64_t trashedBytes(const Inode& inode) {
+  return inode.blocks.value_or(inode.denseBlocks()) * kBlockSize;
+}
+
+bool lingers(const TrashEntry& entry, const Inode& inode) {
+  return !entry.bin && inode.trashEntries != 0;
+}
+
+void enterBin(OpContext& ctx, const TrashEntry& entry) {
+  ctx.state().trash.enqueue(entry);
+  TrashBin& bin = ctx.changeBin(entry.bin);
+  ++bin.entries;
+  bin.bytes += entry.bytes;
+}
+
+void leaveBin(OpContext& ctx, const TrashEntry& entry) {
+  ctx.state().trash.dequeue(entry);
+  TrashBin& bin = ctx.changeBin(entry.bin);
+  --bin.entries;
+  bin.bytes -= entry.bytes;
+}
+
+}  // namespace
+
+Result<void> trashName(OpContext& ctx, Inode& dir, std::string_view name, Inode& victim) {
+  TrashTable& table = ctx.state().trash;
+  auto bin = table.binFor(victim.isDirectory() ? victim.ino : dir.ino);
+  TRY(bin);
+  if (!*bin && victim.trashEntries == 0) return {};
+  const auto caller = ctx.command().getCaller();
+  // A command removes at most one name, so its log index is a unique id.
+  const TrashEntry entry{.ref = {dir.ino, ctx.counters().applied.value + 1},
+                         .ino = victim.ino,
+                         .bin = *bin,
+                         .bytes = trashedBytes(victim),
+                         .timeNs = ctx.timeNs(),
+                         .session = ctx.session(),
+                         .pid = caller.getPid(),
+                         .uid = caller.getUid(),
+                         .name = std::string(name)};
+  table.put(entry);
+  if (!lingers(entry, victim)) enterBin(ctx, entry);
+  ++dir.trashEntries;
+  ++victim.trashNames;
+  victim.lastTrashed = entry.ref;
+  return {};
+}
+
+Result<void> retire(OpContext& ctx, Inode& inode) {
+  ctx.dropOrphan(inode.ino);
+  inode.quota = {};
+  ctx.store(inode);
+  TRY(dropPolicy(ctx, inode.ino));
+  // A holder may have changed the file's size since the removal.
+  auto entry = ctx.state().trash.entry(inode.lastTrashed);
+  if (!entry && entry.error().code == Errc::kNotFound) return {};  // only older entries are left
+  TRY(entry);
+  if (const uint64_t bytes = trashedBytes(inode); bytes != entry->bytes) {
+    ctx.changeBin(entry->bin).bytes += bytes - entry->bytes;
+    entry->bytes = bytes;
+    ctx.state().trash.put(*entry);
+  }
+  return {};
+}
+
+Result<Inode*> inodeOfTrash(OpContext& ctx, InodeId ino) {
+  auto inode = ctx.storedInode(ino);
+  if (inode && *inode == nullptr)
+    return fail(Errc::kCorrupt, "the trash refers to inode " + std::to_string(ino.value) +
+                                    ", which does not exist");
+  return inode;
+}
+
+Result<void> takeFromTrash(OpContext& ctx, const TrashEntry& entry, Inode& inode) {
+  auto found = inodeOfTrash(ctx, entry.ref.dir);
+  TRY(found);
+  Inode& dir = **found;
+  ctx.state().trash.erase(entry);
+  if (!lingers(entry, inode)) leaveBin(ctx, entry);
+  --inode.trashNames;
+  --dir.trashEntries;
+  ctx.store(inode);
+  ctx.store(dir);
+  if (dir.trashEntries != 0 || dir.trashNames == 0) return {};
+  auto above = ctx.state().trash.entry(dir.lastTrashed);
+  TRY(above);
+  if (!above->bin) enterBin(ctx, *above);  // the directory has stopped lingering
+  return {};
+}
+
+Result<void> purgeFromTrash(OpContext& ctx, TrashEntry entry, Inode& inode) {
+  if (lingers(entry, inode)) return {};
+  if (inode.trashEntries != 0) {
+    leaveBin(ctx, entry);
+    entry.bin = {};
+    ctx.state().trash.put(entry);
+    return {};
+  }
+  TRY(takeFromTrash(ctx, entry, inode));
+  if (inode.nlink != 0 || inode.trashNames != 0 || ctx.orphan(inode.ino) != nullptr) return {};
+  return release(ctx, inode);
+}
+
+}  // namespace cairn::mds::ops

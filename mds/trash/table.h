@@ -1,0 +1,81 @@
+// The records of the trash (README.md, mds/FORMAT.md). Bins are also kept in memory. Owned by
+// State. One thread.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+#include "mds/state/inode.h"
+
+namespace cairn::mds {
+
+struct State;
+
+// One command purges at most this many entries.
+inline constexpr size_t kMaxPurgedAtOnce = 256;
+
+// A directory's trash setting, and the totals of the entries that it keeps.
+struct TrashBin {
+  enum class Setting : uint8_t { kUnset, kOn, kOff };
+
+  InodeId dir;  // identifies the bin
+  Setting setting = Setting::kUnset;
+  uint32_t keepSec = 0;
+  uint64_t maxBytes = 0;  // 0: no limit
+  uint64_t entries = 0, bytes = 0;
+
+  [[nodiscard]] const char* stateText() const;
+  bool operator==(const TrashBin&) const = default;
+};
+
+// A removed name.
+struct TrashEntry {
+  TrashRef ref;
+  InodeId ino, bin;
+  uint64_t bytes = 0;  // as added to the bin's total
+  int64_t timeNs = 0;
+  // These three identify the removing process.
+  SessionId session;
+  uint32_t pid = 0, uid = 0;
+  std::string name;
+
+  // True for root, for the inode's owner, and for the user who removed the name.
+  [[nodiscard]] bool visibleTo(uint32_t user, const Inode& inode) const;
+};
+
+class TrashTable {
+ public:
+  explicit TrashTable(State& state) : state_(state) {}
+  Result<void> load();
+
+  [[nodiscard]] const std::map<InodeId, TrashBin>& bins() const { return bins_; }
+  // Errors: kNotFound.
+  Result<TrashEntry> entry(TrashRef ref);
+  // These two return up to `limit` entries with an id above `after`, the oldest first.
+  Result<std::vector<TrashEntry>> removedFrom(InodeId dir, uint64_t after, size_t limit);
+  Result<std::vector<TrashEntry>> queuedIn(InodeId bin, uint64_t after, size_t limit);
+  // The bin that keeps the names which are removed from `dir`; 0: they are not kept.
+  Result<InodeId> binFor(InodeId dir);
+  // Succeeds if `dir` is `via`, or if a path of removed directories leads from `via` down to `dir`.
+  // All of those must be visible to `user`. Errors: kNotFound.
+  Result<void> checkReach(InodeId via, InodeId dir, uint32_t user);
+
+  // These changes are rolled back if the command fails.
+  void put(const TrashEntry& entry);
+  void erase(const TrashEntry& entry);
+  void enqueue(const TrashEntry& entry);
+  void dequeue(const TrashEntry& entry);
+  // Cannot be rolled back. Only OpContext::finish() may call it.
+  void set(const TrashBin& bin);
+
+ private:
+  State& state_;
+  std::map<InodeId, TrashBin> bins_;
+};
+
+Result<TrashBin> decodeTrashBin(std::string_view key, std::string_view value);
+Result<TrashEntry> decodeTrashEntry(std::string_view key, std::string_view value);
+
+}  // namespace cairn::mds

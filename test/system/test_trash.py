@@ -1,0 +1,164 @@
+#!/usr/bin/env python3
+"""The trash on two mounts: removed trees come back whole, for the right users, and old files make room."""
+import json
+import os
+import shutil
+import stat
+import subprocess
+import tempfile
+from typing import Any
+
+from harness import CAIRN, Cluster, check, eventually, fingerprint, need, same, say, sh, skip, write
+
+MIB = 1 << 20
+OWNER, COLLEAGUE, STRANGER, TEAM = 5001, 5002, 5003, 6000
+
+
+def kept(name: str, *options: str) -> str:
+    path = f"{c.mount}/{name}"
+    os.mkdir(path)
+    c.cairn("trash", "set", path, *(options or ("--keep", "1d")))
+    return path
+
+
+def trash(*words: str, user: int = 0, code: int = 0, groups: tuple[int, ...] = ()) -> str:
+    run = subprocess.run([f"{public}/cairn", "trash", *words], user=user, group=user, extra_groups=groups, cwd="/",
+                         capture_output=True, text=True, check=False)
+    check(run.returncode == code, f"{words} as {user}: exit {run.returncode}, {run.stderr}")
+    return run.stdout + run.stderr
+
+
+def listed(path: str, user: int = 0) -> list[dict[str, Any]]:
+    return list(json.loads(trash("ls", "--json", path, user=user)))
+
+
+def names(path: str, user: int = 0) -> list[str]:
+    return [os.path.basename(line["path"]) for line in listed(path, user)]
+
+
+def contents(path: str) -> tuple[Any, Any]:
+    """The fingerprint without the times of directories."""
+    entries, links = fingerprint(path)
+    return {name: e[:4] + e[5:] if e[0] == stat.S_IFDIR else e for name, e in entries.items()}, links
+
+
+def a_tree_comes_back() -> None:
+    t = kept("tree")
+    sh("cp -a /usr/include/linux/netfilter src && echo a > f && ln f src/link && ln -s f sym && mkfifo pipe && "
+       "setfacl -m u:7:r f && setfacl -d -m u:7:r src && touch lock && rm lock", cwd=t)
+    write(os.fsencode(t) + b"/\xff\n", os.urandom(MIB))
+    before = contents(f"{other}/tree")
+    dead = os.open(f"{t}/src", os.O_RDONLY)
+    sh(["rm", "-r", t])
+    c.kill("mds")
+    c.up()
+    c.admin("fsck")
+    check([line["entries"] for line in listed(t)] == [1, len(before[0])], "one line for each removal")
+    check(not os.path.exists(f"{other}/tree"), "the tree is gone")
+    check("1 entry of earlier removals" in trash("restore", t), "the lock file is mentioned")
+    for mount in (c.mount, other):
+        same(before, contents(f"{mount}/tree"), mount)
+    os.close(dead)
+    check("/tree/sym" in c.admin("audit", "search", "--op", "trash-restore"), "the audit trail")
+
+    sh("rm -r src", cwd=t)
+    trash("restore", f"{t}/src/link")
+    check(os.listdir(f"{t}/src") == ["link"], "one file comes back with its directory")
+    trash("restore", t)
+    same(before, contents(t), "the rest of the last removal")
+    trash("restore", t, "--since", "1h")
+    check(os.path.exists(f"{t}/lock") and not listed(t), "--since restores all removals")
+
+
+def versions_and_open_files() -> None:
+    t = kept("versions")
+    sh("for i in 1 2 3; do echo $i > new && mv new f; done", cwd=t)
+    check("--as" in trash("restore", f"{t}/f", code=1), "a restore replaces nothing")
+    trash("restore", f"{t}/f", "--id", str(listed(t)[0]["id"]), "--as", "first")
+    trash("restore", f"{t}/f", "--as", "second")
+    check(sh("cat first second f", cwd=t).split() == ["1", "2", "3"], "replaced files")
+    with open(f"{other}/versions/log", "wb", buffering=0) as log:
+        os.unlink(f"{t}/log")
+        log.write(b"a")
+        check(os.fstat(log.fileno()).st_nlink == 0, "a file in the trash has no links")
+        trash("restore", f"{t}/log")
+        log.write(b"b")
+    check(sh("cat log", cwd=t) == "ab", "an open file is restored as the same file")
+
+
+def rights() -> None:
+    kept("team")
+    t = f"{other}/team"
+    sh(f"chgrp {TEAM} . && chmod 775 . && touch a b c && chown {OWNER} a b c", cwd=t)
+    sh("rm a b c", cwd=t, user=COLLEAGUE, group=TEAM)
+    check([len(listed(t, user)) for user in (OWNER, COLLEAGUE, STRANGER)] == [3, 3, 0], "the owner and the remover")
+    check("denied" in trash("restore", f"{t}/a", user=OWNER, code=1), "the directory is not writable")
+    trash("restore", f"{t}/a", user=COLLEAGUE, groups=(TEAM,))
+    sh(f"setfacl -m u:{OWNER}:rwx,u:{COLLEAGUE}:rx .", cwd=t)
+    trash("restore", f"{t}/b", user=COLLEAGUE, groups=(TEAM,), code=1)
+    trash("restore", f"{t}/b", user=OWNER)
+    trash("purge", t, user=COLLEAGUE, code=1)
+    sh(["unshare", "-m", "sh", "-c", f"mount -o bind,ro {t} {t} && {CAIRN} trash purge {t} 2>&1 | grep Read-only"])
+    check(names(t) == ["c"], "a refused purge removes nothing")
+    trash("purge", t, user=OWNER)
+    check(not names(t), "the owner purges")
+
+
+def quotas_views_and_exceptions() -> None:
+    t = kept("quota")
+    c.cairn("view", "create", "kv", f"{t}/view")
+    c.cairn("view", "rm", f"{t}/view", "--delete")
+    scratch = kept("quota/scratch", "--keep", "none")
+    sh(f"touch a b && rm a && {CAIRN} trash unset . && rm b", cwd=scratch)
+    check(sum(line["entries"] for line in listed(t)) == 2 and names(t) == ["view", "b"], f"{listed(t)}")
+    c.cairn("quota", "set", t, "--size", "1MiB")
+    sh("head -c 1M /dev/zero > a && rm a && head -c 1M /dev/zero > b && sync b", cwd=t)
+    check("quota" in trash("restore", f"{t}/a", code=1).rsplit(":", 1)[1], "a restore must fit the quota")
+
+
+def old_files_make_room() -> None:
+    t = kept("small", "--keep", "1d", "--size", "2MiB")
+    sh("for f in a b c; do head -c 1M /dev/urandom > $f && rm $f; done", cwd=t)
+    eventually(lambda: names(t) == ["b", "c"], "the oldest file leaves a trash that is too large")
+    trash("set", t, "--keep", "1s")
+    os.rmdir(t)
+    eventually(lambda: all(b["dir"] for b in json.loads(c.admin("trash", "status", "--json"))), "the trash expires")
+
+    t = kept("full")
+    piece = os.urandom(4 * MIB)
+    files = shutil.disk_usage(t).total // len(piece) + 3
+    for i in range(files):
+        write(f"{t}/{i}", piece)
+        os.unlink(f"{t}/{i}")
+    check("0" not in names(t) and len(names(t)) > files // 3, f"a full pool takes the oldest files: {names(t)}")
+    trash("restore", f"{t}/{files - 1}")
+    with open(f"{other}/full/{files - 1}", "rb") as f:
+        check(f.read() == piece, "the newest file")
+
+
+def bad_input() -> None:
+    m = c.mount
+    for words, code, text in [
+            (["set", m, "--keep", "0s"], 2, "none"), (["unset", m], 1, "no trash setting"), (["purge", ""], 2, "empty"),
+            (["restore", f"{m}/no/such"], 1, "nothing in the trash"), (["ls", "/proc"], 1, "not on a mounted Cairn"),
+            (["restore", m, "--as", "a/b"], 2, "without a directory"), (["ls", "--since", "soon"], 2, "30min")]:
+        check(text in trash(*words, code=code), f"{words} does not say: {text}")
+
+
+if os.geteuid() != 0:
+    skip("acting as several users needs root")
+need("setfacl")
+# Other users may be unable to reach the build directory.
+with Cluster("trash", osds=2, replicas=2, osd_size="512MiB") as c, tempfile.TemporaryDirectory() as public:
+    os.chmod(public, 0o755)
+    shutil.copy(CAIRN, public)
+    other = f"{public}/other"
+    os.mkdir(other)
+    c.cairn("mount", c.status()["mds"][0]["addr"], other)
+    try:
+        for part in (a_tree_comes_back, versions_and_open_files, rights, quotas_views_and_exceptions,
+                     old_files_make_room, bad_input):
+            say(part.__name__.replace("_", " "))
+            part()
+    finally:
+        sh(["umount", "--lazy", other])

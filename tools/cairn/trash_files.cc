@@ -1,0 +1,296 @@
+#include "tools/cairn/trash_files.h"
+
+#include <pwd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <iostream>
+#include <set>
+
+#include "common/base/text.h"
+#include "common/config/config.h"
+#include "tools/cairn/cluster_view.h"
+#include "tools/cairn/output.h"
+#include "tools/cairn/trash_tree.h"
+
+namespace cairn::tools::trash {
+namespace {
+
+struct Amount {
+  uint64_t entries = 0, bytes = 0;
+
+  void add(const Entry& entry) {
+    ++entries;
+    bytes += entry.size;
+  }
+};
+
+std::string entriesText(uint64_t n) {
+  return std::to_string(n) + (n == 1 ? " entry" : " entries");
+}
+
+bool inTime(const Entry& e, const Selection& s) {
+  return e.timeNs >= s.sinceNs.value_or(INT64_MIN) && e.timeNs < s.beforeNs.value_or(INT64_MAX);
+}
+
+bool pathExists(const std::string& path) {
+  struct stat st{};
+  return ::lstat(path.c_str(), &st) == 0;
+}
+
+std::unexpected<Error> nothingFound() {
+  return fail(Errc::kNotFound,
+              "nothing in the trash matches; see: cairn trash ls. Removed files are kept only "
+              "where an administrator has run: cairn trash set");
+}
+
+// The entries that are restored together with the directory. Of each name, only the newest counts.
+std::set<const Entry*> companions(const Entry& dir, const Selection& s) {
+  std::map<std::string_view, const Entry*> byName;
+  for (const Entry& e : dir.inside)
+    if (s.sinceNs ? inTime(e, s) : e.process == dir.process) byName[e.name] = &e;
+  std::set<const Entry*> chosen;
+  for (const auto& [name, entry] : byName) chosen.insert(entry);
+  return chosen;
+}
+
+Result<std::vector<Removed>> removedAtOrBelow(const std::string& path) {
+  auto found = removedAt(path);
+  TRY(found);
+  auto below = removedBelow(path);
+  TRY(below);
+  std::ranges::move(*below, std::back_inserter(*found));
+  return found;
+}
+
+// ---- ls ----
+
+struct Line {
+  std::string path;
+  const Entry* entry;
+  Amount amount;
+};
+
+// Counts `e` in the line `above`. If that is null, `e` gets a line of its own.
+void addLines(const std::string& path, const Entry& e, Line* above, const Selection& s,
+              std::map<uint64_t, Line>& lines) {
+  if (!inTime(e, s)) return;
+  Line& line = above != nullptr ? *above : (lines[e.id] = {path, &e, {}});
+  line.amount.add(e);
+  const auto together = companions(e, s);
+  for (const Entry& child : e.inside)
+    addLines(path + "/" + child.name, child, !s.all && together.contains(&child) ? &line : nullptr,
+             s, lines);
+}
+
+void printLinesAsJson(const std::map<uint64_t, Line>& lines) {
+  nlohmann::json all = nlohmann::json::array();
+  for (const auto& [id, line] : lines) {
+    const Entry& e = *line.entry;
+    all.push_back({{"id", id},
+                   {"inode", e.ino},
+                   {"directory", e.isDirectory()},
+                   {"owner", e.owner},
+                   {"removed", timeText(e.timeNs)},
+                   {"removed_by", nullptr},
+                   {"entries", line.amount.entries},
+                   {"bytes", line.amount.bytes}});
+    if (e.remover != UINT32_MAX) all.back()["removed_by"] = e.remover;
+    setName(all.back(), "path", line.path);
+  }
+  printJson(all);
+}
+
+void printLines(const std::map<uint64_t, Line>& lines) {
+  const std::string here = resolved(".") + "/";
+  std::map<uint32_t, std::string> users{{UINT32_MAX, "-"}};
+  std::vector<std::vector<std::string>> rows{{"ID", "REMOVED", "BY", "ENTRIES", "SIZE", "PATH"}};
+  for (const auto& [id, line] : lines) {
+    const Entry& e = *line.entry;
+    if (!users.contains(e.remover)) {
+      const passwd* user = ::getpwuid(e.remover);
+      users[e.remover] = user != nullptr ? user->pw_name : std::to_string(e.remover);
+    }
+    const std::string path = line.path.substr(line.path.starts_with(here) ? here.size() : 0);
+    rows.push_back({std::to_string(id), timeText(e.timeNs), users[e.remover],
+                    std::to_string(line.amount.entries), formatBytes(line.amount.bytes),
+                    shownName(path + (e.isDirectory() ? "/" : ""))});
+  }
+  if (!lines.empty()) printTable(rows);
+}
+
+// ---- restore ----
+
+// The version of `path` to restore; none if the trash has no version that matches.
+Result<std::vector<Removed>> chooseVersion(const std::string& path, const Selection& s) {
+  auto found = removedAt(path);
+  TRY(found);
+  std::erase_if(*found,
+                [&](const Removed& r) { return !inTime(r.top, s) || (s.id && r.top.id != *s.id); });
+  if (found->empty()) return found;
+  found->erase(found->begin(), found->end() - 1);
+  const Removed& r = found->front();
+  const Entry& first = r.parents.empty() ? r.top : r.parents.front();
+  const std::string place = r.directory + "/" + first.name;
+  if (!pathExists(place) || (s.newName && r.parents.empty())) return found;
+  std::string advice =
+      "a newer " + quotedName(first.name) +
+      " is in the way; restore the removed one beside it with: cairn trash restore " +
+      quotedName(place) + " --id " + std::to_string(first.id) + " --as NAME";
+  if (r.parents.empty() && first.isDirectory())
+    advice += ". For files that were removed from the newer one, add /. to the path";
+  return fail(Errc::kExists, advice);
+}
+
+// The entries to restore below an existing directory, the newest first.
+Result<std::vector<Removed>> chooseBelow(const std::string& path, const Selection& s) {
+  auto found = removedBelow(path);
+  TRY(found);
+  std::ranges::reverse(*found);
+  const auto last =
+      std::ranges::find_if(*found, [](const auto& r) { return !pathExists(r.path()); });
+  if (last == found->end()) return std::vector<Removed>();
+  std::erase_if(*found, [&s, process = last->top.process](const Removed& r) {
+    return s.sinceNs ? !inTime(r.top, s) : r.top.process != process;
+  });
+  return found;
+}
+
+class Restorer {
+ public:
+  explicit Restorer(const Selection& selection) : s_(selection) {}
+
+  // A failure does not stop the other entries. finish() reports it.
+  void restore(const Removed& r) {
+    auto dir = Directory::open(r.directory);
+    std::string path = r.directory;
+    for (const Entry& parent : r.parents) {
+      path += "/" + parent.name;
+      if (!succeeded(dir, path) || !succeeded(dir->restore(parent.id, parent.name), path)) return;
+      done_.add(parent);
+      dir = dir->enter(parent.name);
+    }
+    if (succeeded(dir, path)) restoreTree(*dir, path, r.top, s_.newName.value_or(r.top.name));
+  }
+
+  Result<void> finish() const {
+    if (done_.entries != 0)
+      std::cout << "Restored " << entriesText(done_.entries) << ", " << formatBytes(done_.bytes)
+                << ".\n";
+    auto note = [](uint64_t n, const char* why) {
+      if (n != 0) std::cout << "Still in the trash: " << entriesText(n) << why << ".\n";
+    };
+    note(earlier_, " of earlier removals; see cairn trash ls, and restore --since");
+    note(taken_, " with a name that is in use");
+    note(hidden_, " of other users");
+    if (failed_ == 0) return {};
+    return fail(Errc::kIo, entriesText(failed_) + " could not be restored; the first: " + failure_);
+  }
+
+ private:
+  void restoreTree(const Directory& dir, std::string path, const Entry& e,
+                   const std::string& name) {
+    path += "/" + name;
+    const auto restored = dir.restore(e.id, name);
+    if (!restored && restored.error().code == Errc::kExists && !s_.newName) {
+      ++taken_;
+      return;
+    }
+    if (!succeeded(restored, path)) return;
+    done_.add(e);
+    if (done_.entries % 10000 == 0) std::cerr << "cairn: " << done_.entries << " entries so far\n";
+    const auto together = companions(e, s_);
+    hidden_ += e.hidden;
+    earlier_ += e.inside.size() - together.size();
+    if (together.empty()) return;
+    const auto inner = dir.enter(name);
+    if (!succeeded(inner, path)) return;
+    for (const Entry* child : together) restoreTree(*inner, path, *child, child->name);
+  }
+
+  template <class T>
+  bool succeeded(const Result<T>& result, const std::string& path) {
+    if (!result && failed_++ == 0) failure_ = quotedName(path) + ": " + result.error().message;
+    return result.has_value();
+  }
+
+  const Selection& s_;
+  Amount done_;
+  uint64_t earlier_ = 0, taken_ = 0, hidden_ = 0, failed_ = 0;
+  std::string failure_;
+};
+
+// ---- purge ----
+
+struct Purger {
+  const Selection& s;
+  Amount done = {};
+  uint64_t foreign = 0;
+
+  // `chosen`: true if --id is not given, or names `parent` or a directory above it.
+  Result<void> purgeInside(const Directory& via, const Entry& parent, bool chosen) {
+    std::vector<uint64_t> ids;
+    for (const Entry& e : parent.inside) {
+      const bool matches = chosen || e.id == s.id;
+      TRY(purgeInside(via, e, matches));
+      if (!matches || !inTime(e, s)) continue;
+      foreign += e.hidden;
+      if (const uid_t user = ::geteuid(); user != 0 && user != e.owner) {
+        ++foreign;
+        continue;
+      }
+      ids.push_back(e.id);
+      done.add(e);
+    }
+    return via.purge(parent, ids);
+  }
+};
+
+}  // namespace
+
+Result<void> listFiles(const std::string& path, const Selection& s) {
+  auto found = removedAtOrBelow(path);
+  TRY(found);
+  if (found->empty() && !pathExists(path)) return nothingFound();
+  std::map<uint64_t, Line> lines;
+  for (const Removed& r : *found) addLines(r.path(), r.top, nullptr, s, lines);
+  (s.json ? printLinesAsJson : printLines)(lines);
+  return {};
+}
+
+Result<void> restoreFiles(const std::string& path, const Selection& s) {
+  auto chosen = chooseVersion(path, s);
+  if (chosen && chosen->empty() && !s.id && !s.newName) chosen = chooseBelow(path, s);
+  TRY(chosen);
+  if (chosen->empty()) return nothingFound();
+  Restorer restorer(s);
+  for (const Removed& r : *chosen) restorer.restore(r);
+  return restorer.finish();
+}
+
+Result<void> purgeFiles(const std::string& path, const Selection& s) {
+  auto found = removedAtOrBelow(path);
+  TRY(found);
+  if (found->empty() && !pathExists(path)) return nothingFound();
+  // The entries of one directory share their requests.
+  std::map<std::pair<std::string, uint64_t>, Entry> parents;
+  for (Removed& r : *found) {
+    const Entry parent = r.parents.empty() ? Entry() : r.parents.back();
+    parents.try_emplace({r.directory, parent.ino}, parent)
+        .first->second.inside.push_back(std::move(r.top));
+  }
+  Purger purger{s};
+  for (const auto& [place, parent] : parents) {
+    auto via = Directory::open(place.first);
+    TRY(via);
+    TRY(purger.purgeInside(*via, parent, !s.id));
+  }
+  if (s.id && purger.done.entries + purger.foreign == 0) return nothingFound();
+  std::cout << "Purged " << entriesText(purger.done.entries) << ", "
+            << formatBytes(purger.done.bytes) << ".\n";
+  if (purger.foreign == 0) return {};
+  return fail(Errc::kPermission, "still in the trash: " + entriesText(purger.foreign) +
+                                     " that only the owner or root may purge");
+}
+
+}  // namespace cairn::tools::trash

@@ -1,0 +1,194 @@
+#include "tools/cairn/trash_tree.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "client/fuse/control.h"
+#include "client/views/views.h"
+#include "common/base/snapshot_inodes.h"
+#include "tools/cairn/command.h"
+
+namespace cairn::tools::trash {
+namespace {
+
+using Path = std::filesystem::path;
+
+std::unexpected<Error> lastError() {
+  const int error = errno;
+  if (error == ENOTTY || error == EOPNOTSUPP)
+    return fail(Errc::kNotSupported,
+                "there is no trash in a view, or with a mount or cairn-mds of an older release");
+  return fail(errnoError(error, "").code, std::generic_category().message(error));
+}
+
+Result<void> copyName(const std::string& name, client::TrashName& to) {
+  if (name.size() >= to.size()) return fail(Errc::kNameTooLong, "a name has at most 255 bytes");
+  name.copy(to.data(), name.size());
+  return {};
+}
+
+Result<void> loadTree(const Directory& via, Entry& top) {
+  if (!top.isDirectory()) return {};
+  TRY(via.list(top));
+  for (Entry& entry : top.inside) TRY(loadTree(via, entry));
+  return {};
+}
+
+// Follows the names from `next` to `end` through the trash, starting below `place`.
+Result<void> follow(const Directory& via, Removed place, Path::iterator next, Path::iterator end,
+                    std::vector<Removed>& found) {
+  Entry parent = place.parents.empty() ? Entry() : place.parents.back();
+  TRY(via.list(parent, *next++));
+  for (Entry& entry : parent.inside) {
+    if (next == end) {
+      TRY(loadTree(via, entry));
+      found.push_back({place.directory, place.parents, std::move(entry)});
+    } else if (entry.isDirectory()) {
+      Removed deeper = place;
+      deeper.parents.push_back(entry);
+      TRY(follow(via, std::move(deeper), next, end, found));
+    }
+  }
+  return {};
+}
+
+Result<void> collect(const Path& path, dev_t device, std::vector<Removed>& found) {
+  struct stat st{};
+  if (::lstat(path.c_str(), &st) != 0 || st.st_dev != device || inSnapshot(InodeId(st.st_ino)) ||
+      ::getxattr(path.c_str(), client::kViewMark.data(), nullptr, 0) > 0)
+    return {};
+  Entry here;
+  if (auto dir = Directory::open(path)) {
+    TRY(dir->list(here));
+    for (Entry& entry : here.inside) TRY(loadTree(*dir, entry));
+  } else if (dir.error().code != Errc::kAccess && dir.error().code != Errc::kNotFound) {
+    return fail(dir.error());
+  }
+  for (Entry& entry : here.inside) found.push_back({path, {}, std::move(entry)});
+  if (st.st_nlink == 2) return {};  // no subdirectories
+  std::error_code error, gone;
+  for (std::filesystem::directory_iterator at(path, error), end; !error && at != end;
+       at.increment(error))
+    if (!at->is_symlink(gone) && at->is_directory(gone)) TRY(collect(at->path(), device, found));
+  return {};
+}
+
+std::vector<Removed> oldestFirst(std::vector<Removed> found) {
+  std::ranges::sort(found, {}, [](const Removed& r) { return r.top.id; });
+  return found;
+}
+
+}  // namespace
+
+bool Entry::isDirectory() const {
+  return S_ISDIR(mode);
+}
+
+std::string Removed::path() const {
+  Path all = directory;
+  for (const Entry& parent : parents) all /= parent.name;
+  return all / top.name;
+}
+
+// ---- Directory ----
+
+Result<Directory> Directory::open(const std::string& path) {
+  return Directory(AT_FDCWD).enter(path);
+}
+
+Result<Directory> Directory::enter(const std::string& name) const {
+  const int fd = ::openat(fd_, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+  if (fd < 0) return lastError();
+  return Directory(fd);
+}
+
+Directory::~Directory() {
+  if (fd_ >= 0) ::close(fd_);
+}
+
+Result<void> Directory::list(Entry& parent, const std::string& only) const {
+  const auto page = std::make_unique<client::TrashPage>();
+  page->dir = parent.ino;
+  TRY(copyName(only, page->name));
+  do {
+    if (::ioctl(fd_, client::kListTrash, page.get()) != 0) {
+      if (errno == ENOENT || errno == ESTALE) return {};  // purged or restored meanwhile
+      return lastError();
+    }
+    parent.hidden += page->hidden;
+    for (const auto& i : std::span(page->items).first(page->count))
+      parent.inside.push_back({.name = i.name.data(),
+                               .id = i.id,
+                               .ino = i.ino,
+                               .size = S_ISREG(i.mode) ? i.size : 0,
+                               .mode = i.mode,
+                               .owner = i.owner,
+                               .remover = i.uid,
+                               .timeNs = i.timeNs,
+                               .process = {i.session, i.pid}});
+  } while (page->after != 0);
+  return {};
+}
+
+Result<void> Directory::purge(const Entry& parent, const std::vector<uint64_t>& ids) const {
+  client::TrashPurge batch{.dir = parent.ino, .count = 0, .ids = {}};
+  for (size_t at = 0; at < ids.size(); at += batch.count) {
+    batch.count = std::min(ids.size() - at, batch.ids.size());
+    std::copy_n(&ids[at], batch.count, batch.ids.begin());
+    if (::fsetxattr(fd_, client::kPurgeFromTrash, &batch, sizeof batch, 0) != 0 && errno != ENOENT)
+      return lastError();
+  }
+  return {};
+}
+
+Result<void> Directory::restore(uint64_t id, const std::string& name) const {
+  client::TrashRestore request{.id = id, .name = {}};
+  TRY(copyName(name, request.name));
+  if (::fsetxattr(fd_, client::kRestoreFromTrash, &request, sizeof request, 0) != 0)
+    return lastError();
+  return {};
+}
+
+// ---- Searches ----
+
+// Any directory on the path may have been removed and created again, so each one is searched.
+Result<std::vector<Removed>> removedAt(const std::string& path) {
+  std::error_code error;
+  Path whole = std::filesystem::absolute(path, error);
+  if (error) return fail(Errc::kNotFound, "the working directory was removed; cd to one above it");
+  if (!whole.has_filename()) whole = whole.parent_path();
+  std::vector<Removed> found;
+  if (!whole.has_filename() || whole.filename() == "." || whole.filename() == "..") return found;
+  whole = std::filesystem::weakly_canonical(whole.parent_path(), error) / whole.filename();
+  if (error) return fail(Errc::kInvalid, error.message());
+
+  Path existing = whole.parent_path();
+  while (!std::filesystem::is_directory(existing, error)) existing = existing.parent_path();
+  auto mounted = mountedPath(existing);
+  if (!mounted && mountedPath(whole)) return found;  // a mount point, or a link to one
+  TRY(mounted);
+  Path above;
+  for (auto next = whole.begin(); next != whole.end(); above /= *next++) {
+    if (above.native().size() < mounted->mount.size()) continue;
+    if (auto dir = Directory::open(above))
+      TRY(follow(*dir, {above, {}, {}}, next, whole.end(), found));
+  }
+  return oldestFirst(std::move(found));
+}
+
+Result<std::vector<Removed>> removedBelow(const std::string& path) {
+  std::vector<Removed> found;
+  struct stat st{};
+  if (::lstat(path.c_str(), &st) != 0 || !S_ISDIR(st.st_mode)) return found;
+  TRY(mountedPath(path));
+  TRY(Directory::open(path));
+  TRY(collect(resolved(path), st.st_dev, found));
+  return oldestFirst(std::move(found));
+}
+
+}  // namespace cairn::tools::trash

@@ -1,0 +1,65 @@
+// Reads and changes the trash through a mount (client/fuse/control.h). That needs no cluster key.
+#pragma once
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "common/base/result.h"
+
+namespace cairn::tools::trash {
+
+// A removed name.
+struct Entry {
+  std::string name;
+  uint64_t id = 0, ino = 0, size = 0;
+  uint32_t mode = 0, owner = 0, remover = 0;
+  int64_t timeNs = 0;
+  std::pair<uint64_t, uint32_t> process = {};  // the session and pid that removed the name
+  // Directories: the names that were removed from it, the oldest first.
+  std::vector<Entry> inside = {};
+  uint64_t hidden = 0;  // the number of further names, which belong to other users
+
+  [[nodiscard]] bool isDirectory() const;
+};
+
+// An open, existing directory. Errors do not name the directory.
+class Directory {
+ public:
+  static Result<Directory> open(const std::string& path);
+  [[nodiscard]] Result<Directory> enter(const std::string& name) const;
+  Directory(Directory&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
+  Directory& operator=(Directory&& other) noexcept {
+    std::swap(fd_, other.fd_);
+    return *this;
+  }
+  ~Directory();
+
+  // `parent` is a removed directory below this one. A default Entry stands for this directory.
+  // Sets `parent.inside`, to all entries or to those with the name `only`.
+  Result<void> list(Entry& parent, const std::string& only = {}) const;
+  Result<void> purge(const Entry& parent, const std::vector<uint64_t>& ids) const;
+  Result<void> restore(uint64_t id, const std::string& name) const;
+
+ private:
+  explicit Directory(int fd) : fd_(fd) {}
+  int fd_;
+};
+
+// A removed file or tree, and its place.
+struct Removed {
+  std::string directory;       // the nearest directory above it that exists
+  std::vector<Entry> parents;  // the removed directories in between, without their contents
+  Entry top;
+
+  [[nodiscard]] std::string path() const;
+};
+
+// These two return the oldest first.
+// All removed versions of `path`. None if `path` ends in "." or "..".
+Result<std::vector<Removed>> removedAt(const std::string& path);
+// Everything that was removed from the directory `path`, or from the existing directories below it.
+// None if `path` is no directory.
+Result<std::vector<Removed>> removedBelow(const std::string& path);
+
+}  // namespace cairn::tools::trash
