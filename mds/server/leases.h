@@ -196,8 +196,8 @@ class Leases {
     //   - If the session already holds a stronger lease, that mode is granted again.
     //   - If `wanted` conflicts with another session's lease or with a Freeze, a weaker mode is
     //     granted.
-    // If another session has a claim on the inode, a lease is granted only if `claim` has acquired
-    // it (Claim::acquired).
+    // If another session has a claim on the inode, this session must have its own claim ahead of
+    // that one. Pass it as `claim`. Otherwise no lease is granted (Claim::acquired).
     // Requires: a non-null `claim` belongs to this session and is ready(). Its kind is kAcquireRead
     // or kAcquireWrite.
     void attr(const Inode& inode, schema::Attr::Builder attr, LeaseMode wanted = LeaseMode::kRead,
@@ -220,9 +220,8 @@ class Leases {
   // Handles one part of a reclaim; a long reclaim arrives in several parts. For the first part on a
   // connection, pass `serial` 0. Returns the serial to pass with the other parts.
   // A listed lease is recalled at once if it conflicts with a Freeze, or with another session's
-  // lease or Claim. A correct client lists no such lease. There is one exception to the recall: in
-  // a session's first reclaim after a restart of the MDS, another session's Claim (a queued
-  // request) does not count as a conflict.
+  // lease or Claim. A correct client lists no such lease. After a restart of the MDS, requests
+  // queue up before the holders have reclaimed. So a session's first reclaim ignores Claims.
   uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial);
   // Completes a reclaim and drops the leases that the session did not list. Returns the session's
   // unanswered recalls, to be resent after the reply.
