@@ -90,7 +90,8 @@ class Handle {
   ErrorSeq::Seen seen;
   ReadPattern pattern;
   Caller opener;
-  bool wrote = false;  // see File::noteWriter
+  bool wrote = false;        // see File::noteWriter
+  bool filledPages = false;  // the kernel has read into its page cache through this handle
   bool released = false;
   bool broken = false;  // set once locks taken through this handle are lost, see FileLocks
   // Fails if the handle's file locks were lost. Call under a lease. A valid lease shows that the

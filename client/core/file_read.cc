@@ -22,6 +22,7 @@ Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, ui
     if (how.intoPages && mapped() && !mayBeChanged) continue;
     CO_TRY(handle.usable());
     kernel_.show(length);
+    if (how.intoPages) handle.filledPages = true;
     if (how.intoPages && offset + length > size()) kernel_.showEnd(size());
     request.beginAnew();
     auto parts = co_await readHeld(handle, offset, length, core_.io.session());

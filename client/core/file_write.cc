@@ -90,6 +90,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     // A mapping cannot extend the file, but the kernel's size may be stale.
     if (size() <= offset) co_return Result<void>{};
     data = data.slice(0, std::min<uint64_t>(data.size(), size() - offset));
+    kernel_.mendWriteBack(offset, data.bytes());
   }
   if (roundDown(offset, kBlockSize) > roundUp(size(), kBlockSize)) holes_ = true;
   if (how.intoPages && offset != asked) {
@@ -107,13 +108,19 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     if (auto e = errors_.atWrite(handle.seen)) co_return fail(std::move(*e));
   }
   noteWriter(handle);
+  // A guard is costly, so a log that is merely opened with "a+" gets none.
+  const bool onlyThisMaps = mappable == 1 && (handle.flags & O_ACCMODE) == O_RDWR;
+  const bool guarded =
+      append && !how.intoPages && mapped() && (!onlyThisMaps || handle.filledPages);
   if (through || scarce) {
-    CO_TRY(co_await writeThrough(offset, std::move(data), accepted));
+    CO_TRY(co_await writeThrough(offset, data, accepted));
+    if (guarded) kernel_.guardAppend(offset, data.bytes());
     // Without O_SYNC the size may follow later.
     if (through) co_return co_await commitIn(accepted, true);
     co_return Result<void>{};
   }
   dirty_.write(offset, data.bytes());
+  if (guarded) kernel_.guardAppend(offset, data.bytes());
   state_.wrote(core_.env.reactor.wallNow());
   notePending();
   kick();

@@ -31,6 +31,7 @@ class KernelFiles {
   struct SizeDoubt {
     uint64_t growth = 0;  // a counter, not bytes; 0: the kernel's size is not in doubt
     uint64_t size = 0;
+    bool mapped = false;  // the file may have writable mappings
   };
   [[nodiscard]] virtual SizeDoubt sizeDoubt(InodeId ino) const = 0;
   // Call when the kernel's size has been raised to at least `doubt.size`.
@@ -41,6 +42,18 @@ class KernelFiles {
   // mapping would store them. So call takeCachedEnd() after such a write, and also before an
   // append. If it returns an offset, drop the pages from that offset on before continuing.
   virtual std::optional<uint64_t> takeCachedEnd(InodeId ino) = 0;
+  // Write-back zeroes the part of a cached page that lies past the kernel's file size. The kernel
+  // raises that size only when an append returns. So a mapped page can lose the appended bytes, and
+  // its next write-back would store the zeros. The mount *guards* those bytes: it puts them back
+  // into such a write-back. After an append, do this if guardedAppend() returns a range:
+  //   1. Raise the kernel's size to the end of the range.
+  //   2. Drop the page at the start of the range.
+  //   3. Call endGuard().
+  struct Append {
+    uint64_t from = 0, to = 0;
+  };
+  [[nodiscard]] virtual std::optional<Append> guardedAppend(InodeId ino) const = 0;
+  virtual void endGuard(InodeId ino) = 0;
   // After copy_file_range(2), the kernel discards each page that the target range touches, even a
   // dirty one. Returns true if that could lose stores of a mapping outside the range.
   [[nodiscard]] virtual bool copyLosesStores(InodeId ino, uint64_t from, uint64_t to) const = 0;

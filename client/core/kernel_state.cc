@@ -58,6 +58,26 @@ void KernelState::pagesDropped(uint64_t losses) {
   lossesDropped_ = std::max(lossesDropped_, losses);
 }
 
+// The later pages lie wholly past the kernel's size, so they cannot be mapped yet.
+void KernelState::guardAppend(uint64_t offset, Bytes data) {
+  const Bytes first = data.first(std::min(data.size(), roundUp(offset, kBlockSize) - offset));
+  if (first.empty()) return;
+  guard_ =
+      std::make_unique<Guard>(Guard{{offset, offset + data.size()}, {first.begin(), first.end()}});
+}
+
+std::optional<KernelFiles::Append> KernelState::guardedAppend() const {
+  return guard_ ? std::optional(guard_->range) : std::nullopt;
+}
+
+void KernelState::mendWriteBack(uint64_t offset, MutBytes data) const {
+  if (!guard_ || guard_->range.from < offset || guard_->range.from >= offset + data.size()) return;
+  data = data.subspan(guard_->range.from - offset);
+  data = data.first(std::min(data.size(), guard_->bytes.size()));
+  if (std::ranges::all_of(data, [](uint8_t byte) { return byte == 0; }))
+    std::copy_n(guard_->bytes.begin(), data.size(), data.begin());
+}
+
 std::vector<KernelFiles::PageWait> KernelState::pageWaits() const {
   std::vector<KernelFiles::PageWait> out;
   for (const PageRequest* r : pageRequests_)

@@ -50,8 +50,8 @@ class KernelState {
   // Call when the file has grown and the kernel may not know the new size. The call is unnecessary
   // if a local write(2) made the file grow and the kernel has computed the new size itself.
   void grewUnseen() { ++foreignGrowth_; }
-  [[nodiscard]] KernelFiles::SizeDoubt sizeDoubt(uint64_t size) const {
-    return {writable_ && sizeRaised_ != foreignGrowth_ ? foreignGrowth_ : 0, size};
+  [[nodiscard]] KernelFiles::SizeDoubt sizeDoubt(uint64_t size, bool mapped) const {
+    return {writable_ && sizeRaised_ != foreignGrowth_ ? foreignGrowth_ : 0, size, mapped};
   }
   void sizeRaised(const KernelFiles::SizeDoubt& doubt) { sizeRaised_ = doubt.growth; }
 
@@ -85,6 +85,13 @@ class KernelState {
     return losses_ != before || losses_ != lossesDropped_;
   }
 
+  // ---- Appends into a mapped page: see KernelFiles::guardedAppend ----
+  void guardAppend(uint64_t offset, Bytes data);
+  [[nodiscard]] std::optional<KernelFiles::Append> guardedAppend() const;
+  // Puts the guarded bytes into `data`, if it has only zeros in their place.
+  void mendWriteBack(uint64_t offset, MutBytes data) const;
+  void endGuard() { guard_.reset(); }
+
   // ---- Requests that keep pages locked: see KernelFiles and page_request.h ----
   [[nodiscard]] std::vector<KernelFiles::PageWait> pageWaits() const;
   [[nodiscard]] bool writeWaits() const;
@@ -110,6 +117,11 @@ class KernelState {
   uint64_t losses_ = 0;         // counts losePages()
   uint64_t lossesDropped_ = 0;  // losses_ at the start of the last drop that removed all pages
   std::optional<uint64_t> cachedEnd_;
+  struct Guard {
+    KernelFiles::Append range;
+    std::vector<uint8_t> bytes;  // those in the first page of the range
+  };
+  std::unique_ptr<Guard> guard_;
 
   std::list<PageRequest*> pageRequests_;
   Pulse admitted_;  // fires when a PageRequest stops waiting for its lease

@@ -32,7 +32,7 @@ Duration MountKernel::mayCacheName(InodeId dir, const std::string& name, InodeId
 
 KernelFiles::SizeDoubt MountKernel::sizeDoubt(InodeId ino) const {
   auto file = table_.find(ino);
-  return file ? file->kernel().sizeDoubt(file->size()) : SizeDoubt{};
+  return file ? file->kernel().sizeDoubt(file->size(), file->mapped()) : SizeDoubt{};
 }
 
 void MountKernel::sizeRaised(InodeId ino, SizeDoubt doubt) {
@@ -42,6 +42,15 @@ void MountKernel::sizeRaised(InodeId ino, SizeDoubt doubt) {
 std::optional<uint64_t> MountKernel::takeCachedEnd(InodeId ino) {
   auto file = table_.find(ino);
   return file ? file->kernel().takeCachedEnd() : std::nullopt;
+}
+
+std::optional<KernelFiles::Append> MountKernel::guardedAppend(InodeId ino) const {
+  auto file = table_.find(ino);
+  return file ? file->kernel().guardedAppend() : std::nullopt;
+}
+
+void MountKernel::endGuard(InodeId ino) {
+  if (auto file = table_.find(ino)) file->kernel().endGuard();
 }
 
 bool MountKernel::copyLosesStores(InodeId ino, uint64_t from, uint64_t to) const {

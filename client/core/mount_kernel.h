@@ -29,6 +29,8 @@ class MountKernel final : public KernelCache, private KernelFiles {
   SizeDoubt sizeDoubt(InodeId ino) const override;
   void sizeRaised(InodeId ino, SizeDoubt doubt) override;
   std::optional<uint64_t> takeCachedEnd(InodeId ino) override;
+  std::optional<Append> guardedAppend(InodeId ino) const override;
+  void endGuard(InodeId ino) override;
   bool copyLosesStores(InodeId ino, uint64_t from, uint64_t to) const override;
   std::vector<PageWait> pageWaits(InodeId ino) const override;
   Task<void> writesAdmitted(InodeId ino) override;

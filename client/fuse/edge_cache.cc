@@ -3,6 +3,7 @@
 #include <linux/fuse.h>
 #include <sys/mman.h>
 #include <sys/uio.h>
+#include <unistd.h>
 
 #include <cerrno>
 
@@ -117,16 +118,45 @@ Task<std::optional<uint64_t>> FuseEdge::dropCachedEnd(InodeId ino, std::optional
   co_return end;
 }
 
+Task<void> FuseEdge::settleAppend(InodeId ino) {
+  const auto append = files_.guardedAppend(ino);
+  if (!append) co_return;
+  co_await raiseSize(ino, append->to);
+  const uint64_t page = roundDown(append->from, kBlockSize);
+  if (mounted_) co_await drops_.drop(ino, {page, page + kBlockSize});
+  files_.endGuard(ino);
+}
+
+// raiseSize() cannot complete if this read has locked the last page. But once its thread sleeps,
+// the size is raised. The wait is bounded, because all pool threads may be waiting for that page.
+Task<void> FuseEdge::settleFill(InodeId ino) {
+  constexpr Duration kPoll = 50us, kPatience = 1s;
+  const auto doubt = files_.sizeDoubt(ino);
+  if (!doubt.mapped || doubt.growth == 0 || doubt.size == 0) co_return;
+  const auto thread = std::make_shared<std::atomic<uint32_t>>(0);
+  start(raiseSize(ino, doubt.size, thread));
+  for (const TimePoint deadline = reactor.now() + kPatience; reactor.now() < deadline;) {
+    if (co_await gone_.waitFor(kPoll)) co_return;
+    const auto state = *thread != 0 ? threadState(*thread) : std::nullopt;
+    const bool ended = thread.use_count() == 1;
+    if (!ended && (!state || state->state == 'R')) continue;
+    files_.sizeRaised(ino, doubt);
+    co_return;
+  }
+}
+
 // Asks the kernel to store the file's last byte from an unreadable address. The kernel raises the
 // size before it reads the byte. In between it waits for the page, which a request may have locked.
-Task<void> FuseEdge::raiseSize(InodeId ino, uint64_t size) {
+Task<void> FuseEdge::raiseSize(InodeId ino, uint64_t size,
+                               std::shared_ptr<std::atomic<uint32_t>> thread) {
   if (!mounted_) co_return;
-  co_await notifyOnPool([session = session_, ino, size] {
+  co_await notifyOnPool([session = session_, ino, size, thread] {
     struct {
       fuse_out_header header;
       fuse_notify_store_out store;
     } told{{sizeof told + 1, FUSE_NOTIFY_STORE, 0}, {ino.value, size - 1, 1, 0}};
     const iovec parts[] = {{&told, sizeof told}, {unreadable(), 1}};
+    if (thread) *thread = static_cast<uint32_t>(::gettid());
     (void)::writev(fuse_session_fd(session), parts, std::size(parts));  // EFAULT is expected
   });
 }

@@ -210,14 +210,16 @@ def appended(a, b, dice):
 
 
 @contextlib.contextmanager
-def storing(fd):
+def storing(fd, write_back=False):
     """Another process counts in byte 16 of the file, through a mapping. None of its stores may be lost."""
     with mmap.mmap(fd, 24) as page, mmap.mmap(-1, 16) as told:  # told: whether to stop; whether a store was lost
         if (counter := os.fork()) == 0:
-            count = 0
+            count, libc = 0, ctypes.CDLL(None)
             while not told[0]:
                 told[1] |= page[16] != count
                 page[16] = count = (count + 1) % 256
+                if write_back:
+                    libc.sync_file_range(fd, 0, 0, 2)  # SYNC_FILE_RANGE_WRITE
             os._exit(0)
         try:
             yield
@@ -243,20 +245,18 @@ def beside_stores(a, b, _dice):
 
 
 def appends_beside_stores(a, b, _dice):
-    """Appends to a page are kept while a mapping stores into it and nothing forces a write-back."""
-    lost = 0
-    for name in ("one", "two", "three"):
+    """Appends of either mount to a page are kept while a mapping stores into it and writes it back."""
+    for name, appender, count, write_back in (("idle", a, 500, False), ("own", a, 500, True), ("other", b, 100, True)):
         write(f"{a}/{name}", bytes(24))
-        log, mapped_fd = os.open(f"{a}/{name}", os.O_WRONLY | os.O_APPEND), os.open(f"{a}/{name}", os.O_RDWR)
-        with storing(mapped_fd):
-            for i in range(500):  # they fill the first page
+        log, mapped_fd = os.open(f"{appender}/{name}", os.O_WRONLY | os.O_APPEND), os.open(f"{a}/{name}", os.O_RDWR)
+        with storing(mapped_fd, write_back):
+            for i in range(count):  # all lie in the first page
                 os.write(log, b"appended")
                 os.pread(mapped_fd, 8, 24 + 8 * i)
         os.close(log)
         os.close(mapped_fd)
-        lost += 500 - read(f"{b}/{name}").count(b"appended")
-    # A sync(2) of any other program forces a write-back, and so may zero one append.
-    check(lost <= 1, f"{lost} appends were zeroed")
+        lost = count - read(f"{b}/{name}").count(b"appended")
+        check(lost == 0, f"{name}: {lost} appends were zeroed")
 
 
 def stores_after_cut(a, b, _dice):
