@@ -337,6 +337,7 @@ class File : public std::enable_shared_from_this<File> {
   static Task<Result<void>> zeroPart(std::shared_ptr<File> self, uint64_t from, uint64_t to,
                                      SessionId session);
   Task<Result<Filesystem::DataRanges>> rangesHeld(uint64_t from, uint64_t to, SessionId session);
+  Task<Result<void>> checkMayFit(uint64_t length);
   Task<Result<void>> reserve(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> unreserve(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> unreserveEmpty(SessionId session);

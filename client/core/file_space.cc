@@ -83,6 +83,20 @@ Task<Result<void>> File::extendTo(uint64_t size, SessionId session, Caller calle
 
 constexpr uint64_t kReserveStep = 16 * kChunkSize;
 
+// A reservation that cannot fit would fill the pool, and so empty the trash, before it failed. Like
+// a write into a full pool, this waits a few seconds for the space of files that were just deleted.
+Task<Result<void>> File::checkMayFit(uint64_t length) {
+  const uint64_t mayHave = (uint64_t{state_.server().chunkCount} + 1) * kChunkSize;
+  if (length <= mayHave) co_return Result<void>{};
+  const TimePoint deadline = core_.env.reactor.now() + 5s;
+  do {
+    auto room = co_await core_.mds.statfs({});
+    CO_TRY(room);
+    if (room->roomIfPurged == 0 || length - mayHave <= room->roomIfPurged) co_return Result<void>{};
+  } while (core_.env.reactor.now() < deadline && !co_await core_.stop.waitFor(250ms));
+  co_return fail(Errc::kNoSpace, "the pool has too little room, even without the trash");
+}
+
 Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offset, uint64_t length,
                                    bool clearSuid) {
   const bool keepSize = (mode & FALLOC_FL_KEEP_SIZE) != 0;
@@ -95,6 +109,7 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
   if (length > kMaxFileSize || offset > kMaxFileSize - length)
     co_return fail(Errc::kTooBig, "a file holds at most 2^50 bytes");
   const uint64_t end = offset + length;
+  if (what != FALLOC_FL_PUNCH_HOLE) CO_TRY(co_await checkMayFit(length));
 
   // Reserving terabytes takes minutes, so other requests get the lease and gate_ between steps.
   SessionId session;

@@ -269,7 +269,7 @@ class FuseEdge {
   Task<void> answered(uint64_t unique, OpMetrics& metrics, Task<Result<void>> task);
   Task<void> forget(InodeId ino, KernelCache::Cached what);
   // On completion, the kernel's cached size is at least `size`.
-  // `thread`, if given, receives the id of the pool thread just before that thread calls the kernel.
+  // `thread`, if given, receives the id of the pool thread just before it calls the kernel.
   Task<void> raiseSize(InodeId ino, uint64_t size,
                        std::shared_ptr<std::atomic<uint32_t>> thread = {});
   // Invalidates the kernel's cached attributes. Returns false if the kernel does not have the

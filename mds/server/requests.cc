@@ -382,6 +382,7 @@ Result<OutMessage> Server::statfs(InodeId of) {
   reply.setInodes(state_.counts().inodes);
   // Inodes are not preallocated. Free space limits them, at one block each.
   reply.setInodesFree(space.bytesFree / kBlockSize);
+  reply.setRoomIfPurged(trash_.roomIfPurged(map));
   quotas_.limit(of, reply);
   return out;
 }

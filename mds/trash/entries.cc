@@ -6,10 +6,6 @@
 namespace cairn::mds::ops {
 namespace {
 
-uint64_t trashedBytes(const Inode& inode) {
-  return inode.blocks.value_or(inode.denseBlocks()) * kBlockSize;
-}
-
 bool lingers(const TrashEntry& entry, const Inode& inode) {
   return !entry.bin && inode.trashEntries != 0;
 }
@@ -40,7 +36,7 @@ Result<void> trashName(OpContext& ctx, Inode& dir, std::string_view name, Inode&
   const TrashEntry entry{.ref = {dir.ino, ctx.counters().applied.value + 1},
                          .ino = victim.ino,
                          .bin = *bin,
-                         .bytes = trashedBytes(victim),
+
                          .timeNs = ctx.timeNs(),
                          .session = ctx.session(),
                          .pid = caller.getPid(),
@@ -59,15 +55,21 @@ Result<void> retire(OpContext& ctx, Inode& inode) {
   inode.quota = {};
   ctx.store(inode);
   TRY(dropPolicy(ctx, inode.ino));
-  // A holder may have changed the file's size since the removal.
+  // Only from here on does the file take space because of the trash, so its bin counts it now.
   auto entry = ctx.state().trash.entry(inode.lastTrashed);
   if (!entry && entry.error().code == Errc::kNotFound) return {};  // only older entries are left
   TRY(entry);
-  if (const uint64_t bytes = trashedBytes(inode); bytes != entry->bytes) {
-    ctx.changeBin(entry->bin).bytes += bytes - entry->bytes;
-    entry->bytes = bytes;
-    ctx.state().trash.put(*entry);
-  }
+  const uint64_t bytes = inode.blocks.value_or(inode.denseBlocks()) * kBlockSize;
+  if (bytes == entry->bytes) return {};
+  leaveBin(ctx, *entry);
+  entry->bytes = bytes;
+  // A file above the limit cannot stay, and must not push out the others first. With older
+  // names in the trash it waits its turn, because those would keep it uncounted.
+  if (const uint64_t limit = ctx.changeBin(entry->bin).maxBytes;
+      limit != 0 && bytes > limit && inode.trashNames == 1)
+    entry->bin = {};
+  enterBin(ctx, *entry);
+  ctx.state().trash.put(*entry);
   return {};
 }
 

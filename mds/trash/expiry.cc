@@ -18,6 +18,16 @@ bool TrashExpiry::mayFree() const {
   return bytes != 0 && (!search_.exhausted || bytes != search_.trashBytes);
 }
 
+// A file can overflow into a second pool (mds/tiering), so the two pools with most room count.
+uint64_t TrashExpiry::roomIfPurged(const ClusterMap& map) const {
+  const uint64_t kept = total(&TrashBin::bytes);
+  if (kept == 0) return 0;
+  std::vector<uint64_t> free{0, 0};
+  for (const auto& [id, pool] : map.pools) free.push_back(capacity(map, pool).bytesFree);
+  std::ranges::sort(free, std::greater());
+  return kept + free[0] + free[1];
+}
+
 Result<void> TrashExpiry::addExpired(const TrashBin& bin, std::vector<TrashRef>& batch) {
   const int64_t cutoffNs = env_.reactor.wallNow() - Duration(bin.keepSec * 1s).count();
   uint64_t excess = bin.maxBytes != 0 && bin.bytes > bin.maxBytes ? bin.bytes - bin.maxBytes : 0;
@@ -64,7 +74,11 @@ Result<bool> TrashExpiry::freesRoom(InodeId file) {
   constexpr size_t kSampled = 64;
   auto inode = state_.inode(file);
   TRY(inode);
-  if (inode->chunkCount == 0) return false;
+  if (inode->nlink != 0 || inode->chunkCount == 0) return false;
+  auto orphan = state_.orphans(InodeId(file.value - 1), 1);
+  TRY(orphan);
+  const bool mayGrow = !orphan->empty() && orphan->front().ino == file;
+  if (inode->size == 0 && inode->allocatedEnd == 0 && !mayGrow) return false;
   auto first = state_.chunks(file, 0, kSampled);
   TRY(first);
   auto isFull = [this](PoolId pool) { return std::ranges::count(search_.pools, pool) != 0; };
@@ -83,7 +97,7 @@ Result<void> TrashExpiry::addForRoom(std::vector<TrashRef>& batch) {
     return {};
   };
   for (const auto& [dir, bin] : state_.trash().bins())
-    if (bin.bytes != 0) TRY(fetch(dir));
+    if (bin.entries != 0) TRY(fetch(dir));
   search_.exhausted = next.empty();
   search_.trashBytes = total(&TrashBin::bytes);
   for (size_t n = 0; n < kMaxPurgedAtOnce && !next.empty() && search_.wantedBytes != 0; ++n) {

@@ -18,6 +18,8 @@ class TrashExpiry {
   Task<void> run(Event& stopped);
   // True if a write into a full pool should wait, because the trash may hold space to free.
   [[nodiscard]] bool mayFree() const;
+  // See StatfsReply.roomIfPurged in mds.capnp.
+  [[nodiscard]] uint64_t roomIfPurged(const ClusterMap& map) const;
   // The sum of one field over all bins.
   [[nodiscard]] uint64_t total(uint64_t TrashBin::* field) const;
 

@@ -64,7 +64,8 @@ def a_tree_comes_back() -> None:
     sh("rm -r src", cwd=t)
     trash("restore", f"{t}/src/link")
     check(os.listdir(f"{t}/src") == ["link"], "one file comes back with its directory")
-    trash("restore", t)
+    check("several processes" in trash("restore", t, code=1), "the user chooses among removals")
+    trash("restore", t, "--id", str(listed(t)[-1]["id"]))
     same(before, contents(t), "the rest of the last removal")
     trash("restore", t, "--since", "1h")
     check(os.path.exists(f"{t}/lock") and not listed(t), "--since restores all removals")
@@ -120,17 +121,23 @@ def old_files_make_room() -> None:
     t = kept("small", "--keep", "1d", "--size", "2MiB")
     sh("for f in a b c; do head -c 1M /dev/urandom > $f && rm $f; done", cwd=t)
     eventually(lambda: names(t) == ["b", "c"], "the oldest file leaves a trash that is too large")
+    sh("head -c 3M /dev/urandom > big && cp big ../big && ln ../big link && rm link big", cwd=t)
+    eventually(lambda: "big" not in names(t), "a file above the limit is purged")
+    sh("fallocate -l 100G huge 2>&1 | grep 'No space'", cwd=c.mount)
+    check(names(t)[:2] == ["b", "c"], "hopeless requests for space push out nothing")
     trash("set", t, "--keep", "1s")
     os.rmdir(t)
     eventually(lambda: all(b["dir"] for b in json.loads(c.admin("trash", "status", "--json"))), "the trash expires")
 
     t = kept("full")
+    sh("touch empty && echo a > live && ln live link && rm empty link", cwd=t)
     piece = os.urandom(4 * MIB)
     files = shutil.disk_usage(t).total // len(piece) + 3
     for i in range(files):
         write(f"{t}/{i}", piece)
         os.unlink(f"{t}/{i}")
     check("0" not in names(t) and len(names(t)) > files // 3, f"a full pool takes the oldest files: {names(t)}")
+    check(names(t)[:2] == ["empty", "link"], "entries that free nothing stay")
     trash("restore", f"{t}/{files - 1}")
     with open(f"{other}/full/{files - 1}", "rb") as f:
         check(f.read() == piece, "the newest file")

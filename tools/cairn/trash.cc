@@ -175,9 +175,8 @@ void addFileCommands(CLI::App& group, const std::shared_ptr<Arguments>& a, int& 
   list->add_option("PATH", a->path, "Path on a mount (default: the working directory)");
   list->add_flag("--all", s.all, "List the contents of removed directories too");
   list->add_flag("--json", s.json, "Print JSON");
-  auto* restore =
-      add("restore", "Bring back a file or tree, or undo the last removal below a directory",
-          restoreFiles);
+  auto* restore = add("restore", "Bring back a file or tree, or undo a removal below a directory",
+                      restoreFiles);
   addParsed(*restore, "--as", "NAME", s.newName, parseName, "Give it another name");
   auto* purge = add("purge", "Delete for good what was removed at or below a path", purgeFiles);
   addParsed(*purge, "--before", "TIME", s.beforeNs, parseTime,
@@ -189,7 +188,7 @@ void addFileCommands(CLI::App& group, const std::shared_ptr<Arguments>& a, int& 
     command->add_option("PATH", a->paths, "Path on a mount")->required();
     command
         ->add_option_function<uint64_t>(
-            "--id", [&s](uint64_t id) { s.id = id; }, "The version with this ID in cairn trash ls")
+            "--id", [&s](uint64_t id) { s.id = id; }, "The entry with this ID in cairn trash ls")
         ->type_name("ID");
   }
 }

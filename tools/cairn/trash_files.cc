@@ -40,8 +40,14 @@ bool pathExists(const std::string& path) {
 
 std::unexpected<Error> nothingFound() {
   return fail(Errc::kNotFound,
-              "nothing in the trash matches; see: cairn trash ls. Removed files are kept only "
-              "where an administrator has run: cairn trash set");
+              "nothing in the trash matches; try cairn trash ls on a directory further up. cairn "
+              "trash status shows where removed files are kept");
+}
+
+Amount amountOf(const Entry& e, Amount sum = {}) {
+  sum.add(e);
+  for (const Entry& child : e.inside) sum = amountOf(child, sum);
+  return sum;
 }
 
 // The entries that are restored together with the directory. Of each name, only the newest counts.
@@ -138,22 +144,45 @@ Result<std::vector<Removed>> chooseVersion(const std::string& path, const Select
       " is in the way; restore the removed one beside it with: cairn trash restore " +
       quotedName(place) + " --id " + std::to_string(first.id) + " --as NAME";
   if (r.parents.empty() && first.isDirectory())
-    advice += ". For files that were removed from the newer one, add /. to the path";
+    advice.insert(0,
+                  "to bring files back into this directory, add /. to the path. The trash also has "
+                  "an older directory of this name, but ");
   return fail(Errc::kExists, advice);
 }
 
-// The entries to restore below an existing directory, the newest first.
+// Prints the latest removals, each with its newest path. `found` has the newest first.
+void printRemovals(const std::vector<Removed>& found) {
+  constexpr size_t kShown = 10;
+  std::map<uint64_t, Line> lines;
+  std::map<decltype(Entry::process), Line*> byProcess;
+  for (const Removed& r : found) {
+    Line*& line = byProcess[r.top.process];
+    if (line == nullptr && lines.size() < kShown)
+      line = &(lines[r.top.id] = {r.path(), &r.top, {}});
+    if (line != nullptr) line->amount = amountOf(r.top, line->amount);
+  }
+  printLines(lines);
+}
+
+// The entries to restore below an existing directory, the newest first. The user must choose among
+// several removals, because the latest is often that of a lock file.
 Result<std::vector<Removed>> chooseBelow(const std::string& path, const Selection& s) {
   auto found = removedBelow(path);
   TRY(found);
   std::ranges::reverse(*found);
-  const auto last =
-      std::ranges::find_if(*found, [](const auto& r) { return !pathExists(r.path()); });
-  if (last == found->end()) return std::vector<Removed>();
-  std::erase_if(*found, [&s, process = last->top.process](const Removed& r) {
-    return s.sinceNs ? !inTime(r.top, s) : r.top.process != process;
-  });
-  return found;
+  std::erase_if(*found, [&](const Removed& r) { return !inTime(r.top, s); });
+  const auto named =
+      std::ranges::find_if(*found, [&](const auto& r) { return !s.id || r.top.id == *s.id; });
+  if (named == found->end()) return std::vector<Removed>();
+  auto byAnother = [process = named->top.process](const Removed& r) {
+    return r.top.process != process;
+  };
+  if (s.id) std::erase_if(*found, byAnother);
+  if (s.sinceNs || std::ranges::none_of(*found, byAnother)) return found;
+  printRemovals(*found);
+  return fail(Errc::kInvalid,
+              "several processes have removed files here; the latest are listed above. Add --id ID "
+              "to undo the removals of one, or --since TIME for all");
 }
 
 class Restorer {
@@ -180,9 +209,10 @@ class Restorer {
     auto note = [](uint64_t n, const char* why) {
       if (n != 0) std::cout << "Still in the trash: " << entriesText(n) << why << ".\n";
     };
-    note(earlier_, " of earlier removals; see cairn trash ls, and restore --since");
-    note(taken_, " with a name that is in use");
+    note(earlier_, " of earlier removals; see: cairn trash ls");
+    note(taken_, " with a name that is in use; see: cairn trash restore --as");
     note(hidden_, " of other users");
+    if (done_.entries + failed_ == 0) return fail(Errc::kExists, "nothing was restored");
     if (failed_ == 0) return {};
     return fail(Errc::kIo, entriesText(failed_) + " could not be restored; the first: " + failure_);
   }
@@ -193,7 +223,7 @@ class Restorer {
     path += "/" + name;
     const auto restored = dir.restore(e.id, name);
     if (!restored && restored.error().code == Errc::kExists && !s_.newName) {
-      ++taken_;
+      taken_ += amountOf(e).entries;
       return;
     }
     if (!succeeded(restored, path)) return;
@@ -201,7 +231,8 @@ class Restorer {
     if (done_.entries % 10000 == 0) std::cerr << "cairn: " << done_.entries << " entries so far\n";
     const auto together = companions(e, s_);
     hidden_ += e.hidden;
-    earlier_ += e.inside.size() - together.size();
+    for (const Entry& child : e.inside)
+      if (!together.contains(&child)) earlier_ += amountOf(child).entries;
     if (together.empty()) return;
     const auto inner = dir.enter(name);
     if (!succeeded(inner, path)) return;
@@ -232,6 +263,7 @@ struct Purger {
     std::vector<uint64_t> ids;
     for (const Entry& e : parent.inside) {
       const bool matches = chosen || e.id == s.id;
+      const uint64_t foreignBefore = foreign;
       TRY(purgeInside(via, e, matches));
       if (!matches || !inTime(e, s)) continue;
       foreign += e.hidden;
@@ -240,7 +272,7 @@ struct Purger {
         continue;
       }
       ids.push_back(e.id);
-      done.add(e);
+      if (foreign == foreignBefore) done.add(e);  // otherwise the directory stays for its files
     }
     return via.purge(parent, ids);
   }
@@ -260,7 +292,7 @@ Result<void> listFiles(const std::string& path, const Selection& s) {
 
 Result<void> restoreFiles(const std::string& path, const Selection& s) {
   auto chosen = chooseVersion(path, s);
-  if (chosen && chosen->empty() && !s.id && !s.newName) chosen = chooseBelow(path, s);
+  if (chosen && chosen->empty() && !s.newName) chosen = chooseBelow(path, s);
   TRY(chosen);
   if (chosen->empty()) return nothingFound();
   Restorer restorer(s);

@@ -149,9 +149,9 @@ Result<void> Directory::purge(const Entry& parent, const std::vector<uint64_t>& 
 Result<void> Directory::restore(uint64_t id, const std::string& name) const {
   client::TrashRestore request{.id = id, .name = {}};
   TRY(copyName(name, request.name));
-  if (::fsetxattr(fd_, client::kRestoreFromTrash, &request, sizeof request, 0) != 0)
-    return lastError();
-  return {};
+  if (::fsetxattr(fd_, client::kRestoreFromTrash, &request, sizeof request, 0) == 0) return {};
+  return errno == ENOENT ? fail(Errc::kNotFound, "it was restored or purged meanwhile")
+                         : lastError();
 }
 
 // ---- Searches ----
