@@ -31,7 +31,6 @@ class KernelFiles {
   struct SizeDoubt {
     uint64_t growth = 0;  // a counter, not bytes; 0: the kernel's size is not in doubt
     uint64_t size = 0;
-    bool mapped = false;  // the file may have writable mappings
   };
   [[nodiscard]] virtual SizeDoubt sizeDoubt(InodeId ino) const = 0;
   // Call when the kernel's size has been raised to at least `doubt.size`.
@@ -51,6 +50,7 @@ class KernelFiles {
   //   3. Call endGuard().
   struct Append {
     uint64_t from = 0, to = 0;
+    bool operator==(const Append&) const = default;
   };
   [[nodiscard]] virtual std::optional<Append> guardedAppend(InodeId ino) const = 0;
   virtual void endGuard(InodeId ino) = 0;
@@ -82,6 +82,9 @@ class KernelFiles {
   virtual Task<void> writesAdmitted(InodeId ino) = 0;
   [[nodiscard]] virtual bool writeWaits(InodeId ino) const = 0;
   std::function<void(InodeId)> onWriteWait;
+  // Runs under the write lease, before a read fills pages of a mapped file. The hook raises the
+  // kernel's size if that is in doubt. Otherwise a write-back would zero another client's appends.
+  std::function<Task<void>(InodeId)> onMappedFill;
   // Called when a write or a truncating open has cleared set-id bits. The reply to that request has
   // no attributes, so the kernel would keep the old mode. The hook must invalidate the cached
   // attributes.

@@ -74,7 +74,8 @@ void KernelState::mendWriteBack(uint64_t offset, MutBytes data) const {
   if (!guard_ || guard_->range.from < offset || guard_->range.from >= offset + data.size()) return;
   data = data.subspan(guard_->range.from - offset);
   data = data.first(std::min(data.size(), guard_->bytes.size()));
-  if (std::ranges::all_of(data, [](uint8_t byte) { return byte == 0; }))
+  const auto differs = std::ranges::mismatch(data, guard_->bytes).in1;
+  if (std::all_of(differs, data.end(), [](uint8_t byte) { return byte == 0; }))
     std::copy_n(guard_->bytes.begin(), data.size(), data.begin());
 }
 

@@ -50,8 +50,8 @@ class KernelState {
   // Call when the file has grown and the kernel may not know the new size. The call is unnecessary
   // if a local write(2) made the file grow and the kernel has computed the new size itself.
   void grewUnseen() { ++foreignGrowth_; }
-  [[nodiscard]] KernelFiles::SizeDoubt sizeDoubt(uint64_t size, bool mapped) const {
-    return {writable_ && sizeRaised_ != foreignGrowth_ ? foreignGrowth_ : 0, size, mapped};
+  [[nodiscard]] KernelFiles::SizeDoubt sizeDoubt(uint64_t size) const {
+    return {writable_ && sizeRaised_ != foreignGrowth_ ? foreignGrowth_ : 0, size};
   }
   void sizeRaised(const KernelFiles::SizeDoubt& doubt) { sizeRaised_ = doubt.growth; }
 
@@ -88,7 +88,7 @@ class KernelState {
   // ---- Appends into a mapped page: see KernelFiles::guardedAppend ----
   void guardAppend(uint64_t offset, Bytes data);
   [[nodiscard]] std::optional<KernelFiles::Append> guardedAppend() const;
-  // Puts the guarded bytes into `data`, if it has only zeros in their place.
+  // Puts the guarded bytes into `data`, if they were zeroed there from some point on.
   void mendWriteBack(uint64_t offset, MutBytes data) const;
   void endGuard() { guard_.reset(); }
 

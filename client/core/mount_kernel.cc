@@ -32,7 +32,7 @@ Duration MountKernel::mayCacheName(InodeId dir, const std::string& name, InodeId
 
 KernelFiles::SizeDoubt MountKernel::sizeDoubt(InodeId ino) const {
   auto file = table_.find(ino);
-  return file ? file->kernel().sizeDoubt(file->size(), file->mapped()) : SizeDoubt{};
+  return file ? file->kernel().sizeDoubt(file->size()) : SizeDoubt{};
 }
 
 void MountKernel::sizeRaised(InodeId ino, SizeDoubt doubt) {

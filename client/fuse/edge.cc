@@ -183,6 +183,7 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f)
     startDrop(ino);
   };
   files_.onPageWait = [this](InodeId) { drops_.pageWait(); };
+  files_.onMappedFill = [this](InodeId ino) { return settleFill(ino); };
   files_.onWriteWait = [this](InodeId ino) { (void)forgetAttr(ino); };  // the kernel has it open
   files_.onModeChanged = [this](InodeId ino) { (void)forgetAttr(ino); };
   files_.onLateWrite = [this](InodeId ino, KernelFiles::PageWait pages) {
@@ -207,6 +208,7 @@ FuseEdge::~FuseEdge() {
   files_.onDataChanged = {};
   files_.onPageWait = {};
   files_.onWriteWait = {};
+  files_.onMappedFill = {};
   files_.onModeChanged = {};
   files_.onLateWrite = {};
   files_.onHearCloses = {};

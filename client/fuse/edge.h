@@ -211,9 +211,6 @@ class FuseEdge {
   // Drops the pages that KernelFiles::takeCachedEnd() names, and returns that offset. A drop skips
   // locked pages. To repeat an earlier drop as well, pass its result as `again`.
   Task<std::optional<uint64_t>> dropCachedEnd(InodeId ino, std::optional<uint64_t> again = {});
-  // Call before replying to a read that fills pages. If the file is mapped and another client has
-  // extended it, raises the kernel's size. Otherwise a write-back would zero the new bytes.
-  Task<void> settleFill(InodeId ino);
   // Call before replying to an append; see KernelFiles::guardedAppend.
   Task<void> settleAppend(InodeId ino);
   // Adds one to the kernel's lookup count of the inode.
@@ -272,6 +269,9 @@ class FuseEdge {
   // `thread`, if given, receives the id of the pool thread just before it calls the kernel.
   Task<void> raiseSize(InodeId ino, uint64_t size,
                        std::shared_ptr<std::atomic<uint32_t>> thread = {});
+  Task<void> endDoubt(InodeId ino, KernelFiles::SizeDoubt doubt,
+                      std::shared_ptr<std::atomic<uint32_t>> thread = {});
+  Task<void> settleFill(InodeId ino);  // see KernelFiles::onMappedFill
   // Invalidates the kernel's cached attributes. Returns false if the kernel does not have the
   // inode.
   [[nodiscard]] bool forgetAttr(InodeId ino);

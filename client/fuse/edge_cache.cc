@@ -96,8 +96,7 @@ Task<Result<Attr>> FuseEdge::settledAttr(InodeId ino, bool toRead) {
     } else if (files_.writeWaits(ino)) {
       co_await files_.writesAdmitted(ino);
     } else if (const auto doubt = files_.sizeDoubt(ino); doubt.growth != 0 && doubt.size != 0) {
-      co_await raiseSize(ino, doubt.size);
-      files_.sizeRaised(ino, doubt);
+      co_await endDoubt(ino, doubt);
     } else {
       co_return attr;
     }
@@ -124,7 +123,18 @@ Task<void> FuseEdge::settleAppend(InodeId ino) {
   co_await raiseSize(ino, append->to);
   const uint64_t page = roundDown(append->from, kBlockSize);
   if (mounted_) co_await drops_.drop(ino, {page, page + kBlockSize});
-  files_.endGuard(ino);
+  if (files_.writeWaits(ino)) {  // the drop has skipped the pages of those writes
+    co_await files_.writesAdmitted(ino);
+    if (mounted_) co_await drops_.drop(ino, {page, page + kBlockSize});
+  }
+  // If the appending process was killed, the next append may have begun.
+  if (files_.guardedAppend(ino) == append) files_.endGuard(ino);
+}
+
+Task<void> FuseEdge::endDoubt(InodeId ino, KernelFiles::SizeDoubt doubt,
+                              std::shared_ptr<std::atomic<uint32_t>> thread) {
+  co_await raiseSize(ino, doubt.size, std::move(thread));
+  files_.sizeRaised(ino, doubt);
 }
 
 // raiseSize() cannot complete if this read has locked the last page. But once its thread sleeps,
@@ -132,16 +142,14 @@ Task<void> FuseEdge::settleAppend(InodeId ino) {
 Task<void> FuseEdge::settleFill(InodeId ino) {
   constexpr Duration kPoll = 50us, kPatience = 1s;
   const auto doubt = files_.sizeDoubt(ino);
-  if (!doubt.mapped || doubt.growth == 0 || doubt.size == 0) co_return;
+  if (doubt.growth == 0 || doubt.size == 0) co_return;
   const auto thread = std::make_shared<std::atomic<uint32_t>>(0);
-  start(raiseSize(ino, doubt.size, thread));
+  start(endDoubt(ino, doubt, thread));
   for (const TimePoint deadline = reactor.now() + kPatience; reactor.now() < deadline;) {
     if (co_await gone_.waitFor(kPoll)) co_return;
     const auto state = *thread != 0 ? threadState(*thread) : std::nullopt;
     const bool ended = thread.use_count() == 1;
-    if (!ended && (!state || state->state == 'R')) continue;
-    files_.sizeRaised(ino, doubt);
-    co_return;
+    if (ended || (state && state->state != 'R')) co_return;
   }
 }
 

@@ -29,12 +29,9 @@ Task<Result<void>> replyOpen(FuseEdge& edge, fuse_req_t request, fuse_file_info 
   co_return Result<void>{};
 }
 
-// `filled`: the file whose pages this read fills; 0 for a direct read.
-Task<Result<void>> replyRead(fuse_req_t request, InodeId filled,
-                             Task<Result<std::vector<Buffer>>> task) {
+Task<Result<void>> replyRead(fuse_req_t request, Task<Result<std::vector<Buffer>>> task) {
   auto parts = co_await std::move(task);
   CO_TRY(parts);
-  if (filled) co_await FuseEdge::of(request).settleFill(filled);
   std::vector<iovec> iov;
   iov.reserve(parts->size());
   for (const auto& b : *parts)
@@ -117,13 +114,13 @@ void open(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
         replyOpen(e, r, *info, e.fs.open(InodeId(ino), info->flags, clearSuid, std::move(caller))));
 }
 
-void read(fuse_req_t r, fuse_ino_t ino, size_t size, off_t offset, fuse_file_info* info) {
+void read(fuse_req_t r, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "read",
-        replyRead(
-            r, InodeId(fillsPages(*info) ? ino : 0),
-            e.fs.read(handleOf(info), static_cast<uint64_t>(offset), static_cast<uint32_t>(size),
-                      {.intoPages = fillsPages(*info), .quiet = (info->flags & O_NOATIME) != 0})));
+  e.run(
+      r, "read",
+      replyRead(
+          r, e.fs.read(handleOf(info), static_cast<uint64_t>(offset), static_cast<uint32_t>(size),
+                       {.intoPages = fillsPages(*info), .quiet = (info->flags & O_NOATIME) != 0})));
 }
 
 void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t offset,
