@@ -84,15 +84,21 @@ Task<Result<void>> File::extendTo(uint64_t size, SessionId session, Caller calle
 constexpr uint64_t kReserveStep = 16 * kChunkSize;
 
 // A reservation that cannot fit would fill the pool, and so empty the trash, before it failed. Like
-// a write into a full pool, this waits a few seconds for the space of files that were just deleted.
+// a write into a full pool, this waits while the space of deleted files is coming back.
 Task<Result<void>> File::checkMayFit(uint64_t length) {
-  const uint64_t mayHave = (uint64_t{state_.server().chunkCount} + 1) * kChunkSize;
-  if (length <= mayHave) co_return Result<void>{};
-  const TimePoint deadline = core_.env.reactor.now() + 5s;
+  constexpr Duration kPatience = 5s;
+  if (length <= kChunkSize) co_return Result<void>{};
+  TimePoint deadline;
+  uint64_t most = 0;
   do {
     auto room = co_await core_.mds.statfs({});
     CO_TRY(room);
-    if (room->roomIfPurged == 0 || length - mayHave <= room->roomIfPurged) co_return Result<void>{};
+    if (room->roomIfPurged == 0 || length <= room->roomIfPurged) co_return Result<void>{};
+    CO_TRY(co_await enter(LeaseMode::kWrite));  // makes the count of chunks current
+    if (length <= room->roomIfPurged + state_.server().chunkCount * kChunkSize)
+      co_return Result<void>{};
+    if (room->roomIfPurged > most) deadline = core_.env.reactor.now() + kPatience;
+    most = std::max(most, room->roomIfPurged);
   } while (core_.env.reactor.now() < deadline && !co_await core_.stop.waitFor(250ms));
   co_return fail(Errc::kNoSpace, "the pool has too little room, even without the trash");
 }

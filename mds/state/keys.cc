@@ -164,6 +164,15 @@ std::string trashEntries(InodeId dir) {
 std::string trashEntries() {
   return Key(kTrash).sub('e').take();
 }
+std::string trashName(InodeId ino, uint64_t id) {
+  return Key(kTrash).sub('n').u64(ino.value).u64(id).take();
+}
+std::string trashNames(InodeId ino) {
+  return Key(kTrash).sub('n').u64(ino.value).take();
+}
+std::string trashNames() {
+  return Key(kTrash).sub('n').take();
+}
 std::string trashQueue(InodeId bin, uint64_t id) {
   return Key(kTrash).sub('q').u64(bin.value).u64(id).take();
 }

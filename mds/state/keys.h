@@ -67,6 +67,9 @@ std::string trashBins();  // prefix
 std::string trashEntry(InodeId dir, uint64_t id);
 std::string trashEntries(InodeId dir);  // prefix
 std::string trashEntries();             // prefix
+std::string trashName(InodeId ino, uint64_t id);
+std::string trashNames(InodeId ino);  // prefix
+std::string trashNames();             // prefix
 std::string trashQueue(InodeId bin, uint64_t id);
 std::string trashQueue(InodeId bin);  // prefix
 std::string trashQueue();             // prefix

@@ -113,7 +113,7 @@ std::string encodeInode(const Inode& i) {
   if (i.quota) out.varint(i.quota.value);
   if (i.allocatedEnd > i.size) out.varint(i.allocatedEnd);
   if (i.trashNames != 0)
-    out.varint(i.trashNames).varint(i.lastTrashed.dir.value).varint(i.lastTrashed.id);
+    out.varint(i.trashNames).varint(i.mainEntry.dir.value).varint(i.mainEntry.id);
   if (i.trashEntries != 0) out.varint(i.trashEntries);
   return out.take();
 }
@@ -169,7 +169,7 @@ Result<Inode> decodeInode(std::string_view key, std::string_view value) {
   if ((flags & kAllocatedPastEnd) != 0) i.allocatedEnd = in.varint();
   if ((flags & kHasTrashNames) != 0) {
     i.trashNames = in.varint();
-    i.lastTrashed = {InodeId(in.varint()), in.varint()};
+    i.mainEntry = {InodeId(in.varint()), in.varint()};
   }
   if ((flags & kHasTrashEntries) != 0) i.trashEntries = in.varint();
   if (!in.done()) return fail(damaged(key, version));

@@ -24,6 +24,34 @@ void leaveBin(OpContext& ctx, const TrashEntry& entry) {
   bin.bytes -= entry.bytes;
 }
 
+// Sets the size that the inode's main entry counts.
+Result<void> countInBin(OpContext& ctx, const Inode& inode, uint64_t bytes) {
+  auto entry = ctx.state().trash.entry(inode.mainEntry);
+  TRY(entry);
+  if (bytes == entry->bytes) return {};
+  leaveBin(ctx, *entry);
+  entry->bytes = bytes;
+  // A file above the limit cannot stay, and must not push out the others first.
+  if (const uint64_t limit = ctx.changeBin(entry->bin).maxBytes; limit != 0 && bytes > limit)
+    entry->bin = {};
+  enterBin(ctx, *entry);
+  ctx.state().trash.put(*entry);
+  return {};
+}
+
+// Call when `gone` has left the trash, but other entries of the inode stay. Afterwards the inode
+// has a main entry, and counts for no bin.
+Result<void> uncountRest(OpContext& ctx, const TrashEntry& gone, Inode& inode) {
+  if (gone.ref != inode.mainEntry) return countInBin(ctx, inode, 0);
+  auto others = ctx.state().trash.namesOf(inode.ino, 1);
+  TRY(others);
+  if (others->empty())
+    return fail(Errc::kCorrupt,
+                "the trash lacks an entry of inode " + std::to_string(inode.ino.value));
+  inode.mainEntry = others->front().ref;
+  return {};
+}
+
 }  // namespace
 
 Result<void> trashName(OpContext& ctx, Inode& dir, std::string_view name, Inode& victim) {
@@ -36,7 +64,6 @@ Result<void> trashName(OpContext& ctx, Inode& dir, std::string_view name, Inode&
   const TrashEntry entry{.ref = {dir.ino, ctx.counters().applied.value + 1},
                          .ino = victim.ino,
                          .bin = *bin,
-
                          .timeNs = ctx.timeNs(),
                          .session = ctx.session(),
                          .pid = caller.getPid(),
@@ -46,7 +73,7 @@ Result<void> trashName(OpContext& ctx, Inode& dir, std::string_view name, Inode&
   if (!lingers(entry, victim)) enterBin(ctx, entry);
   ++dir.trashEntries;
   ++victim.trashNames;
-  victim.lastTrashed = entry.ref;
+  victim.mainEntry = entry.ref;
   return {};
 }
 
@@ -55,22 +82,7 @@ Result<void> retire(OpContext& ctx, Inode& inode) {
   inode.quota = {};
   ctx.store(inode);
   TRY(dropPolicy(ctx, inode.ino));
-  // Only from here on does the file take space because of the trash, so its bin counts it now.
-  auto entry = ctx.state().trash.entry(inode.lastTrashed);
-  if (!entry && entry.error().code == Errc::kNotFound) return {};  // only older entries are left
-  TRY(entry);
-  const uint64_t bytes = inode.blocks.value_or(inode.denseBlocks()) * kBlockSize;
-  if (bytes == entry->bytes) return {};
-  leaveBin(ctx, *entry);
-  entry->bytes = bytes;
-  // A file above the limit cannot stay, and must not push out the others first. With older
-  // names in the trash it waits its turn, because those would keep it uncounted.
-  if (const uint64_t limit = ctx.changeBin(entry->bin).maxBytes;
-      limit != 0 && bytes > limit && inode.trashNames == 1)
-    entry->bin = {};
-  enterBin(ctx, *entry);
-  ctx.state().trash.put(*entry);
-  return {};
+  return countInBin(ctx, inode, trashedBytes(inode));
 }
 
 Result<Inode*> inodeOfTrash(OpContext& ctx, InodeId ino) {
@@ -87,12 +99,12 @@ Result<void> takeFromTrash(OpContext& ctx, const TrashEntry& entry, Inode& inode
   Inode& dir = **found;
   ctx.state().trash.erase(entry);
   if (!lingers(entry, inode)) leaveBin(ctx, entry);
-  --inode.trashNames;
+  if (--inode.trashNames != 0) TRY(uncountRest(ctx, entry, inode));
   --dir.trashEntries;
   ctx.store(inode);
   ctx.store(dir);
   if (dir.trashEntries != 0 || dir.trashNames == 0) return {};
-  auto above = ctx.state().trash.entry(dir.lastTrashed);
+  auto above = ctx.state().trash.entry(dir.mainEntry);
   TRY(above);
   if (!above->bin) enterBin(ctx, *above);  // the directory has stopped lingering
   return {};
@@ -107,7 +119,7 @@ Result<void> purgeFromTrash(OpContext& ctx, TrashEntry entry, Inode& inode) {
     return {};
   }
   TRY(takeFromTrash(ctx, entry, inode));
-  if (inode.nlink != 0 || inode.trashNames != 0 || ctx.orphan(inode.ino) != nullptr) return {};
+  if (inode.nlink != 0 || ctx.orphan(inode.ino) != nullptr) return {};
   return release(ctx, inode);
 }
 

@@ -14,7 +14,7 @@ Result<void> retire(OpContext& ctx, Inode& inode);
 
 // An inode that an entry refers to. Errors: kCorrupt if it has no record.
 Result<Inode*> inodeOfTrash(OpContext& ctx, InodeId ino);
-// Removes an entry of `inode`. The caller then links the inode, or frees it.
+// Removes an entry of `inode`. The caller then links the inode, or calls release().
 Result<void> takeFromTrash(OpContext& ctx, const TrashEntry& entry, Inode& inode);
 // Removes an entry of `inode`, and frees the inode unless something else keeps it. A directory
 // that has entries in the trash lingers instead.

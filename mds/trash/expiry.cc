@@ -70,19 +70,17 @@ void TrashExpiry::planRound() {
 }
 
 // Judges the file by its first few chunks.
-Result<bool> TrashExpiry::freesRoom(InodeId file) {
+Result<bool> TrashExpiry::freesRoom(const Inode& file) {
   constexpr size_t kSampled = 64;
-  auto inode = state_.inode(file);
-  TRY(inode);
-  if (inode->nlink != 0 || inode->chunkCount == 0) return false;
-  auto orphan = state_.orphans(InodeId(file.value - 1), 1);
+  if (file.nlink != 0 || file.chunkCount == 0) return false;
+  auto orphan = state_.orphans(InodeId(file.ino.value - 1), 1);
   TRY(orphan);
-  const bool mayGrow = !orphan->empty() && orphan->front().ino == file;
-  if (inode->size == 0 && inode->allocatedEnd == 0 && !mayGrow) return false;
-  auto first = state_.chunks(file, 0, kSampled);
+  const bool mayGrow = !orphan->empty() && orphan->front().ino == file.ino;
+  if (file.size == 0 && file.allocatedEnd == 0 && !mayGrow) return false;
+  auto first = state_.chunks(file.ino, 0, kSampled);
   TRY(first);
   auto isFull = [this](PoolId pool) { return std::ranges::count(search_.pools, pool) != 0; };
-  if (first->empty()) return isFull(inode->pool);
+  if (first->empty()) return isFull(file.pool);
   return std::ranges::any_of(*first, [&](const Chunk& c) { return !c.frozen && isFull(c.pool); });
 }
 
@@ -104,11 +102,18 @@ Result<void> TrashExpiry::addForRoom(std::vector<TrashRef>& batch) {
     const TrashEntry entry = std::move(next.extract(next.begin()).mapped());
     search_.after[entry.bin] = entry.ref.id;
     TRY(fetch(entry.bin));
-    auto frees = freesRoom(entry.ino);
+    auto file = state_.inode(entry.ino);
+    TRY(file);
+    auto frees = freesRoom(*file);
     TRY(frees);
     if (!*frees) continue;
-    batch.push_back(entry.ref);
-    search_.wantedBytes -= std::min(search_.wantedBytes, entry.bytes);
+    // Each of the file's names in the trash keeps its data.
+    auto names =
+        state_.trash().namesOf(entry.ino, std::min<size_t>(file->trashNames, kMaxPurgedAtOnce - n));
+    TRY(names);
+    for (const TrashEntry& name : *names) batch.push_back(name.ref);
+    n += std::max<size_t>(names->size(), 1) - 1;
+    search_.wantedBytes -= std::min(search_.wantedBytes, trashedBytes(*file));
     search_.lastPurge = env_.reactor.now();
     if (!std::exchange(search_.reported, true))
       env_.log.warning("a pool is nearly full: purging the oldest files of the trash early");

@@ -43,7 +43,7 @@ class TrashExpiry {
   Result<void> addExpired(const TrashBin& bin, std::vector<TrashRef>& batch);
   void planRound();
   Result<void> addForRoom(std::vector<TrashRef>& batch);
-  Result<bool> freesRoom(InodeId file);
+  Result<bool> freesRoom(const Inode& file);
   Task<Result<bool>> step();
 
   Env& env_;

@@ -41,6 +41,10 @@ bool TrashEntry::visibleTo(uint32_t user, const Inode& inode) const {
   return user != kUnknown && (user == 0 || user == inode.uid || user == uid);
 }
 
+uint64_t trashedBytes(const Inode& inode) {
+  return inode.blocks.value_or(inode.denseBlocks()) * kBlockSize;
+}
+
 // ---- Records ----
 
 void TrashTable::set(const TrashBin& b) {
@@ -74,6 +78,7 @@ void TrashTable::put(const TrashEntry& e) {
   out.u8(kRecordVersion).varint(e.ino.value).varint(e.bin.value).varint(e.bytes).delta(e.timeNs, 0);
   out.varint(e.session.value).varint(e.pid).varint(e.uid).bytes(e.name);
   state_.txn.put(keys::trashEntry(e.ref.dir, e.ref.id), out.take());
+  state_.txn.put(keys::trashName(e.ino, e.ref.id), encodeNumber(e.ref.dir.value));
 }
 
 Result<TrashEntry> decodeTrashEntry(std::string_view key, std::string_view value) {
@@ -94,6 +99,7 @@ Result<TrashEntry> decodeTrashEntry(std::string_view key, std::string_view value
 
 void TrashTable::erase(const TrashEntry& e) {
   state_.txn.del(keys::trashEntry(e.ref.dir, e.ref.id));
+  state_.txn.del(keys::trashName(e.ino, e.ref.id));
 }
 
 void TrashTable::enqueue(const TrashEntry& e) {
@@ -129,13 +135,21 @@ Result<std::vector<TrashEntry>> TrashTable::removedFrom(InodeId dir, uint64_t af
                    decodeTrashEntry);
 }
 
+// The entry that a record of a queue, or of an inode's names, points to.
+Result<TrashEntry> TrashTable::indexed(std::string_view key, std::string_view value) {
+  auto dir = decodeNumber(key, value);
+  TRY(dir);
+  return entry({InodeId(*dir), keys::be64(key, 10)});
+}
+
 Result<std::vector<TrashEntry>> TrashTable::queuedIn(InodeId bin, uint64_t after, size_t limit) {
   return scanTrash(state_.txn, keys::trashQueue(bin), keys::trashQueue(bin, after + 1), limit,
-                   [this](std::string_view key, std::string_view value) -> Result<TrashEntry> {
-                     auto dir = decodeNumber(key, value);
-                     TRY(dir);
-                     return entry({InodeId(*dir), keys::be64(key, 10)});
-                   });
+                   std::bind_front(&TrashTable::indexed, this));
+}
+
+Result<std::vector<TrashEntry>> TrashTable::namesOf(InodeId ino, size_t limit) {
+  const std::string prefix = keys::trashNames(ino);
+  return scanTrash(state_.txn, prefix, prefix, limit, std::bind_front(&TrashTable::indexed, this));
 }
 
 Result<InodeId> TrashTable::binFor(InodeId dir) {
@@ -158,7 +172,7 @@ Result<void> TrashTable::checkReach(InodeId via, InodeId dir, uint32_t user) {
     auto inode = state_.inode(dir);
     TRY(inode);
     if (!*inode || (*inode)->trashNames == 0 || depth == kMaxTrashDepth) return notInTrash();
-    auto own = entry((*inode)->lastTrashed);
+    auto own = entry((*inode)->mainEntry);
     TRY(own);
     if (!own->visibleTo(user, **inode)) return notInTrash();
     dir = own->ref.dir;

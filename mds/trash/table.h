@@ -56,6 +56,8 @@ class TrashTable {
   // These two return up to `limit` entries with an id above `after`, the oldest first.
   Result<std::vector<TrashEntry>> removedFrom(InodeId dir, uint64_t after, size_t limit);
   Result<std::vector<TrashEntry>> queuedIn(InodeId bin, uint64_t after, size_t limit);
+  // Up to `limit` of the entries that refer to the inode.
+  Result<std::vector<TrashEntry>> namesOf(InodeId ino, size_t limit);
   // The bin that keeps the names which are removed from `dir`; 0: they are not kept.
   Result<InodeId> binFor(InodeId dir);
   // Succeeds if `dir` is `via`, or if a path of removed directories leads from `via` down to `dir`.
@@ -71,9 +73,14 @@ class TrashTable {
   void set(const TrashBin& bin);
 
  private:
+  Result<TrashEntry> indexed(std::string_view key, std::string_view value);
+
   State& state_;
   std::map<InodeId, TrashBin> bins_;
 };
+
+// The size with which a retired inode counts for its bin.
+uint64_t trashedBytes(const Inode& inode);
 
 Result<TrashBin> decodeTrashBin(std::string_view key, std::string_view value);
 Result<TrashEntry> decodeTrashEntry(std::string_view key, std::string_view value);

@@ -24,30 +24,40 @@ Result<void> verifyTrash(State& state) {
 
   // Each entry is subtracted from the counts that include it, so all counts must end at 0.
   auto left = inodes;
-  std::map<std::string, std::string> queue, expected;
+  std::map<std::string, std::string> indexes, expected;
   TRY(eachRecord(state.txn, keys::trashEntries(),
                  [&](std::string_view key, std::string_view value) -> Result<void> {
                    auto e = decodeTrashEntry(key, value);
                    TRY(e);
                    --left[e->ino].trashNames;
                    --left[e->ref.dir].trashEntries;
-                   if (!e->bin && inodes[e->ino].trashEntries != 0) return {};
+                   const Inode& i = inodes[e->ino];
+                   const bool counts =
+                       e->ref == i.mainEntry && i.nlink == 0 && !state.orphans.contains(i.ino);
+                   if (e->bytes != (counts ? trashedBytes(i) : 0))
+                     return fault(e->ino, "has a wrong size in the trash");
+                   expected[keys::trashName(e->ino, e->ref.id)] = encodeNumber(e->ref.dir.value);
+                   if (!e->bin && i.trashEntries != 0) return {};
                    --bins[e->bin].entries;
                    bins[e->bin].bytes -= e->bytes;
                    expected[keys::trashQueue(e->bin, e->ref.id)] = encodeNumber(e->ref.dir.value);
                    return {};
                  }));
-  TRY(eachRecord(state.txn, keys::trashQueue(), [&](std::string_view key, std::string_view value) {
-    queue.emplace(key, value);
-    return Result<void>{};
-  }));
-  if (queue != expected) return fail(Errc::kCorrupt, "the trash's queues differ from its entries");
+  for (const std::string& prefix : {keys::trashNames(), keys::trashQueue()})
+    TRY(eachRecord(state.txn, prefix, [&](std::string_view key, std::string_view value) {
+      indexes.emplace(key, value);
+      return Result<void>{};
+    }));
+  if (indexes != expected)
+    return fail(Errc::kCorrupt, "the trash's indexes differ from its entries");
   for (const auto& [ino, i] : left)
     if (i.trashNames != 0 || i.trashEntries != 0)
       return fault(ino, "has a wrong count of entries in the trash");
   for (const auto& [dir, bin] : bins)
     if (bin.entries != 0 || bin.bytes != 0) return fault(dir, "has a trash bin with wrong totals");
   for (const auto& [ino, i] : inodes) {
+    if (i.trashNames != 0 && !stored.entry(i.mainEntry))
+      return fault(ino, "lacks its main entry in the trash");
     if (i.nlink == 0 && i.trashNames == 0)
       return fault(ino, "has entries in the trash that no path reaches");
     if (i.nlink == 0 && i.quota && !state.orphans.contains(ino))

@@ -165,6 +165,7 @@ void addFileCommands(CLI::App& group, const std::shared_ptr<Arguments>& a, int& 
       for (const std::string& path : a->paths) {
         auto done = action(path, a->selection);
         if (done) continue;
+        std::cout.flush();
         printError(Error(done.error().code, quotedName(path) + ": " + done.error().message));
         exitCode = 1;
       }

@@ -153,15 +153,16 @@ Result<std::vector<Removed>> chooseVersion(const std::string& path, const Select
 // Prints the latest removals, each with its newest path. `found` has the newest first.
 void printRemovals(const std::vector<Removed>& found) {
   constexpr size_t kShown = 10;
-  std::map<uint64_t, Line> lines;
+  std::map<uint64_t, Line> lines, nested;
   std::map<decltype(Entry::process), Line*> byProcess;
   for (const Removed& r : found) {
     Line*& line = byProcess[r.top.process];
     if (line == nullptr && lines.size() < kShown)
       line = &(lines[r.top.id] = {r.path(), &r.top, {}});
-    if (line != nullptr) line->amount = amountOf(r.top, line->amount);
+    if (line != nullptr) addLines(r.path(), r.top, line, {}, nested);
   }
   printLines(lines);
+  if (byProcess.size() > kShown) std::cout << "For earlier removals, see: cairn trash ls\n";
 }
 
 // The entries to restore below an existing directory, the newest first. The user must choose among
