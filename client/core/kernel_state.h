@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "client/core/kernel_cache.h"
+#include "common/base/buffer.h"
 #include "common/reactor/pulse.h"
 
 namespace cairn::client {
