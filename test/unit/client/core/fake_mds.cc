@@ -198,6 +198,8 @@ FakeMds::Answer FakeMds::answer(schema::MdsRequest::Reader r) {
       for (uint64_t ino : r.getRelease()) open.erase(ino);
       events_.push_back("mds release " + std::to_string(r.getRelease().size()));
       return {};
+    case schema::MdsRequest::STATFS:
+      return {Errc::kOk, [](auto reply) { reply.initStatfs(); }};
     case schema::MdsRequest::CHUNKS:
       return chunksIn(r.getChunks().getIno(), r.getChunks().getFirst(), r.getChunks().getCount());
     case schema::MdsRequest::MAP: {
