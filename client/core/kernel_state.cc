@@ -58,7 +58,7 @@ void KernelState::pagesDropped(uint64_t losses) {
   lossesDropped_ = std::max(lossesDropped_, losses);
 }
 
-// The later pages lie wholly past the kernel's size, so they cannot be mapped yet.
+// Keeps only the bytes in the file's old last page. The pages after it cannot be mapped yet.
 void KernelState::guardAppend(uint64_t offset, Bytes data) {
   const Bytes first = data.first(std::min(data.size(), roundUp(offset, kBlockSize) - offset));
   if (first.empty()) return;

@@ -8,6 +8,7 @@
 #include <cerrno>
 
 #include "client/fuse/edge.h"
+#include "common/logging/log.h"
 
 namespace cairn::client {
 
@@ -151,6 +152,8 @@ Task<void> FuseEdge::settleFill(InodeId ino) {
     const bool ended = thread.use_count() == 1;
     if (ended || (state && state->state != 'R')) co_return;
   }
+  env.log.warning("the kernel has an old size of a mapped file; a write-back may zero appends",
+                  {{"inode", ino.value}});
 }
 
 // Asks the kernel to store the file's last byte from an unreadable address. The kernel raises the

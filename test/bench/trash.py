@@ -9,11 +9,12 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system"))
-from harness import CAIRN, Cluster, sh  # noqa: E402
+from harness import CAIRN, Cluster, eventually, sh  # noqa: E402
 
 
 def seconds(*command: str) -> float:
-    time.sleep(1)  # lets the background work of the previous step end
+    c.cairn("sync", c.mount)
+    eventually(lambda: "being freed" not in c.admin("status"), "the chunks of the previous step are freed")
     start = time.monotonic()
     sh(list(command))
     return time.monotonic() - start

@@ -26,6 +26,15 @@ std::unexpected<Error> lastError() {
   return fail(errnoError(error, "").code, std::generic_category().message(error));
 }
 
+// A search skips a directory that is unreadable or gone. Any other error must end the search, or
+// the user would take an incomplete result for the whole trash.
+Result<void> skipOrFail(const Error& error) {
+  if (error.code == Errc::kAccess || error.code == Errc::kNotFound ||
+      error.code == Errc::kNotDirectory || error.code == Errc::kStale)
+    return {};
+  return fail(error);
+}
+
 Result<void> copyName(const std::string& name, client::TrashName& to) {
   if (name.size() >= to.size()) return fail(Errc::kNameTooLong, "a name has at most 255 bytes");
   name.copy(to.data(), name.size());
@@ -59,15 +68,16 @@ Result<void> follow(const Directory& via, Removed place, Path::iterator next, Pa
 
 Result<void> collect(const Path& path, dev_t device, std::vector<Removed>& found) {
   struct stat st{};
-  if (::lstat(path.c_str(), &st) != 0 || st.st_dev != device || inSnapshot(InodeId(st.st_ino)) ||
+  if (::lstat(path.c_str(), &st) != 0) return skipOrFail(lastError().error());
+  if (st.st_dev != device || inSnapshot(InodeId(st.st_ino)) ||
       ::getxattr(path.c_str(), client::kViewMark.data(), nullptr, 0) > 0)
     return {};
   Entry here;
   if (auto dir = Directory::open(path)) {
     TRY(dir->list(here));
     for (Entry& entry : here.inside) TRY(loadTree(*dir, entry));
-  } else if (dir.error().code != Errc::kAccess && dir.error().code != Errc::kNotFound) {
-    return fail(dir.error());
+  } else {
+    return skipOrFail(dir.error());
   }
   for (Entry& entry : here.inside) found.push_back({path, {}, std::move(entry)});
   if (st.st_nlink == 2) return {};  // no subdirectories
@@ -75,7 +85,7 @@ Result<void> collect(const Path& path, dev_t device, std::vector<Removed>& found
   for (std::filesystem::directory_iterator at(path, error), end; !error && at != end;
        at.increment(error))
     if (!at->is_symlink(gone) && at->is_directory(gone)) TRY(collect(at->path(), device, found));
-  return {};
+  return error ? skipOrFail(errnoError(error.value(), path.native())) : Result<void>{};
 }
 
 std::vector<Removed> oldestFirst(std::vector<Removed> found) {
@@ -175,8 +185,8 @@ Result<std::vector<Removed>> removedAt(const std::string& path) {
   Path above;
   for (auto next = whole.begin(); next != whole.end(); above /= *next++) {
     if (above.native().size() < mounted->mount.size()) continue;
-    if (auto dir = Directory::open(above))
-      TRY(follow(*dir, {above, {}, {}}, next, whole.end(), found));
+    const auto dir = Directory::open(above);
+    TRY(dir ? follow(*dir, {above, {}, {}}, next, whole.end(), found) : skipOrFail(dir.error()));
   }
   return oldestFirst(std::move(found));
 }
@@ -184,7 +194,8 @@ Result<std::vector<Removed>> removedAt(const std::string& path) {
 Result<std::vector<Removed>> removedBelow(const std::string& path) {
   std::vector<Removed> found;
   struct stat st{};
-  if (::lstat(path.c_str(), &st) != 0 || !S_ISDIR(st.st_mode)) return found;
+  if (::lstat(path.c_str(), &st) != 0) TRY(skipOrFail(lastError().error()));
+  if (!S_ISDIR(st.st_mode)) return found;
   TRY(mountedPath(path));
   TRY(Directory::open(path));
   TRY(collect(resolved(path), st.st_dev, found));
