@@ -3,6 +3,7 @@ import atexit
 import ctypes
 import json
 import os
+import shutil
 import socket
 import subprocess
 
@@ -191,6 +192,9 @@ class Programs:
         subprocess.run(["umount", "-l", *self.mounts.values()], capture_output=True, check=False)
         for process in self.processes.values():
             process.kill()
+        for process in self.processes.values():
+            process.wait(60)
+        shutil.rmtree(self.root, ignore_errors=True)
 
     def __enter__(self):
         self.up()
