@@ -109,6 +109,26 @@ std::string Uuid::text() const {
   return buf;
 }
 
+Error::Error(Errc c, std::string m) : code(c), message(std::move(m)) {}
+Error::Error(const Error&) = default;
+Error::Error(Error&&) noexcept = default;
+Error& Error::operator=(const Error&) = default;
+Error& Error::operator=(Error&&) noexcept = default;
+Error::~Error() = default;
+
+std::unexpected<Error> fail(Errc code, std::string message) {
+  return std::unexpected<Error>(std::in_place, code, std::move(message));
+}
+std::unexpected<Error> fail(Errc code, const char* message) {
+  return fail(code, std::string(message));
+}
+std::unexpected<Error> fail(const Error& error) {
+  return std::unexpected<Error>(error);
+}
+std::unexpected<Error> fail(Error&& error) noexcept {
+  return std::unexpected<Error>(std::move(error));
+}
+
 std::string Error::text() const {
   if (message.empty()) return std::string(errcName(code));
   return message + " (" + std::string(errcName(code)) + ")";

@@ -69,7 +69,14 @@ struct Error {
   std::string message;
 
   Error() = default;
-  explicit Error(Errc c, std::string m = {}) : code(c), message(std::move(m)) {}
+  // Not inline: each TRY would get a copy of these functions, on a path that rarely runs.
+  explicit Error(Errc c, std::string m = {});
+  Error(const Error&);
+  Error(Error&&) noexcept;
+  Error& operator=(const Error&);
+  Error& operator=(Error&&) noexcept;
+  ~Error();
+
   // Returns "message (code)". If the message is empty, returns only the code's name.
   [[nodiscard]] std::string text() const;
   // True if a disk, a pool or a quota is full.
@@ -83,12 +90,10 @@ struct Error {
 template <class T = void>
 using Result = std::expected<T, Error>;
 
-inline std::unexpected<Error> fail(Errc code, std::string message = {}) {
-  return std::unexpected<Error>(std::in_place, code, std::move(message));
-}
-inline std::unexpected<Error> fail(Error error) {
-  return std::unexpected<Error>(std::move(error));
-}
+std::unexpected<Error> fail(Errc code, std::string message);
+std::unexpected<Error> fail(Errc code, const char* message = "");
+std::unexpected<Error> fail(const Error& error);
+std::unexpected<Error> fail(Error&& error) noexcept;
 
 // Returns the Error for a failed system call. The code is derived from the errno value `err`. The
 // message is `what`, followed by strerror(err).

@@ -23,12 +23,12 @@ bool parseLogLevel(std::string_view text, LogLevel& level);
 struct LogField {
   std::string_view key;
   std::string value;
-  LogField(std::string_view k, std::string_view v) : key(k), value(v) {}
-  LogField(std::string_view k, const char* v) : key(k), value(v) {}
-  LogField(std::string_view k, const std::string& v) : key(k), value(v) {}
+  [[gnu::noinline]] LogField(std::string_view k, std::string_view v) : key(k), value(v) {}
+  [[gnu::noinline]] LogField(std::string_view k, const char* v) : key(k), value(v) {}
+  [[gnu::noinline]] LogField(std::string_view k, const std::string& v) : key(k), value(v) {}
   template <class T>
     requires std::is_arithmetic_v<T>
-  LogField(std::string_view k, T v) : key(k), value(std::to_string(v)) {}
+  [[gnu::noinline]] LogField(std::string_view k, T v) : key(k), value(std::to_string(v)) {}
 };
 
 // RFC 3339 in UTC with microseconds.

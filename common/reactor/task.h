@@ -14,6 +14,8 @@
 //   - A coroutine takes its arguments by value, or by reference to an object that outlives the
 //     coroutine. A capturing lambda must not be a coroutine: the captures live in the lambda
 //     object, not in the coroutine's frame, so they may be destroyed while the coroutine runs.
+//
+// Some functions are `noinline`: a copy of them at each co_await and co_return slows the build.
 #pragma once
 
 #include <concepts>
@@ -48,10 +50,11 @@ struct PromiseBase {
   };
   std::suspend_always initial_suspend() noexcept { return {}; }
   FinalAwaiter final_suspend() noexcept { return {}; }
-  void unhandled_exception() noexcept { exception = std::current_exception(); }
+  [[gnu::noinline]] void unhandled_exception() noexcept { exception = std::current_exception(); }
+  [[noreturn, gnu::noinline]] void rethrow() const { std::rethrow_exception(exception); }
 
-  static void* operator new(size_t size) { return FrameMemory::take(size); }
-  static void operator delete(void* p, size_t size) noexcept { FrameMemory::give(p, size); }
+  static void* operator new(size_t size) { return allocateFrame(size); }
+  static void operator delete(void* p, size_t size) noexcept { freeFrame(p, size); }
 };
 
 template <class T>
@@ -59,11 +62,11 @@ struct Promise : PromiseBase {
   std::optional<T> value;
   Task<T> get_return_object() noexcept;
   template <class U = T>  // the default lets `co_return {};` return a value-initialized T
-  void return_value(U&& v) {
+  [[gnu::noinline]] void return_value(U&& v) {
     value.emplace(std::forward<U>(v));
   }
   T take() {
-    if (exception) std::rethrow_exception(exception);
+    if (exception) rethrow();
     return std::move(*value);
   }
 };
@@ -73,7 +76,7 @@ struct Promise<void> : PromiseBase {
   Task<void> get_return_object() noexcept;
   void return_void() noexcept {}
   void take() {
-    if (exception) std::rethrow_exception(exception);
+    if (exception) rethrow();
   }
 };
 
@@ -122,9 +125,9 @@ class [[nodiscard]] Task {
         if (h.promise().unwanted == nullptr) h.promise().unwanted = cont.promise().unwanted;
       return h;
     }
-    T await_resume() { return h.promise().take(); }
+    [[gnu::noinline]] T await_resume() { return h.promise().take(); }
   };
-  void reset() {
+  [[gnu::noinline]] void reset() noexcept {
     if (!handle_) return;
     CAIRN_ASSERT(!started_ || handle_.done(), "a started task is never dropped");
     handle_.destroy();

@@ -17,6 +17,10 @@ OutMessage::OutMessage()
   header_.setKind(schema::RpcHeader::Kind::REQUEST);  // the default is HELLO (zero)
 }
 
+OutMessage::OutMessage(OutMessage&&) noexcept = default;
+OutMessage& OutMessage::operator=(OutMessage&&) noexcept = default;
+OutMessage::~OutMessage() = default;
+
 void OutMessage::addPayload(Buffer part) {
   if (part.empty()) return;
   payloadBytes_ += part.size();
@@ -39,6 +43,10 @@ Bytes OutMessage::flatHeader() {
   auto bytes = segments[0].asBytes();
   return {bytes.begin(), bytes.size()};
 }
+
+InMessage::InMessage(InMessage&&) noexcept = default;
+InMessage& InMessage::operator=(InMessage&&) noexcept = default;
+InMessage::~InMessage() = default;
 
 Result<InMessage> InMessage::parse(Buffer header, Buffer payload) {
   CAIRN_ASSERT(header.size() % sizeof(capnp::word) == 0, "a header is whole words");

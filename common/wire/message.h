@@ -23,8 +23,9 @@ namespace cairn {
 class OutMessage {
  public:
   OutMessage();
-  OutMessage(OutMessage&&) noexcept = default;
-  OutMessage& operator=(OutMessage&&) noexcept = default;
+  OutMessage(OutMessage&&) noexcept;
+  OutMessage& operator=(OutMessage&&) noexcept;
+  ~OutMessage();
 
   // Returns a builder for the body. The first call creates the body. All calls must use the same T.
   template <class T>
@@ -58,6 +59,10 @@ class OutMessage {
 class InMessage {
  public:
   InMessage() = default;
+  InMessage(InMessage&&) noexcept;
+  InMessage& operator=(InMessage&&) noexcept;
+  ~InMessage();
+
   // `header` is one Cap'n Proto segment, 8-byte aligned. Errors: kBadMessage if `header` is not a
   // readable RpcHeader.
   static Result<InMessage> parse(Buffer header, Buffer payload);
