@@ -26,7 +26,7 @@ Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, ui
     if (how.intoPages && offset + length > size()) kernel_.showEnd(size());
     request.beginAnew();
     const SessionId session = core_.io.session();
-    if (mayBeChanged && core_.kernel.onMappedFill) co_await core_.kernel.onMappedFill(ino_);
+    if (mayBeChanged) co_await kernel_.beforeMappedFill();
     auto parts = co_await readHeld(handle, offset, length, session);
     if (!parts && leaseWent(parts.error())) continue;
     if (!parts || !request.lapsed()) co_return parts;

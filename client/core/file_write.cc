@@ -108,23 +108,29 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     if (auto e = errors_.atWrite(handle.seen)) co_return fail(std::move(*e));
   }
   noteWriter(handle);
-  // A guard is costly, so a log that is merely opened with "a+" gets none.
-  const bool onlyThisMaps = mappable == 1 && (handle.flags & O_ACCMODE) == O_RDWR;
-  const bool guarded =
-      append && !how.intoPages && mapped() && (!onlyThisMaps || handle.filledPages);
   if (through || scarce) {
     CO_TRY(co_await writeThrough(offset, data, accepted));
-    if (guarded) kernel_.guardAppend(offset, data.bytes());
+    if (append && !how.intoPages) protectAppend(handle, offset, data.bytes());
     // Without O_SYNC the size may follow later.
     if (through) co_return co_await commitIn(accepted, true);
     co_return Result<void>{};
   }
   dirty_.write(offset, data.bytes());
-  if (guarded) kernel_.guardAppend(offset, data.bytes());
+  if (append && !how.intoPages) protectAppend(handle, offset, data.bytes());
   state_.wrote(core_.env.reactor.wallNow());
   notePending();
   kick();
   co_return Result<void>{};
+}
+
+// Keeps the write-back of a mapped page from zeroing the bytes (KernelFiles::guardedAppend).
+// A guard is costly, so a log that is merely opened with "a+" gets none.
+void File::protectAppend(const Handle& handle, uint64_t offset, Bytes data) {
+  const bool onlyThisMaps = mappable == 1 && (handle.flags & O_ACCMODE) == O_RDWR;
+  if (mapped() && (!onlyThisMaps || handle.filledPages || kernel_.endCached()))
+    kernel_.guardAppend(offset, data);
+  else
+    kernel_.appendedUnguarded();
 }
 
 void File::noteWriter(Handle& handle) {

@@ -83,7 +83,7 @@ class KernelFiles {
   [[nodiscard]] virtual bool writeWaits(InodeId ino) const = 0;
   std::function<void(InodeId)> onWriteWait;
   // Runs under the write lease, before a read fills pages of a mapped file. The hook raises the
-  // kernel's size if that is in doubt. Otherwise a write-back would zero another client's appends.
+  // kernel's size if that is in doubt. Otherwise a write-back could zero appended bytes.
   std::function<Task<void>(InodeId)> onMappedFill;
   // Called when a write or a truncating open has cleared set-id bits. The reply to that request has
   // no attributes, so the kernel would keep the old mode. The hook must invalidate the cached

@@ -79,6 +79,11 @@ void KernelState::mendWriteBack(uint64_t offset, MutBytes data) const {
     std::copy_n(guard_->bytes.begin(), data.size(), data.begin());
 }
 
+Task<void> KernelState::beforeMappedFill() {
+  if (std::exchange(unguardedAppend_, false)) grewUnseen();
+  if (core_.kernel.onMappedFill) co_await core_.kernel.onMappedFill(ino_);
+}
+
 std::vector<KernelFiles::PageWait> KernelState::pageWaits() const {
   std::vector<KernelFiles::PageWait> out;
   for (const PageRequest* r : pageRequests_)

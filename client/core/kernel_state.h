@@ -61,6 +61,7 @@ class KernelState {
   void show(uint64_t bytes) { shown_ += bytes; }
   // Call when a read that fills pages reaches the end of the file (KernelFiles::takeCachedEnd).
   void showEnd(uint64_t size) { cachedEnd_ = std::min(size, cachedEnd_.value_or(size)); }
+  [[nodiscard]] bool endCached() const { return cachedEnd_.has_value(); }
   std::optional<uint64_t> takeCachedEnd() { return std::exchange(cachedEnd_, std::nullopt); }
   // An upper bound on the bytes in the page cache, for a file of this size.
   [[nodiscard]] uint64_t shownBytes(uint64_t size) const { return std::min(shown_, size); }
@@ -92,6 +93,11 @@ class KernelState {
   // Puts the guarded bytes into `data`, if they were zeroed there from some point on.
   void mendWriteBack(uint64_t offset, MutBytes data) const;
   void endGuard() { guard_.reset(); }
+  // An append needs no guard if its page is not cached. But a read may fill that page before the
+  // kernel has raised its size. So the next beforeMappedFill() raises the size first.
+  void appendedUnguarded() { unguardedAppend_ = true; }
+  // Call under the write lease, before a read fills pages of a mapped file.
+  Task<void> beforeMappedFill();
 
   // ---- Requests that keep pages locked: see KernelFiles and page_request.h ----
   [[nodiscard]] std::vector<KernelFiles::PageWait> pageWaits() const;
@@ -123,6 +129,7 @@ class KernelState {
     std::vector<uint8_t> bytes;  // those in the first page of the range
   };
   std::unique_ptr<Guard> guard_;
+  bool unguardedAppend_ = false;  // since the last beforeMappedFill()
 
   std::list<PageRequest*> pageRequests_;
   Pulse admitted_;  // fires when a PageRequest stops waiting for its lease

@@ -16,6 +16,7 @@ import struct
 import subprocess
 import sys
 import threading
+import time
 
 from harness import CAIRN, Cluster, check, say, sh
 
@@ -240,7 +241,7 @@ def beside_stores(a, b, _dice):
                 check(done == 8 and (i % 4 or read(f"{b}/{name}").startswith(b"source..")), f"round {i}")
         os.close(fd)
         os.close(source)
-    # These reads force write-backs, which may zero appends (cairn-posix(7)), but not copies.
+    check(read(f"{b}/appended")[24:] == b"appended" * ROUNDS, "the appended bytes are kept")
     check(read(f"{b}/copied")[:16] == b"source.." * 2, "the copied bytes are kept")
 
 
@@ -257,6 +258,28 @@ def appends_beside_stores(a, b, _dice):
         os.close(mapped_fd)
         lost = count - read(f"{b}/{name}").count(b"appended")
         check(lost == 0, f"{name}: {lost} appends were zeroed")
+
+
+def appends_at_first_store(a, b, _dice):
+    """One open appends and maps. No append is zeroed while the mapping fills its page for the first time."""
+    def append(fd):
+        # The kernel raises its size when this thread runs again. At this priority, the mapping gets in before that.
+        os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+        for _ in range(12):
+            os.write(fd, b"appended")
+
+    deadline = time.monotonic() + 3  # on a busy machine, such a thread makes few rounds
+    for n in range(ROUNDS):
+        write(f"{a}/{n}", bytes(24))
+        fd = os.open(f"{a}/{n}", os.O_RDWR | os.O_APPEND)
+        with storing(fd, write_back=True):
+            appender = threading.Thread(target=append, args=[fd])
+            appender.start()
+            appender.join()
+        os.close(fd)
+        check(read(f"{b}/{n}")[24:] == b"appended" * 12, f"round {n}: an append was zeroed")
+        if time.monotonic() > deadline:
+            break
 
 
 def stores_after_cut(a, b, _dice):
@@ -446,7 +469,7 @@ with Cluster("coherence") as c:
     try:
         say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
         for part in (names, attributes, privileges, closed, opened, mapped, appended, beside_stores, appends_beside_stores,
-                     stores_after_cut, appended_later, failed_at_the_end, exclusive, unlinked, inside, walked):
+                     appends_at_first_store, stores_after_cut, appended_later, failed_at_the_end, exclusive, unlinked, inside, walked):
             say(part.__doc__.splitlines()[0] if part.__doc__ else part.__name__)
             os.mkdir(f"{c.mount}/{part.__name__}")
             part(f"{c.mount}/{part.__name__}", f"{second}/{part.__name__}", random.Random(f"{SEED} {part.__name__}"))
