@@ -125,6 +125,7 @@ void FileTable::opening(const std::shared_ptr<File>& file, int flags) {
 void FileTable::closed(const std::shared_ptr<File>& file, int flags) {
   if (mappable(flags) && --file->mappable == 0) file->noneMaps();
   if (--file->opens != 0) return;
+  file->kernel().appendsReturned();
   closedAt_[file->ino()] = closed_.insert(closed_.end(), file->ino());
   evict();
 }

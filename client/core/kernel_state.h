@@ -96,6 +96,8 @@ class KernelState {
   // An append needs no guard if its page is not cached. But a read may fill that page before the
   // kernel has raised its size. So the next beforeMappedFill() raises the size first.
   void appendedUnguarded() { unguardedAppend_ = true; }
+  // Call when the file's last handle is closed, so that no append can be in progress.
+  void appendsReturned() { unguardedAppend_ = false; }
   // Call under the write lease, before a read fills pages of a mapped file.
   Task<void> beforeMappedFill();
 

@@ -56,6 +56,7 @@
 #include <algorithm>
 #include <functional>
 #include <list>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -296,6 +297,8 @@ class FuseEdge {
   bool refusing_ = false;  // set by quit(): new requests fail
   bool unanswered_ = true;
   bool forgettingAll_ = false, forgetAgain_ = false;
+  // The raiseSize() calls in progress for settleFill(), by inode and SizeDoubt::growth.
+  std::map<std::pair<InodeId, uint64_t>, std::shared_ptr<std::atomic<uint32_t>>> raising_;
   std::unordered_map<OpenFile*, std::shared_ptr<OpenFile>> open_;
   std::unordered_map<InodeId, uint64_t> known_;  // the kernel's lookup count of each inode
   Buffer receive_;                               // where the next request lands

@@ -134,23 +134,26 @@ Task<void> FuseEdge::settleAppend(InodeId ino) {
 
 Task<void> FuseEdge::endDoubt(InodeId ino, KernelFiles::SizeDoubt doubt,
                               std::shared_ptr<std::atomic<uint32_t>> thread) {
-  co_await raiseSize(ino, doubt.size, std::move(thread));
+  co_await raiseSize(ino, doubt.size, thread);
   files_.sizeRaised(ino, doubt);
+  if (thread) raising_.erase({ino, doubt.growth});
 }
 
 // raiseSize() cannot complete if this read has locked the last page. But once its thread sleeps,
-// the size is raised. The wait is bounded, because all pool threads may be waiting for that page.
+// the size is raised. Concurrent reads share one call, or their calls could fill the pool. The wait
+// is bounded, because other work may block all pool threads.
 Task<void> FuseEdge::settleFill(InodeId ino) {
   constexpr Duration kPoll = 50us, kPatience = 1s;
   const auto doubt = files_.sizeDoubt(ino);
   if (doubt.growth == 0 || doubt.size == 0) co_return;
-  const auto thread = std::make_shared<std::atomic<uint32_t>>(0);
-  start(endDoubt(ino, doubt, thread));
+  const std::pair key(ino, doubt.growth);
+  const auto [call, isNew] = raising_.try_emplace(key, std::make_shared<std::atomic<uint32_t>>(0));
+  const auto thread = call->second;
+  if (isNew) start(endDoubt(ino, doubt, thread));
   for (const TimePoint deadline = reactor.now() + kPatience; reactor.now() < deadline;) {
     if (co_await gone_.waitFor(kPoll)) co_return;
     const auto state = *thread != 0 ? threadState(*thread) : std::nullopt;
-    const bool ended = thread.use_count() == 1;
-    if (ended || (state && state->state != 'R')) co_return;
+    if (!raising_.contains(key) || (state && state->state != 'R')) co_return;
   }
   env.log.warning("the kernel has an old size of a mapped file; a write-back may zero appends",
                   {{"inode", ino.value}});
