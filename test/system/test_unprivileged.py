@@ -66,7 +66,8 @@ def user(script: str) -> str:
 
 need("fusermount3", "qemu-io")
 with desktop():
-    say("the new filesystem belongs to the user")
+    say("the new filesystem belongs to the user, even if the first `cairn up` is killed")
+    user("mkfifo steps; cairn up --mount ~/cairn --osd-size 1GiB >steps & exec <steps; read; kill -9 $!; wait")
     user("cairn up --mount ~/cairn --osd-size 1GiB; head -c 3M /dev/urandom > original; cp -p original cairn/file")
     check(user("stat -c %u cairn cairn/file").split() == [str(USER)] * 2, "the user owns the root and the file")
 
@@ -83,6 +84,7 @@ with desktop():
     say("a second mount finds the key, and fusermount3 ends it")
     address = user("findmnt -no SOURCE cairn").strip()
     user(f"mkdir second; cairn mount {address} second; cmp original second/file; fusermount3 -u second")
+    user(f"cairn mount --set client.key=/dev/fd/9 {address} second 9<{DATA}/key; fusermount3 -u second")
 
     say("a killed mount is cleared away and replaced")
     killed = pids()["mount"]

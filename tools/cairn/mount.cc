@@ -10,6 +10,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cerrno>
+#include <charconv>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -81,6 +82,14 @@ void closeAllBut(const std::set<int>& kept) {
     next = std::max(next, fd + 1);
   }
   ::close_range(next, ~0U, 0);
+}
+
+// Returns N for the path /dev/fd/N, and -1 for any other path.
+int descriptorNamed(std::string_view path) {
+  constexpr std::string_view kPrefix = "/dev/fd/";
+  int fd = -1;
+  if (path.starts_with(kPrefix)) std::from_chars(path.begin() + kPrefix.size(), path.end(), fd);
+  return fd;
 }
 
 void announceReady(int fd) {
@@ -168,7 +177,7 @@ int serveInBackground(const client::MountOptions& options, Serving serving) {
   }
   if (pid == 0) {
     serving.readyFd = ready[1];
-    closeAllBut({serving.readyFd, serving.logFd});
+    closeAllBut({serving.readyFd, serving.logFd, descriptorNamed(serving.keyFile)});
     _exit(serve(options, std::move(serving)));
   }
   ::close(ready[1]);

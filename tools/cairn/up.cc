@@ -455,7 +455,12 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
     const auto takeRoot = [&](Env& env, UringReactor&) {
       return takeRootDirectory(env, e.mdsEndpoint());
     };
-    if (fresh && ::geteuid() != 0 && runInWorld(takeRoot, e.keyFile()) != 0)
+    // Not just `fresh`: the first `cairn up` may have been killed before this step.
+    const bool unused =
+        e.cluster.empty() && std::ranges::none_of(e.osds, [&](const EmbeddedOsd& osd) {
+          return ::access(e.path("osd" + std::to_string(osd.number)).c_str(), F_OK) == 0;
+        });
+    if (unused && ::geteuid() != 0 && runInWorld(takeRoot, e.keyFile()) != 0)
       return fail(Errc::kUnavailable, "no cluster was made; run this again");
     if (e.cluster.empty()) {
       e.cluster = e.storedCluster();
