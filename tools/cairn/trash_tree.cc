@@ -18,11 +18,11 @@ namespace {
 
 using Path = std::filesystem::path;
 
-std::unexpected<Error> lastError() {
-  const int error = errno;
+std::unexpected<Error> lastError(int error = errno) {
   if (error == ENOTTY || error == EOPNOTSUPP)
     return fail(Errc::kNotSupported,
                 "there is no trash in a view, or with a mount or cairn-mds of an older release");
+  if (error == ESTALE) return fail(Errc::kNotFound, "the directory was removed meanwhile");
   return fail(errnoError(error, "").code, std::generic_category().message(error));
 }
 
@@ -30,7 +30,7 @@ std::unexpected<Error> lastError() {
 // the user would take an incomplete result for the whole trash.
 Result<void> skipOrFail(const Error& error) {
   if (error.code == Errc::kAccess || error.code == Errc::kNotFound ||
-      error.code == Errc::kNotDirectory || error.code == Errc::kStale)
+      error.code == Errc::kNotDirectory)
     return {};
   return fail(error);
 }
@@ -85,7 +85,7 @@ Result<void> collect(const Path& path, dev_t device, std::vector<Removed>& found
   for (std::filesystem::directory_iterator at(path, error), end; !error && at != end;
        at.increment(error))
     if (!at->is_symlink(gone) && at->is_directory(gone)) TRY(collect(at->path(), device, found));
-  return error ? skipOrFail(errnoError(error.value(), path.native())) : Result<void>{};
+  return error ? skipOrFail(lastError(error.value()).error()) : Result<void>{};
 }
 
 std::vector<Removed> oldestFirst(std::vector<Removed> found) {
