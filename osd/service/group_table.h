@@ -60,11 +60,9 @@ struct Joiner {
   std::multiset<ChunkId> working;  // chunks taken from `behind` and being recovered
   std::set<ChunkId> cloned;        // the source chunk of each clone that the joiner missed
   std::shared_ptr<Sharing> sharing;
-  // A *fill* is a write of whole stripes into a hole. A store keeps each fill in a list until the
-  // store learns that the fill is committed. A joiner that is not up to date gets 0 as the
-  // committed number (Group::lacksCommitted), so the joiner's list only grows. `fills` counts the
-  // fills that were sent to the joiner with that 0. When the count reaches a limit, the primary
-  // stops using fills, so that the joiner's list stays short.
+  // The number of *fills* (writes of whole stripes into a hole) that were sent to the joiner while
+  // Group::lacksCommitted() was true. The joiner must remember each of them, because it is not told
+  // that they are committed. To bound that memory, the primary stops using fills at a limit.
   size_t fills = 0;
   // While `following` is set, mutations from this number on are sent to the joiner. A mutation with
   // a lower number can still be in flight without having been sent to the joiner.
@@ -168,11 +166,11 @@ class Group {
 
   // True if `member` may lack committed changes, as a joiner may. Mutations for such a member must
   // carry 0 as the committed number.
-  // Mutations for all other members must carry told(). Erasure-coded pools depend on this second
-  // rule. In such a pool, a member first stores each change in a *slot* (erasure/staged_slots.h),
-  // which a later mutation may overwrite or remove. The committed number in that mutation shows
-  // that the slot's change is committed. If a member had neither the slot nor that number, a new
-  // primary would conclude that the member had never received the change.
+  //
+  // Mutations for all other members must carry told(), because erasure-coded pools need it. There,
+  // a member first stores each change in a *slot* (erasure/staged_slots.h). A later mutation may
+  // overwrite or remove the slot. The committed number is then the member's only proof that it has
+  // the change. Without that proof, a new primary would conclude that the change never arrived.
   [[nodiscard]] bool lacksCommitted(OsdId member) const;
   // Call before relying on `member`'s copy of a chunk, while that chunk is locked. Returns
   // kUnavailable if `member` is not in sync. The copy may then lack acknowledged writes, even if
