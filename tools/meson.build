@@ -7,6 +7,7 @@ cairn_sources = files(
   'cairn/up.cc', 'cairn/down.cc', 'cairn/mount.cc', 'cairn/cluster_view.cc', 'cairn/status.cc', 'cairn/top.cc', 'cairn/pool.cc',
   'cairn/osd.cc', 'cairn/scrub.cc', 'cairn/snapshot.cc', 'cairn/osd_calls.cc', 'cairn/path_walk.cc', 'cairn/why.cc',
   'cairn/chunk_findings.cc', 'cairn/stored_chunks.cc', 'cairn/erasure_code.cc', 'cairn/fsck_repair.cc',
+  'cairn/snapshot_diff.cc', 'cairn/tree_diff.cc',
   'cairn/second_look.cc', 'cairn/snapshot_list.cc', 'cairn/fsck.cc', 'cairn/key.cc', 'cairn/mds.cc', 'cairn/view.cc')
 cairn_sources += files('cairn/quota.cc', 'cairn/volume.cc', 'cairn/volume_export.cc')
 cairn_sources += files('cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')

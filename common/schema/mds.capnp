@@ -54,6 +54,7 @@ struct MdsRequest {
     quotaReturn @44 :QuotaReserve;  # lowers the file's reservation to `size`
     trashList @46 :TrashList;       # -> trashPage
     trashBins @47 :UInt64;          # from administrators: the last `dir` of the previous page -> trashBins
+    snapshotChanges @48 :SnapshotChanges;  # from administrators -> changedDirectories
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -460,6 +461,19 @@ struct SnapshotPlace {
   position @1 :UInt64;      # 0, or ChunkListReply.next.position
 }
 
+struct SnapshotChanges {
+  # Asks where two states of one directory tree may differ (mds/state/changed_directories.h).
+  before @0 :UInt64;        # the directory's inode in a snapshot
+  after @1 :UInt64;         # its inode in another snapshot, or the live one; then its writers are flushed first
+  place @2 :SnapshotPlace;  # unset, or ChangedDirectories.next
+}
+
+struct ChangedDirectories {
+  dirs @0 :List(UInt64);    # live inode numbers
+  anywhere @1 :Bool;        # every directory must be compared
+  next @2 :SnapshotPlace;   # number 0: this page is the last
+}
+
 struct SnapshotPurge {
   # Processes up to `limit` versions of a removed snapshot. Each passes to the next older snapshot that sees it, or is
   # freed. The snapshot is deleted with its last version.
@@ -617,6 +631,7 @@ struct MdsReply {
     trashPage @33 :TrashPage;
     trashBins @34 :List(TrashBin);  # empty after the last page
     purged @35 :List(UInt64);     # the inodes that lost an entry in the trash
+    changedDirectories @36 :ChangedDirectories;
   }
 }
 

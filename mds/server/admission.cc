@@ -434,6 +434,7 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
     case MdsRequest::SNAPSHOTS:
     case MdsRequest::SNAPSHOT_SCHEDULES:
     case MdsRequest::SNAPSHOT_CHUNKS:
+    case MdsRequest::SNAPSHOT_CHANGES:
     case MdsRequest::SNAPSHOTS_OF:
     case MdsRequest::AUDIT:
     case MdsRequest::BLOCKERS:
@@ -519,6 +520,8 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "snapshot_schedules";
     case MdsRequest::SNAPSHOT_CHUNKS:
       return "snapshot_chunks";
+    case MdsRequest::SNAPSHOT_CHANGES:
+      return "snapshot_changes";
     case MdsRequest::SNAPSHOTS_OF:
       return "snapshots_of";
     case MdsRequest::REACH:

@@ -9,7 +9,7 @@
 namespace cairn::mds {
 namespace {
 
-std::string nameOf(OsdId id) {
+std::string osdLabel(OsdId id) {
   return "osd." + std::to_string(id.value);
 }
 
@@ -110,9 +110,10 @@ Task<Result<void>> OsdMonitor::heartbeat(schema::Heartbeat::Reader beat) {
   bool waited = false;
   while (true) {
     const OsdEntry* osd = state_.map().osd(id);
-    if (osd == nullptr) co_return fail(Errc::kNotFound, nameOf(id) + " is not registered");
+    if (osd == nullptr) co_return fail(Errc::kNotFound, osdLabel(id) + " is not registered");
     if (osd->incarnation != beat.getIncarnation())
-      co_return fail(Errc::kNotFound, nameOf(id) + " was registered by another run of the daemon");
+      co_return fail(Errc::kNotFound,
+                     osdLabel(id) + " was registered by another run of the daemon");
     Heard& heard = heardOf(*osd);
     if (!waited) note(heard, beat);
     waited = true;
@@ -347,7 +348,7 @@ Result<std::set<OsdMonitor::GroupKey>> OsdMonitor::damaged(
   for (const auto& [id, osd] : map.osds) {
     auto it = heard_.find(id);
     if (osd.up && (it == heard_.end() || !it->second.told))
-      return fail(Errc::kBusy, nameOf(id) +
+      return fail(Errc::kBusy, osdLabel(id) +
                                    " was started a moment ago and has not yet reported whether its "
                                    "data is intact: try again in a second");
     if (it == heard_.end() || id == removed) continue;
@@ -364,7 +365,7 @@ Result<std::set<OsdMonitor::GroupKey>> OsdMonitor::damaged(
   if (auto it = heard_.find(removed); it != heard_.end() && !removal.getLoseData())
     if (std::ranges::any_of(it->second.kept, [&](GroupKey group) { return out.contains(group); }))
       return fail(Errc::kBusy,
-                  nameOf(removed) +
+                  osdLabel(removed) +
                       " keeps old data of damaged placement groups, and may have the last good "
                       "copy: run it until `cairn fsck` lists no damage. If the damage stays, "
                       "rewrite or delete the damaged files, or use --lose-data");

@@ -105,6 +105,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
     }
     case MdsRequest::SNAPSHOT_CHUNKS:
       co_return snapshotChunks(request.getSnapshotChunks());
+    case MdsRequest::SNAPSHOT_CHANGES:
+      co_return co_await snapshotChanges(request.getSnapshotChanges(), peer);
     case MdsRequest::SNAPSHOT_SCHEDULES:
       co_return schedules();
     case MdsRequest::TIER:

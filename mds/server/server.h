@@ -186,6 +186,7 @@ class Server final : public RpcHandler {
   // `pageFrom`: see MdsRequest.snapshotsFrom. A page requires `all` to be sorted by number.
   Answer snapshots(std::vector<Snapshot> all, uint64_t pageFrom = 0);
   Answer snapshotChunks(schema::SnapshotPlace::Reader after);
+  Task<Answer> snapshotChanges(schema::SnapshotChanges::Reader args, RpcPeer& peer);
   Result<void> checkMayWrite(SessionId session, InodeId ino);
   Task<void> purgeSnapshots();
   Task<Answer> reach(schema::Reach::Reader sender);  // reach.cc

@@ -222,6 +222,29 @@ Result<OutMessage> Server::snapshotChunks(schema::SnapshotPlace::Reader after) {
   return out;
 }
 
+Task<Result<OutMessage>> Server::snapshotChanges(schema::SnapshotChanges::Reader args,
+                                                 RpcPeer& peer) {
+  const InodeId before{args.getBefore()}, after{args.getAfter()};
+  const ChangedDirectories::Cursor from{args.getPlace().getNumber(),
+                                        LogIndex{args.getPlace().getPosition()}};
+  if (!inSnapshot(after) && from.snapshot == 0) {
+    Leases::Freeze writers(leases_, callerOf(peer), [&](InodeId ino) {
+      return state_.maybeBelow(ino, after).value_or(true);
+    });
+    CO_TRY(co_await writers.flush());
+  }
+  auto page = state_.changedDirectories(before, after, from, kVersionsAtOnce);
+  CO_TRY(page);
+  OutMessage out;
+  auto reply = out.body<schema::MdsReply>().initChangedDirectories();
+  auto dirs = reply.initDirs(static_cast<uint32_t>(page->dirs.size()));
+  for (uint32_t i = 0; InodeId dir : page->dirs) dirs.set(i++, dir.value);
+  reply.setAnywhere(page->anywhere);
+  reply.initNext().setNumber(page->next.snapshot);
+  reply.getNext().setPosition(page->next.after.value);
+  co_return out;
+}
+
 Result<OutMessage> Server::snapshots(std::vector<Snapshot> all, uint64_t pageFrom) {
   constexpr size_t kPageBytes = 512 * kKiB, kEntryBytes = 96;
   std::erase_if(all, [&](const Snapshot& s) { return s.number < pageFrom; });

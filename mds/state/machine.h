@@ -34,6 +34,9 @@ class Machine final : public StateMachine {
   }
   [[nodiscard]] bool parentsFilled() const override { return state_.parentsFilled; }
   Result<std::vector<Chunk>> onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) override;
+  Result<ChangedDirectories> changedDirectories(InodeId before, InodeId after,
+                                                ChangedDirectories::Cursor from,
+                                                size_t limit) override;
   Result<uint64_t> versionsKept(uint64_t number, uint64_t limit) override;
   Result<std::vector<Snapshot>> snapshotsOf(InodeId ino) override;
   Result<bool> maybeBelow(InodeId ino, InodeId dir) override;
@@ -66,6 +69,7 @@ class Machine final : public StateMachine {
   // The methods from here to viewedReaddir() handle inodes inside snapshots (views.cc). The upper
   // 16 bits of such an inode's number are a *view number*, which selects the snapshot (versions.h).
   Result<const Snapshot*> snapshotIn(InodeId ino) const;
+  Result<std::vector<std::string>> listVersions(uint64_t number, LogIndex& after, size_t limit);
   Result<bool> shows(const Snapshot& snapshot, InodeId dir);
   Result<Inode> viewed(InodeId ino);
   Result<std::vector<const Snapshot*>> filesIn(InodeId ino) const;

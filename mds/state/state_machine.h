@@ -39,6 +39,7 @@
 #include "common/kv/kv.h"
 #include "common/schema/mds.capnp.h"
 #include "common/wire/message.h"
+#include "mds/state/changed_directories.h"
 #include "mds/state/inode.h"
 
 namespace cairn::mds {
@@ -219,6 +220,11 @@ class StateMachine {
   // empty page does not mean the end. (The cursor is the log index of a command that saved old
   // records for the snapshot.)
   virtual Result<std::vector<Chunk>> onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) = 0;
+  // `before` is an inode in a snapshot. `after` is an inode in another snapshot, or a live inode.
+  // Reads about `limit` versions. Errors: kStale if one of the snapshots was removed.
+  virtual Result<ChangedDirectories> changedDirectories(InodeId before, InodeId after,
+                                                        ChangedDirectories::Cursor from,
+                                                        size_t limit) = 0;
   // How many old versions of records were saved for the snapshot. Stops counting when it reaches
   // `limit`.
   virtual Result<uint64_t> versionsKept(uint64_t number, uint64_t limit) = 0;

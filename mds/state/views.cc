@@ -184,8 +184,9 @@ Result<std::vector<Dentry>> Machine::viewedReaddir(const Inode& dir, uint64_t co
   return out;
 }
 
-Result<std::vector<Chunk>> Machine::onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) {
-  std::vector<Chunk> out;
+// Returns one page of the keys of a snapshot's versions. `after` is a cursor, as in onlyHeldBy().
+Result<std::vector<std::string>> Machine::listVersions(uint64_t number, LogIndex& after,
+                                                       size_t limit) {
   std::vector<std::string> versions;
   Result<void> failure;
   const LogIndex from(after.value + 1);
@@ -205,8 +206,15 @@ Result<std::vector<Chunk>> Machine::onlyHeldBy(uint64_t number, LogIndex& after,
                       }));
   TRY(failure);
   if (!any) after = {};
+  return versions;
+}
+
+Result<std::vector<Chunk>> Machine::onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) {
+  auto versions = listVersions(number, after, limit);
+  TRY(versions);
+  std::vector<Chunk> out;
   std::map<InodeId, uint64_t> bounds;  // of the next older snapshot that sees the file
-  for (const std::string& version : versions) {
+  for (const std::string& version : *versions) {
     const std::string key = keys::versioned(version);
     if (key[0] != keys::kChunk) continue;
     const InodeId file(keys::be64(key, 1));

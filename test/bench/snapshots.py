@@ -4,6 +4,7 @@
 usage: test/bench/snapshots.py BUILD-DIR [tree] [rates] [history] [postgres] [sqlite] [--files N]
 
 tree      how long `cairn snapshot create` takes on a tree of N files (a million) while a program writes in it.
+          Then `cairn snapshot diff` after 10 changes, beside `rsync --dry-run` through the mount.
 rates     create, commit and unlink on a cluster with 24 snapshots and on one without, in turn.
 history   fifty snapshots through a restart, a replaced OSD and a rebalance; the space that they take.
 postgres  snapshots while pgbench runs; a copy of each starts as a server and is checked. Needs PostgreSQL.
@@ -88,6 +89,16 @@ def tree(options):
                 times.append(seconds(c.cairn, "snapshot", "create", c.mount, f"s{number}"))
         check(len(os.listdir(f"{c.mount}/.snap/s0/d0")) == PER_DIRECTORY, "the snapshot has the files")
         say(f"{options.files} files: median {statistics.median(times):.3f} s, longest {max(times):.3f} s")
+        os.link(f"{c.mount}/d0/1", f"{c.mount}/link")
+        c.cairn("snapshot", "create", c.mount, "base")
+        for number in range(10):
+            commit(f"{c.mount}/d{number}/2")
+        diff = ("snapshot", "diff", c.mount, "base")
+        say(f"diff: {seconds(c.cairn, *diff):.2f} s")
+        check(c.cairn(*diff).count("\n") == 10, "the diff has the changes")
+        commit(f"{c.mount}/link")
+        say(f"diff with a changed hard link: {seconds(c.cairn, *diff):.2f} s")
+        say(f"rsync: {seconds(sh, ['rsync', '-ani', '--delete', f'{c.mount}/.snap/base/', c.mount]):.2f} s")
 
 
 def commit(path):

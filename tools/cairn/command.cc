@@ -166,6 +166,23 @@ std::string resolved(const std::string& path) {
   return std::filesystem::path(buf) / point.filename();
 }
 
+capnp::Data::Reader nameData(const std::string& text) {
+  return {reinterpret_cast<const kj::byte*>(text.data()), text.size()};
+}
+
+std::string nameText(capnp::Data::Reader data) {
+  return {data.asChars().begin(), data.size()};
+}
+
+Task<Result<InMessage>> lookUp(MdsConnection& mds, InodeId dir, std::string name) {
+  return mds.ask(
+      [dir, name = std::move(name)](schema::MdsRequest::Builder b) {
+        b.initLookup().setParent(dir.value);
+        b.getLookup().setName(nameData(name));
+      },
+      kRecallPatience);
+}
+
 Result<MountedPath> mountedPath(const std::string& path) {
   char resolved[PATH_MAX];
   if (::realpath(path.c_str(), resolved) == nullptr)

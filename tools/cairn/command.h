@@ -78,6 +78,17 @@ class MdsConnection {
   std::vector<std::unique_ptr<RpcClient>> clients_;
 };
 
+// The timeout of a request that recalls leases. It allows time for mounts to write back their
+// buffered data, and for a silent mount to expire.
+inline constexpr Duration kRecallPatience = 90s;
+
+// Convert between names and the Data fields of messages. nameData() does not copy `text`.
+capnp::Data::Reader nameData(const std::string& text);
+std::string nameText(capnp::Data::Reader data);
+
+// Returns an MdsReply.entry. If a mount is writing the file, waits for its buffered changes.
+Task<Result<InMessage>> lookUp(MdsConnection& mds, InodeId dir, std::string name);
+
 // Resolves the symbolic links in `path`, if it exists.
 std::string resolved(const std::string& path);
 

@@ -12,14 +12,13 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/osd_calls.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/snapshot_diff.h"
 #include "tools/cairn/snapshot_list.h"
 
 namespace cairn::tools {
 
 namespace {
 
-// Allows time for clients to write back their buffered data, and for a silent client to expire.
-constexpr Duration kSnapshotPatience = 90s;
 constexpr const char* kDefaultKeep = "24h7d4w";
 
 struct SnapshotOptions {
@@ -32,14 +31,6 @@ struct SnapshotOptions {
   uint32_t everySec = 0;
   bool json = false, size = false;
 };
-
-capnp::Data::Reader nameData(const std::string& text) {
-  return {reinterpret_cast<const kj::byte*>(text.data()), text.size()};
-}
-
-std::string nameText(capnp::Data::Reader data) {
-  return {data.asChars().begin(), data.size()};
-}
 
 // A server of a release without snapshots rejects the request as unknown.
 Error explained(Error error) {
@@ -79,7 +70,7 @@ Task<Result<void>> createSnapshot(Env&, MdsConnection& mds, const SnapshotOption
         s.setFile(nameData(o.file));
         if (!o.names.empty()) s.setName(nameData(o.names.front()));
       },
-      kSnapshotPatience);
+      kRecallPatience);
   if (!reply) co_return fail(explained(std::move(reply).error()));
   auto list = reply->body<schema::MdsReply>().getSnapshots();
   for (uint32_t i = list.size(); i-- > 0;) {
@@ -250,6 +241,10 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
               << " still being freed: " << (moreLeft ? "at least " : "") << left
               << " records are left\n";
   co_return Result<void>{};
+}
+
+Task<Result<void>> diffSnapshots(Env&, MdsConnection& mds, const SnapshotOptions& o, InodeId dir) {
+  return printSnapshotDiff(mds, {o.path, dir, o.file, o.names, o.json});
 }
 
 // An option that is not given keeps its stored value. Without any option, the schedule ends.
@@ -454,6 +449,14 @@ void addSnapshotCommand(CLI::App& app, int& exitCode) {
         add("rm", "Remove snapshots; their space is freed in the background", removeSnapshots);
     c->add_option("DIR", o->path, "Directory or file on a mount")->required();
     c->add_option("NAME", o->names, "Names of its snapshots")->required();
+  }
+  {
+    auto [c, o] = add("diff", "List the changes since a snapshot, or between two", diffSnapshots);
+    c->add_option("DIR", o->path, "Directory or file on a mount")->required();
+    c->add_option("NAME", o->names, "One snapshot to compare with the present, or two snapshots")
+        ->required()
+        ->expected(1, 2);
+    c->add_flag("--json", o->json, "Print JSON");
   }
   addScheduleCommands(*snapshot, exitCode);
 }

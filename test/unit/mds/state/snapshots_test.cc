@@ -65,6 +65,35 @@ class World {
     }
   }
 
+  // Reads the changes since one snapshot in tiny pages, and purges between the pages.
+  void checkChanges() {
+    if (copies_.empty()) return;
+    const Snapshot s = find(std::next(copies_.begin(), random_.below(copies_.size()))->first);
+    if (s.isOfFile()) return;
+    const InodeId root = inView(s.view, s.source);
+    std::set<InodeId> changed;
+    ChangedDirectories page;
+    do {
+      page = mds_->changedDirectories(root, s.source, page.next, 1).value();
+      if (page.anywhere) return;
+      changed.merge(page.dirs);
+      purge();
+    } while (page.next.snapshot != 0);
+    for (std::vector<InodeId> left{root}; !left.empty();) {
+      const InodeId dir = left.back();
+      left.pop_back();
+      if (!changed.contains(liveOf(dir))) {
+        REQUIRE(tree(dir, s.number) == tree(liveOf(dir), 0));
+        ++skippedTrees;
+        continue;
+      }
+      const auto entries = mds_->readdir(dir, keys::kCookieDotDot, 1000).value();
+      for (const Dentry& entry : entries)
+        if (mds_->inode(entry.ino)->isDirectory()) left.push_back(entry.ino);
+    }
+  }
+  uint64_t skippedTrees = 0;  // that checkChanges() found unchanged
+
   void checkAll() {
     auto problems = mds_->verify();
     for (const auto& p : problems) MESSAGE(p);
@@ -445,6 +474,20 @@ TEST_CASE("snapshots: each shows its moment, whatever is changed and removed sin
     taken += world.taken();
   }
   CHECK(taken > 40);
+}
+
+TEST_CASE("snapshots: nothing differs outside the changed directories") {
+  uint64_t skipped = 0;
+  for (uint64_t seed = 1; seed <= 4; ++seed) {
+    CAPTURE(seed);
+    World world(seed, {});
+    for (int i = 0; i < 200; ++i) {
+      world.step();
+      if (i % 4 == 0) world.checkChanges();
+    }
+    skipped += world.skippedTrees;
+  }
+  CHECK(skipped > 20);
 }
 
 TEST_CASE(
