@@ -81,6 +81,7 @@ with Cluster("bad-input", osds=1, replicas=1, osd_size="512MiB") as c:
     d = c.root
     mds = c.status()["mds"][0]["addr"]
     osd = c.status()["osds"][0]["addr"]
+    refused(["sh", "-c", '"$@" >/dev/full', "sh", CAIRN, "status", "--json", "--data", c.data], "output could not be written")
 
     def config(text):
         path = f"{d}/bad.toml"

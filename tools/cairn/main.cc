@@ -1,4 +1,6 @@
 // cairn: the command line of Cairn. Called as mount.cairn it is the helper of mount(8).
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <string_view>
@@ -44,12 +46,20 @@ int main(int argc, char** argv) {
   addAuditCommand(app, exitCode);
   addKeyCommand(app, exitCode);
   addViewCommand(app, exitCode);
+  // A closed pipe or terminal is no failure: its reader wants no more output.
+  const bool printsToFile = ::lseek(STDOUT_FILENO, 0, SEEK_CUR) >= 0;
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& e) {
     if (e.get_exit_code() == 0) return app.exit(e);
     app.exit(CLI::ParseError(cairn::printable(e.what()), e.get_exit_code()));
     return 2;
+  }
+  if (exitCode == 0 && printsToFile && (std::fflush(stdout) != 0 || std::ferror(stdout) != 0)) {
+    printError(cairn::Error(cairn::Errc::kIo,
+                            "the command ran, but its output could not be written; check the free "
+                            "space of the output file's disk"));
+    return 1;
   }
   return exitCode;
 }
