@@ -77,7 +77,7 @@ def keep_writing(path):
 
 
 def tree(options):
-    with Cluster("bench-snapshots", replicas=2) as c:
+    with Cluster("bench-snapshots", replicas=2, osd_size="2GiB") as c:
         with multiprocessing.Pool(32) as pool:
             pool.map(fill_directory, [f"{c.mount}/d{n}" for n in range(options.files // PER_DIRECTORY)], 1)
             pool.close()
