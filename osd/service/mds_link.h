@@ -58,7 +58,7 @@ class MapSource {
  public:
   virtual ~MapSource() = default;
   // Fetches the map, unless ours has at least epoch `atLeast`. Only one fetch runs at a time, and
-  // the calls that wait meanwhile share the next fetch. If that fetch fails, at most one of them gets
+  // the calls that wait meanwhile share the next fetch. If that fetch fails, at most one call gets
   // the error. So after success the map may still be older than `atLeast`.
   virtual Task<Result<void>> refresh(MapEpoch atLeast) = 0;
   // Sends a heartbeat at once. Its reply updates MapState::adopted(), the epoch that all serving

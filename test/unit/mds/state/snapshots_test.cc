@@ -38,7 +38,7 @@ class World {
     session_ = run([](auto m) { m.initSessionOpen().setMount("/m"); }).id();
   }
 
-  void step() {
+  void step(bool links = true) {
     const uint64_t what = random_.below(100);
     if (what < 22) return make();
     if (what < 45) return write();
@@ -46,7 +46,7 @@ class World {
     if (what < 60) return attributes();
     if (what < 70) return remove();
     if (what < 82) return rename();
-    if (what < 86) return link();
+    if (what < 86) return links ? link() : make();
     if (what < 93) return snapshot();
     if (what < 96) return release();
     removeSnapshot();
@@ -87,7 +87,7 @@ class World {
         ++skippedTrees;
         continue;
       }
-      const auto entries = mds_->readdir(dir, keys::kCookieDotDot, 1000).value();
+      const auto entries = mds_->readdir(dir, kCookieDotDot, 1000).value();
       for (const Dentry& entry : entries)
         if (mds_->inode(entry.ino)->isDirectory()) left.push_back(entry.ino);
     }
@@ -482,8 +482,8 @@ TEST_CASE("snapshots: nothing differs outside the changed directories") {
     CAPTURE(seed);
     World world(seed, {});
     for (int i = 0; i < 200; ++i) {
-      world.step();
-      if (i % 4 == 0) world.checkChanges();
+      world.step(seed == 1);  // with hard links, the answer is mostly "anywhere"
+      world.checkChanges();
     }
     skipped += world.skippedTrees;
   }
