@@ -92,7 +92,7 @@ Task<Result<void>> File::checkMayFit(uint64_t length) {
   uint64_t most = 0;
   do {
     if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
-    auto room = co_await core_.mds.statfs({});
+    auto room = co_await core_.mds.statfs(ino_);
     CO_TRY(room);
     if (room->roomIfPurged == 0 || length <= room->roomIfPurged) co_return Result<void>{};
     CO_TRY(co_await enter(LeaseMode::kWrite));  // makes the count of chunks current

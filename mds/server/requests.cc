@@ -384,7 +384,12 @@ Result<OutMessage> Server::statfs(InodeId of) {
   reply.setInodes(state_.counts().inodes);
   // Inodes are not preallocated. Free space limits them, at one block each.
   reply.setInodesFree(space.bytesFree / kBlockSize);
-  reply.setRoomIfPurged(trash_.roomIfPurged(map));
+  std::vector<PoolId> pools;  // that the file can use; all, if the request names no file
+  if (auto file = state_.inode(of); file && file->isRegular())
+    pools = tiering_->poolsOf(*file);
+  else
+    for (const auto& [id, pool] : map.pools) pools.push_back(id);
+  reply.setRoomIfPurged(trash_.roomIfPurged(map, pools));
   quotas_.limit(of, reply);
   return out;
 }

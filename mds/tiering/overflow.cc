@@ -28,13 +28,20 @@ PoolId Overflow::poolFor(schema::Mutation::Reader mutation) {
   findFullPools();
   auto inode = state_.inode(ino);
   if (!inode || !full_.contains(inode->pool)) return {};
-  auto path = state_.tiering().inherited(ino);
-  if (!path) return {};
-  const auto [source, rule, pin] = tiering::effective(*path, reactor_.wallNow());
-  if (!rule.overflow || (pin.pool && pin.untilNs == 0)) return {};
-  for (size_t i = rule.stageOf(inode->pool) + 1; i < rule.stages.size(); ++i)
-    if (!full_.contains(rule.stages[i].pool)) return rule.stages[i].pool;
+  for (PoolId pool : poolsOf(*inode))
+    if (!full_.contains(pool)) return pool;
   return {};
+}
+
+std::vector<PoolId> Overflow::poolsOf(const Inode& inode) {
+  std::vector<PoolId> pools{inode.pool};
+  auto path = state_.tiering().inherited(inode.ino);
+  if (!path) return pools;
+  const auto [source, rule, pin] = tiering::effective(*path, reactor_.wallNow());
+  if (!rule.overflow || (pin.pool && pin.untilNs == 0)) return pools;
+  for (size_t i = rule.stageOf(inode.pool) + 1; i < rule.stages.size(); ++i)
+    pools.push_back(rule.stages[i].pool);
+  return pools;
 }
 
 }  // namespace cairn::mds

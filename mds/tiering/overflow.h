@@ -23,6 +23,8 @@ class Overflow {
   // The pool for the chunks that the mutation allocates. Returns an unset PoolId if the chunks go
   // to their file's own pool.
   PoolId poolFor(schema::Mutation::Reader mutation);
+  // The pools that can get new chunks of the inode: its own, then those that it may overflow into.
+  std::vector<PoolId> poolsOf(const Inode& inode);
 
  private:
   void findFullPools();

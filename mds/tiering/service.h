@@ -34,6 +34,7 @@ class TierService {
   [[nodiscard]] std::set<std::string> notices() const;
   void listDaemons(schema::StatusReply::Builder status) const;
   PoolId overflowPool(schema::Mutation::Reader mutation) { return overflow_.poolFor(mutation); }
+  std::vector<PoolId> poolsOf(const Inode& inode) { return overflow_.poolsOf(inode); }
 
  private:
   struct Daemon {

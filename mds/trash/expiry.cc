@@ -18,14 +18,16 @@ bool TrashExpiry::mayFree() const {
   return bytes != 0 && (!search_.exhausted || bytes != search_.trashBytes);
 }
 
-// A file can overflow into a second pool (mds/tiering), so the two pools with most room count.
-uint64_t TrashExpiry::roomIfPurged(const ClusterMap& map) const {
-  const uint64_t kept = total(&TrashBin::bytes);
-  if (kept == 0) return 0;
-  std::vector<uint64_t> free{0, 0};
-  for (const auto& [id, pool] : map.pools) free.push_back(capacity(map, pool).bytesFree);
-  std::ranges::sort(free, std::greater());
-  return kept + free[0] + free[1];
+// The trash is not counted by pool, so all of it is assumed to lie in `pools`.
+uint64_t TrashExpiry::roomIfPurged(const ClusterMap& map, std::span<const PoolId> pools) const {
+  uint64_t room = total(&TrashBin::bytes), size = 0;
+  if (room == 0) return 0;
+  for (PoolId id : pools) {
+    const Capacity space = map.pool(id) ? capacity(map, *map.pool(id)) : Capacity{};
+    room += space.bytesFree;
+    size += space.bytesTotal;
+  }
+  return std::min(room, size);
 }
 
 Result<void> TrashExpiry::addExpired(const TrashBin& bin, std::vector<TrashRef>& batch) {

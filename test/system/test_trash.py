@@ -123,7 +123,10 @@ def old_files_make_room() -> None:
     eventually(lambda: names(t) == ["b", "c"], "the oldest file leaves a trash that is too large")
     sh("head -c 3M /dev/urandom > big && cp big ../big && ln ../big link && rm link big", cwd=t)
     eventually(lambda: "big" not in names(t), "a file above the limit is purged")
-    sh("fallocate -l 100G huge 2>&1 | grep 'No space'", cwd=c.mount)
+    c.admin("pool", "create", "unused", "--replicas", "1")
+    for size in (100 << 30, shutil.disk_usage(t).total * 3 // 2):  # only the unused pool has room for the second
+        sh(f"fallocate -l {size} huge 2>&1 | grep 'No space'", cwd=c.mount)
+    c.admin("pool", "rm", "unused")
     check(names(t)[:2] == ["b", "c"], "hopeless requests for space push out nothing")
     trash("set", t, "--keep", "1s")
     os.rmdir(t)
