@@ -28,7 +28,7 @@ client_sources += files(
   'mount_kernel.cc',
   'mount_names.cc',
   'name_cache.cc',
-  'osd_links.cc',
+  'osd_links.cc', 'own_snapshots.cc',
   'read_pattern.cc',
   'retry.cc',
   'session.cc',

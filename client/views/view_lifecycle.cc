@@ -1,6 +1,7 @@
 // Which directories are views: making, loading, closing and removing them.
 #include <algorithm>
 
+#include "client/core/own_snapshots.h"
 #include "client/views/documents/engine.h"
 #include "client/views/kv/engine.h"
 #include "client/views/mounted_views.h"
@@ -36,19 +37,6 @@ Task<Result<void>> removeTree(Filesystem& fs, InodeId parent, std::string name, 
       CO_TRY(co_await removeTree(fs, attr->ino, e.name, levels - 1, caller));
   }
   co_return co_await fs.rmdir(parent, name, caller);
-}
-
-// kNotEmpty if a snapshot was taken of this directory itself.
-Task<Result<void>> checkNoSnapshots(Filesystem& fs, InodeId directory) {
-  auto list = co_await fs.lookup(directory, ".snap");
-  if (!list && list.error().code == Errc::kNotFound) co_return {};
-  CO_TRY(list);
-  auto snapshots = co_await namesIn(fs, list->ino);
-  CO_TRY(snapshots);
-  for (const DirEntry& snapshot : *snapshots)
-    if (auto top = co_await fs.getattr(snapshot.ino); top && top->parent == list->ino)
-      co_return fail(Errc::kNotEmpty, "the view has snapshots");
-  co_return {};
 }
 
 }  // namespace
@@ -209,7 +197,9 @@ Task<Result<void>> MountedViews::removeIfEmpty(InodeId parent, std::string name,
   });
   if (*holds || others) co_return fail(Errc::kNotEmpty);
   // The rmdir would fail, and leave an ordinary directory.
-  CO_TRY(co_await checkNoSnapshots(*below_, attr->ino));
+  auto held = co_await hasOwnSnapshots(*below_, attr->ino);
+  CO_TRY(held);
+  if (*held) co_return fail(Errc::kNotEmpty, "the view has snapshots");
   CO_TRY(co_await removeView(attr->ino, caller));
   co_return co_await below_->rmdir(parent, std::move(name), caller);
 }
