@@ -52,6 +52,7 @@ dep_xxhash = dependency('libxxhash', include_type: 'system')
 dep_blkid = dependency('blkid', include_type: 'system')
 dep_snappy = dependency('snappy', include_type: 'system')
 dep_re2 = dependency('re2', include_type: 'system')
+dep_pugixml = dependency('pugixml', include_type: 'system')
 dep_leveldb = compiler.find_library('leveldb')
 dep_threads = dependency('threads')
 dep_doctest = declare_dependency()  # header only: doctest/doctest.h

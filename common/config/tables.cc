@@ -307,8 +307,26 @@ constexpr Setting kGateway[] = {
      "Address and port for Redis clients. The address must be local to this machine.",
      Unit::kEndpoint, "127.0.0.1:6379"},
     {"gateway.token",
-     "File with the token that every request has to carry. The gateway creates it at its first "
-     "start, readable only by the gateway's user.",
+     "File with the token that every request for a view has to carry. The gateway creates it at "
+     "its first start, readable only by the gateway's user.",
+     Unit::kPath, ""},
+    {"gateway.s3_root",
+     "The directory whose subdirectories S3 clients get as buckets, as a path from the root of the "
+     "filesystem. Unset: S3 is not served.",
+     Unit::kText, ""},
+    {"gateway.s3_listen",
+     "Address and port for S3 clients. An address that other machines can reach needs "
+     "gateway.s3_certificate.",
+     Unit::kEndpoint, "127.0.0.1:7712"},
+    {"gateway.s3_keys",
+     "File with the access keys of S3 clients, as cairn-s3(7) describes. The gateway creates it "
+     "with one key at its first start, readable only by the gateway's user.",
+     Unit::kPath, ""},
+    {"gateway.s3_certificate",
+     "PEM file with the gateway's TLS certificate, followed by those of its issuers. Unset: S3 is "
+     "served without TLS.",
+     Unit::kPath, ""},
+    {"gateway.s3_private_key", "PEM file with the private key of gateway.s3_certificate.",
      Unit::kPath, ""},
     {"gateway.key",
      "File with the cluster's secret key, as client.key. Unset: the file that the metadata server "

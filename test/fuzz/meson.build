@@ -9,3 +9,5 @@ executable('timeseries_fuzz', 'timeseries_fuzz.cc', include_directories: root_in
   cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)
 executable('document_fuzz', 'document_fuzz.cc', include_directories: root_inc, dependencies: dep_redis,
   cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)
+executable('s3_fuzz', 's3_fuzz.cc', include_directories: root_inc, dependencies: dep_s3,
+  cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)

@@ -1,34 +1,36 @@
-// cairn-gateway: views over HTTP and for Redis clients. See cairn-gateway(8).
+// cairn-gateway: views over HTTP and for Redis clients, and files over S3. See cairn-gateway(8).
 #include "common/daemon/daemon.h"
 #include "common/logging/log.h"
+#include "tools/gateway/https.h"
 #include "tools/gateway/last_session.h"
 #include "tools/gateway/redis_server.h"
+#include "tools/gateway/s3/service.h"
 #include "tools/gateway/service.h"
 #include "tools/gateway/token.h"
 
 namespace cairn::gateway {
 namespace {
 
-// A protocol without views is not served.
+// HTTP and Redis are served only if they have views, and S3 only if it has a root.
 struct Plan {
-  Endpoint httpAt, redisAt;
+  Endpoint httpAt, redisAt, s3At;
   std::map<std::string, std::string> httpViews;
   std::string redisViews, token;
+  std::string s3Root;
+  std::optional<s3::Credentials> s3Keys;
+  std::optional<Https> s3Tls;
+  std::string sessionFile;
 };
 
-Result<Plan> readPlan(const Config& config) {
-  TRY(config.require("gateway.mds"));
-  Plan plan;
+Result<void> planViews(const Config& config, Plan& plan) {
   plan.redisViews = config.text("gateway.redis_views");
-  if (plan.redisViews.empty()) {
-    if (auto set = config.require("gateway.views"); !set)
-      return fail(Errc::kInvalid, set.error().message + "; or set gateway.redis_views");
-  } else if (auto at = parseLoopback(config.text("gateway.redis_listen"))) {
+  if (!plan.redisViews.empty()) {
+    auto at = parseLoopback(config.text("gateway.redis_listen"));
+    if (!at)
+      return fail(Errc::kInvalid,
+                  "gateway.redis_listen: use 127.0.0.1:PORT, and an encrypting proxy in front for "
+                  "other machines");
     plan.redisAt = *at;
-  } else {
-    return fail(Errc::kInvalid,
-                "gateway.redis_listen: use 127.0.0.1:PORT, and an encrypting proxy in front for "
-                "other machines");
   }
   if (config.isSet("gateway.views")) {
     auto at = parseLoopback(config.text("gateway.listen"));
@@ -42,61 +44,139 @@ Result<Plan> readPlan(const Config& config) {
   auto token = loadToken(config.text("gateway.token"));
   TRY(token);
   plan.token = std::move(*token);
+  plan.sessionFile = config.text("gateway.token") + ".session";
+  return {};
+}
+
+Result<void> planS3(Env& env, const Config& config, Plan& plan) {
+  plan.s3Root = config.text("gateway.s3_root");
+  TRY(config.require("gateway.s3_listen"));
+  const std::string& address = config.text("gateway.s3_listen");
+  auto at = parseEndpoint(address);
+  TRY(at);
+  plan.s3At = *at;
+  if (config.isSet("gateway.s3_certificate") || config.isSet("gateway.s3_private_key")) {
+    TRY(config.require("gateway.s3_certificate"));
+    TRY(config.require("gateway.s3_private_key"));
+    auto tls =
+        Https::load(config.text("gateway.s3_certificate"), config.text("gateway.s3_private_key"));
+    TRY(tls);
+    plan.s3Tls = std::move(*tls);
+  } else if (!parseLoopback(address)) {
+    return fail(Errc::kInvalid,
+                "gateway.s3_listen: other machines can connect to " + address +
+                    ", and their data would travel unencrypted; set gateway.s3_certificate and "
+                    "gateway.s3_private_key, or use 127.0.0.1");
+  }
+  TRY(config.require("gateway.s3_keys"));
+  auto keys = s3::Credentials::load(env, config.text("gateway.s3_keys"));
+  TRY(keys);
+  plan.s3Keys.emplace(std::move(*keys));
+  if (plan.sessionFile.empty()) plan.sessionFile = config.text("gateway.s3_keys") + ".session";
+  return {};
+}
+
+Result<Plan> readPlan(Env& env, const Config& config) {
+  TRY(config.require("gateway.mds"));
+  const bool views = config.isSet("gateway.views") || config.isSet("gateway.redis_views");
+  if (!views && !config.isSet("gateway.s3_root"))
+    return fail(Errc::kInvalid, config.require("gateway.views").error().message +
+                                    "; or set gateway.redis_views or gateway.s3_root");
+  Plan plan;
+  if (views) TRY(planViews(config, plan));
+  if (config.isSet("gateway.s3_root")) TRY(planS3(env, config, plan));
   return plan;
 }
 
-// Returns the addresses that are served, the one of HTTP first.
-Task<Result<std::string>> start(const Plan& plan, Service& service, HttpServer& http,
-                                RedisServer& redis) {
-  std::string addresses;
-  if (!plan.httpViews.empty()) {
-    CO_TRY(co_await service.open());
-    CO_TRY(http.start());
-    addresses = Endpoint{plan.httpAt.host, http.port()}.text();
+// The servers of all three protocols. `plan` must outlive them.
+class Servers {
+ public:
+  Servers(Env& env, client::Filesystem& fs, const Plan& plan)
+      : plan_(plan),
+        fs_(fs),
+        views_(env, fs, plan.httpViews, plan.token),
+        http_(env, plan.httpAt,
+              wholeBodies(env.reactor, {.admit = std::bind_front(&Service::admit, &views_),
+                                        .answer = std::bind_front(&Service::answer, &views_)})),
+        redis_(env, fs, plan.token),
+        s3Http_(
+            env, plan.s3At, [this](HttpConnection& http) { return s3_->serve(http); },
+            plan.s3Tls ? &*plan.s3Tls : nullptr) {
+    if (plan.s3Keys) s3_.emplace(env, fs, plan.s3Root, *plan.s3Keys);
   }
-  if (!plan.redisViews.empty()) {
-    auto at = co_await redis.start(plan.redisAt, plan.redisViews);
-    CO_TRY(at);
-    addresses += (addresses.empty() ? "" : " ") + at->text();
-  }
-  co_return addresses;
-}
 
-Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, Plan plan) {
-  Service service(daemon.env(), fs, plan.httpViews, plan.token);
-  HttpServer http(daemon.env(), plan.httpAt,
-                  {.admit = [&service](const HttpHead& head) { return service.admit(head); },
-                   .answer =
-                       [&service](HttpHead head, std::string body) {
-                         return service.answer(std::move(head), std::move(body));
-                       }});
-  RedisServer redis(daemon.env(), fs, plan.token);
-  auto addresses = co_await start(plan, service, http, redis);
+  // Returns the addresses that are served, in the order HTTP, Redis, S3.
+  Task<Result<std::string>> start() {
+    std::string addresses;
+    if (!plan_.httpViews.empty()) {
+      CO_TRY(co_await views_.open());
+      CO_TRY(http_.start());
+      addresses += " " + Endpoint{plan_.httpAt.host, http_.port()}.text();
+    }
+    if (!plan_.redisViews.empty()) {
+      auto at = co_await redis_.start(plan_.redisAt, plan_.redisViews);
+      CO_TRY(at);
+      addresses += " " + at->text();
+    }
+    if (s3_) {
+      CO_TRY(co_await s3_->open());
+      CO_TRY(s3Http_.start());
+      addresses += " " + Endpoint{plan_.s3At.host, s3Http_.port()}.text();
+    }
+    co_return addresses.erase(0, 1);
+  }
+
+  Result<void> health() {
+    TRY(fs_.health());
+    return s3_ ? s3_->health() : Result<void>{};
+  }
+
+  Task<void> close() {
+    co_await s3Http_.close();
+    if (s3_) co_await s3_->close();
+    co_await redis_.close();
+    co_await http_.close();
+    co_await views_.close();
+  }
+
+ private:
+  const Plan& plan_;
+  client::Filesystem& fs_;
+  Service views_;
+  HttpServer http_;
+  RedisServer redis_;
+  std::optional<s3::Service> s3_;
+  HttpServer s3Http_;
+};
+
+Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, const Plan& plan) {
+  Servers servers(daemon.env(), fs, plan);
+  auto addresses = co_await servers.start();
   if (addresses) {
-    daemon.setHealth([&fs] { return fs.health(); });
+    daemon.setHealth([&servers] { return servers.health(); });
     daemon.ready(*addresses);
     co_await daemon.stopping().wait();
     daemon.setHealth({});
   }
-  co_await redis.close();
-  co_await http.close();
-  co_await service.close();
+  co_await servers.close();
   CO_TRY(addresses);
   co_return 0;
 }
 
 Task<Result<int>> run(Daemon& daemon) {
-  auto plan = readPlan(daemon.config());
+  auto plan = readPlan(daemon.env(), daemon.config());
   CO_TRY(plan);
   auto servers = parseEndpoints(daemon.config().text("gateway.mds"));
   CO_TRY(servers);
   client::Options options;
-  // The engines have caches of their own.
-  options.cacheBytes = options.writeBufferBytes = 32 * kMiB;
-  options.readaheadBytes = 2 * kMiB;
   options.mds = *servers;
-  options.access.when = client::AccessPolicy::When::kNever;
-  auto last = LastSession::open(daemon.config().text("gateway.token") + ".session");
+  if (plan->s3Root.empty()) {
+    // The engines of views have caches of their own.
+    options.cacheBytes = options.writeBufferBytes = 32 * kMiB;
+    options.readaheadBytes = 2 * kMiB;
+    options.access.when = client::AccessPolicy::When::kNever;
+  }
+  auto last = LastSession::open(plan->sessionFile);
   if (last) {
     options.replaces = (*last)->predecessor();
     options.onSession = [&last](SessionId id) { (*last)->record(id, Daemon::pid()); };
@@ -108,7 +188,7 @@ Task<Result<int>> run(Daemon& daemon) {
       daemon.env(), options,
       {.mountPoint = "cairn-gateway", .host = Daemon::hostName(), .pid = Daemon::pid()});
   CO_TRY(fs);
-  auto served = co_await serve(daemon, **fs, std::move(*plan));
+  auto served = co_await serve(daemon, **fs, *plan);
   auto flushed = co_await (*fs)->unmount();
   CO_TRY(served);
   CO_TRY(flushed);
@@ -122,7 +202,7 @@ int main(int argc, char** argv) {
   using namespace cairn;
   DaemonSpec spec;
   spec.program = "cairn-gateway";
-  spec.description = "Serves time series views over HTTP, and key-value views to Redis clients.";
+  spec.description = "Serves files over S3, time series over HTTP, and keys to Redis clients.";
   spec.section = "gateway";
   spec.settings = gatewaySettings();
   return runDaemon(argc, argv, spec, gateway::run);

@@ -1,13 +1,15 @@
 gateway_lib = static_library('cairn_gateway',
-  files('http_server.cc', 'last_session.cc', 'remote_read.cc', 'remote_write.cc', 'service.cc', 'token.cc'),
+  files('http_connection.cc', 'http_input.cc', 'http_server.cc', 'https.cc', 'last_session.cc', 'remote_read.cc',
+    'remote_write.cc', 'secret_file.cc', 'service.cc', 'token.cc'),
   override_options: edge_options,
   cpp_pch: '../../common/pch/common_pch.h', include_directories: root_inc,
-  dependencies: [dep_client_views, dep_snappy, dep_re2])
-dep_gateway = declare_dependency(link_with: gateway_lib, dependencies: [dep_client_views, dep_snappy, dep_re2])
+  dependencies: [dep_client_views, dep_snappy, dep_re2, dep_openssl])
+dep_gateway = declare_dependency(link_with: gateway_lib, dependencies: [dep_client_views, dep_snappy, dep_re2, dep_openssl])
 redis_lib = static_library('cairn_redis',
   files('redis_commands.cc', 'redis_server.cc', 'redis_session.cc', 'redis_views.cc', 'resp.cc'),
   override_options: edge_options,
   cpp_pch: '../../common/pch/common_pch.h', include_directories: root_inc, dependencies: dep_gateway)
 dep_redis = declare_dependency(link_with: redis_lib, dependencies: dep_gateway)
-cairn_gateway = executable('cairn-gateway', 'main.cc', dependencies: [dep_redis, dep_cli11], include_directories: root_inc,
+subdir('s3')
+cairn_gateway = executable('cairn-gateway', 'main.cc', dependencies: [dep_redis, dep_s3, dep_cli11], include_directories: root_inc,
   install: true, override_options: edge_options)

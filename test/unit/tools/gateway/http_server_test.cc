@@ -57,12 +57,13 @@ struct Served {
   Served() {
     http = std::make_unique<HttpServer>(
         server.env(), Endpoint{"0.0.0.0", kPort},
-        HttpServer::Hooks{.admit =
-                              [](const HttpHead& head) {
-                                return head.path == "/no" ? HttpAnswer{.status = 401, .body = "who"}
-                                                          : HttpAnswer{.status = 0};
-                              },
-                          .answer = echo});
+        wholeBodies(server.env().reactor,
+                    {.admit =
+                         [](const HttpHead& head) {
+                           return head.path == "/no" ? HttpAnswer{.status = 401, .body = "who"}
+                                                     : HttpAnswer{.status = 0};
+                         },
+                     .answer = echo}));
     auto started = http->start();
     REQUIRE_MESSAGE(started.has_value(), started.error().text());
   }

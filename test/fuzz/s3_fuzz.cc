@@ -1,0 +1,26 @@
+// Arbitrary bytes as the head of an S3 request, as an XML body, as a record and as a file of keys.
+#include "common/base/assert.h"
+#include "tools/gateway/s3/routes.h"
+#include "tools/gateway/s3/xml_body.h"
+
+using namespace cairn;
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  const std::string_view text(reinterpret_cast<const char*>(data), size);
+  (void)s3::parseDeletions(text);
+  (void)s3::parseChosenParts(text);
+  (void)s3::parseAccounts(text);
+  (void)s3::Record::decode(text);
+  const auto head = gateway::parseHttpHead(text);
+  if (!head) return 0;
+  auto request = s3::Request::parse(*head);
+  if (!request) return 0;
+  const s3::Accounts accounts{{"K", {.name = "k", .secret = "secret", .buckets = {}}}};
+  CAIRN_ASSERT(!s3::authenticate(*request, accounts, 0), "a signature cannot be guessed");
+  (void)s3::routeOf(*request);
+  if (const auto range = s3::parseRange(request->header("range"), 100); range && *range)
+    CAIRN_ASSERT((*range)->length <= 100 - (*range)->offset, "a range lies inside its object");
+  if (const auto record = s3::Record::ofRequest(*request))
+    CAIRN_ASSERT(s3::Record::decode(record->encode()).has_value(), "a record can be read back");
+  return 0;
+}

@@ -1,0 +1,94 @@
+"""Starts cairn-gateway for S3, and talks to it through boto3 and in raw HTTP."""
+import contextlib
+import hashlib
+import hmac
+import http.client
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+
+import boto3
+import botocore.config
+import botocore.exceptions
+
+from harness import BUILD, Cluster, check
+
+
+def command(cluster: Cluster, **more: str) -> list[str]:
+    settings = {"mds": cluster.status()["mds"][0]["addr"], "s3_root": "/s3", "s3_listen": "127.0.0.1:0",
+                "s3_keys": f"{cluster.root}/keys", "metrics_listen": "", "log_level": "error", **more}
+    return [f"{BUILD}/tools/gateway/cairn-gateway"] + [f"--set=gateway.{k}={v}" for k, v in settings.items()]
+
+
+class Gateway:
+    def __init__(self, cluster: Cluster, process: subprocess.Popen, certificate: str | None) -> None:
+        self.process, self.certificate = process, certificate
+        self.address = process.stdout.readline().split()[-1]
+        self.url = f"{'https' if certificate else 'http'}://{self.address}"
+        with open(f"{cluster.root}/keys", encoding="ascii") as f:
+            self.id, self.secret = (line.split()[-1] for line in f.readlines()[1:3])
+        self.s3 = self.client(self.id, self.secret)
+
+    def client(self, key: str, secret: str):
+        config = botocore.config.Config(signature_version="s3v4", retries={"max_attempts": 0}, proxies={})
+        return boto3.session.Session().client("s3", "us-east-1", endpoint_url=self.url, aws_access_key_id=key,
+                                              aws_secret_access_key=secret, config=config, verify=self.certificate)
+
+    def sign(self, method: str, target: str, headers: dict[str, str]) -> Callable[[str, str], str]:
+        """Adds the signature to `headers`. Returns a function that signs the chunks and trailers in their order."""
+        now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+        scope, key = f"{now[:8]}/anywhere/s3/aws4_request", b"AWS4" + self.secret.encode()
+        for part in scope.split("/"):
+            key = hmac.digest(key, part.encode(), "sha256")
+        headers.update({"host": self.address, "x-amz-date": now, "x-amz-content-sha256": "UNSIGNED-PAYLOAD", **headers})
+        names = sorted(headers)
+        path, _, query = target.partition("?")
+        canonical = [method, path, query, *(f"{n}:{headers[n]}" for n in names), "", ";".join(names), headers["x-amz-content-sha256"]]
+        chain: list[str] = []
+
+        def signature(kind: str, subject: str) -> str:
+            text = "\n".join(["AWS4-HMAC-SHA256" + kind, now, scope, *chain[-1:], subject])
+            chain.append(hmac.digest(key, text.encode(), "sha256").hex())
+            return chain[-1]
+
+        first = signature("", sha256("\n".join(canonical).encode()))
+        headers["authorization"] = f"AWS4-HMAC-SHA256 Credential={self.id}/{scope},SignedHeaders={';'.join(names)},Signature={first}"
+        return signature
+
+    def connect(self) -> contextlib.closing:
+        return contextlib.closing(http.client.HTTPConnection(self.address, timeout=120))
+
+    def send(self, method: str, target: str, body: bytes, headers: dict[str, str]) -> tuple[int, bytes]:
+        with self.connect() as connection:
+            connection.request(method, target, body, headers)
+            reply = connection.getresponse()
+            return reply.status, reply.read()
+
+    def signed(self, method: str, target: str, body: bytes = b"", **headers: str) -> tuple[int, bytes]:
+        """In the names of `headers`, an underscore stands for a hyphen."""
+        headers = {name.replace("_", "-"): value for name, value in headers.items()}
+        self.sign(method, target, headers)
+        return self.send(method, target, body, headers)
+
+
+@contextlib.contextmanager
+def gateway(cluster: Cluster, **settings: str) -> Iterator[Gateway]:
+    with subprocess.Popen(command(cluster, **settings), stdout=subprocess.PIPE, text=True) as process:
+        try:
+            yield Gateway(cluster, process, settings.get("s3_certificate"))
+        finally:
+            process.terminate()
+    check(process.returncode in (0, -9), f"the gateway ended with {process.returncode}")
+
+
+def sha256(data: bytes) -> str:
+    return hashlib.sha256(data).hexdigest()
+
+
+def refused(code: str, call: Callable, **arguments: object) -> None:
+    try:
+        call(**arguments)
+    except botocore.exceptions.ClientError as error:
+        check(error.response["Error"]["Code"] == code, f"expected {code}: {error}")
+    else:
+        raise AssertionError(f"expected {code}, but it succeeded: {str(arguments)[:200]}")

@@ -1,0 +1,218 @@
+#include "tools/gateway/http_connection.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "common/base/assert.h"
+
+namespace cairn::gateway {
+
+namespace {
+
+constexpr Duration kIdleTime = 5min, kProgressTime = 60s, kTimeAfterStop = 2s;
+
+const char* phraseOf(int status) {
+  static constexpr std::pair<int, const char*> kPhrases[] = {
+      {200, "OK"},
+      {204, "No Content"},
+      {206, "Partial Content"},
+      {304, "Not Modified"},
+      {400, "Bad Request"},
+      {401, "Unauthorized"},
+      {403, "Forbidden"},
+      {404, "Not Found"},
+      {405, "Method Not Allowed"},
+      {409, "Conflict"},
+      {411, "Length Required"},
+      {412, "Precondition Failed"},
+      {413, "Content Too Large"},
+      {415, "Unsupported Media Type"},
+      {416, "Range Not Satisfiable"},
+      {431, "Request Header Fields Too Large"},
+      {501, "Not Implemented"},
+      {503, "Service Unavailable"},
+      {507, "Insufficient Storage"}};
+  for (const auto& [number, phrase] : kPhrases)
+    if (number == status) return phrase;
+  return "Internal Server Error";
+}
+
+std::unexpected<Error> serverStops() {
+  return fail(Errc::kCanceled, "the gateway is stopping");
+}
+
+}  // namespace
+
+HttpConnection::HttpConnection(Reactor& reactor, Stream& stream)
+    : Timer(reactor),
+      reactor_(reactor),
+      stream_(stream),
+      in_([this](MutBytes into) { return receive(into); }) {}
+
+void HttpConnection::stop() {
+  stopped_ = true;
+  if (receiving_) stream_.shutdown();
+  if (armed()) arm(reactor_.now() + kTimeAfterStop);
+}
+
+Task<Result<size_t>> HttpConnection::receive(MutBytes into) {
+  if (stopped_) co_return serverStops();
+  arm(readDeadline_.value_or(reactor_.now() + kProgressTime));
+  const iovec part{into.data(), into.size()};
+  receiving_ = true;
+  auto got = co_await stream_.read({&part, 1});
+  receiving_ = false;
+  disarm();
+  co_return got;
+}
+
+Task<Result<void>> HttpConnection::transmit(std::span<const iovec> parts) {
+  arm(reactor_.now() + (stopped_ ? kTimeAfterStop : kProgressTime));
+  auto sent = co_await stream_.write(parts);
+  disarm();
+  if (!sent) reusable_ = false;
+  co_return sent;
+}
+
+Task<Result<void>> HttpConnection::transmit(std::string text) {
+  const iovec part{text.data(), text.size()};
+  co_return co_await transmit({&part, 1});
+}
+
+Task<Result<HttpHead>> HttpConnection::readHead() {
+  std::string text;
+  while (text.size() <= kMaxHeadBytes) {
+    auto line = co_await in_.line();
+    CO_TRY(line);
+    if (!line->empty())
+      text += *line + '\n';
+    else if (!text.empty())
+      co_return parseHttpHead(text);
+  }
+  co_return fail(Errc::kTooBig, "the head of the request is too large");
+}
+
+Task<bool> HttpConnection::nextRequest() {
+  if (stopped_ || !reusable_ || !replied_) co_return false;
+  readDeadline_ = reactor_.now() + (head_.method.empty() ? kProgressTime : kIdleTime);
+  auto head = co_await readHead();
+  readDeadline_.reset();
+  replying_ = replied_ = bodyBegun_ = bodyEnded_ = false;
+  if (!head) {
+    head_ = {};
+    const Errc code = head.error().code;
+    if (code == Errc::kInvalid || code == Errc::kTooBig)
+      co_await reply(code == Errc::kTooBig ? 431 : 400, {{"Content-Type", "text/plain"}},
+                     head.error().message + "\n");
+    co_return false;
+  }
+  head_ = std::move(*head);
+  allowed_ = UINT64_MAX;
+  unread_ = contentLength().value_or(0);
+  bodyEnded_ = !chunked() && unread_ == 0;
+  co_return true;
+}
+
+Task<void> HttpConnection::discardInput() {
+  constexpr size_t kMostDiscarded = 16 * kMiB;
+  if (bodyEnded_) co_return;
+  readDeadline_ = reactor_.now() + 1s;
+  std::vector<uint8_t> scratch(64 * kKiB);
+  for (size_t total = 0; total < kMostDiscarded;) {
+    auto got = co_await in_.some(scratch);
+    if (!got) break;
+    total += *got;
+  }
+}
+
+std::optional<uint64_t> HttpConnection::contentLength() const {
+  return wholeNumber(head_.field("content-length"));
+}
+
+void HttpConnection::limitBody(uint64_t bytes, Duration time) {
+  allowed_ = bytes;
+  readDeadline_ = reactor_.now() + time;
+}
+
+Task<Result<void>> HttpConnection::beginChunk() {
+  auto chunk = co_await in_.chunkStart();
+  CO_TRY(chunk);
+  unread_ = chunk->size;
+  for (size_t total = 0; unread_ == 0 && !bodyEnded_;) {
+    auto trailer = co_await in_.line();
+    CO_TRY(trailer);
+    total += trailer->size();
+    if (total > kMaxHeadBytes) co_return fail(Errc::kInvalid, "the trailers are too large");
+    bodyEnded_ = trailer->empty();
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<size_t>> HttpConnection::read(MutBytes into) {
+  if (!std::exchange(bodyBegun_, true) && unread_ <= allowed_ &&
+      lowerCase(head_.field("expect")) == "100-continue")
+    CO_TRY(co_await transmit("HTTP/1.1 100 Continue\r\n\r\n"));
+  if (!bodyEnded_ && unread_ == 0) CO_TRY(co_await beginChunk());
+  if (bodyEnded_) co_return 0;
+  if (unread_ > allowed_) co_return fail(Errc::kTooBig, "the body is too large");
+  auto got = co_await in_.some(into.first(std::min<uint64_t>(into.size(), unread_)));
+  CO_TRY(got);
+  unread_ -= *got;
+  allowed_ -= *got;
+  if (unread_ == 0 && chunked()) CO_TRY(co_await in_.chunkEnd());
+  bodyEnded_ = unread_ == 0 && !chunked();
+  co_return got;
+}
+
+std::string HttpConnection::replyHead(int status, const HttpFields& fields,
+                                      std::optional<uint64_t> length) {
+  replying_ = true;
+  // Some clients misread the next reply if they have waited in vain for "100 Continue".
+  const bool expectationMet = bodyBegun_ || head_.field("expect").empty();
+  reusable_ = reusable_ && bodyEnded_ && expectationMet && head_.keepAlive && !stopped_;
+  std::string out = "HTTP/1.1 " + std::to_string(status) + " " + phraseOf(status) + "\r\n";
+  for (const HttpField& f : fields) out += f.name + ": " + f.value + "\r\n";
+  if (!length)
+    out += "Transfer-Encoding: chunked\r\n";
+  else if (status != 204 && status != 304)  // RFC 9110, section 8.6
+    out += "Content-Length: " + std::to_string(*length) + "\r\n";
+  if (!reusable_) out += "Connection: close\r\n";
+  return out + "\r\n";
+}
+
+Task<void> HttpConnection::reply(int status, HttpFields fields, std::string body) {
+  std::string head = replyHead(status, fields, body.size());
+  const iovec parts[] = {{head.data(), head.size()}, {body.data(), body.size()}};
+  const bool withBody = !body.empty() && head_.method != "HEAD";
+  replied_ = (co_await transmit({parts, withBody ? 2u : 1u})).has_value();
+}
+
+void HttpConnection::beginReply(int status, HttpFields fields, std::optional<uint64_t> length) {
+  unsentHead_ = replyHead(status, fields, length);
+  unsent_ = head_.method == "HEAD" ? 0 : length;
+}
+
+Task<Result<void>> HttpConnection::send(std::vector<iovec> parts) {
+  std::string before = std::exchange(unsentHead_, {});
+  if (stopped_ && before.empty()) co_return serverStops();
+  size_t bytes = 0;
+  for (const iovec& part : parts) bytes += part.iov_len;
+  char ending[] = "\r\n";
+  if (unsent_) {
+    CAIRN_ASSERT(bytes <= *unsent_, "a reply is no longer than announced");
+    *unsent_ -= bytes;
+    replied_ = unsent_ == 0;
+  } else if (bytes != 0) {
+    char digits[16];
+    before.append(digits, std::to_chars(digits, std::end(digits), bytes, 16).ptr).append(ending);
+    parts.push_back({ending, 2});
+  }
+  if (!before.empty()) parts.insert(parts.begin(), {before.data(), before.size()});
+  co_return co_await transmit(parts);
+}
+
+Task<void> HttpConnection::endReply() {
+  replied_ = (co_await transmit("0\r\n\r\n")).has_value();
+}
+
+}  // namespace cairn::gateway

@@ -1,0 +1,76 @@
+// The server's end of one HTTP/1.1 connection. Bodies are streamed in both directions, so they may
+// have any size. A call fails if it waits a minute for the peer.
+//
+// One reactor thread, and one call at a time; only stop() may be called during another call. The
+// stream must outlive the connection.
+#pragma once
+
+#include <optional>
+#include <span>
+
+#include "common/net/network.h"
+#include "common/reactor/reactor.h"
+#include "tools/gateway/http_input.h"
+
+namespace cairn::gateway {
+
+class HttpConnection final : Timer {
+ public:
+  HttpConnection(Reactor& reactor, Stream& stream);
+
+  // Waits for the next request. Returns false if the connection must be closed instead, for
+  // example because the previous reply is incomplete.
+  Task<bool> nextRequest();
+  // Makes the connection end soon. Further reads fail, and so do further pieces of a streamed
+  // reply. reply() still works, but waits only 2 s for the peer.
+  void stop();
+  [[nodiscard]] bool stopped() const { return stopped_; }
+  // Call this before closing the stream. Closing it with unread bytes would reset the connection,
+  // and the peer would lose the last reply.
+  Task<void> discardInput();
+
+  [[nodiscard]] const HttpHead& head() const { return head_; }
+  [[nodiscard]] std::optional<uint64_t> contentLength() const;
+  [[nodiscard]] bool chunked() const { return !head_.field("transfer-encoding").empty(); }
+  // Makes read() fail with kTooBig as soon as the request announces more than `bytes`. Also ends the
+  // connection if the body takes longer than `time`.
+  void limitBody(uint64_t bytes, Duration time);
+  // Reads at least one byte of the request's body, or returns 0 at its end. Requires: `into` is not
+  // empty. Errors: kInvalid for bad syntax, kUnavailable if the peer is gone.
+  Task<Result<size_t>> read(MutBytes into);
+
+  // Sends a whole reply. A reply to HEAD gets the length of `body`, but not `body` itself.
+  Task<void> reply(int status, HttpFields fields, std::string body = {});
+  // Starts a reply, whose body follows in calls of send(). The head leaves with the first call, so
+  // make one even for an empty body. If `length` is not given, end the body with endReply().
+  void beginReply(int status, HttpFields fields, std::optional<uint64_t> length);
+  Task<Result<void>> send(std::vector<iovec> parts);
+  Task<void> endReply();
+  [[nodiscard]] bool replying() const { return replying_; }
+
+ private:
+  void fire() override { stream_.shutdown(); }
+  Task<Result<size_t>> receive(MutBytes into);
+  Task<Result<void>> transmit(std::span<const iovec> parts);
+  Task<Result<void>> transmit(std::string text);
+  Task<Result<HttpHead>> readHead();
+  Task<Result<void>> beginChunk();
+  std::string replyHead(int status, const HttpFields& fields, std::optional<uint64_t> length);
+
+  Reactor& reactor_;
+  Stream& stream_;
+  HttpInput in_;
+  bool stopped_ = false, receiving_ = false;
+  std::optional<TimePoint> readDeadline_;  // if set, it replaces the minute of each read
+  bool reusable_ = true;                   // another request may follow
+
+  HttpHead head_;
+  uint64_t allowed_ = 0;  // the rest of the limit of limitBody()
+  uint64_t unread_ = 0;   // of the request's body, or of its current chunk
+  bool bodyBegun_ = false, bodyEnded_ = true;
+  bool replying_ = false, replied_ = true;
+  std::string unsentHead_;
+  std::optional<uint64_t> unsent_;  // of the reply's body; nullopt if the reply is chunked
+};
+
+}  // namespace cairn::gateway

@@ -1,0 +1,427 @@
+#include "tools/gateway/s3/bucket.h"
+
+#include <fcntl.h>
+
+#include <algorithm>
+
+#include "client/core/own_snapshots.h"
+#include "common/base/text.h"
+#include "common/crc/crc32c.h"
+#include "tools/gateway/s3/text.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+constexpr size_t kMaxKeyBytes = 1024;
+// Marks a directory that the gateway made for a longer key.
+constexpr const char* kImpliedXattr = "trusted.cairn.s3.implied";
+// All gateways of a cluster must use the same number (README.md).
+constexpr uint32_t kNameLocks = 4096;
+
+uint64_t crcOf(std::string_view text) {
+  return crc32c({reinterpret_cast<const uint8_t*>(text.data()), text.size()});
+}
+
+// "c" for the key "a/b/c"; "b/" for "a/b/".
+std::string lastName(std::string_view key) {
+  const size_t slash = key.substr(0, key.size() - 1).rfind('/');
+  return std::string(slash == key.npos ? key : key.substr(slash + 1));
+}
+
+std::string withoutLastName(std::string_view key) {
+  return std::string(key.substr(0, key.size() - lastName(key).size()));
+}
+
+// Making or removing a directory in .snap would create or delete a snapshot.
+Outcome<void> checkNotReserved(std::string_view key) {
+  for (const std::string& name : split(key, '/'))
+    if (name == ".snap" || name == kWorkDirectory)
+      return refuse(kAccessDenied, "the name " + name + " is reserved; keys cannot change it");
+  return {};
+}
+
+std::unexpected<Fault> noSuchKey() {
+  return refuse(kNoSuchKey, "there is no object with this key");
+}
+
+std::unexpected<Fault> takenByOther(std::string_view name, const char* wanted) {
+  return refuse(kPathConflict, quotedName(name) + " exists and is not " + wanted +
+                                   "; a bucket cannot hold both the keys NAME and NAME/...");
+}
+
+}  // namespace
+
+Outcome<void> checkKey(std::string_view key) {
+  if (key.size() > kMaxKeyBytes) return refuse(kKeyTooLong, "a key has at most 1024 bytes");
+  if (key.ends_with('/')) key.remove_suffix(1);
+  for (const std::string& name : split(key, '/')) {
+    if (name.size() > kMaxNameBytes)
+      return refuse(kKeyTooLong, "a key is a path: it has at most 255 bytes between two slashes");
+    if (name.empty() || name == "." || name == ".." || name.contains('\0'))
+      return refuse(kInvalidArgument,
+                    "a key is a path: it must not begin with a slash, or contain two slashes in a "
+                    "row, a zero byte, or . or .. as a name");
+  }
+  return checkNotReserved(key);
+}
+
+Task<Outcome<Bucket>> Bucket::find(Store& store, InodeId root, std::string name) {
+  if (!name.starts_with('.')) {
+    auto found = co_await store.findDirectory(root, name);
+    CO_TRY(found);
+    if (*found) co_return Bucket(store, **found);
+  }
+  co_return refuse(kNoSuchBucket, "there is no bucket " + quotedName(name));
+}
+
+// For the key "a/b/c", looks up the directories a and a/b.
+Task<Outcome<Bucket::Trail>> Bucket::follow(std::string key) {
+  Trail trail{split(key, '/'), {attr_}};
+  trail.names.pop_back();
+  for (const std::string& name : trail.names) {
+    if (name == kWorkDirectory) break;
+    auto next = co_await store_.find(trail.found.back().ino, name);
+    CO_TRY(next);
+    trail.blocked = *next && !plainDirectory(**next);
+    if (!*next || trail.blocked) break;
+    trail.found.push_back(**next);
+  }
+  co_return trail;
+}
+
+Task<Outcome<std::optional<Attr>>> Bucket::directoryOf(std::string path) {
+  auto trail = co_await follow(std::move(path));
+  CO_TRY(trail);
+  if (!trail->complete()) co_return std::nullopt;
+  co_return trail->found.back();
+}
+
+Task<Outcome<Object>> Bucket::object(std::string key, bool open) {
+  auto directory = co_await directoryOf(withoutLastName(key));
+  CO_TRY(directory);
+  if (!*directory) co_return noSuchKey();
+  auto found = co_await store_.object((*directory)->ino, lastName(key), open);
+  CO_TRY(found);
+  if (!*found) co_return noSuchKey();
+  co_return std::move(**found);
+}
+
+Task<Outcome<File>> Bucket::draft(std::string key) {
+  CO_TRY(checkKey(key));
+  if (key.ends_with('/'))
+    co_return refuse(kInvalidArgument, "a key that ends in a slash is a directory: PUT it empty");
+  for (int attempt = 0; attempt < kMostAttempts; ++attempt) {
+    auto trail = co_await follow(key);
+    CO_TRY(trail);
+    if (trail->blocked)
+      co_return takenByOther(trail->names[trail->found.size() - 1], "a directory");
+    auto made = co_await store_.draft(trail->found.back());
+    if (!made || *made) co_return made;
+  }
+  co_return keepsChanging();
+}
+
+// For the key "a/b/c", makes a and a/b if they are missing, and returns a/b. Returns nothing if
+// another client has changed the path meanwhile.
+Task<Outcome<std::optional<Attr>>> Bucket::makeDirectories(std::string key) {
+  Attr at = attr_;
+  auto names = split(key, '/');
+  names.pop_back();
+  for (const std::string& name : names) {
+    auto next = co_await store_.find(at.ino, name);
+    CO_TRY(next);
+    if (!*next) {
+      auto made = co_await store_.fs.mkdir(at.ino, name, at.mode & 01777, store_.makerIn(at));
+      if (!made && (made.error().code == Errc::kExists || vanished(made.error())))
+        co_return std::nullopt;
+      CO_TRY(made);
+      auto marked =
+          co_await store_.fs.setxattr(made->ino, kImpliedXattr, "", 0, false, store_.caller);
+      if (!marked && vanished(marked.error())) co_return std::nullopt;
+      CO_TRY(marked);
+      *next = *made;
+    }
+    if (!plainDirectory(**next)) co_return takenByOther(name, "a directory");
+    at = **next;
+  }
+  co_return at;
+}
+
+Task<Outcome<Attr>> Bucket::workDirectory() {
+  auto found = co_await store_.fs.lookup(attr_.ino, kWorkDirectory);
+  if (!found && found.error().code == Errc::kNotFound)
+    found = co_await store_.fs.mkdir(attr_.ino, kWorkDirectory, 0700, store_.makerIn(attr_));
+  if (!found && found.error().code == Errc::kExists)
+    found = co_await store_.fs.lookup(attr_.ino, kWorkDirectory);
+  CO_TRY(found);
+  if (!plainDirectory(*found))
+    co_return refuse(kInternalError, std::string(kWorkDirectory) +
+                                         " in the bucket is not a directory; remove it on a mount");
+  co_return *found;
+}
+
+std::shared_ptr<client::Handle> Bucket::NameLock::fence() const {
+  return file ? file->handle : nullptr;
+}
+
+Task<Outcome<Bucket::NameLock>> Bucket::lockByte(uint64_t byte) {
+  constexpr const char* kLockFile = "locks";
+  client::Filesystem& fs = store_.fs;
+  auto work = co_await workDirectory();
+  CO_TRY(work);
+  auto attr = co_await fs.lookup(work->ino, kLockFile);
+  if (!attr && attr.error().code == Errc::kNotFound)
+    attr = co_await fs.mknod(work->ino, kLockFile, S_IFREG | 0600, 0, store_.makerIn(*work));
+  if (!attr && attr.error().code == Errc::kExists) attr = co_await fs.lookup(work->ino, kLockFile);
+  CO_TRY(attr);
+  auto opened = co_await fs.open(attr->ino, O_RDONLY | O_NOATIME, false, store_.caller);
+  CO_TRY(opened);
+  File file = store_.own(std::move(*opened));
+  const client::LockRequest request{.space = LockSpace::kRange,
+                                    .owner = store_.env.random.next(),
+                                    .piece = {byte, byte, LockType::kWrite}};
+  CO_TRY(co_await fs.lock(file->handle, request,
+                          std::make_shared<client::LockWait>(store_.env.reactor)));
+  co_return NameLock{std::move(file), work->ino, "new-" + std::to_string(byte)};
+}
+
+Task<Outcome<Bucket::NameLock>> Bucket::lock(InodeId directory, std::string name) {
+  return lockByte(crcOf(std::to_string(directory.value) + "/" + name) % kNameLocks);
+}
+
+Task<Outcome<File>> Bucket::lockUpload(std::string id) {
+  auto held = co_await lockByte(kNameLocks + crcOf(id));
+  CO_TRY(held);
+  co_return held->file;
+}
+
+// A full bucket must allow removals, so this takes no lock if there is no room for the lock file.
+// All other requests that need a lock then fail.
+Task<Outcome<Bucket::NameLock>> Bucket::lockToRemove(InodeId directory, std::string name) {
+  auto held = co_await lock(directory, std::move(name));
+  if (!held && (held.error().code == kQuotaExceeded || held.error().code == kNoSpace))
+    co_return NameLock{};
+  co_return held;
+}
+
+Task<Outcome<void>> Bucket::check(InodeId directory, std::string name, Conditions conditions) {
+  if (conditions.ifMatch.empty() && conditions.ifNoneMatch.empty()) co_return Outcome<void>{};
+  auto old = co_await store_.object(directory, std::move(name), false);
+  CO_TRY(old);
+  if (!*old && !conditions.ifMatch.empty()) co_return noSuchKey();
+  if (!*old) co_return Outcome<void>{};
+  const std::string& etag = (*old)->record.etag;
+  if (listsEtag(conditions.ifNoneMatch, etag) ||
+      (!conditions.ifMatch.empty() && !listsEtag(conditions.ifMatch, etag)))
+    co_return refuse(kPreconditionFailed, "the key has an object with the ETag " + etag);
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<void>> Bucket::freeSpareName(NameLock held) {
+  auto left = co_await store_.find(held.work, held.spareName);
+  CO_TRY(left);
+  if (*left)
+    CO_TRY(co_await store_.fs.unlink(held.work, held.spareName, store_.caller, held.fence()));
+  co_return Outcome<void>{};
+}
+
+// link() cannot replace a name, so the draft gets a spare name first.
+Task<Outcome<void>> Bucket::replace(File draft, InodeId directory, std::string name,
+                                    NameLock held) {
+  client::Filesystem& fs = store_.fs;
+  const client::Caller& caller = store_.caller;
+  CO_TRY(co_await freeSpareName(held));
+  CO_TRY(co_await fs.link(draft->attr.ino, held.work, held.spareName, caller, held.fence()));
+  auto renamed =
+      co_await fs.rename(held.work, held.spareName, directory, name, 0, caller, held.fence());
+  if (!renamed) (void)co_await freeSpareName(held);
+  CO_TRY(renamed);
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<bool>> Bucket::publishIn(File draft, InodeId directory, std::string name,
+                                      Conditions conditions) {
+  std::optional<NameLock> held;
+  for (int attempt = 0; attempt < kMostAttempts; ++attempt) {
+    auto old = co_await store_.find(directory, name);
+    CO_TRY(old);
+    if (!*old) {
+      if (!conditions.ifMatch.empty()) co_return noSuchKey();
+      auto linked = co_await store_.fs.link(draft->attr.ino, directory, name, store_.caller);
+      if (!linked && linked.error().code == Errc::kExists) continue;
+      if (!linked && vanished(linked.error())) {  // either the directory or the draft
+        auto still = co_await store_.fs.getattr(directory);
+        if (still ? still->nlink == 0 : vanished(still.error())) co_return false;
+      }
+      CO_TRY(linked);
+      co_return true;
+    }
+    if (!S_ISREG((*old)->mode)) co_return takenByOther(name, "a regular file");
+    if (held) {
+      CO_TRY(co_await check(directory, name, conditions));
+      CO_TRY(co_await replace(draft, directory, name, std::move(*held)));
+      co_return true;
+    }
+    // The name may change during the wait for the lock, so look again afterwards.
+    auto locked = co_await lock(directory, name);
+    CO_TRY(locked);
+    held = std::move(*locked);
+  }
+  co_return keepsChanging();
+}
+
+Task<Outcome<void>> Bucket::publish(File draft, std::string key, Conditions conditions) {
+  auto published = co_await publishWithDirectories(std::move(draft), key, std::move(conditions));
+  if (published) co_return published;
+  if (auto trail = co_await follow(key)) (void)co_await prune(std::move(*trail));
+  co_return published;
+}
+
+Task<Outcome<void>> Bucket::publishWithDirectories(File draft, std::string key,
+                                                   Conditions conditions) {
+  for (int attempt = 0; attempt < kMostAttempts; ++attempt) {
+    auto directory =
+        co_await (conditions.ifMatch.empty() ? makeDirectories(key) : directoryOf(key));
+    CO_TRY(directory);
+    if (!*directory && !conditions.ifMatch.empty()) co_return noSuchKey();
+    if (!*directory) continue;
+    auto published = co_await publishIn(draft, (*directory)->ino, lastName(key), conditions);
+    CO_TRY(published);
+    if (*published) co_return Outcome<void>{};
+  }
+  co_return keepsChanging();
+}
+
+Task<Outcome<void>> Bucket::markDirectory(std::string key, Record record, Conditions conditions) {
+  CO_TRY(checkKey(key));
+  if (!conditions.ifMatch.empty()) CO_TRY(co_await object(key, false));
+  for (int attempt = 0; attempt < kMostAttempts; ++attempt) {
+    auto made = co_await makeDirectories(key);
+    CO_TRY(made);
+    if (!*made) continue;
+    auto held = co_await lock((*made)->parent, lastName(key));
+    CO_TRY(held);
+    CO_TRY(co_await check((*made)->parent, lastName(key), conditions));
+    auto marked = co_await store_.fs.setxattr((*made)->ino, kRecordXattr, record.encode(), 0, false,
+                                              store_.caller);
+    if (!marked && vanished(marked.error())) continue;
+    CO_TRY(marked);
+    co_return Outcome<void>{};
+  }
+  co_return keepsChanging();
+}
+
+Task<Outcome<void>> Bucket::removeName(InodeId directory, std::string name, Conditions conditions) {
+  client::Filesystem& fs = store_.fs;
+  const bool isDirectory = name.ends_with('/');
+  const std::string bare = name.substr(0, name.size() - isDirectory);
+  auto held = co_await lockToRemove(directory, name);
+  CO_TRY(held);
+  CO_TRY(co_await freeSpareName(*held));
+  auto old = co_await store_.find(directory, bare);
+  CO_TRY(old);
+  if (!*old || !(isDirectory ? plainDirectory(**old) : S_ISREG((*old)->mode)))
+    co_return Outcome<void>{};
+  CO_TRY(co_await check(directory, name, std::move(conditions)));
+  auto removed = co_await (isDirectory ? fs.rmdir(directory, bare, store_.caller)
+                                       : fs.unlink(directory, bare, store_.caller, held->fence()));
+  if (!removed && removed.error().code == Errc::kNotEmpty)
+    removed = co_await fs.removexattr((*old)->ino, kRecordXattr, store_.caller);
+  if (!removed && removed.error().code != Errc::kNoAttribute && !vanished(removed.error()))
+    co_return fail(removed.error());
+  co_return Outcome<void>{};
+}
+
+// Removes the implied directories at the end of the trail that have become empty.
+Task<Outcome<void>> Bucket::prune(Trail trail) {
+  client::Filesystem& fs = store_.fs;
+  for (size_t i = trail.found.size() - 1; i > 0; --i) {
+    const InodeId parent = trail.found[i - 1].ino;
+    const std::string& name = trail.names[i - 1];
+    auto now = co_await store_.findDirectory(parent, name);
+    CO_TRY(now);
+    if (!*now || (*now)->size != 0) break;  // the size of a directory counts its entries
+    auto held = co_await lockToRemove(parent, name + "/");
+    CO_TRY(held);
+    now = co_await store_.findDirectory(parent, name);  // it may have been replaced meanwhile
+    CO_TRY(now);
+    if (!*now) break;
+    auto marks = co_await fs.listxattr((*now)->ino);
+    if (!marks && vanished(marks.error())) break;
+    CO_TRY(marks);
+    if (std::ranges::count(*marks, kImpliedXattr) == 0 ||
+        std::ranges::count(*marks, kRecordXattr) != 0)
+      break;
+    auto removed = co_await fs.rmdir(parent, name, store_.caller);
+    if (!removed && (removed.error().code == Errc::kNotEmpty || vanished(removed.error()))) break;
+    CO_TRY(removed);
+  }
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<void>> Bucket::remove(std::string key, Conditions conditions) {
+  CO_TRY(checkNotReserved(key));
+  auto trail = co_await follow(withoutLastName(key));
+  CO_TRY(trail);
+  if (trail->complete())
+    CO_TRY(co_await removeName(trail->found.back().ino, lastName(key), std::move(conditions)));
+  co_return co_await prune(std::move(*trail));
+}
+
+Task<Outcome<void>> Bucket::clear() {
+  struct Directory {
+    InodeId parent, ino;
+    std::string name, path;
+  };
+  const auto holds = [](const std::string& what) {
+    return refuse(kBucketNotEmpty, "the bucket holds " + quotedName(what));
+  };
+  std::vector<Directory> all{{{}, attr_.ino, "", ""}};
+  for (size_t i = 0; i < all.size(); ++i) {
+    const Directory at = all[i];
+    auto snapshots = co_await client::hasOwnSnapshots(store_.fs, at.ino);
+    CO_TRY(snapshots);
+    if (*snapshots) co_return holds(at.path + ".snap");
+    auto entries = co_await store_.entries(at.ino);
+    CO_TRY(entries);
+    for (const Store::Entry& entry : *entries) {
+      if (i == 0 && entry.name == kWorkDirectory) continue;
+      auto directory = co_await store_.findDirectory(at.ino, entry.name);
+      CO_TRY(directory);
+      if (!*directory) co_return holds(at.path + entry.name);
+      auto record = co_await store_.recordOf((*directory)->ino);
+      CO_TRY(record);
+      if (*record) co_return holds(at.path + entry.name + "/");
+      all.push_back({at.ino, (*directory)->ino, entry.name, at.path + entry.name + "/"});
+    }
+  }
+  for (size_t i = all.size() - 1; i > 0; --i) {
+    auto removed = co_await store_.fs.rmdir(all[i].parent, all[i].name, store_.caller);
+    if (!removed && removed.error().code == Errc::kNotEmpty) co_return holds(all[i].path);
+    CO_TRY(removed);
+  }
+  co_return co_await removeTree(store_, attr_.ino, kWorkDirectory);
+}
+
+Task<Outcome<void>> removeTree(Store& store, InodeId parent, std::string name) {
+  for (int attempt = 0; attempt < kMostAttempts; ++attempt) {
+    auto found = co_await store.find(parent, name);
+    CO_TRY(found);
+    if (!*found) co_return Outcome<void>{};
+    const bool directory = S_ISDIR((*found)->mode);
+    if (directory) {
+      auto entries = co_await store.entries((*found)->ino);
+      CO_TRY(entries);
+      for (const Store::Entry& entry : *entries)
+        CO_TRY(co_await removeTree(store, (*found)->ino, entry.name));
+    }
+    auto removed = co_await (directory ? store.fs.rmdir(parent, name, store.caller)
+                                       : store.fs.unlink(parent, name, store.caller));
+    if (removed || vanished(removed.error())) co_return Outcome<void>{};
+    if (removed.error().code != Errc::kNotEmpty) co_return fail(removed.error());
+  }
+  co_return keepsChanging();
+}
+
+}  // namespace cairn::s3

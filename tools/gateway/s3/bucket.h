@@ -1,0 +1,90 @@
+// A directory as a bucket: the key "a/b/c" is the file a/b/c below it. Each change of a key is
+// atomic, and durable when it completes, also with several gateways. README.md says how.
+//
+// One reactor thread. The store must outlive the bucket.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "tools/gateway/s3/store.h"
+
+namespace cairn::s3 {
+
+// The headers If-Match and If-None-Match of a change. An empty text is no condition.
+struct Conditions {
+  std::string ifMatch = {}, ifNoneMatch = {};
+};
+
+// Fails with the reason if no object can be stored under `key`.
+Outcome<void> checkKey(std::string_view key);
+
+class Bucket {
+ public:
+  Bucket(Store& store, Attr directory) : store_(store), attr_(directory) {}
+  // Finds the bucket `name` in the directory `root`. Errors: kNoSuchBucket.
+  static Task<Outcome<Bucket>> find(Store& store, InodeId root, std::string name);
+
+  [[nodiscard]] const Attr& attr() const { return attr_; }
+  // The directory that holds the keys which begin with `path` and have no further '/'.
+  Task<Outcome<std::optional<Attr>>> directoryOf(std::string path);
+  // Errors: kNoSuchKey.
+  Task<Outcome<Object>> object(std::string key, bool open);
+
+  // Creates a draft (Store::draft) in the place where `key` will be, so that it gets the pool, the
+  // quota and the default ACL of that place. Errors: those of checkKey(); kPathConflict.
+  Task<Outcome<File>> draft(std::string key);
+  // Gives a sealed draft the name `key`, and makes the missing directories. Errors: kPathConflict,
+  // kPreconditionFailed; kNoSuchKey if `conditions.ifMatch` finds no object.
+  Task<Outcome<void>> publish(File draft, std::string key, Conditions conditions);
+  // Like publish(), for a name in an existing directory. Returns false, and leaves the draft as it
+  // was, if the directory no longer exists.
+  Task<Outcome<bool>> publishIn(File draft, InodeId directory, std::string name,
+                                Conditions conditions);
+  // Stores the empty object for a key that ends in '/': a directory with a record.
+  Task<Outcome<void>> markDirectory(std::string key, Record record, Conditions conditions);
+  // Succeeds if there is no such object. Errors: kPreconditionFailed.
+  Task<Outcome<void>> remove(std::string key, Conditions conditions);
+
+  // Waits until no other request completes or aborts this upload. The result holds the lock.
+  Task<Outcome<File>> lockUpload(std::string id);
+  // Returns the bucket's kWorkDirectory, and makes it if necessary.
+  Task<Outcome<Attr>> workDirectory();
+  // Removes everything below the bucket's directory. Errors: kBucketNotEmpty, before any change, if
+  // it has snapshots, or holds anything but the work directory and directories that are not objects.
+  Task<Outcome<void>> clear();
+
+ private:
+  // The directories on the way to a key, as far as they exist.
+  struct Trail {
+    std::vector<std::string> names;  // of all the directories
+    std::vector<Attr> found;         // the bucket; then found[i + 1] is the directory names[i]
+    bool blocked = false;            // the next name exists, but is not a plain directory
+    [[nodiscard]] bool complete() const { return found.size() > names.size(); }
+  };
+  struct NameLock {
+    File file;  // holds the lock until it is closed
+    InodeId work;
+    std::string spareName;  // a name in `work` that only the holder of this lock uses
+    [[nodiscard]] std::shared_ptr<client::Handle> fence() const;
+  };
+  Task<Outcome<Trail>> follow(std::string key);
+  Task<Outcome<std::optional<Attr>>> makeDirectories(std::string key);
+  Task<Outcome<void>> publishWithDirectories(File draft, std::string key, Conditions conditions);
+  Task<Outcome<void>> freeSpareName(NameLock held);
+  Task<Outcome<NameLock>> lockByte(uint64_t byte);
+  Task<Outcome<NameLock>> lock(InodeId directory, std::string name);
+  Task<Outcome<NameLock>> lockToRemove(InodeId directory, std::string name);
+  Task<Outcome<void>> check(InodeId directory, std::string name, Conditions conditions);
+  Task<Outcome<void>> replace(File draft, InodeId directory, std::string name, NameLock lock);
+  Task<Outcome<void>> removeName(InodeId directory, std::string name, Conditions conditions);
+  Task<Outcome<void>> prune(Trail trail);
+
+  Store& store_;
+  Attr attr_;
+};
+
+// Removes the entry `name` of `parent`, with all files and directories below it.
+Task<Outcome<void>> removeTree(Store& store, InodeId parent, std::string name);
+
+}  // namespace cairn::s3

@@ -1,0 +1,107 @@
+// The operations on buckets as a whole.
+#include <dirent.h>
+
+#include <algorithm>
+
+#include "tools/gateway/s3/call.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+bool validBucketName(std::string_view name) {
+  constexpr std::string_view kAllowed = ".-abcdefghijklmnopqrstuvwxyz0123456789";
+  const std::string_view atEnds = kAllowed.substr(2);
+  return name.size() >= 3 && name.size() <= 63 && name.find_first_not_of(kAllowed) == name.npos &&
+         atEnds.contains(name.front()) && atEnds.contains(name.back()) && !name.contains("..");
+}
+
+std::string ownerHasFullControl() {
+  Xml xml("AccessControlPolicy");
+  addOwner(xml);
+  xml.open("AccessControlList").open("Grant");
+  xml.open("Grantee",
+           R"(xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser")");
+  return xml.add("ID", "cairn").close().add("Permission", "FULL_CONTROL").finish();
+}
+
+}  // namespace
+
+Task<Outcome<void>> listBuckets(Call& call) {
+  auto entries =
+      co_await call.store.entries(call.root.ino, std::string(call.request.parameter("prefix")));
+  CO_TRY(entries);
+  std::map<std::string, WallNs> created;
+  for (const Store::Entry& entry : *entries) {
+    if (entry.type != DT_DIR || !call.account.mayUse(entry.name)) continue;
+    auto bucket = co_await Bucket::find(call.store, call.root.ino, entry.name);
+    if (!bucket && bucket.error().code == kNoSuchBucket) continue;
+    CO_TRY(bucket);
+    created[entry.name] = bucket->attr().btimeNs;
+  }
+  Xml xml("ListAllMyBucketsResult");
+  addOwner(xml);
+  xml.open("Buckets");
+  for (const auto& [name, time] : created)
+    xml.open("Bucket").add("Name", name).add("CreationDate", xmlDate(time)).close();
+  co_return co_await call.replyXml(xml.finish());
+}
+
+Task<Outcome<void>> createBucket(Call& call) {
+  const std::string& name = call.request.bucket;
+  // Some clients create their bucket before each upload, and accept only this error.
+  if (co_await Bucket::find(call.store, call.root.ino, name))
+    co_return refuse(kBucketExists, "the bucket exists");
+  if (!validBucketName(name))
+    co_return refuse(kInvalidBucketName,
+                     "the name of a new bucket has 3 to 63 lower-case letters, digits, dots and "
+                     "hyphens, with a letter or digit at each end");
+  auto made = co_await call.store.fs.mkdir(call.root.ino, name, call.root.mode & 01777,
+                                           call.store.makerIn(call.root));
+  if (!made && made.error().code == Errc::kExists) {
+    if (co_await Bucket::find(call.store, call.root.ino, name))
+      co_return refuse(kBucketExists, "the bucket exists");
+    co_return refuse(kPathConflict, name + " exists in gateway.s3_root, but is not a directory");
+  }
+  CO_TRY(made);
+  co_return co_await call.reply(200, {{"Location", "/" + name}});
+}
+
+Task<Outcome<void>> headBucket(Call& call) {
+  return call.reply(200);
+}
+
+Task<Outcome<void>> deleteBucket(Call& call) {
+  CO_TRY(co_await call.bucket->clear());
+  auto removed =
+      co_await call.store.fs.rmdir(call.root.ino, call.request.bucket, call.store.caller);
+  if (!removed && removed.error().code == Errc::kNotEmpty)
+    co_return refuse(kBucketNotEmpty, "the bucket got a new object during its removal");
+  if (!removed && !vanished(removed.error())) co_return fail(removed.error());
+  co_return co_await call.reply(204);
+}
+
+// Clients ask for these settings in the course of other work. None of them can be changed, so the
+// reply is that of a bucket or an object on which they were never set.
+Task<Outcome<void>> getSetting(Call& call) {
+  static constexpr std::pair<const char*, Code> kUnset[] = {
+      {"cors", {"NoSuchCORSConfiguration", 404}},
+      {"encryption", {"ServerSideEncryptionConfigurationNotFoundError", 404}},
+      {"lifecycle", {"NoSuchLifecycleConfiguration", 404}},
+      {"object-lock", {"ObjectLockConfigurationNotFoundError", 404}},
+      {"policy", {"NoSuchBucketPolicy", 404}},
+      {"tagging", {"NoSuchTagSet", 404}}};
+  const Request& request = call.request;
+  if (!request.key.empty()) {
+    CO_TRY(co_await call.bucket->object(request.key, false));
+    if (request.has("tagging"))
+      co_return co_await call.replyXml(Xml("Tagging").open("TagSet").finish());
+  }
+  for (const auto& [name, code] : kUnset)
+    if (request.has(name)) co_return refuse(code, "Cairn's buckets do not have this setting");
+  if (request.has("acl")) co_return co_await call.replyXml(ownerHasFullControl());
+  co_return co_await call.replyXml(
+      Xml(request.has("location") ? "LocationConstraint" : "VersioningConfiguration").finish());
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,164 @@
+#include "tools/gateway/s3/call.h"
+
+#include "common/base/text.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+constexpr Duration kBlankEvery = 5s;
+
+Task<void> sendBlanks(Env& env, gateway::HttpConnection& http, Event& done) {
+  std::string text(kXmlDeclaration);
+  while (!co_await done.waitFor(kBlankEvery)) {
+    if (!http.replying())
+      http.beginReply(200, replyFields(env, {{"Content-Type", "application/xml"}}), std::nullopt);
+    if (!co_await http.send({{text.data(), text.size()}})) co_return;
+    text = " ";
+  }
+}
+
+Task<void> sendDocument(Env& env, gateway::HttpConnection& http, int status, std::string document) {
+  if (!http.replying())
+    co_await http.reply(status, replyFields(env, {{"Content-Type", "application/xml"}}),
+                        std::string(kXmlDeclaration) + document);
+  else if (co_await http.send({{document.data(), document.size()}}))
+    co_await http.endReply();
+}
+
+std::unexpected<Fault> gatewayStops() {
+  return refuse(kUnavailable, "the gateway is stopping");
+}
+
+}  // namespace
+
+HttpFields replyFields(Env& env, HttpFields more) {
+  more.push_back({"Date", httpDate(env.reactor.wallNow())});
+  more.push_back({"Server", "Cairn"});
+  return more;
+}
+
+Task<void> replyFault(Env& env, gateway::HttpConnection& http, Fault fault) {
+  // A fault in the middle of an object's data ends the connection, so the client sees a short body.
+  if (http.replying() && http.head().method == "GET") co_return;
+  Xml xml("Error");
+  xml.add("Code", fault.code.name).add("Message", printable(fault.message));
+  xml.add("Resource", http.head().path);
+  if (fault.objectSize) xml.add("ActualObjectSize", *fault.objectSize);
+  co_await sendDocument(env, http, fault.code.status, xml.finish());
+}
+
+std::string inQuotes(std::string_view etag) {
+  return '"' + std::string(etag) + '"';
+}
+
+void addOwner(Xml& xml, std::string_view name) {
+  xml.open(name).add("ID", "cairn").add("DisplayName", "cairn").close();
+}
+
+// The order of the tests follows RFC 9110, section 13.2.2.
+Outcome<bool> wanted(const Request& request, const std::string& prefix, const Object& object) {
+  const auto header = [&](const char* name) { return request.header(prefix + name); };
+  const int64_t modified = object.attr.mtimeNs / kSecondNs;
+  if (header("if-match").empty()
+          ? modified > parseHttpDate(header("if-unmodified-since")).value_or(modified)
+          : !listsEtag(header("if-match"), object.record.etag))
+    return refuse(kPreconditionFailed, "the object has the ETag " + object.record.etag +
+                                           ", and was modified at " + xmlDate(object.attr.mtimeNs));
+  if (!header("if-none-match").empty())
+    return !listsEtag(header("if-none-match"), object.record.etag);
+  return modified > parseHttpDate(header("if-modified-since")).value_or(modified - 1);
+}
+
+Task<Outcome<void>> Call::reply(int status, HttpFields fields) {
+  co_await http.reply(status, replyFields(store.env, std::move(fields)));
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<void>> Call::replyXml(std::string document) {
+  co_await sendDocument(store.env, http, 200, std::move(document));
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<void>> Call::replyWhenDone(Task<Outcome<std::string>> work) {
+  Event done(store.env.reactor);
+  TaskScope blanks(store.env.reactor);
+  blanks.spawn(sendBlanks(store.env, http, done));
+  auto document = co_await std::move(work);
+  done.set();
+  co_await blanks.join();
+  CO_TRY(document);
+  co_return co_await replyXml(std::move(*document));
+}
+
+Conditions Call::conditions() const {
+  return {std::string(request.header("if-match")), std::string(request.header("if-none-match"))};
+}
+
+Task<Outcome<Object>> Call::receive(File draft, Record record) {
+  for (uint64_t offset = 0;;) {
+    auto piece = co_await payload.next();
+    CO_TRY(piece);
+    if (piece->empty()) break;
+    CO_TRY(co_await store.fs.write(draft->handle, offset, *piece));
+    offset += piece->size();
+  }
+  record.etag = toHex(payload.md5());
+  if (payload.checksum()) record.headers.push_back(*payload.checksum());
+  co_return co_await store.seal(std::move(draft), std::move(record));
+}
+
+HttpFields Call::receipt(const Record& record) const {
+  HttpFields fields{{"ETag", inQuotes(record.etag)}};
+  if (payload.checksum()) fields.push_back(*payload.checksum());
+  return fields;
+}
+
+Task<Outcome<Object>> Call::copySource() {
+  const std::string_view header = request.header("x-amz-copy-source");
+  const size_t mark = std::min(header.find('?'), header.size());
+  auto source = parseTarget(header.substr(0, mark), "");
+  CO_TRY(source);
+  if (source->key.empty() || (mark != header.size() && header.substr(mark) != "?versionId=null"))
+    co_return refuse(kInvalidArgument, "x-amz-copy-source must be BUCKET/KEY, without a version");
+  if (!account.mayUse(source->bucket))
+    co_return refuse(kAccessDenied, "this access key may not use the bucket of the source");
+  auto from = co_await Bucket::find(store, root.ino, source->bucket);
+  CO_TRY(from);
+  auto object = co_await from->object(source->key, true);
+  CO_TRY(object);
+  auto modified = wanted(request, "x-amz-copy-source-", *object);
+  CO_TRY(modified);
+  if (!*modified) co_return refuse(kPreconditionFailed, "the source is not modified");
+  co_return object;
+}
+
+Task<Outcome<void>> Call::copy(const Object& source, File draft, uint64_t offset) {
+  if (!source.file) co_return Outcome<void>{};
+  for (uint64_t done = 0; done < source.attr.size;) {
+    if (http.stopped()) co_return gatewayStops();
+    auto copied = co_await store.fs.copyRange(source.file->handle, done, draft->handle,
+                                              offset + done, source.attr.size - done);
+    CO_TRY(copied);
+    if (*copied == 0) co_return refuse(kUnavailable, "the source was truncated during the copy");
+    done += *copied;
+  }
+  co_return co_await store.checkUnchanged(source);
+}
+
+Task<Outcome<void>> Call::copyAndHash(const Object& source, ByteRange range, Digest& digest,
+                                      File draft, uint64_t offset) {
+  while (range.length != 0) {
+    if (http.stopped()) co_return gatewayStops();
+    auto parts = co_await store.read(source, range);
+    CO_TRY(parts);
+    for (const Buffer& part : *parts) {
+      co_await addToAll(store.env.reactor, {&digest}, part);
+      CO_TRY(co_await store.fs.write(draft->handle, offset, part));
+      offset += part.size();
+    }
+  }
+  co_return Outcome<void>{};
+}
+
+}  // namespace cairn::s3

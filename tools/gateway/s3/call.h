@@ -1,0 +1,66 @@
+// One authenticated S3 request, and the operations that serve it. One reactor thread.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "tools/gateway/http_connection.h"
+#include "tools/gateway/s3/listing.h"
+#include "tools/gateway/s3/payload.h"
+#include "tools/gateway/s3/text.h"
+
+namespace cairn::s3 {
+
+struct Call {
+  gateway::HttpConnection& http;
+  const Request& request;
+  const Account& account;
+  Payload& payload;
+  Store& store;
+  PausedListings& listings;
+  Attr root;                          // the directory of the buckets
+  std::optional<Bucket> bucket = {};  // set unless the operation lists or creates buckets
+  std::string body = {};              // the verified body, unless the operation reads `payload`
+
+  Task<Outcome<void>> reply(int status, HttpFields fields = {});
+  Task<Outcome<void>> replyXml(std::string document);
+  // Runs `work`, and replies with the XML document that it returns. If the work takes long, the
+  // reply begins early with status 200, and blanks keep the client from timing out.
+  Task<Outcome<void>> replyWhenDone(Task<Outcome<std::string>> work);
+
+  [[nodiscard]] Conditions conditions() const;
+  // Writes the payload to `draft`, and seals the draft with the payload's MD5 and checksum.
+  Task<Outcome<Object>> receive(File draft, Record record);
+  // The headers that acknowledge a stored payload.
+  [[nodiscard]] HttpFields receipt(const Record& record) const;
+  // Opens the object that x-amz-copy-source names, and checks the conditions on it.
+  Task<Outcome<Object>> copySource();
+  // Writes all of `source` to `draft` at `offset`. Shares blocks where possible.
+  Task<Outcome<void>> copy(const Object& source, File draft, uint64_t offset);
+  // Writes a range of `source` to `draft` at `offset`, and adds the bytes to `digest`.
+  Task<Outcome<void>> copyAndHash(const Object& source, ByteRange range, Digest& digest, File draft,
+                                  uint64_t offset);
+};
+
+// The headers of every reply.
+HttpFields replyFields(Env& env, HttpFields more);
+// Ends the reply with a fault, as far as the part that was already sent allows.
+Task<void> replyFault(Env& env, gateway::HttpConnection& http, Fault fault);
+
+std::string inQuotes(std::string_view etag);
+// Adds the element `name`, which describes the owner of all buckets and objects.
+void addOwner(Xml& xml, std::string_view name = "Owner");
+
+// Evaluates the headers If-Match, If-None-Match, If-Modified-Since and If-Unmodified-Since, each
+// with `prefix` before its name. Returns false for "not modified". Errors: kPreconditionFailed.
+Outcome<bool> wanted(const Request& request, const std::string& prefix, const Object& object);
+
+// An operation either replies or returns a fault.
+using Operation = Task<Outcome<void>>(Call&);
+Operation listBuckets, createBucket, headBucket, deleteBucket, getSetting;  // bucket_ops.cc
+Operation listObjects;                                                      // list_ops.cc
+Operation getObject, putObject, copyObject, deleteObject, deleteObjects;    // object_ops.cc
+Operation createUpload, putPart, copyPart, completeUpload, abortUpload, listParts,
+    listUploads;  // upload_ops.cc
+
+}  // namespace cairn::s3

@@ -1,0 +1,114 @@
+// ListObjects, ListObjectsV2 and ListObjectVersions. They differ only in the names of parameters
+// and elements. Each object has one version, whose id is "null".
+#include "common/base/text.h"
+#include "tools/gateway/s3/call.h"
+#include "tools/gateway/secret_file.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+// A continuation token is the id of a paused listing, then the last key, all in base64. The key
+// lets any gateway continue.
+constexpr size_t kListingIdDigits = 16;
+
+enum class ListForm : uint8_t { kV1, kV2, kVersions };
+
+class ListReply {
+ public:
+  ListReply(const Request& request, ListForm form)
+      : xml(form == ListForm::kVersions ? "ListVersionsResult" : "ListBucketResult"),
+        request_(request),
+        form_(form) {}
+
+  void addKey(std::string_view element, std::string_view key) {
+    const bool encoded = request_.parameter("encoding-type") == "url";
+    xml.add(element, encoded ? percentEncoded(key, "/") : std::string(key));
+  }
+
+  void addItems(const std::vector<Listing::Item>& items) {
+    for (const auto& [key, object] : items) {
+      if (!object) continue;
+      xml.open(form_ == ListForm::kVersions ? "Version" : "Contents");
+      addKey("Key", key);
+      if (form_ == ListForm::kVersions) xml.add("VersionId", "null").add("IsLatest", "true");
+      xml.add("LastModified", xmlDate(object->attr.mtimeNs));
+      xml.add("ETag", inQuotes(object->record.etag)).add("Size", object->attr.size);
+      if (form_ != ListForm::kV2 || request_.parameter("fetch-owner") == "true") addOwner(xml);
+      xml.add("StorageClass", "STANDARD").close();
+    }
+    for (const auto& [key, object] : items) {
+      if (object) continue;
+      xml.open("CommonPrefixes");
+      addKey("Prefix", key);
+      xml.close();
+    }
+  }
+
+  Xml xml;
+
+ private:
+  const Request& request_;
+  const ListForm form_;
+};
+
+}  // namespace
+
+Task<Outcome<void>> listObjects(Call& call) {
+  const Request& request = call.request;
+  const ListForm form = request.has("versions")                 ? ListForm::kVersions
+                        : request.parameter("list-type") == "2" ? ListForm::kV2
+                                                                : ListForm::kV1;
+  const auto [markerParameter, markerElement] =
+      form == ListForm::kV1   ? std::pair{"marker", "Marker"}
+      : form == ListForm::kV2 ? std::pair{"start-after", "StartAfter"}
+                              : std::pair{"key-marker", "KeyMarker"};
+  auto most = request.limit("max-keys", 1000);
+  CO_TRY(most);
+  Listing::Query query{call.bucket->attr().ino, std::string(request.parameter("prefix")),
+                       std::string(request.parameter("delimiter")),
+                       std::string(request.parameter(markerParameter))};
+
+  ListReply reply(request, form);
+  Xml& xml = reply.xml;
+  xml.add("Name", request.bucket).add("MaxKeys", *most);
+  reply.addKey("Prefix", query.prefix);
+  if (form != ListForm::kV2 || !query.after.empty()) reply.addKey(markerElement, query.after);
+  if (!query.delimiter.empty()) reply.addKey("Delimiter", query.delimiter);
+  if (request.parameter("encoding-type") == "url") xml.add("EncodingType", "url");
+
+  Reactor& reactor = call.store.env.reactor;
+  std::optional<Listing> listing;
+  const std::string_view token = request.parameter("continuation-token");
+  if (request.has("continuation-token")) xml.add("ContinuationToken", token);
+  if (!token.empty()) {
+    const std::string decoded = fromBase64(token).value_or("");
+    if (decoded.size() <= kListingIdDigits)
+      co_return refuse(kInvalidArgument, "the continuation token is not from this service");
+    query.after = decoded.substr(kListingIdDigits);
+    listing = call.listings.take(decoded.substr(0, kListingIdDigits), query, reactor.now());
+  }
+  if (!listing) {
+    auto started = co_await Listing::start(call.store, *call.bucket, query);
+    CO_TRY(started);
+    listing = std::move(*started);
+  }
+  auto items = co_await listing->next(call.store, *most);
+  CO_TRY(items);
+
+  const bool truncated = listing->truncated() && !items->empty();
+  xml.add("IsTruncated", truncated ? "true" : "false");
+  if (form == ListForm::kV2) xml.add("KeyCount", items->size());
+  if (truncated && form == ListForm::kV2) {
+    const std::string id = gateway::randomHex(kListingIdDigits);
+    xml.add("NextContinuationToken", toBase64(id + items->back().key));
+    call.listings.keep(id, std::move(*listing), reactor.now());
+  } else if (truncated) {
+    reply.addKey(form == ListForm::kV1 ? "NextMarker" : "NextKeyMarker", items->back().key);
+    if (form == ListForm::kVersions) xml.add("NextVersionIdMarker", "null");
+  }
+  reply.addItems(*items);
+  co_return co_await call.replyXml(xml.finish());
+}
+
+}  // namespace cairn::s3

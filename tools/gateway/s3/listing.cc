@@ -1,0 +1,147 @@
+#include "tools/gateway/s3/listing.h"
+
+#include <dirent.h>
+
+#include <algorithm>
+
+namespace cairn::s3 {
+
+namespace {
+constexpr size_t kDescribedAtOnce = 128;
+constexpr size_t kMostPaused = 256, kMostPausedNames = 2'000'000;
+constexpr Duration kLongestPause = 1min;
+}  // namespace
+
+Task<Outcome<Listing>> Listing::start(Store& store, Bucket& bucket, Query query) {
+  Listing listing;
+  listing.passed_ = query.after;
+  listing.query_ = std::move(query);
+  const std::string& prefix = listing.query_.prefix;
+  const std::string path = prefix.substr(0, prefix.rfind('/') + 1);
+  auto directory = co_await bucket.directoryOf(path);
+  CO_TRY(directory);
+  if (!*directory) co_return listing;
+  CO_TRY(co_await listing.enter(store, (*directory)->ino, path));
+  if (!path.empty() && path == prefix && path > listing.passed_) {
+    // The directory itself may be an object.
+    const size_t start = path.substr(0, path.size() - 1).rfind('/') + 1;
+    listing.ahead_ = Candidate{(*directory)->parent, path.substr(start), path};
+  } else {
+    CO_TRY(co_await listing.advance(store));
+  }
+  co_return listing;
+}
+
+Task<Outcome<void>> Listing::enter(Store& store, InodeId directory, std::string path) {
+  auto entries = co_await store.entries(
+      directory, query_.prefix.substr(std::min(path.size(), query_.prefix.size())));
+  CO_TRY(entries);
+  Level level{directory, std::move(path), {}};
+  for (Store::Entry& entry : *entries) {
+    if ((entry.type != DT_DIR && entry.type != DT_REG) || entry.name == kWorkDirectory) continue;
+    if (entry.type == DT_DIR) entry.name += '/';
+    const std::string key = level.path + entry.name;
+    if (key > passed_ || (entry.type == DT_DIR && passed_.starts_with(key)))
+      level.names.push_back(std::move(entry.name));
+  }
+  level.names.shrink_to_fit();
+  std::ranges::sort(level.names, std::greater());
+  levels_.push_back(std::move(level));
+  co_return Outcome<void>{};
+}
+
+// Sets `ahead_` to the next candidate, or to nothing at the end.
+Task<Outcome<void>> Listing::advance(Store& store) {
+  ahead_.reset();
+  while (!ahead_ && !levels_.empty()) {
+    Level& level = levels_.back();
+    if (level.names.empty()) {
+      levels_.pop_back();
+      continue;
+    }
+    Candidate next{level.directory, level.names.back(), level.path + level.names.back()};
+    level.names.pop_back();
+    const size_t cut = query_.delimiter.empty()
+                           ? std::string::npos
+                           : next.key.find(query_.delimiter, query_.prefix.size());
+    next.commonPrefix = cut != std::string::npos;
+    if (next.commonPrefix) {
+      const size_t end = cut + query_.delimiter.size();
+      if (end != next.key.size()) next.name.clear();
+      next.key.resize(end);
+    } else if (next.name.ends_with('/')) {
+      auto below =
+          co_await store.findDirectory(next.directory, next.name.substr(0, next.name.size() - 1));
+      CO_TRY(below);
+      if (!*below) continue;
+      CO_TRY(co_await enter(store, (*below)->ino, next.key));
+    }
+    if (next.key <= passed_) continue;
+    passed_ = next.key;
+    ahead_ = std::move(next);
+  }
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<std::optional<Listing::Item>>> Listing::describe(Store& store, Candidate candidate) {
+  std::string& name = candidate.name;
+  if (!candidate.commonPrefix) {
+    auto object = co_await store.object(candidate.directory, name, false);
+    CO_TRY(object);
+    if (!*object) co_return std::nullopt;
+    co_return Item{std::move(candidate.key), std::move(*object)};
+  }
+  if (name.ends_with('/')) {
+    name.pop_back();
+    auto directory = co_await store.findDirectory(candidate.directory, name);
+    CO_TRY(directory);
+    if (!*directory) co_return std::nullopt;
+  }
+  co_return Item{std::move(candidate.key), std::nullopt};
+}
+
+Task<Outcome<std::vector<Listing::Item>>> Listing::next(Store& store, size_t count) {
+  std::vector<Item> items;
+  while (ahead_ && items.size() < count) {
+    std::vector<Task<Outcome<std::optional<Item>>>> batch;
+    while (ahead_ && batch.size() < std::min(count - items.size(), kDescribedAtOnce)) {
+      batch.push_back(describe(store, std::move(*ahead_)));
+      CO_TRY(co_await advance(store));
+    }
+    for (auto& item : co_await whenAll(store.env.reactor, std::move(batch))) {
+      CO_TRY(item);
+      if (*item) items.push_back(std::move(**item));
+    }
+  }
+  if (!items.empty()) query_.after = items.back().key;
+  co_return items;
+}
+
+size_t Listing::namesInMemory() const {
+  size_t names = 0;
+  for (const Level& level : levels_) names += level.names.capacity();
+  return names;
+}
+
+void PausedListings::keep(std::string id, Listing listing, TimePoint now) {
+  size_t names = listing.namesInMemory();
+  for (const Paused& p : paused_) names += p.listing.namesInMemory();
+  while (!paused_.empty() && (names > kMostPausedNames || paused_.size() >= kMostPaused ||
+                              now - paused_.front().since > kLongestPause)) {
+    names -= paused_.front().listing.namesInMemory();
+    paused_.pop_front();
+  }
+  paused_.push_back({std::move(id), std::move(listing), now});
+}
+
+std::optional<Listing> PausedListings::take(std::string_view id, const Listing::Query& query,
+                                            TimePoint now) {
+  const auto found = std::ranges::find(paused_, id, &Paused::id);
+  if (found == paused_.end()) return std::nullopt;
+  Paused paused = std::move(*found);
+  paused_.erase(found);
+  if (paused.listing.rest() != query || now - paused.since > kLongestPause) return std::nullopt;
+  return std::move(paused.listing);
+}
+
+}  // namespace cairn::s3

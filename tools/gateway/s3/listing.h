@@ -1,0 +1,80 @@
+// Lists the keys of a bucket in byte order. One reactor thread.
+//
+// The MDS returns a directory's entries in the order of their hashes, so a listing must read and
+// sort each directory before it can return the first key from it.
+#pragma once
+
+#include <list>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/gateway/s3/bucket.h"
+
+namespace cairn::s3 {
+
+class Listing {
+ public:
+  struct Query {
+    InodeId bucket;
+    std::string prefix, delimiter;
+    std::string after;  // the listing returns only keys above this one
+    bool operator==(const Query&) const = default;
+  };
+  struct Item {
+    std::string key;
+    std::optional<Object> object;  // empty if `key` is a common prefix
+  };
+  static Task<Outcome<Listing>> start(Store& store, Bucket& bucket, Query query);
+
+  // Returns the next `count` items, or fewer at the end.
+  Task<Outcome<std::vector<Item>>> next(Store& store, size_t count);
+  // True if next() has stopped before the end. The rest may turn out to be empty.
+  [[nodiscard]] bool truncated() const { return ahead_.has_value(); }
+  // The query that gives the rest of the listing.
+  [[nodiscard]] const Query& rest() const { return query_; }
+  [[nodiscard]] size_t namesInMemory() const;
+
+ private:
+  struct Level {
+    InodeId directory;
+    std::string path;  // ends in '/', or is empty for the bucket itself
+    // The entries that are still to come, the next one last. A directory's name ends in '/'.
+    std::vector<std::string> names;
+  };
+  // A directory entry that may give an item.
+  struct Candidate {
+    InodeId directory;
+    // `name` is empty for a common prefix that may stand for several entries. Such a prefix is
+    // listed without a test that its entry still exists.
+    std::string name, key;
+    bool commonPrefix = false;
+  };
+  Task<Outcome<void>> enter(Store& store, InodeId directory, std::string path);
+  Task<Outcome<void>> advance(Store& store);
+  static Task<Outcome<std::optional<Item>>> describe(Store& store, Candidate candidate);
+
+  Query query_;
+  std::vector<Level> levels_;  // from the outermost directory to the current one
+  std::optional<Candidate> ahead_;
+  std::string passed_;  // the key of the last candidate
+};
+
+// Keeps truncated listings, so that the next page does not read the same directories again. A
+// listing is usable for a minute. The oldest listings are dropped if they take too much memory.
+class PausedListings {
+ public:
+  void keep(std::string id, Listing listing, TimePoint now);
+  // Returns the listing only if it continues exactly as `query` asks.
+  std::optional<Listing> take(std::string_view id, const Listing::Query& query, TimePoint now);
+
+ private:
+  struct Paused {
+    std::string id;
+    Listing listing;
+    TimePoint since;
+  };
+  std::list<Paused> paused_;  // oldest first
+};
+
+}  // namespace cairn::s3

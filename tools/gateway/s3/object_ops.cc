@@ -1,0 +1,168 @@
+// The operations on whole objects.
+#include <algorithm>
+
+#include "tools/gateway/s3/call.h"
+#include "tools/gateway/s3/xml_body.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+// The stored headers, with the changes that response-* parameters ask for.
+Outcome<HttpFields> headersOf(const Request& request, const Object& object, bool whole) {
+  HttpFields fields = object.record.headers;
+  if (!whole || request.header("x-amz-checksum-mode") != "ENABLED")
+    std::erase_if(fields, [](const HttpField& f) { return Digest::ofHeader(f.name).has_value(); });
+  else if (checksumHeader(fields))
+    fields.push_back({"x-amz-checksum-type", "FULL_OBJECT"});
+  for (const std::string_view name : kStoredHeaders) {
+    const std::string_view value = request.parameter("response-" + std::string(name));
+    if (value.empty()) continue;
+    if (!gateway::fitsHttpField(value))
+      return refuse(kInvalidArgument, "response-" + std::string(name) + " has a control character");
+    std::erase_if(fields, [name](const HttpField& f) { return f.name == name; });
+    fields.push_back({std::string(name), std::string(value)});
+  }
+  if (gateway::valueOf(fields, "content-type").empty())
+    fields.push_back({"content-type", "application/octet-stream"});
+  fields.push_back({"Accept-Ranges", "bytes"});
+  return fields;
+}
+
+Outcome<std::optional<ByteRange>> rangeOf(const Request& request, const Object& object) {
+  if (request.has("partNumber") && request.parameter("partNumber") != "1")
+    return refuse(kInvalidPart, "a stored object has one part; use the Range header");
+  if (request.has("partNumber") && object.attr.size != 0) return ByteRange{0, object.attr.size};
+  const std::string_view version = request.header("if-range");
+  if (!version.empty() && version != inQuotes(object.record.etag) &&
+      version != httpDate(object.attr.mtimeNs))
+    return std::nullopt;
+  return parseRange(request.header("range"), object.attr.size);
+}
+
+Task<Outcome<std::string>> copyWhole(Call& call) {
+  const std::string& key = call.request.key;
+  const std::string_view directive = call.request.header("x-amz-metadata-directive");
+  if (!directive.empty() && directive != "COPY" && directive != "REPLACE")
+    co_return refuse(kInvalidArgument, "x-amz-metadata-directive must be COPY or REPLACE");
+  auto source = co_await call.copySource();
+  CO_TRY(source);
+  auto record = Record::ofRequest(call.request);
+  CO_TRY(record);
+  if (directive != "REPLACE") record->headers = source->record.headers;
+  record->etag = source->record.etag;
+  if (key.ends_with('/') && source->attr.size == 0) {
+    CO_TRY(co_await call.bucket->markDirectory(key, *record, call.conditions()));
+  } else {
+    auto draft = co_await call.bucket->draft(key);
+    CO_TRY(draft);
+    CO_TRY(co_await call.copy(*source, *draft, 0));
+    CO_TRY(co_await call.store.seal(*draft, *record));
+    CO_TRY(co_await call.bucket->publish(*draft, key, call.conditions()));
+  }
+  co_return Xml("CopyObjectResult")
+      .add("LastModified", xmlDate(call.store.fs.mdsTimeNs()))
+      .add("ETag", inQuotes(record->etag))
+      .finish();
+}
+
+Task<Outcome<void>> deleteListed(Bucket& bucket, Deletions::Entry entry) {
+  if (!entry.version.empty() && entry.version != "null")
+    co_return refuse(kInvalidArgument, "objects have no versions");
+  co_return co_await bucket.remove(std::move(entry.key), {.ifMatch = std::move(entry.etag)});
+}
+
+}  // namespace
+
+Task<Outcome<void>> getObject(Call& call) {
+  const bool withData = call.request.method == "GET";
+  auto object = co_await call.bucket->object(call.request.key, withData);
+  CO_TRY(object);
+  const HttpFields version{{"ETag", inQuotes(object->record.etag)},
+                           {"Last-Modified", httpDate(object->attr.mtimeNs)}};
+  auto modified = wanted(call.request, "", *object);
+  CO_TRY(modified);
+  if (!*modified) co_return co_await call.reply(304, version);
+
+  auto part = rangeOf(call.request, *object);
+  CO_TRY(part);
+  auto fields = headersOf(call.request, *object, !*part || call.request.has("partNumber"));
+  CO_TRY(fields);
+  fields->insert(fields->end(), version.begin(), version.end());
+  ByteRange range = part->value_or(ByteRange{0, object->attr.size});
+  const uint64_t length = range.length;
+  if (*part)
+    fields->push_back({"Content-Range", "bytes " + std::to_string(range.offset) + "-" +
+                                            std::to_string(range.offset + length - 1) + "/" +
+                                            std::to_string(object->attr.size)});
+  if (!withData) range.length = 0;
+  // The first piece is read before the reply begins, so that its failure gets a status.
+  do {
+    Outcome<std::vector<Buffer>> pieces;
+    if (range.length != 0) pieces = co_await call.store.read(*object, range);
+    CO_TRY(pieces);
+    if (!call.http.replying())
+      call.http.beginReply(*part ? 206 : 200, replyFields(call.store.env, std::move(*fields)),
+                           length);
+    std::vector<iovec> data;
+    for (const Buffer& piece : *pieces) data.push_back(piece.iov());
+    if (!co_await call.http.send(std::move(data))) break;  // a client may leave at any time
+  } while (range.length != 0);
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<void>> putObject(Call& call) {
+  const std::string& key = call.request.key;
+  auto record = Record::ofRequest(call.request);
+  CO_TRY(record);
+  if (key.ends_with('/')) {
+    auto piece = co_await call.payload.next();
+    CO_TRY(piece);
+    if (!piece->empty())
+      co_return refuse(kInvalidArgument, "a key that ends in a slash is a directory: PUT it empty");
+    record->etag = toHex(call.payload.md5());
+    CO_TRY(co_await call.bucket->markDirectory(key, *record, call.conditions()));
+    co_return co_await call.reply(200, call.receipt(*record));
+  }
+  auto draft = co_await call.bucket->draft(key);
+  CO_TRY(draft);
+  auto object = co_await call.receive(*draft, std::move(*record));
+  CO_TRY(object);
+  CO_TRY(co_await call.bucket->publish(*draft, key, call.conditions()));
+  co_return co_await call.reply(200, call.receipt(object->record));
+}
+
+Task<Outcome<void>> copyObject(Call& call) {
+  return call.replyWhenDone(copyWhole(call));
+}
+
+Task<Outcome<void>> deleteObject(Call& call) {
+  CO_TRY(co_await call.bucket->remove(call.request.key, call.conditions()));
+  co_return co_await call.reply(204);
+}
+
+Task<Outcome<void>> deleteObjects(Call& call) {
+  constexpr size_t kAtOnce = 32;  // concurrent changes share the flushes of the MDS's log
+  auto asked = parseDeletions(call.body);
+  CO_TRY(asked);
+  Xml xml("DeleteResult");
+  for (std::span rest = asked->entries; !rest.empty();) {
+    const auto batch = rest.first(std::min(rest.size(), kAtOnce));
+    rest = rest.subspan(batch.size());
+    std::vector<Task<Outcome<void>>> running;
+    for (const Deletions::Entry& entry : batch)
+      running.push_back(deleteListed(*call.bucket, entry));
+    const auto results = co_await whenAll(call.store.env.reactor, std::move(running));
+    for (size_t i = 0; i < batch.size(); ++i) {
+      if (results[i] && asked->quiet) continue;
+      xml.open(results[i] ? "Deleted" : "Error").add("Key", batch[i].key);
+      if (!batch[i].version.empty()) xml.add("VersionId", batch[i].version);
+      if (!results[i])
+        xml.add("Code", results[i].error().code.name).add("Message", results[i].error().message);
+      xml.close();
+    }
+  }
+  co_return co_await call.replyXml(xml.finish());
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,79 @@
+#include "tools/gateway/s3/record.h"
+
+#include <algorithm>
+
+#include "tools/gateway/s3/digest.h"
+#include "tools/gateway/s3/text.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+constexpr std::string_view kRecordVersion = "1\n";
+constexpr size_t kMaxMetadataBytes = 8 * kKiB;
+
+// aws-chunked describes the transfer, not the object.
+std::string withoutAwsChunked(std::string_view codings) {
+  std::string out;
+  for (const std::string& one : split(codings, ','))
+    if (gateway::withoutBlanks(one) != "aws-chunked") out += (out.empty() ? "" : ",") + one;
+  return std::string(gateway::withoutBlanks(out));
+}
+
+}  // namespace
+
+std::string Record::encode() const {
+  std::string out(kRecordVersion);
+  if (!stamp.empty()) out += "stamp: " + stamp + "\n";
+  if (!etag.empty()) out += "etag: " + etag + "\n";
+  if (!upload.empty()) out += "upload: " + upload + "\n";
+  if (!key.empty()) out += "key: " + percentEncoded(key, "/") + "\n";
+  for (const auto& [name, value] : headers) out += name + ": " + value + "\n";
+  return out;
+}
+
+std::optional<Record> Record::decode(std::string_view text) {
+  if (!text.starts_with(kRecordVersion)) return std::nullopt;
+  Record record;
+  for (const std::string& line : split(text.substr(kRecordVersion.size()), '\n')) {
+    if (line.empty()) continue;
+    auto field = gateway::parseHttpField(line);
+    if (!field) return std::nullopt;
+    if (field->name == "stamp")
+      record.stamp = field->value;
+    else if (field->name == "etag")
+      record.etag = field->value;
+    else if (field->name == "upload")
+      record.upload = field->value;
+    else if (field->name == "key")
+      record.key = percentDecoded(field->value).value_or("");
+    else
+      record.headers.push_back(std::move(*field));
+  }
+  return record;
+}
+
+Outcome<Record> Record::ofRequest(const Request& request) {
+  Record record;
+  for (auto [name, value] : request.headers) {
+    if (name == "content-encoding") value = withoutAwsChunked(value);
+    if (name.starts_with("x-amz-meta-") ||
+        (std::ranges::count(kStoredHeaders, name) != 0 && !value.empty()))
+      record.headers.push_back({std::move(name), std::move(value)});
+  }
+  if (record.encode().size() > kMaxMetadataBytes)
+    return refuse(kMetadataTooLarge, "the metadata of an object may have at most 8 KiB");
+  return record;
+}
+
+std::string stampOf(const client::Attr& attr) {
+  return std::to_string(attr.size) + " " + std::to_string(attr.mtimeNs);
+}
+
+std::string etagWithoutMd5(const client::Attr& attr) {
+  return toHex(
+             Digest::of(Digest::Kind::kMd5, std::to_string(attr.ino.value) + " " + stampOf(attr))) +
+         "-1";
+}
+
+}  // namespace cairn::s3

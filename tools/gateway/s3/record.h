@@ -1,0 +1,41 @@
+// The facts about an object that its inode has no field for. They are stored in an extended
+// attribute; README.md has the format. Pure; any thread.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "client/core/filesystem.h"
+#include "tools/gateway/s3/request.h"
+
+namespace cairn::s3 {
+
+inline constexpr const char* kRecordXattr = "trusted.cairn.s3";
+
+struct Record {
+  std::string stamp = {};   // stampOf() the file when the record was written
+  std::string etag = {};    // without quotes
+  std::string upload = {};  // the id of the multipart upload that made the object
+  std::string key = {};     // only for an upload in progress: the key of its object
+  HttpFields headers = {};  // Content-Type, x-amz-meta-* and others; GET returns them
+
+  [[nodiscard]] std::string encode() const;
+  // Fails if `text` is not a record of this version.
+  static std::optional<Record> decode(std::string_view text);
+  // Returns a record with those headers of the request that are stored with an object.
+  static Outcome<Record> ofRequest(const Request& request);
+};
+
+// A file's size and mtime. A write through a mount changes the stamp, which voids the record.
+std::string stampOf(const client::Attr& attr);
+
+// The ETag of a file whose MD5 is unknown. It looks like the ETag of a multipart upload, so clients
+// do not compare it with an MD5.
+std::string etagWithoutMd5(const client::Attr& attr);
+
+// The names of the standard HTTP headers that are stored with an object, in lower case.
+inline constexpr std::string_view kStoredHeaders[] = {"cache-control",    "content-disposition",
+                                                      "content-encoding", "content-language",
+                                                      "content-type",     "expires"};
+
+}  // namespace cairn::s3

@@ -1,0 +1,85 @@
+#include "tools/gateway/s3/request.h"
+
+#include <algorithm>
+
+#include "tools/gateway/s3/text.h"
+
+namespace cairn::s3 {
+
+Outcome<Target> parseTarget(std::string_view path, std::string_view query) {
+  const auto badEscape = [] {
+    return refuse(kInvalidArgument, "the URL has a '%' without two hexadecimal digits");
+  };
+  Target target;
+  auto decoded = percentDecoded(path);
+  if (!decoded) return badEscape();
+  target.path = std::move(*decoded);
+  const std::string_view rest = std::string_view(target.path).substr(target.path.starts_with('/'));
+  const size_t slash = rest.find('/');
+  target.bucket = rest.substr(0, slash);
+  if (slash != rest.npos) target.key = rest.substr(slash + 1);
+  for (std::string& pair : split(query, '&')) {
+    if (pair.empty()) continue;
+    std::ranges::replace(pair, '+', ' ');
+    const size_t equals = pair.find('=');
+    auto name = percentDecoded(pair.substr(0, equals));
+    auto value = percentDecoded(equals == pair.npos ? "" : pair.substr(equals + 1));
+    if (!name || !value) return badEscape();
+    target.query.push_back({std::move(*name), std::move(*value)});
+  }
+  return target;
+}
+
+Outcome<Request> Request::parse(const gateway::HttpHead& head) {
+  auto target = parseTarget(head.path, head.query);
+  TRY(target);
+  return Request{std::move(*target), head.method, head.fields};
+}
+
+std::string_view Request::header(std::string_view name) const {
+  return gateway::valueOf(headers, name);
+}
+
+std::string_view Request::parameter(std::string_view name) const {
+  return gateway::valueOf(query, name);
+}
+
+bool Request::has(std::string_view name) const {
+  return std::ranges::find(query, name, &HttpField::name) != query.end();
+}
+
+Outcome<uint64_t> Request::limit(std::string_view name, uint64_t most) const {
+  if (parameter(name).empty()) return most;
+  const auto number = gateway::wholeNumber(parameter(name));
+  if (!number) return refuse(kInvalidArgument, std::string(name) + " must be a number, 0 or more");
+  return std::min(*number, most);
+}
+
+Outcome<std::optional<ByteRange>> parseRange(std::string_view header, uint64_t size) {
+  constexpr std::string_view kUnit = "bytes=";
+  const size_t dash = header.find('-');
+  if (!header.starts_with(kUnit) || dash == header.npos) return std::nullopt;
+  const std::string_view from = header.substr(kUnit.size(), dash - kUnit.size());
+  const std::string_view to = header.substr(dash + 1);
+  auto first = gateway::wholeNumber(from), last = gateway::wholeNumber(to);
+  if (from.empty() && last)  // "-N" means the last N bytes
+    first = size - std::min(size, *std::exchange(last, UINT64_MAX));
+  if (to.empty()) last = UINT64_MAX;
+  if (!first || !last || *last < *first) return std::nullopt;
+  if (*first >= size) {
+    Fault fault(kInvalidRange, "the object has only " + std::to_string(size) + " bytes");
+    fault.objectSize = size;
+    return fail(std::move(fault));
+  }
+  return ByteRange{*first, std::min(*last, size - 1) - *first + 1};
+}
+
+bool listsEtag(std::string_view header, std::string_view etag) {
+  return std::ranges::any_of(split(header, ','), [etag](std::string one) {
+    std::erase(one, '"');
+    const std::string_view bare = gateway::withoutBlanks(one);
+    return bare == "*" || bare == etag;
+  });
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,45 @@
+// Decodes the target and the headers of an S3 request. Pure; any thread.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "tools/gateway/http_input.h"
+#include "tools/gateway/s3/fault.h"
+
+namespace cairn::s3 {
+
+using gateway::HttpField;
+using gateway::HttpFields;
+
+// A decoded "/BUCKET/KEY?QUERY". The key, or both bucket and key, may be empty.
+struct Target {
+  std::string path, bucket, key;
+  HttpFields query;
+};
+Outcome<Target> parseTarget(std::string_view path, std::string_view query);
+
+struct Request : Target {
+  std::string method;
+  HttpFields headers;  // the names are in lower case
+
+  static Outcome<Request> parse(const gateway::HttpHead& head);
+  // These two return an empty text for an absent name.
+  [[nodiscard]] std::string_view header(std::string_view name) const;
+  [[nodiscard]] std::string_view parameter(std::string_view name) const;
+  [[nodiscard]] bool has(std::string_view parameter) const;
+  // The value of a parameter such as max-keys. Returns `most` if it is absent or larger.
+  [[nodiscard]] Outcome<uint64_t> limit(std::string_view parameter, uint64_t most) const;
+};
+
+struct ByteRange {
+  uint64_t offset = 0, length = 0;
+};
+// Applies a Range header to an object of `size` bytes. Returns no range if the header is not a
+// single range of bytes; HTTP then asks for the whole object. Errors: kInvalidRange.
+Outcome<std::optional<ByteRange>> parseRange(std::string_view header, uint64_t size);
+
+// True if `header`, the value of If-Match or If-None-Match, is "*" or lists `etag`.
+bool listsEtag(std::string_view header, std::string_view etag);
+
+}  // namespace cairn::s3

@@ -1,0 +1,97 @@
+#include "tools/gateway/s3/routes.h"
+
+#include <algorithm>
+#include <set>
+
+namespace cairn::s3 {
+
+namespace {
+
+using enum Route::Level;
+
+constexpr Route kRoutes[] = {
+    {"GET", kService, "", listBuckets, "list_buckets"},
+    {"PUT", kBucket, "", createBucket, "create_bucket"},
+    {"HEAD", kBucket, "", headBucket, "head_bucket"},
+    {"DELETE", kBucket, "", deleteBucket, "delete_bucket"},
+    {"GET", kBucket, "", listObjects, "list"},
+    {"GET", kBucket, "versions", listObjects, "list"},
+    {"GET", kBucket, "uploads", listUploads, "list_uploads"},
+    {"POST", kBucket, "delete", deleteObjects, "delete_many"},
+    {"GET", kObject, "", getObject, "get"},
+    {"GET", kObject, "partNumber", getObject, "get"},
+    {"HEAD", kObject, "", getObject, "head"},
+    {"HEAD", kObject, "partNumber", getObject, "head"},
+    {"PUT", kObject, "", putObject, "put"},
+    {"PUT", kObject, "", copyObject, "copy", true},
+    {"DELETE", kObject, "", deleteObject, "delete"},
+    {"POST", kObject, "uploads", createUpload, "create_upload"},
+    {"PUT", kObject, "partNumber&uploadId", putPart, "put_part"},
+    {"PUT", kObject, "partNumber&uploadId", copyPart, "copy_part", true},
+    {"POST", kObject, "uploadId", completeUpload, "complete_upload"},
+    {"DELETE", kObject, "uploadId", abortUpload, "abort_upload"},
+    {"GET", kObject, "uploadId", listParts, "list_parts"},
+    {"GET", kBucket, "acl", getSetting, "setting"},
+    {"GET", kBucket, "cors", getSetting, "setting"},
+    {"GET", kBucket, "encryption", getSetting, "setting"},
+    {"GET", kBucket, "lifecycle", getSetting, "setting"},
+    {"GET", kBucket, "location", getSetting, "setting"},
+    {"GET", kBucket, "object-lock", getSetting, "setting"},
+    {"GET", kBucket, "policy", getSetting, "setting"},
+    {"GET", kBucket, "tagging", getSetting, "setting"},
+    {"GET", kBucket, "versioning", getSetting, "setting"},
+    {"GET", kObject, "acl", getSetting, "setting"},
+    {"GET", kObject, "tagging", getSetting, "setting"},
+};
+
+// These parameters do not select an operation.
+// clang-format off
+constexpr std::string_view kArguments[] = {
+    "continuation-token", "delimiter", "encoding-type", "fetch-owner", "key-marker", "list-type",
+    "marker", "max-buckets", "max-keys", "max-parts", "max-uploads", "part-number-marker", "prefix",
+    "start-after", "upload-id-marker", "version-id-marker", "versionId", "x-id"};
+// A header whose name has one of these prefixes is refused.
+constexpr std::string_view kUnsupportedHeaders[] = {
+    "x-amz-checksum-md5", "x-amz-checksum-sha512", "x-amz-checksum-xxhash",
+    "x-amz-copy-source-server-side-encryption", "x-amz-grant-", "x-amz-if-match-",
+    "x-amz-object-lock-", "x-amz-server-side-encryption", "x-amz-website-redirect-location",
+    "x-amz-write-offset-bytes"};
+// clang-format on
+
+bool supported(const HttpField& header) {
+  const auto& [name, value] = header;
+  if (value.empty()) return name != "x-amz-copy-source";
+  if (name == "x-amz-acl") return value == "private" || value.starts_with("bucket-owner-");
+  if (name == "x-amz-storage-class") return value == "STANDARD";
+  if (name == "x-amz-bucket-object-lock-enabled") return gateway::lowerCase(value) == "false";
+  return name != "x-amz-tagging" &&
+         std::ranges::none_of(kUnsupportedHeaders, [&](auto no) { return name.starts_with(no); });
+}
+
+}  // namespace
+
+Outcome<const Route*> routeOf(const Request& request) {
+  for (const HttpField& header : request.headers)
+    if (!supported(header))
+      return refuse(kNotImplemented, "the header " + header.name +
+                                         " asks for a feature that Cairn lacks; see cairn-s3(7)");
+  if (request.has("versionId") && request.parameter("versionId") != "null")
+    return refuse(kInvalidArgument, "objects have no versions; see cairn-s3(7) for snapshots");
+  std::set<std::string> names;
+  for (const auto& [name, value] : request.query)
+    if (std::ranges::count(kArguments, name) == 0 && !name.starts_with("response-"))
+      names.insert(name);
+  std::string selectors;
+  for (const std::string& name : names) selectors += (selectors.empty() ? "" : "&") + name;
+  const auto level = !request.key.empty() ? kObject : request.bucket.empty() ? kService : kBucket;
+  const bool copies = request.method == "PUT" && !request.header("x-amz-copy-source").empty();
+  for (const Route& route : kRoutes)
+    if (route.method == request.method && route.level == level && route.selectors == selectors &&
+        route.copies == copies)
+      return &route;
+  return refuse(kNotImplemented, request.method + " " + request.path +
+                                     (selectors.empty() ? "" : "?" + selectors) +
+                                     " is not supported; see cairn-s3(7)");
+}
+
+}  // namespace cairn::s3

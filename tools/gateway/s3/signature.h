@@ -1,0 +1,41 @@
+// Verifies AWS Signature Version 4, in the Authorization header or in a presigned URL. Pure; any
+// thread.
+#pragma once
+
+#include <string>
+
+#include "tools/gateway/s3/credentials.h"
+#include "tools/gateway/s3/request.h"
+
+namespace cairn::s3 {
+
+// Verifies the signatures of one request in their order: first that of the head, then those of the
+// body's chunks and trailers. Each later signature covers the one before it.
+class Signatures {
+ public:
+  // `scope` is DATE/REGION/s3/aws4_request.
+  Signatures(std::string_view secret, std::string time, std::string scope);
+  // Each returns true if `given` is the right signature.
+  bool ofHead(std::string_view canonicalRequest, std::string_view given);
+  bool ofChunk(std::string_view sha256, std::string_view given);
+  bool ofTrailers(std::string_view lines, std::string_view given);
+
+ private:
+  bool next(std::string_view kind, const std::string& subject, std::string_view given);
+
+  std::string key_, time_, scope_, previous_;
+};
+
+struct Sender {
+  Account account;
+  // The signed SHA-256 of the body in hexadecimal, or a word such as UNSIGNED-PAYLOAD.
+  std::string payloadHash;
+  Signatures signatures;
+};
+
+// Finds the account that signed the head of the request. The body is not verified here: see
+// payload.h. A presigned URL may carry x-amz-* headers as parameters; this function moves them to
+// `request.headers`.
+Outcome<Sender> authenticate(Request& request, const Accounts& accounts, WallNs now);
+
+}  // namespace cairn::s3

@@ -1,0 +1,135 @@
+#include "tools/gateway/s3/store.h"
+
+#include <fcntl.h>
+
+namespace cairn::s3 {
+
+namespace {
+std::unexpected<Fault> changedWhileRead() {
+  return refuse(kUnavailable, "the file was changed through a mount while it was read");
+}
+}  // namespace
+
+std::unexpected<Fault> keepsChanging() {
+  return refuse(kUnavailable, "other clients keep changing this path; repeat the request");
+}
+
+File Store::own(client::Filesystem::Opened opened) {
+  return {new client::Filesystem::Opened(std::move(opened)),
+          [&fs = fs, &closing = closing_](client::Filesystem::Opened* file) {
+            closing.spawn(fs.release(std::move(file->handle)));
+            delete file;
+          }};
+}
+
+Task<Outcome<std::optional<Attr>>> Store::find(InodeId parent, std::string name) {
+  if (name.empty() || name == "." || name == ".." || name.size() > kMaxNameBytes ||
+      name.contains('\0'))
+    co_return std::nullopt;
+  auto attr = co_await fs.lookup(parent, std::move(name));
+  if (!attr && vanished(attr.error())) co_return std::nullopt;
+  CO_TRY(attr);
+  co_return *attr;
+}
+
+Task<Outcome<std::optional<Attr>>> Store::findDirectory(InodeId parent, std::string name) {
+  auto found = co_await find(parent, std::move(name));
+  if (found && *found && !plainDirectory(**found)) co_return std::nullopt;
+  co_return found;
+}
+
+Task<Outcome<std::optional<Record>>> Store::recordOf(InodeId ino) {
+  auto text = co_await fs.getxattr(ino, kRecordXattr);
+  if (!text && (text.error().code == Errc::kNoAttribute || vanished(text.error())))
+    co_return std::nullopt;
+  CO_TRY(text);
+  co_return Record::decode(*text);
+}
+
+Task<Outcome<std::optional<Object>>> Store::object(InodeId parent, std::string name, bool open) {
+  const bool directory = name.ends_with('/');
+  if (directory) name.pop_back();
+  for (int attempt = 0; attempt < kMostAttempts; ++attempt) {
+    auto found = co_await find(parent, name);
+    CO_TRY(found);
+    if (!*found || !(directory ? plainDirectory(**found) : S_ISREG((*found)->mode)))
+      co_return std::nullopt;
+    Object object{**found, {}, nullptr};
+    if (open && !directory) {
+      auto opened = co_await fs.open(object.attr.ino, O_RDONLY, false, caller);
+      if (!opened && vanished(opened.error())) continue;
+      CO_TRY(opened);
+      object.attr = opened->attr;
+      object.file = own(std::move(*opened));
+    }
+    auto text = co_await fs.getxattr(object.attr.ino, kRecordXattr);
+    if (!text && vanished(text.error())) continue;
+    if (!text && text.error().code != Errc::kNoAttribute) co_return fail(text.error());
+    auto record = Record::decode(text.value_or(""));
+    if (directory && !record) co_return std::nullopt;
+    if (directory) object.attr.size = 0;
+    if (record && (directory || record->stamp == stampOf(object.attr)))
+      object.record = std::move(*record);
+    if (object.record.etag.empty()) object.record.etag = etagWithoutMd5(object.attr);
+    co_return object;
+  }
+  co_return keepsChanging();
+}
+
+Task<Outcome<std::vector<Store::Entry>>> Store::entries(InodeId directory, std::string prefix) {
+  std::vector<Entry> all;
+  for (uint64_t cookie = 0;;) {
+    auto page = co_await fs.readdir(directory, cookie, 1024, false, true);
+    if (!page && vanished(page.error())) co_return std::vector<Entry>{};
+    CO_TRY(page);
+    for (client::DirEntry& entry : page->entries) {
+      cookie = entry.cookie;
+      if (entry.name != "." && entry.name != ".." && entry.name.starts_with(prefix))
+        all.push_back({std::move(entry.name), entry.type});
+    }
+    if (page->end) co_return all;
+  }
+}
+
+client::Maker Store::makerIn(const Attr& directory) const {
+  return {.uid = directory.uid, .gid = directory.gid, .umask = 0, .caller = caller};
+}
+
+Task<Outcome<File>> Store::draft(Attr directory) {
+  auto made = co_await fs.tmpfile(directory.ino, S_IFREG | (directory.mode & 0666),
+                                  makerIn(directory), O_WRONLY);
+  if (!made && vanished(made.error())) co_return nullptr;
+  CO_TRY(made);
+  co_return own(std::move(*made));
+}
+
+Task<Outcome<Object>> Store::seal(File draft, Record record) {
+  CO_TRY(co_await fs.fsync(draft->handle));
+  auto attr = co_await fs.getattr(draft->attr.ino);
+  CO_TRY(attr);
+  record.stamp = stampOf(*attr);
+  CO_TRY(co_await fs.setxattr(attr->ino, kRecordXattr, record.encode(), 0, false, caller));
+  if (record.etag.empty()) record.etag = etagWithoutMd5(*attr);
+  co_return Object{*attr, std::move(record), std::move(draft)};
+}
+
+Task<Outcome<void>> Store::checkUnchanged(const Object& object) {
+  auto now = co_await fs.getattr(object.attr.ino);
+  CO_TRY(now);
+  if (stampOf(*now) != stampOf(object.attr)) co_return changedWhileRead();
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<std::vector<Buffer>>> Store::read(const Object& object, ByteRange& range) {
+  const uint64_t length = std::min(range.length, kMiB - range.offset % kMiB);
+  auto parts = co_await fs.read(object.file->handle, range.offset, static_cast<uint32_t>(length));
+  CO_TRY(parts);
+  uint64_t got = 0;
+  for (const Buffer& part : *parts) got += part.size();
+  if (got != length) co_return changedWhileRead();
+  range = {range.offset + length, range.length - length};
+  if (range.length == 0) CO_TRY(co_await checkUnchanged(object));
+  co_return std::move(*parts);
+}
+
+}  // namespace cairn::s3

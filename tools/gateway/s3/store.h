@@ -1,0 +1,83 @@
+// The file operations that S3 requests are made of. A Store belongs to one request, and runs on the
+// reactor's thread. It follows no symbolic link and enters no view.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/core/filesystem.h"
+#include "tools/gateway/s3/record.h"
+
+namespace cairn::s3 {
+
+using client::Attr;
+
+// Each bucket may have a directory of this name for the gateway's own files. It is not a key.
+inline constexpr const char* kWorkDirectory = ".cairn-s3";
+
+// An open file. It is closed in the background when the last copy of the pointer is destroyed.
+using File = std::shared_ptr<client::Filesystem::Opened>;
+
+struct Object {
+  Attr attr;      // the size is 0 for a directory
+  Record record;  // always has an ETag
+  File file;      // null for a directory, and if the object was not opened
+};
+
+// True if the error says that a name or an inode no longer exists.
+inline bool vanished(const Error& error) {
+  return error.code == Errc::kNotFound || error.code == Errc::kStale;
+}
+inline bool plainDirectory(const Attr& attr) {
+  return S_ISDIR(attr.mode) && !attr.view;
+}
+
+// How often an operation starts again because another client changed its path meanwhile.
+inline constexpr int kMostAttempts = 32;
+std::unexpected<Fault> keepsChanging();
+
+class Store {
+ public:
+  // The arguments must outlive the store. `closing` runs the tasks that close files.
+  Store(Env& e, client::Filesystem& f, TaskScope& closing) : env(e), fs(f), closing_(closing) {}
+
+  // Each of these returns nothing if the name or the inode does not exist.
+  Task<Outcome<std::optional<Attr>>> find(InodeId parent, std::string name);
+  Task<Outcome<std::optional<Attr>>> findDirectory(InodeId parent, std::string name);
+  Task<Outcome<std::optional<Record>>> recordOf(InodeId ino);
+  // Finds a regular file, or a directory that has a record. If `name` ends in '/', finds only the
+  // directory; otherwise only the file.
+  Task<Outcome<std::optional<Object>>> object(InodeId parent, std::string name, bool open);
+  // The names in a directory that begin with `prefix`, in no order.
+  struct Entry {
+    std::string name;
+    uint8_t type = 0;  // DT_*
+  };
+  Task<Outcome<std::vector<Entry>>> entries(InodeId directory, std::string prefix = "");
+
+  // A new inode gets the owner and the group of its directory.
+  [[nodiscard]] client::Maker makerIn(const Attr& directory) const;
+  // Creates a file without a name. It gets the directory's permissions, without those to execute.
+  // Returns null if the directory no longer exists.
+  Task<Outcome<File>> draft(Attr directory);
+  // Makes the draft durable, and stores `record` with it. If `record` has no ETag, the object gets
+  // one from etagWithoutMd5().
+  Task<Outcome<Object>> seal(File draft, Record record);
+  // Reads the next piece of the range, at most 1 MiB, and removes it from `range`. The last piece
+  // fails with kUnavailable if the file has changed since it was opened.
+  Task<Outcome<std::vector<Buffer>>> read(const Object& object, ByteRange& range);
+  // Fails with kUnavailable if the file has changed since it was opened.
+  Task<Outcome<void>> checkUnchanged(const Object& object);
+  File own(client::Filesystem::Opened opened);
+
+  Env& env;
+  client::Filesystem& fs;
+  client::Caller caller;  // for the audit trail
+
+ private:
+  TaskScope& closing_;
+};
+
+}  // namespace cairn::s3

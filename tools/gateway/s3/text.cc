@@ -1,0 +1,134 @@
+#include "tools/gateway/s3/text.h"
+
+#include <ctime>
+
+#include "common/base/text.h"
+#include "tools/gateway/http_input.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+constexpr const char* kHttpDate = "%a, %d %b %Y %H:%M:%S GMT";
+
+std::string formatTime(WallNs time, const char* format) {
+  const time_t seconds = time / kSecondNs;
+  tm parts{};
+  ::gmtime_r(&seconds, &parts);
+  char out[64];
+  return {out, std::strftime(out, sizeof out, format, &parts)};
+}
+
+std::optional<int64_t> parseTime(std::string_view text, const char* format) {
+  const std::string terminated(text);
+  tm parts{};
+  const char* end = ::strptime(terminated.c_str(), format, &parts);
+  if (end != terminated.c_str() + terminated.size()) return std::nullopt;
+  return ::timegm(&parts);
+}
+
+}  // namespace
+
+std::vector<std::string> split(std::string_view text, char at) {
+  std::vector<std::string> pieces;
+  for (size_t end; (end = text.find(at)) != text.npos; text.remove_prefix(end + 1))
+    pieces.emplace_back(text.substr(0, end));
+  pieces.emplace_back(text);
+  return pieces;
+}
+
+std::string percentEncoded(std::string_view bytes, std::string_view kept) {
+  std::string out;
+  for (const char c : bytes) {
+    const auto byte = static_cast<unsigned char>(c);
+    if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+        std::string_view("-_.~").contains(c) || kept.contains(c))
+      out += c;
+    else
+      out += {'%', "0123456789ABCDEF"[byte >> 4], "0123456789ABCDEF"[byte & 15]};
+  }
+  return out;
+}
+
+std::optional<std::string> percentDecoded(std::string_view text) {
+  std::string out;
+  for (size_t at; (at = text.find('%')) != text.npos; text.remove_prefix(at + 3)) {
+    const auto byte = fromHex(text.substr(at + 1, 2));
+    if (!byte || byte->empty()) return std::nullopt;
+    out.append(text.substr(0, at)).append(*byte);
+  }
+  return out.append(text);
+}
+
+std::string toHex(std::string_view bytes) {
+  std::string out;
+  for (const unsigned char byte : bytes)
+    out += {"0123456789abcdef"[byte >> 4], "0123456789abcdef"[byte & 15]};
+  return out;
+}
+
+std::optional<std::string> fromHex(std::string_view text) {
+  std::string out;
+  for (; !text.empty(); text.remove_prefix(2)) {
+    const auto byte = gateway::wholeNumber(text.substr(0, 2), 16);
+    if (text.size() < 2 || !byte) return std::nullopt;
+    out += static_cast<char>(*byte);
+  }
+  return out;
+}
+
+std::string httpDate(WallNs time) {
+  return formatTime(time, kHttpDate);
+}
+
+// Without fractions of a second, so that a listing and HEAD give the same time.
+std::string xmlDate(WallNs time) {
+  return formatTime(time, "%Y-%m-%dT%H:%M:%S.000Z");
+}
+
+std::optional<int64_t> parseHttpDate(std::string_view text) {
+  return parseTime(text, kHttpDate);
+}
+
+std::optional<int64_t> parseSigningDate(std::string_view text) {
+  return text.size() == 16 ? parseTime(text, "%Y%m%dT%H%M%SZ") : std::nullopt;
+}
+
+Xml::Xml(std::string_view root) {
+  open(root, root == "Error" ? "" : R"(xmlns="http://s3.amazonaws.com/doc/2006-03-01/")");
+}
+
+Xml& Xml::open(std::string_view name, std::string_view attributes) {
+  out_.append("<").append(name).append(attributes.empty() ? "" : " ").append(attributes) += '>';
+  open_.push_back(name);
+  return *this;
+}
+
+Xml& Xml::close() {
+  out_.append("</").append(open_.back()) += '>';
+  open_.pop_back();
+  return *this;
+}
+
+Xml& Xml::text(std::string_view value) {
+  for (const char c : closestUtf8(value)) {
+    if (c == '&')
+      out_ += "&amp;";
+    else if (c == '<')
+      out_ += "&lt;";
+    else if (c == '>')
+      out_ += "&gt;";
+    else if (static_cast<unsigned char>(c) < ' ')
+      out_ += "&#x" + toHex({&c, 1}) + ";";
+    else
+      out_ += c;
+  }
+  return *this;
+}
+
+std::string Xml::finish() {
+  while (!open_.empty()) close();
+  return std::move(out_);
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,50 @@
+// The forms of text in the S3 protocol: percent-encoding, dates and XML. Pure; any thread.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/base/units.h"
+
+namespace cairn::s3 {
+
+inline constexpr WallNs kSecondNs = 1'000'000'000;
+
+// Splitting "a//b" at '/' gives "a", "" and "b". Splitting "" gives one empty piece.
+std::vector<std::string> split(std::string_view text, char at);
+
+// Encodes every byte except letters, digits, "-_.~" and the characters in `kept`.
+std::string percentEncoded(std::string_view bytes, std::string_view kept = "");
+// Fails if a '%' is not followed by two hexadecimal digits.
+std::optional<std::string> percentDecoded(std::string_view text);
+std::string toHex(std::string_view bytes);
+std::optional<std::string> fromHex(std::string_view text);
+
+std::string httpDate(WallNs time);  // Mon, 02 Jan 2006 15:04:05 GMT
+std::string xmlDate(WallNs time);   // 2006-01-02T15:04:05.000Z
+// These two return seconds since 1970.
+std::optional<int64_t> parseHttpDate(std::string_view text);
+std::optional<int64_t> parseSigningDate(std::string_view text);  // 20060102T150405Z
+
+inline constexpr std::string_view kXmlDeclaration = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
+
+// Writes an XML document, without the declaration. The names of elements must be string literals.
+class Xml {
+ public:
+  explicit Xml(std::string_view root);
+  Xml& open(std::string_view name, std::string_view attributes = "");
+  Xml& close();
+  Xml& text(std::string_view value);
+  Xml& add(std::string_view name, std::string_view value) { return open(name).text(value).close(); }
+  Xml& add(std::string_view name, uint64_t value) { return add(name, std::to_string(value)); }
+  // Closes all open elements, and returns the document.
+  std::string finish();
+
+ private:
+  std::string out_;
+  std::vector<std::string_view> open_;
+};
+
+}  // namespace cairn::s3

@@ -1,0 +1,342 @@
+// Multipart uploads. An upload is a directory in the bucket's work directory, and each part is a
+// file in it, named by its number. So any gateway can continue any upload.
+#include <algorithm>
+
+#include "common/base/text.h"
+#include "common/logging/log.h"
+#include "tools/gateway/s3/call.h"
+#include "tools/gateway/s3/xml_body.h"
+#include "tools/gateway/secret_file.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+constexpr size_t kUploadIdDigits = 32;
+constexpr const char *kChecksumType = "x-amz-checksum-type", *kFullObject = "FULL_OBJECT";
+
+struct Upload {
+  std::string id;
+  InodeId work;
+  Attr directory;
+  Record record;
+};
+
+std::unexpected<Fault> noSuchUpload() {
+  return refuse(kNoSuchUpload, "there is no such upload; it may have been completed or aborted");
+}
+
+// Begins with the time, so that the uploads of a key sort by their start.
+std::string newUploadId(WallNs now) {
+  const auto bigEndian = std::byteswap(now);
+  return toHex({reinterpret_cast<const char*>(&bigEndian), sizeof bigEndian}) +
+         gateway::randomHex(kUploadIdDigits - 2 * sizeof bigEndian);
+}
+
+Task<Outcome<std::optional<Upload>>> findUpload(Store& store, InodeId work, std::string id) {
+  if (id.size() != kUploadIdDigits || !fromHex(id)) co_return std::nullopt;
+  auto directory = co_await store.findDirectory(work, id);
+  CO_TRY(directory);
+  if (!*directory) co_return std::nullopt;
+  auto record = co_await store.recordOf((*directory)->ino);
+  CO_TRY(record);
+  if (!*record) co_return std::nullopt;
+  co_return Upload{std::move(id), work, **directory, std::move(**record)};
+}
+
+Task<Outcome<Upload>> uploadOf(Call& call) {
+  auto work = co_await call.store.findDirectory(call.bucket->attr().ino, kWorkDirectory);
+  CO_TRY(work);
+  if (!*work) co_return noSuchUpload();
+  auto upload = co_await findUpload(call.store, (*work)->ino,
+                                    std::string(call.request.parameter("uploadId")));
+  CO_TRY(upload);
+  if (!*upload || (*upload)->record.key != call.request.key) co_return noSuchUpload();
+  co_return std::move(**upload);
+}
+
+// Also returns the lock, which keeps other requests from completing or aborting the upload.
+Task<Outcome<std::pair<Upload, File>>> lockedUploadOf(Call& call) {
+  auto upload = co_await uploadOf(call);
+  CO_TRY(upload);
+  auto lock = co_await call.bucket->lockUpload(upload->id);
+  CO_TRY(lock);
+  upload = co_await uploadOf(call);  // the previous holder of the lock may have ended it
+  CO_TRY(upload);
+  co_return std::pair{std::move(*upload), std::move(*lock)};
+}
+
+struct PartDraft {
+  InodeId upload;
+  std::string name;
+  File file;
+};
+
+Task<Outcome<PartDraft>> beginPart(Call& call) {
+  const uint64_t number = gateway::wholeNumber(call.request.parameter("partNumber")).value_or(0);
+  if (number == 0 || number > kMaxParts)
+    co_return refuse(kInvalidArgument, "partNumber must be a number from 1 to 10000");
+  auto upload = co_await uploadOf(call);
+  CO_TRY(upload);
+  auto file = co_await call.store.draft(upload->directory);
+  CO_TRY(file);
+  if (!*file) co_return noSuchUpload();
+  co_return PartDraft{upload->directory.ino, std::to_string(number), std::move(*file)};
+}
+
+Task<Outcome<void>> publishPart(Call& call, PartDraft part) {
+  auto published = co_await call.bucket->publishIn(part.file, part.upload, part.name, {});
+  CO_TRY(published);
+  if (!*published) co_return noSuchUpload();
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<std::string>> copyIntoPart(Call& call) {
+  auto part = co_await beginPart(call);
+  CO_TRY(part);
+  auto source = co_await call.copySource();
+  CO_TRY(source);
+  ByteRange range{0, source->attr.size};
+  if (const auto header = call.request.header("x-amz-copy-source-range"); !header.empty()) {
+    auto asked = parseRange(header, source->attr.size);
+    CO_TRY(asked);
+    if (*asked) range = **asked;
+    if (!*asked || header != "bytes=" + std::to_string(range.offset) + "-" +
+                                 std::to_string(range.offset + range.length - 1))
+      co_return refuse(kInvalidArgument,
+                       "x-amz-copy-source-range must be bytes=FIRST-LAST, inside the source");
+  }
+  Digest md5(Digest::Kind::kMd5);
+  CO_TRY(co_await call.copyAndHash(*source, range, md5, part->file, 0));
+  auto sealed = co_await call.store.seal(part->file, {.etag = toHex(md5.finish())});
+  CO_TRY(sealed);
+  CO_TRY(co_await publishPart(call, std::move(*part)));
+  co_return Xml("CopyPartResult")
+      .add("LastModified", xmlDate(sealed->attr.mtimeNs))
+      .add("ETag", inQuotes(sealed->record.etag))
+      .finish();
+}
+
+Task<Outcome<Object>> chosenPart(Store& store, InodeId upload, ChosenPart chosen, bool open) {
+  const std::string name = std::to_string(chosen.number);
+  auto part = co_await store.object(upload, name, open);
+  CO_TRY(part);
+  if (!*part || (*part)->record.etag != chosen.etag)
+    co_return refuse(kInvalidPart, "part " + name + " is missing, or has another ETag");
+  co_return std::move(**part);
+}
+
+// The MD5 of the parts' MD5s, then their number.
+std::string etagOfParts(const std::vector<ChosenPart>& parts) {
+  std::string hashes;
+  for (const ChosenPart& part : parts) hashes += fromHex(part.etag).value_or("");
+  return toHex(Digest::of(Digest::Kind::kMd5, hashes)) + "-" + std::to_string(parts.size());
+}
+
+Task<Outcome<void>> joinParts(Call& call, Upload upload, std::vector<ChosenPart> parts) {
+  Store& store = call.store;
+  for (const ChosenPart& part : parts)  // fails before any data is copied
+    CO_TRY(co_await chosenPart(store, upload.directory.ino, part, false));
+  Record record{.etag = etagOfParts(parts), .upload = upload.id, .headers = upload.record.headers};
+  // Only a checksum of the whole object is verified here. The default kind is a checksum of the
+  // parts' checksums, and those were verified with the parts.
+  const bool announced = std::erase_if(record.headers, [](const HttpField& f) {
+                           return f.name == kChecksumType;
+                         }) != 0;
+  const auto checksum = checksumHeader(call.request.headers);
+  std::optional<Digest> digest;
+  if (checksum && (announced || call.request.header(kChecksumType) == kFullObject ||
+                   Digest::ofHeader(checksum->name) == Digest::Kind::kCrc64Nvme))
+    digest.emplace(*Digest::ofHeader(checksum->name));
+
+  auto draft = co_await call.bucket->draft(call.request.key);
+  CO_TRY(draft);
+  uint64_t offset = 0;
+  for (const ChosenPart& chosen : parts) {
+    auto part = co_await chosenPart(store, upload.directory.ino, chosen, true);
+    CO_TRY(part);
+    CO_TRY(co_await (digest ? call.copyAndHash(*part, {0, part->attr.size}, *digest, *draft, offset)
+                            : call.copy(*part, *draft, offset)));
+    offset += part->attr.size;
+  }
+  if (digest) {
+    if (fromBase64(checksum->value) != digest->finish())
+      co_return refuse(kBadDigest, "the object does not match " + checksum->name);
+    record.headers.push_back(*checksum);
+  }
+  CO_TRY(co_await store.seal(*draft, std::move(record)));
+  CO_TRY(co_await call.bucket->publish(*draft, call.request.key, call.conditions()));
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<std::string>> complete(Call& call) {
+  const Request& request = call.request;
+  auto parts = parseChosenParts(call.body);
+  CO_TRY(parts);
+  const std::string etag = etagOfParts(*parts);
+  auto locked = co_await lockedUploadOf(call);
+  if (!locked && locked.error().code != kNoSuchUpload) co_return fail(locked.error());
+  // A client repeats this request if the reply is lost or late, so the object may exist already.
+  auto object = co_await call.bucket->object(request.key, false);
+  if (!object || object->record.upload != request.parameter("uploadId") ||
+      object->record.etag != etag) {
+    CO_TRY(locked);
+    CO_TRY(co_await joinParts(call, locked->first, std::move(*parts)));
+  }
+  if (locked) {
+    auto removed = co_await removeTree(call.store, locked->first.work, locked->first.id);
+    if (!removed)
+      call.store.env.log.warning("the parts of a completed upload remain; abort the upload",
+                                 {{"key", request.path}, {"reason", removed.error().message}});
+  }
+  co_return Xml("CompleteMultipartUploadResult")
+      .add("Location", percentEncoded(request.path, "/"))
+      .add("Bucket", request.bucket)
+      .add("Key", request.key)
+      .add("ETag", inQuotes(etag))
+      .finish();
+}
+
+// In the order of keys, then of ids.
+Task<Outcome<std::vector<Upload>>> allUploads(Store& store, InodeId bucket) {
+  std::vector<Upload> uploads;
+  auto work = co_await store.findDirectory(bucket, kWorkDirectory);
+  CO_TRY(work);
+  if (!*work) co_return uploads;
+  auto entries = co_await store.entries((*work)->ino);
+  CO_TRY(entries);
+  for (const Store::Entry& entry : *entries) {
+    auto upload = co_await findUpload(store, (*work)->ino, entry.name);
+    CO_TRY(upload);
+    if (*upload) uploads.push_back(std::move(**upload));
+  }
+  std::ranges::sort(uploads, {}, [](const Upload& u) { return std::tie(u.record.key, u.id); });
+  co_return uploads;
+}
+
+}  // namespace
+
+Task<Outcome<void>> createUpload(Call& call) {
+  Store& store = call.store;
+  auto record = Record::ofRequest(call.request);
+  CO_TRY(record);
+  record->key = call.request.key;
+  if (call.request.header(kChecksumType) == kFullObject)
+    record->headers.push_back({kChecksumType, kFullObject});
+  CO_TRY(co_await call.bucket->draft(record->key));  // refuses a bad key before the parts are sent
+  auto work = co_await call.bucket->workDirectory();
+  CO_TRY(work);
+  const std::string id = newUploadId(store.fs.mdsTimeNs());
+  auto made = co_await store.fs.mkdir(work->ino, id, 0700, store.makerIn(*work));
+  CO_TRY(made);
+  CO_TRY(co_await store.fs.setxattr(made->ino, kRecordXattr, record->encode(), 0, false,
+                                    store.caller));
+  co_return co_await call.replyXml(Xml("InitiateMultipartUploadResult")
+                                       .add("Bucket", call.request.bucket)
+                                       .add("Key", record->key)
+                                       .add("UploadId", id)
+                                       .finish());
+}
+
+Task<Outcome<void>> putPart(Call& call) {
+  auto part = co_await beginPart(call);
+  CO_TRY(part);
+  auto sealed = co_await call.receive(part->file, {});
+  CO_TRY(sealed);
+  CO_TRY(co_await publishPart(call, std::move(*part)));
+  co_return co_await call.reply(200, call.receipt(sealed->record));
+}
+
+Task<Outcome<void>> copyPart(Call& call) {
+  return call.replyWhenDone(copyIntoPart(call));
+}
+
+Task<Outcome<void>> completeUpload(Call& call) {
+  return call.replyWhenDone(complete(call));
+}
+
+Task<Outcome<void>> abortUpload(Call& call) {
+  auto locked = co_await lockedUploadOf(call);
+  CO_TRY(locked);
+  CO_TRY(co_await removeTree(call.store, locked->first.work, locked->first.id));
+  co_return co_await call.reply(204);
+}
+
+Task<Outcome<void>> listParts(Call& call) {
+  const Request& request = call.request;
+  auto most = request.limit("max-parts", 1000);
+  CO_TRY(most);
+  const uint64_t after = gateway::wholeNumber(request.parameter("part-number-marker")).value_or(0);
+  auto upload = co_await uploadOf(call);
+  CO_TRY(upload);
+  auto entries = co_await call.store.entries(upload->directory.ino);
+  CO_TRY(entries);
+  std::vector<uint64_t> numbers;
+  for (const Store::Entry& entry : *entries)
+    if (const auto number = gateway::wholeNumber(entry.name); number > after)
+      numbers.push_back(*number);
+  std::ranges::sort(numbers);
+
+  Xml xml("ListPartsResult");
+  xml.add("Bucket", request.bucket).add("Key", request.key).add("UploadId", upload->id);
+  xml.add("PartNumberMarker", after).add("MaxParts", *most).add("StorageClass", "STANDARD");
+  xml.add("IsTruncated", numbers.size() > *most && *most != 0 ? "true" : "false");
+  numbers.resize(std::min(numbers.size(), *most));
+  if (!numbers.empty()) xml.add("NextPartNumberMarker", numbers.back());
+  for (const uint64_t number : numbers) {
+    auto part = co_await call.store.object(upload->directory.ino, std::to_string(number), false);
+    CO_TRY(part);
+    if (!*part) continue;
+    xml.open("Part").add("PartNumber", number).add("LastModified", xmlDate((*part)->attr.mtimeNs));
+    xml.add("ETag", inQuotes((*part)->record.etag)).add("Size", (*part)->attr.size).close();
+  }
+  co_return co_await call.replyXml(xml.finish());
+}
+
+Task<Outcome<void>> listUploads(Call& call) {
+  const Request& request = call.request;
+  const std::string_view prefix = request.parameter("prefix"),
+                         cutAt = request.parameter("delimiter");
+  auto most = request.limit("max-uploads", 1000);
+  CO_TRY(most);
+  auto uploads = co_await allUploads(call.store, call.bucket->attr().ino);
+  CO_TRY(uploads);
+  const bool encoded = request.parameter("encoding-type") == "url";
+  const auto shown = [encoded](std::string_view key) {
+    return encoded ? percentEncoded(key, "/") : std::string(key);
+  };
+  Xml xml("ListMultipartUploadsResult");
+  xml.add("Bucket", request.bucket).add("Prefix", shown(prefix)).add("MaxUploads", *most);
+  if (encoded) xml.add("EncodingType", "url");
+  std::string lastKey(request.parameter("key-marker")),
+      lastId(request.parameter("upload-id-marker"));
+  uint64_t count = 0;
+  bool truncated = false;
+  for (const Upload& upload : *uploads) {
+    std::string key = upload.record.key, id = upload.id;
+    if (!key.starts_with(prefix)) continue;
+    if (const size_t cut = key.find(cutAt, prefix.size()); !cutAt.empty() && cut != key.npos) {
+      key.resize(cut + cutAt.size());
+      id.clear();  // a common prefix
+    }
+    if (key < lastKey || (key == lastKey && (lastId.empty() || id <= lastId))) continue;
+    truncated = count++ == *most;
+    if (truncated) break;
+    if (id.empty()) {
+      xml.open("CommonPrefixes").add("Prefix", shown(key));
+    } else {
+      xml.open("Upload").add("Key", shown(key)).add("UploadId", id).add("StorageClass", "STANDARD");
+      xml.add("Initiated", xmlDate(upload.directory.btimeNs));
+      addOwner(xml, "Initiator");
+      addOwner(xml);
+    }
+    xml.close();
+    lastKey = key;
+    lastId = id;
+  }
+  xml.add("IsTruncated", truncated && *most != 0 ? "true" : "false");
+  if (truncated) xml.add("NextKeyMarker", shown(lastKey)).add("NextUploadIdMarker", lastId);
+  co_return co_await call.replyXml(xml.finish());
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,20 @@
+// Local files that hold the gateway's secrets. Only their owner may read them.
+#pragma once
+
+#include <string>
+
+#include "common/base/result.h"
+
+namespace cairn::gateway {
+
+// Creates the file with `content`, unless it exists. Errors name `setting` as the way to choose
+// another path.
+Result<void> ensureSecretFile(const std::string& path, std::string_view setting,
+                              const std::string& content);
+// Errors: kAccess if other users can read the file; kInvalid if it has more than 1 MiB.
+Result<std::string> readSecretFile(const std::string& path);
+
+// Returns unpredictable hexadecimal digits.
+std::string randomHex(size_t digits);
+
+}  // namespace cairn::gateway
