@@ -29,7 +29,9 @@ Code codeOf(const Error& error) {
 }
 }  // namespace
 
-Fault::Fault(const Error& error) : code(codeOf(error)), message(error.text()) {}
+Fault::Fault(const Error& error) : code(codeOf(error)), message(error.text()) {
+  if (code == kUnavailable) message = "the request was interrupted: " + message + "; repeat it";
+}
 
 std::unexpected<Fault> refuse(Code code, std::string message) {
   return std::unexpected(Fault(code, std::move(message)));

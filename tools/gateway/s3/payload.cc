@@ -55,7 +55,7 @@ Outcome<void> Payload::begin(uint64_t mostBytes) {
     sha256_.emplace(Digest::Kind::kSha256);
   else if (hash != "UNSIGNED-PAYLOAD")
     return refuse(kInvalidArgument, "x-amz-content-sha256 must be a SHA-256, or UNSIGNED-PAYLOAD");
-  if (!chunks_ && request_.header("content-encoding").contains("aws-chunked"))
+  if (!chunks_ && !request_.header("x-amz-decoded-content-length").empty())
     return refuse(kInvalidRequest, "aws-chunked needs a STREAMING value in x-amz-content-sha256");
 
   length_ = gateway::wholeNumber(
