@@ -69,6 +69,27 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     told = refused([cairn, "volume", "rm", "vm1", *here])
     check(f"process {pid}" in told, f"the owner is named: {told}")
 
+    say("a clone shares the blocks of its source, and changes by itself")
+    directory = f"{c.mount}/.volumes"
+    check("NAME@SNAPSHOT" in refused([cairn, "volume", "clone", "vm1", "copy", *here]), "an attached volume is not cloned")
+    check("no snapshot" in refused([cairn, "volume", "clone", "vm1@none", "copy", *here]), "nor is a missing snapshot")
+    c.cairn("snapshot", "create", directory, "first")
+    sh(["qemu-io", "-f", "raw", "-c", "write -P 9 64M 4k", export("vm1")[0]])
+    c.admin("volume", "clone", "vm1@first", "copy")
+    sh("cmp .snap/first/vm1 copy && ! cmp -s vm1 copy", cwd=directory)
+    c.cairn("snapshot", "rm", directory, "first")
+    c.admin("pool", "create", "other", "--ec", "2+1")
+    c.admin("volume", "create", "image", "1GiB", "--pool", "other")
+    sh("dd if=copy of=image bs=1M count=8 conv=notrunc,fsync", cwd=directory)
+    c.admin("volume", "clone", "image", "guest")
+    image, guest = (json.loads(c.cairn("stat", "--json", f"{directory}/{name}"))["chunks"] for name in ("image", "guest"))
+    check([k["pg"] for k in guest] == [image[0]["pg"]] and volumes()["guest"]["pool"] == "other", f"it is thin, and beside its source: {guest}")
+    sh("echo changed | dd of=image conv=notrunc,fsync", cwd=directory)
+    c.admin("volume", "rm", "image")
+    sh("cmp -n 8M copy guest", cwd=directory)
+    for name in ("copy", "guest"):
+        c.admin("volume", "rm", name)
+
     say("a refused down leaves the exports running")
     with open(f"{c.mount}/held", "wb"):
         check("in use" in refused([cairn, "down", *here]) and alive(pid), "the volume is still served")

@@ -1,4 +1,4 @@
-// `cairn volume create`, `ls`, `resize`, `rm`: block volumes as files.
+// `cairn volume create`, `clone`, `ls`, `resize`, `rm`: block volumes as files.
 #include "tools/cairn/volume.h"
 #include "tools/cairn/output.h"
 
@@ -13,6 +13,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "common/daemon/daemon.h"
@@ -29,7 +30,7 @@ constexpr uint64_t kSizeUnit = 4 * kKiB;
 
 struct VolumeCommand {
   Target target;
-  std::string name, size, pool;
+  std::string name, size, pool, source;
   bool json = false;
 };
 
@@ -112,11 +113,29 @@ Task<Result<Found>> find(Filesystem& fs, const std::string& name) {
                  quotedName(name) + ": there is no such volume; cairn volume ls lists the volumes");
 }
 
-Task<Result<void>> setPool(Session s, InodeId ino, const std::string& pool) {
+Task<Result<ClusterView>> clusterView(Session s) {
+  MdsConnection connection(s.env, s.mds);
+  auto status = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
+  co_await connection.close();
+  CO_TRY(status);
+  co_return ClusterView::read(status->body<schema::MdsReply>().getStatus());
+}
+
+// Sets the size of a new file, and its pool unless `pool` is empty.
+Task<Result<void>> shape(Session s, uint64_t size, std::string pool,
+                         const Filesystem::Opened& file) {
+  client::AttrChange change;
+  change.size = size;
+  change.caller = client::ownCaller();
+  CO_TRY(co_await s.fs.setattr(file.attr.ino, change));
+  if (pool.empty()) co_return Result<void>{};
+  // The MDS creates the first chunk together with the file, in the default pool for new files.
+  CO_TRY(co_await s.fs.fallocate(file.handle, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0,
+                                 kChunkSize));
   MdsConnection connection(s.env, s.mds);
   auto reply = co_await connection.ask([&](schema::MdsRequest::Builder b) {
     auto layout = b.initMutate().initSetLayout();
-    layout.setIno(ino.value);
+    layout.setIno(file.attr.ino.value);
     layout.setPool(pool);
   });
   co_await connection.close();
@@ -124,43 +143,99 @@ Task<Result<void>> setPool(Session s, InodeId ino, const std::string& pool) {
   co_return Result<void>{};
 }
 
-// The file gets its name only when it is fully set up.
-Task<Result<void>> shape(Session s, const VolumeCommand& o, uint64_t size, InodeId directory,
-                         const Filesystem::Opened& file) {
-  const InodeId ino = file.attr.ino;
-  client::AttrChange change;
-  change.size = size;
-  change.caller = client::ownCaller();
-  CO_TRY(co_await s.fs.setattr(ino, change));
-  if (!o.pool.empty()) {
-    // The MDS creates the first chunk together with the file, in the default pool for new files.
-    CO_TRY(co_await s.fs.fallocate(file.handle, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0,
-                                   std::min(size, kChunkSize)));
-    CO_TRY(co_await setPool(s, ino, o.pool));
-  }
-  auto named = co_await s.fs.link(ino, directory, o.name, client::ownCaller());
-  if (!named && named.error().code == Errc::kExists)
-    co_return fail(Errc::kExists, quotedName(o.name) + ": there is a volume of this name already");
-  CO_TRY(named);
-  co_return Result<void>{};
-}
+using Fill = std::function<Task<Result<void>>(const Filesystem::Opened&)>;
 
-Task<Result<void>> create(Session s, const VolumeCommand& o) {
-  CO_TRY(checkName(o.name));
-  auto size = parseSize(o.size);
-  CO_TRY(size);
+// Makes the volume `name`. Its file gets that name only after `fill` has set the file up.
+Task<Result<void>> makeVolume(Session s, std::string name, Fill fill) {
+  const Error taken(Errc::kExists, quotedName(name) + ": there is a volume of this name already");
+  CO_TRY(checkName(name));
   auto directory = co_await makeDirectory(s.fs);
   CO_TRY(directory);
+  if (co_await s.fs.lookup(*directory, name)) co_return fail(taken);
   auto maker = co_await makerIn(s.fs, *directory);
   CO_TRY(maker);
   auto file = co_await s.fs.tmpfile(*directory, 0600, *maker, O_WRONLY);
   CO_TRY(file);
-  auto done = co_await shape(s, o, *size, *directory, *file);
+  Result<client::Attr> named;
+  if (auto filled = co_await fill(*file))
+    named = co_await s.fs.link(file->attr.ino, *directory, name, client::ownCaller());
+  else
+    named = fail(filled.error());
   co_await s.fs.release(file->handle);
-  CO_TRY(done);
-  std::cout << "volume " << o.name << " of " << formatBytes(*size)
-            << "; attach it with: cairn volume export " << o.name << "\n";
+  if (!named) co_return fail(named.error().code == Errc::kExists ? taken : named.error());
+  std::cout << "volume " << name << " of " << formatBytes(named->size)
+            << "; attach it with: cairn volume export " << name << "\n";
   co_return Result<void>{};
+}
+
+Task<Result<void>> create(Session s, const VolumeCommand& o) {
+  auto size = parseSize(o.size);
+  CO_TRY(size);
+  co_return co_await makeVolume(s, o.name, std::bind_front(shape, s, *size, o.pool));
+}
+
+// `source` is NAME or NAME@SNAPSHOT.
+Task<Result<client::Attr>> findSource(Filesystem& fs, std::string source) {
+  const size_t at = source.find('@');
+  const std::string name = source.substr(0, at);
+  CO_TRY(checkName(name));
+  if (at == source.npos) {
+    auto live = co_await find(fs, name);
+    CO_TRY(live);
+    co_return live->file;
+  }
+  // A snapshot of the directory also has the volumes that were removed since.
+  auto inode = co_await fs.lookup(kRootInode, std::string(kDirectory));
+  for (const std::string& step : {std::string(".snap"), source.substr(at + 1), name})
+    if (inode) inode = co_await fs.lookup(inode->ino, step);
+  if (inode || (inode.error().code != Errc::kNotFound && inode.error().code != Errc::kInvalid))
+    co_return inode;
+  co_return fail(Errc::kNotFound, quotedName(source) +
+                                      ": no snapshot of this name has this volume; on a mount, " +
+                                      "/.volumes/.snap shows the snapshots");
+}
+
+Task<Result<void>> copyVolume(Session s, const VolumeCommand& o, const Filesystem::Opened& from,
+                              const Filesystem::Opened& to) {
+  const std::string remedy = "take a snapshot of /.volumes, and clone NAME@SNAPSHOT";
+  if (!inSnapshot(from.attr.ino)) {
+    auto locked = co_await nbd::own(s.env, s.fs, s.mds, from.attr.ino, from.handle, true);
+    if (!locked && locked.error().code == Errc::kBusy)
+      co_return fail(Errc::kBusy,
+                     quotedName(o.source) + ": " + locked.error().message + ", or " + remedy);
+    CO_TRY(locked);
+  }
+  auto before = co_await s.fs.getattr(from.attr.ino);
+  CO_TRY(before);
+  if (before->pool != to.attr.pool && before->size != 0) {  // blocks are shared only in one pool
+    auto view = co_await clusterView(s);
+    CO_TRY(view);
+    if (const Pool* pool = view->map.pool(before->pool))
+      CO_TRY(co_await shape(s, 1, pool->name, to));  // the copy extends the file
+  }
+  uint64_t done = 0;
+  while (done < before->size) {
+    auto copied = co_await s.fs.copyRange(from.handle, done, to.handle, done, before->size - done);
+    CO_TRY(copied);
+    if (*copied == 0) break;
+    done += *copied;
+  }
+  // The lock does not keep out mounts and shared exports.
+  auto after = co_await s.fs.getattr(from.attr.ino);
+  CO_TRY(after);
+  if (done != before->size || after->dataVersion != before->dataVersion)
+    co_return fail(Errc::kBusy, quotedName(o.source) + " was written during the copy; " + remedy);
+  co_return co_await s.fs.fsync(to.handle);
+}
+
+Task<Result<void>> clone(Session s, const VolumeCommand& o) {
+  auto source = co_await findSource(s.fs, o.source);
+  CO_TRY(source);
+  auto from = co_await s.fs.open(source->ino, O_RDONLY, false, client::ownCaller());
+  CO_TRY(from);
+  auto made = co_await makeVolume(s, o.name, std::bind_front(copyVolume, s, std::cref(o), *from));
+  co_await s.fs.release(from->handle);
+  co_return made;
 }
 
 // Locks the volume for a change that would take data from a guest. Fails if it is attached.
@@ -225,11 +300,8 @@ Task<Result<std::vector<client::DirEntry>>> entries(Filesystem& fs) {
 }
 
 Task<Result<void>> list(Session s, const VolumeCommand& o) {
-  MdsConnection connection(s.env, s.mds);
-  auto status = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
-  co_await connection.close();
-  CO_TRY(status);
-  const auto view = ClusterView::read(status->body<schema::MdsReply>().getStatus());
+  auto view = co_await clusterView(s);
+  CO_TRY(view);
   auto found = co_await entries(s.fs);
   CO_TRY(found);
   std::vector<std::vector<std::string>> rows = {{"NAME", "SIZE", "POOL", "ATTACHED"}};
@@ -240,12 +312,12 @@ Task<Result<void>> list(Session s, const VolumeCommand& o) {
       if (!attr) continue;  // removed meanwhile
       e.attr = *attr;
     }
-    const Pool* pool = view.map.pool(e.attr->pool);
+    const Pool* pool = view->map.pool(e.attr->pool);
     const std::string poolName = pool == nullptr ? "" : pool->name;
     const std::string mount = "nbd:/" + std::string(kDirectory) + "/" + e.name;
     std::string attached;
     auto owners = nlohmann::json::array();
-    for (const auto& c : view.clients) {
+    for (const auto& c : view->clients) {
       if (c.mount != mount) continue;
       attached += (attached.empty() ? "" : ", ") + c.host + " (" + std::to_string(c.pid) + ")";
       owners.push_back({{"host", c.host}, {"pid", c.pid}});
@@ -306,6 +378,12 @@ void addVolumeCommand(CLI::App& app, int& exitCode) {
   v->get_subcommand("create")
       ->add_option("--pool", create->pool, "Pool for its data (default: as other new files)")
       ->type_name("NAME");
+  auto clone = volume::addCommand(*v, exitCode, "clone",
+                                  "Make a volume that shares the blocks of another", volume::clone);
+  v->get_subcommand("clone")
+      ->add_option("SOURCE", clone->source, "A volume, or VOLUME@SNAPSHOT")
+      ->required();
+  v->get_subcommand("clone")->add_option("NAME", clone->name, "The new volume")->required();
   auto ls = volume::addCommand(*v, exitCode, "ls", "List the volumes, and where they are attached",
                                volume::list);
   v->get_subcommand("ls")->add_flag("--json", ls->json, "Print JSON");
