@@ -20,6 +20,13 @@ def command(cluster: Cluster, **more: str) -> list[str]:
     return [f"{BUILD}/tools/gateway/cairn-gateway"] + [f"--set=gateway.{k}={v}" for k, v in settings.items()]
 
 
+def connect(url: str, key: str, secret: str, certificate: str | None = None):
+    """Returns a client of boto3 that does not hide errors by repeating requests."""
+    config = botocore.config.Config(signature_version="s3v4", retries={"max_attempts": 0}, proxies={})
+    return boto3.session.Session().client("s3", "us-east-1", endpoint_url=url, aws_access_key_id=key,
+                                          aws_secret_access_key=secret, config=config, verify=certificate)
+
+
 class Gateway:
     def __init__(self, cluster: Cluster, process: subprocess.Popen, certificate: str | None) -> None:
         self.process, self.certificate = process, certificate
@@ -30,9 +37,7 @@ class Gateway:
         self.s3 = self.client(self.id, self.secret)
 
     def client(self, key: str, secret: str):
-        config = botocore.config.Config(signature_version="s3v4", retries={"max_attempts": 0}, proxies={})
-        return boto3.session.Session().client("s3", "us-east-1", endpoint_url=self.url, aws_access_key_id=key,
-                                              aws_secret_access_key=secret, config=config, verify=self.certificate)
+        return connect(self.url, key, secret, self.certificate)
 
     def sign(self, method: str, target: str, headers: dict[str, str]) -> Callable[[str, str], str]:
         """Adds the signature to `headers`. Returns a function that signs the chunks and trailers in their order."""

@@ -1,0 +1,57 @@
+#!/usr/bin/python3
+"""S3 through cairn-gateway on one OSD, in turn with other servers. curl sends presigned requests.
+
+Prints the medians of 5 rounds. The other servers must accept the key in PEER_KEY and PEER_SECRET.
+
+usage: test/bench/s3.py BUILD-DIR [NAME=URL...]
+"""
+import os
+import statistics
+import sys
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system"))
+from harness import Cluster, check, sh, write  # noqa: E402
+from s3_tools import connect, gateway  # noqa: E402
+
+SMALL, LARGE = 3000, 16
+
+
+def transfer(s3, bucket: str, prefix: str, count: int, at_once: int, upload: str | None) -> float:
+    """Returns the requests a second."""
+    with open(f"{c.root}/requests", "w", encoding="ascii") as f:
+        for i in range(count):
+            url = s3.generate_presigned_url("put_object" if upload else "get_object", {"Bucket": bucket, "Key": f"{prefix}/{i}"})
+            f.write(f'url = "{url}"\noutput = /dev/null\n' + (f"upload-file = {upload}\n" if upload else ""))
+    os.sync()
+    start = time.monotonic()
+    sh(f"curl --fail --fail-early --parallel --parallel-immediate --parallel-max {at_once} -sS -H Expect: -K {c.root}/requests")
+    return count / (time.monotonic() - start)
+
+
+def one_round(s3, bucket: str) -> dict[str, float]:
+    s3.create_bucket(Bucket=bucket)
+    rates = {"PUT 4 KiB, 16 at once, /s": transfer(s3, bucket, "small", SMALL, 16, small),
+             "GET 4 KiB, 16 at once, /s": transfer(s3, bucket, "small", SMALL, 16, None),
+             "PUT 32 MiB, 4 at once, MiB/s": 32 * transfer(s3, bucket, "large", LARGE, 4, large),
+             "GET 32 MiB, 4 at once, MiB/s": 32 * transfer(s3, bucket, "large", LARGE, 4, None)}
+    url = s3.generate_presigned_url("list_objects_v2", {"Bucket": bucket, "Prefix": "small/"})
+    start = time.monotonic()
+    check(sh(["curl", "--fail", "-sS", url]).count("<Key>") == 1000, "a full page")
+    rates["first page of a listing, keys/s"] = 1000 / (time.monotonic() - start)
+    return rates
+
+
+with Cluster("s3-bench", osds=1, replicas=1, osd_size="4GiB") as c:
+    os.mkdir(f"{c.mount}/s3")
+    small, large = f"{c.root}/small", f"{c.root}/large"
+    write(small, os.urandom(4096))
+    write(large, os.urandom(32 << 20))
+    with gateway(c) as ours:
+        servers = {"Cairn": ours.s3}
+        for name, url in (peer.split("=", 1) for peer in sys.argv[2:]):
+            servers[name] = connect(url, os.environ["PEER_KEY"], os.environ["PEER_SECRET"])
+        rounds = [[one_round(s3, f"bench-{os.getpid()}-{n}") for s3 in servers.values()] for n in range(5)]
+    print(" " * 34 + "".join(f"{name:>12}" for name in servers))
+    for load in rounds[0][0]:
+        print(f"{load:34}" + "".join(f"{statistics.median(r[load] for r in server):12.0f}" for server in zip(*rounds)))
