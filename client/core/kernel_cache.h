@@ -62,7 +62,7 @@ class KernelFiles {
   // of that range locked until the reply, so a drop of the file's pages must skip them. A request
   // counts as a PageWait in two cases:
   //  - It is waiting for a lease.
-  //  - While it was running, the mount's leases ran out or were about to (LeaseTable::lapses()).
+  //  - Since it began, the MDS has failed to renew the leases in time (LeaseTable::lapses()).
   struct PageWait {
     uint64_t from = 0, to = 0;
     bool write = false;
@@ -156,9 +156,9 @@ class KernelCache {
   // What the kernel may have cached of an inode:
   //   - kAttributes: attributes, but no pages that need to be dropped.
   //   - kPages: attributes and pages of an open file.
-  //   - kUntold: the file is open, but the mount has given the kernel nothing to cache since the
-  //     last invalidation began. While that invalidation is still dropping pages, onForget() acts
-  //     as for kPages. Afterwards onForget() has nothing to do.
+  //   - kUntold: the file is open, but nothing new was cached since the last invalidation began.
+  //     If that invalidation has finished, onForget() does nothing. If it is still dropping pages,
+  //     onForget() acts as for kPages.
   enum class Cached : uint8_t { kAttributes, kPages, kUntold };
   // Invalidates the kernel's cached attributes of the inode. With kPages, the inode's pages are
   // also dropped before the task completes; dirty mapped pages are written back first

@@ -721,7 +721,7 @@ struct StatfsReply {
   bytesFree @1 :UInt64;
   inodes @2 :UInt64;
   inodesFree @3 :UInt64;
-  roomIfPurged @4 :UInt64;    # an estimate of the bytes that a file could gain without the trash; 0: it holds no data
+  roomIfPurged @4 :UInt64;    # an estimate of the bytes that the file `statfsOf` could gain if the trash were empty; 0: no estimate
 }
 
 struct MapReply {
