@@ -204,6 +204,8 @@ Task<Result<void>> copyVolume(Session s, const VolumeCommand& o, const Filesyste
       co_return fail(Errc::kBusy,
                      quotedName(o.source) + ": " + locked.error().message + ", or " + remedy);
     CO_TRY(locked);
+    // The lock is only a test. Holding it would make an export fail that restarts meanwhile.
+    co_await s.fs.unlockRanges(from.handle, nbd::kLockOwner);
   }
   auto before = co_await s.fs.getattr(from.attr.ino);
   CO_TRY(before);
@@ -220,7 +222,7 @@ Task<Result<void>> copyVolume(Session s, const VolumeCommand& o, const Filesyste
     if (*copied == 0) break;
     done += *copied;
   }
-  // The lock does not keep out mounts and shared exports.
+
   auto after = co_await s.fs.getattr(from.attr.ino);
   CO_TRY(after);
   if (done != before->size || after->dataVersion != before->dataVersion)

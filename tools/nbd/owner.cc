@@ -53,7 +53,7 @@ Task<void> waitFor(client::Filesystem& fs, std::shared_ptr<client::Handle> handl
 Task<Result<void>> own(Env& env, client::Filesystem& fs, const std::vector<Endpoint>& mds,
                        InodeId ino, std::shared_ptr<client::Handle> handle, bool shared) {
   LockRequest what;
-  what.owner = 1;
+  what.owner = kLockOwner;
   what.piece.type = shared ? LockType::kRead : LockType::kWrite;
   if (shared) what.piece.end = 0;
   auto locked = co_await fs.lock(handle, what, nullptr);

@@ -7,6 +7,8 @@
 
 namespace cairn::nbd {
 
+inline constexpr uint64_t kLockOwner = 1;  // LockRequest::owner of the lock
+
 // Locks the volume's file for the session of `fs`.
 //   - `shared` is false: takes a write lock on the whole file.
 //   - `shared` is true: takes a read lock on the first byte. Several callers can hold that lock.
