@@ -2,6 +2,7 @@
 """S3 through two gateways, beside a mount of the same files. Runs on Debian's Python, which has boto3."""
 import base64
 import concurrent.futures
+import fcntl
 import hashlib
 import http.client
 import os
@@ -11,7 +12,7 @@ import signal
 import subprocess
 import zlib
 
-from harness import Cluster, check, eventually, need, say, sh, write
+from harness import CAIRN, Cluster, check, eventually, need, say, sh, write
 from s3_tools import Gateway, command, gateway, refused, sha256
 
 MIB = 1 << 20
@@ -231,6 +232,19 @@ def a_killed_gateway_stores_nothing(victim: Gateway) -> None:
         eventually(lambda: os.statvfs(top).f_files - os.statvfs(top).f_ffree <= inodes, "the draft is freed")
 
 
+def a_stop_ends_the_wait_for_a_lock() -> None:
+    top = bucket("stop")
+    for _ in range(2):
+        s3.put_object(Bucket="stop", Key="k", Body=b"old")
+    with open(f"{top}/.cairn-s3/locks", "r+b") as locks, gateway(c) as waiter, concurrent.futures.ThreadPoolExecutor() as pool:
+        fcntl.lockf(locks, fcntl.LOCK_EX)
+        reply = pool.submit(waiter.signed, "PUT", "/stop/k", b"new")
+        why = [CAIRN, "why", locks.name]
+        eventually(lambda: b"waiting" in subprocess.run(why, capture_output=True, check=False).stdout, "the request waits")
+        waiter.process.terminate()
+        check(reply.result()[0] == 503 and waiter.process.wait(30) == 0, "the client is told to repeat its request")
+
+
 def quotas_apply() -> None:
     top = bucket("quota")
     c.cairn("quota", "set", top, "--size", "1MiB", "--inodes", "3")
@@ -242,6 +256,12 @@ def quotas_apply() -> None:
     c.cairn("quota", "set", top, "--inodes", "5")
     refused("QuotaExceeded", s3.put_object, Bucket="quota", Key="1/2/3/file", Body=b"")
     check(not os.path.exists(f"{top}/1"), "a refused upload leaves no directory")
+
+    c.cairn("quota", "set", bucket("full"), "--inodes", "4")
+    at = {"Bucket": "full", "Key": "k", "UploadId": s3.create_multipart_upload(Bucket="full", Key="k")["UploadId"]}
+    s3.upload_part(**at, PartNumber=1, Body=b"x")
+    refused("QuotaExceeded", s3.upload_part, **at, PartNumber=2, Body=b"x")
+    s3.abort_multipart_upload(**at)
 
 
 def access_keys() -> None:
@@ -301,7 +321,8 @@ with Cluster("s3", replicas=2) as c:
     with gateway(c) as one, gateway(c, s3_certificate=certificate, s3_private_key=f"{c.root}/private.pem") as two:
         s3 = one.s3
         for test in (objects_are_files, keys_stay_in_their_bucket, listings_agree_with_a_model, uploads_in_parts,
-                     damaged_bodies_are_not_stored, quotas_apply, access_keys, rclone_copies_a_tree):
+                     damaged_bodies_are_not_stored, a_stop_ends_the_wait_for_a_lock, quotas_apply, access_keys,
+                     rclone_copies_a_tree):
             say(test.__name__)
             test()
         with gateway(c, s3_keys=f"{c.root}/keys2") as three:

@@ -194,7 +194,7 @@ void HttpConnection::beginReply(int status, HttpFields fields, std::optional<uin
 
 Task<Result<void>> HttpConnection::send(std::vector<iovec> parts) {
   std::string before = std::exchange(unsentHead_, {});
-  if (stopped_ && before.empty()) co_return serverStops();
+
   size_t bytes = 0;
   for (const iovec& part : parts) bytes += part.iov_len;
   char ending[] = "\r\n";

@@ -21,8 +21,8 @@ class HttpConnection final : Timer {
   // Waits for the next request. Returns false if the connection must be closed instead, for
   // example because the previous reply is incomplete.
   Task<bool> nextRequest();
-  // Makes the connection end soon. Further reads fail, and so do further pieces of a streamed
-  // reply. reply() still works, but waits only 2 s for the peer.
+  // Makes the connection end soon. Further reads fail, and each send waits only 2 s for the peer.
+  // A handler that sends a long body must test stopped().
   void stop();
   [[nodiscard]] bool stopped() const { return stopped_; }
   // Call this before closing the stream. Closing it with unread bytes would reset the connection,
@@ -32,8 +32,8 @@ class HttpConnection final : Timer {
   [[nodiscard]] const HttpHead& head() const { return head_; }
   [[nodiscard]] std::optional<uint64_t> contentLength() const;
   [[nodiscard]] bool chunked() const { return !head_.field("transfer-encoding").empty(); }
-  // Makes read() fail with kTooBig as soon as the request announces more than `bytes`. Also ends the
-  // connection if the body takes longer than `time`.
+  // Makes read() fail with kTooBig as soon as the request announces more than `bytes`. Also ends
+  // the connection if the body takes longer than `time`.
   void limitBody(uint64_t bytes, Duration time);
   // Reads at least one byte of the request's body, or returns 0 at its end. Requires: `into` is not
   // empty. Errors: kInvalid for bad syntax, kUnavailable if the peer is gone.

@@ -132,6 +132,7 @@ class Servers {
   }
 
   Task<void> close() {
+    if (s3_) s3_->stop();
     co_await s3Http_.close();
     if (s3_) co_await s3_->close();
     co_await redis_.close();

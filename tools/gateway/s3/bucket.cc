@@ -178,11 +178,7 @@ Task<Outcome<Bucket::NameLock>> Bucket::lockByte(uint64_t byte) {
   auto opened = co_await fs.open(attr->ino, O_RDONLY | O_NOATIME, false, store_.caller);
   CO_TRY(opened);
   File file = store_.own(std::move(*opened));
-  const client::LockRequest request{.space = LockSpace::kRange,
-                                    .owner = store_.env.random.next(),
-                                    .piece = {byte, byte, LockType::kWrite}};
-  CO_TRY(co_await fs.lock(file->handle, request,
-                          std::make_shared<client::LockWait>(store_.env.reactor)));
+  CO_TRY(co_await store_.lock(file, byte));
   co_return NameLock{std::move(file), work->ino, "new-" + std::to_string(byte)};
 }
 

@@ -50,8 +50,8 @@ class Bucket {
   Task<Outcome<File>> lockUpload(std::string id);
   // Returns the bucket's kWorkDirectory, and makes it if necessary.
   Task<Outcome<Attr>> workDirectory();
-  // Removes everything below the bucket's directory. Errors: kBucketNotEmpty, before any change, if
-  // it has snapshots, or holds anything but the work directory and directories that are not objects.
+  // Removes everything below the bucket's directory. Fails with kBucketNotEmpty, before any change,
+  // if the bucket has a snapshot, an object, or any other entry that is not a plain directory.
   Task<Outcome<void>> clear();
 
  private:

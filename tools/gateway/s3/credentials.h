@@ -1,4 +1,4 @@
-// The access keys of S3 clients and their rights. They are stored in a local file that has the form of
+// The access keys of S3 clients and their rights. Their local file has the form of
 // ~/.aws/credentials, so a client can read its key from the same file. One reactor thread.
 #pragma once
 

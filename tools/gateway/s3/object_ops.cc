@@ -107,7 +107,7 @@ Task<Outcome<void>> getObject(Call& call) {
     std::vector<iovec> data;
     for (const Buffer& piece : *pieces) data.push_back(piece.iov());
     if (!co_await call.http.send(std::move(data))) break;  // a client may leave at any time
-  } while (range.length != 0);
+  } while (range.length != 0 && !call.http.stopped());
   co_return Outcome<void>{};
 }
 

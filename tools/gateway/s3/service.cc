@@ -35,8 +35,13 @@ Service::Service(Env& env, client::Filesystem& fs, std::string root, Credentials
       fs_(fs),
       root_(std::move(root)),
       credentials_(std::move(credentials)),
-      closing_(env.reactor),
+      pending_(env.reactor),
       refused_(env.metrics.counter("s3_unauthenticated", "S3 requests without a valid signature")) {
+}
+
+void Service::stop() {
+  pending_.stopping = true;
+  for (const auto& wait : pending_.lockWaits) wait->interrupt();
 }
 
 // Each request looks the path up, so that the service follows a directory that is replaced.
@@ -59,7 +64,7 @@ Task<Outcome<Attr>> Service::findRoot(Store& store) {
 }
 
 Task<Result<void>> Service::open() {
-  Store store(env_, fs_, closing_);
+  Store store(env_, fs_, pending_);
   auto root = co_await findRoot(store);
   if (root) co_return Result<void>{};
   co_return fail(root.error().code == kUnavailable ? Errc::kUnavailable : Errc::kInvalid,
@@ -74,7 +79,7 @@ Task<Outcome<void>> Service::perform(const Route& route, gateway::HttpConnection
     co_return refuse(kMissingLength, "the header Content-Length is missing");
   Payload payload(env_, request, sender, [&http](MutBytes into) { return http.read(into); });
   CO_TRY(payload.begin(streams ? kMaxFileSize : kMaxDocumentBytes));
-  Store store(env_, fs_, closing_);
+  Store store(env_, fs_, pending_);
   store.caller = client::ownCaller();
   store.caller.process = "s3:" + sender.account.name;
   auto root = co_await findRoot(store);

@@ -18,8 +18,10 @@ class Service {
   // Replies to the connection's current request.
   Task<void> serve(gateway::HttpConnection& http);
   Result<void> health() { return credentials_.health(); }
+  // Ends the waits for locks, which another gateway may hold for long.
+  void stop();
   // Requires: no serve() is running.
-  Task<void> close() { return closing_.join(); }
+  Task<void> close() { return pending_.closes.join(); }
 
  private:
   Task<Outcome<Attr>> findRoot(Store& store);
@@ -32,7 +34,7 @@ class Service {
   const std::string root_;
   Credentials credentials_;
   PausedListings listings_;
-  TaskScope closing_;
+  Pending pending_;
   uint64_t& refused_;  // a metric
 };
 

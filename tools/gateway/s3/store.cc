@@ -16,10 +16,24 @@ std::unexpected<Fault> keepsChanging() {
 
 File Store::own(client::Filesystem::Opened opened) {
   return {new client::Filesystem::Opened(std::move(opened)),
-          [&fs = fs, &closing = closing_](client::Filesystem::Opened* file) {
+          [&fs = fs, &closing = pending_.closes](client::Filesystem::Opened* file) {
             closing.spawn(fs.release(std::move(file->handle)));
             delete file;
           }};
+}
+
+Task<Outcome<void>> Store::lock(File file, uint64_t byte) {
+  const client::LockRequest request{.space = LockSpace::kRange,
+                                    .owner = env.random.next(),
+                                    .piece = {byte, byte, LockType::kWrite}};
+  const auto wait = pending_.lockWaits.insert(
+      pending_.lockWaits.end(),
+      std::make_shared<client::LockWait>(env.reactor, !pending_.stopping));
+  auto locked = co_await fs.lock(file->handle, request, *wait);
+  pending_.lockWaits.erase(wait);
+  if (!locked && pending_.stopping) co_return refuse(kUnavailable, "the gateway is stopping");
+  CO_TRY(locked);
+  co_return Outcome<void>{};
 }
 
 Task<Outcome<std::optional<Attr>>> Store::find(InodeId parent, std::string name) {

@@ -2,6 +2,7 @@
 // reactor's thread. It follows no symbolic link and enters no view.
 #pragma once
 
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -38,10 +39,18 @@ inline bool plainDirectory(const Attr& attr) {
 inline constexpr int kMostAttempts = 32;
 std::unexpected<Fault> keepsChanging();
 
+// The state that the stores of all requests share.
+struct Pending {
+  explicit Pending(Reactor& reactor) : closes(reactor) {}
+  TaskScope closes;  // the tasks that close files
+  std::list<std::shared_ptr<client::LockWait>> lockWaits;
+  bool stopping = false;  // if true, no request waits for a lock
+};
+
 class Store {
  public:
-  // The arguments must outlive the store. `closing` runs the tasks that close files.
-  Store(Env& e, client::Filesystem& f, TaskScope& closing) : env(e), fs(f), closing_(closing) {}
+  // The arguments must outlive the store.
+  Store(Env& e, client::Filesystem& f, Pending& pending) : env(e), fs(f), pending_(pending) {}
 
   // Each of these returns nothing if the name or the inode does not exist.
   Task<Outcome<std::optional<Attr>>> find(InodeId parent, std::string name);
@@ -71,13 +80,15 @@ class Store {
   // Fails with kUnavailable if the file has changed since it was opened.
   Task<Outcome<void>> checkUnchanged(const Object& object);
   File own(client::Filesystem::Opened opened);
+  // Waits for a write lock on one byte. The lock lasts until the file is closed.
+  Task<Outcome<void>> lock(File file, uint64_t byte);
 
   Env& env;
   client::Filesystem& fs;
   client::Caller caller;  // for the audit trail
 
  private:
-  TaskScope& closing_;
+  Pending& pending_;
 };
 
 }  // namespace cairn::s3

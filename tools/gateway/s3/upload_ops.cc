@@ -178,6 +178,7 @@ Task<Outcome<std::string>> complete(Call& call) {
   if (!locked && locked.error().code != kNoSuchUpload) co_return fail(locked.error());
   // A client repeats this request if the reply is lost or late, so the object may exist already.
   auto object = co_await call.bucket->object(request.key, false);
+  if (!object && object.error().code != kNoSuchKey) co_return fail(object.error());
   if (!object || object->record.upload != request.parameter("uploadId") ||
       object->record.etag != etag) {
     CO_TRY(locked);
@@ -227,6 +228,8 @@ Task<Outcome<void>> createUpload(Call& call) {
   auto work = co_await call.bucket->workDirectory();
   CO_TRY(work);
   const std::string id = newUploadId(store.fs.mdsTimeNs());
+  // Makes the lock file while there is room: a full bucket must be able to abort its uploads.
+  CO_TRY(co_await call.bucket->lockUpload(id));
   auto made = co_await store.fs.mkdir(work->ino, id, 0700, store.makerIn(*work));
   CO_TRY(made);
   CO_TRY(co_await store.fs.setxattr(made->ino, kRecordXattr, record->encode(), 0, false,
