@@ -34,6 +34,7 @@ mds_sources += files(
   'snapshots.cc',
   'space_watch.cc',
   'status.cc',
+  'status_reply.cc',
   'unfit_osds.cc',
   'unreached_osds.cc',
   'victims.cc',

@@ -191,12 +191,13 @@ class Server final : public RpcHandler {
   Task<void> purgeSnapshots();
   Task<Answer> reach(schema::Reach::Reader sender);  // reach.cc
   Answer statfs(InodeId of);
-  Health health(const ClusterMap& map);  // for status() and the metrics
-  Answer status();
-  [[nodiscard]] Activity activity() const;
   void writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder reply);
   // Sets three fields: the nearly full pools, whether space is being freed, and the current time.
   void writeSpace(schema::MapReply::Builder reply);
+  // status_reply.cc
+  Health health(const ClusterMap& map);  // for status() and the metrics
+  Answer status();
+  [[nodiscard]] Activity activity() const;
   // lock_requests.cc
   Task<Answer> lock(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> lockTest(schema::MdsRequest::Reader request, RpcPeer& peer);

@@ -1,0 +1,170 @@
+// The reply to a status request: the cluster's health, its daemons and its clients.
+#include "common/cluster/capacity.h"
+#include "common/wire/cluster_key.h"
+#include "mds/audit/auditor.h"
+#include "mds/server/server.h"
+#include "mds/server/status.h"
+#include "mds/tiering/service.h"
+
+namespace cairn::mds {
+
+namespace {
+constexpr size_t kMaxClientsBytes = 128u << 10;
+constexpr size_t kFailingSchedulesShown = 5;
+}  // namespace
+
+// Counts client requests only. Heartbeats and status queries do not indicate load.
+Activity Server::activity() const {
+  Activity a = Activity::mine(env_.reactor.now());
+  for (const auto& [name, op] : metrics_) {
+    if (name == "heartbeat" || name == "keepalive" || name == "status" || name == "map") continue;
+    if (name == "tier" || name == "audit") continue;
+    a.ops += op->latency.count();
+    a.opsUs += static_cast<uint64_t>(op->latency.sumSeconds() * 1e6);
+  }
+  return a;
+}
+
+Health Server::health(const ClusterMap& map) {
+  Health health = judge(
+      map, [this](OsdId id) { return osds_.downFor(id); }, state_.counts().garbage,
+      unfit_.since(env_.reactor.now() - options_.osdLease));
+  if (search_.lasts()) {
+    health.problems.insert(health.problems.begin(), search_.problem());
+    health.text = "unavailable";
+  }
+  if (!backups_.damage().empty()) {
+    health.problems.insert(health.problems.begin(), backups_.damage());
+    if (health.text == "ok") health.text = "degraded";
+  }
+  if (!backups_.problem().empty()) health.problems.push_back(backups_.problem());
+  if (!space_.problem().empty()) health.problems.push_back(space_.problem());
+  for (const std::string& problem : auditor_->problems()) health.problems.push_back(problem);
+  size_t failing = 0;
+  for (const auto& [dir, run] : scheduleRuns_)
+    if (!run.problem.empty() && ++failing <= kFailingSchedulesShown)
+      health.problems.push_back(run.problem);
+  if (failing > kFailingSchedulesShown)
+    health.problems.push_back("and " + std::to_string(failing - kFailingSchedulesShown) +
+                              " more failing snapshot schedules; the log names each");
+  if (auto why = osds_.whyNotOut(); !why.empty()) health.problems.push_back(std::move(why));
+  if (auto unreached = unreached_.problems(map, state_.sessions()); !unreached.empty()) {
+    health.problems.insert(health.problems.end(), unreached.begin(), unreached.end());
+    if (health.text == "ok") health.text = "degraded";
+  }
+  const ScrubProgress scrub = osds_.scrub();
+  if (scrub.unrepairable != 0) {
+    health.problems.push_back(std::to_string(scrub.unrepairable) +
+                              (scrub.unrepairable == 1 ? " chunk has" : " chunks have") +
+                              " blocks that are damaged in every copy: reading them gives EIO");
+    if (health.text == "ok") health.text = "degraded";
+  }
+  return health;
+}
+
+Result<OutMessage> Server::status() {
+  const ClusterMap map = osds_.currentMap();
+  const Counts counts = state_.counts();
+  const Health health = this->health(map);
+  const auto disks = osds_.damagedDisks();
+  const ScrubProgress scrub = osds_.scrub();
+  OutMessage out;
+  auto reply = out.body<schema::MdsReply>().initStatus();
+  map.write(reply.initMap());
+  reply.setHealth(health.text);
+  auto problems = reply.initProblems(static_cast<uint32_t>(health.problems.size()));
+  for (uint32_t i = 0; i < problems.size(); ++i) problems.set(i, health.problems[i].c_str());
+  auto told = judgeDisks(map, disks, env_.reactor.wallNow());
+  for (const std::string& notice : judgeDomains(map)) told.push_back(notice);
+  for (const std::string& notice : tiering_->notices()) told.push_back(notice);
+  for (const std::string& notice : auditor_->notices()) told.push_back(notice);
+  if (const size_t n = quotas_.exceeded(); n != 0)
+    told.push_back(std::to_string(n) + (n == 1 ? " quota is" : " quotas are") +
+                   " at or over a limit; see: cairn quota ls");
+  auto notices = reply.initNotices(static_cast<uint32_t>(told.size()));
+  for (uint32_t i = 0; i < notices.size(); ++i) notices.set(i, told[i].c_str());
+  tiering_->listDaemons(reply);
+  auto self = reply.initMds(1)[0];
+  self.setId(options_.id);
+  self.setAddr(options_.advertise);
+  self.setRole(log_->isLeader() ? "leader" : "follower");
+  self.setPid(options_.pid);
+  activity().write(self.initActivity());
+  reply.setHost(options_.host);
+
+  const auto chunks = state_.poolChunks();
+  const auto bytes = poolBytes(map, chunks);
+  auto pools = reply.initPools(static_cast<uint32_t>(map.pools.size()));
+  uint32_t i = 0;
+  for (const auto& [id, pool] : map.pools) {
+    pools[i].setId(id.value);
+    if (auto it = chunks.find(id); it != chunks.end()) pools[i].setChunks(it->second);
+    pools[i].setBytes(bytes.at(id));
+    ++i;
+  }
+  auto sessions = state_.sessions();
+  // The reply must fit one message, so a very long client list is truncated.
+  size_t clientBytes = 0, shown = 0;
+  while (shown < sessions.size() && clientBytes < kMaxClientsBytes) {
+    const SessionInfo& s = sessions[shown++];
+    clientBytes += 128 + s.addr.size() + s.mount.size() + s.host.size();
+  }
+  sessions.resize(shown);
+  auto clients = reply.initClients(static_cast<uint32_t>(sessions.size()));
+  i = 0;
+  for (const SessionInfo& s : sessions) {
+    auto c = clients[i++];
+    c.setId(s.id.value);
+    c.setAddr(s.addr);
+    c.setMount(s.mount);
+    c.setHost(s.host);
+    c.setPid(s.pid);
+    c.setLeases(static_cast<uint32_t>(leases_.table().heldBy(s.id)));
+    if (const Sessions::State* state = sessions_.find(s.id); state != nullptr && state->activity)
+      state->activity->write(c.initActivity());
+  }
+  std::vector<OsdId> down;
+  for (const auto& [id, osd] : map.osds)
+    if (!osd.up) down.push_back(id);
+  auto downs = reply.initDown(static_cast<uint32_t>(down.size()));
+  for (i = 0; i < down.size(); ++i) {
+    downs[i].setOsd(down[i].value);
+    downs[i].setForMs(static_cast<uint64_t>(osds_.downFor(down[i]) / 1ms));
+  }
+  auto damaged = reply.initDisks(static_cast<uint32_t>(disks.size()));
+  i = 0;
+  for (const auto& [id, disk] : disks) {
+    damaged[i].setOsd(id.value);
+    damaged[i].setBadBlocks(disk.badBlocks);
+    damaged[i++].setLastBadNs(disk.lastNs);
+  }
+  const auto active = osds_.activities();
+  auto osds = reply.initOsds(static_cast<uint32_t>(active.size()));
+  i = 0;
+  for (const auto& [id, said] : active) {
+    osds[i].setOsd(id.value);
+    said.write(osds[i++].initActivity());
+  }
+  const RecoveryProgress recovery = osds_.recovery();
+  reply.initRecovery().setChunksLeft(recovery.chunksLeft);
+  reply.getRecovery().setBytesLeft(recovery.bytesLeft);
+  reply.getRecovery().setBytesPerSec(recovery.bytesPerSec);
+  reply.initScrub().setGroupsLeft(scrub.groupsLeft);
+  reply.getScrub().setErrorsFound(scrub.errorsFound);
+  reply.getScrub().setErrorsRepaired(scrub.errorsRepaired);
+  reply.getScrub().setUnrepairable(scrub.unrepairable);
+  reply.getScrub().setOldestNs(scrub.oldestNs);
+  reply.setInodes(counts.inodes);
+  reply.setGarbageChunks(counts.garbage);
+  if (env_.keys != nullptr) {
+    auto connections = reply.initConnections();
+    connections.setOpen(env_.keys->connections.open);
+    connections.setProven(env_.keys->connections.proven);
+    connections.setEncrypted(env_.keys->connections.encrypted);
+    connections.setKeyFile(env_.keys->file());
+    connections.setKeyRequired(env_.keys->required());
+  }
+  return out;
+}
+
+}  // namespace cairn::mds
