@@ -43,35 +43,34 @@ Session::Session(Env& env, const Options& options, MountInfo info, Event& stop, 
       info_(std::move(info)),
       stop_(stop),
       hooks_(std::move(hooks)),
-      renewing_(env.reactor) {
-  for (const Endpoint& e : options_.mds) {
-    RpcClient::Options o;
-    o.to = e;
-    o.self.role = schema::Hello::Role::CLIENT;
-    o.onPush = [this](const InMessage& message) {
-      auto push = message.body<schema::MdsPush>();
-      if (push.isMapChanged()) hooks_.onMapChanged(MapEpoch{push.getMapChanged()});
-      if (push.isRecall()) {
-        auto recall = push.getRecall();
-        hooks_.onRecall(InodeId{recall.getIno()}, recall.getSerial(), recall.getToRead());
-      }
-      if (push.isAccessed()) {
-        std::vector<InodeId> inodes;
-        for (uint64_t ino : push.getAccessed()) inodes.emplace_back(ino);
-        hooks_.onAccessed(std::move(inodes));
-      }
-      if (push.isLockGranted())
-        hooks_.onLockGranted(push.getLockGranted().getId(), push.getLockGranted().getSerial());
-      if (push.isLockProbe())
-        hooks_.onLockProbe(InodeId{push.getLockProbe().getIno()}, push.getLockProbe().getSerial());
-    };
-    o.onConnect = [this](RpcClient& client) { return reclaim(client); };
-    members_.push_back(std::make_unique<RpcClient>(env_, std::move(o)));
-  }
+      mds_(env, options.mds, connectionOptions()),
+      renewing_(env.reactor) {}
+
+RpcClient::Options Session::connectionOptions() {
+  RpcClient::Options o;
+  o.self.role = schema::Hello::Role::CLIENT;
+  o.onPush = [this](const InMessage& message) {
+    auto push = message.body<schema::MdsPush>();
+    if (push.isMapChanged()) hooks_.onMapChanged(MapEpoch{push.getMapChanged()});
+    if (push.isRecall()) {
+      auto recall = push.getRecall();
+      hooks_.onRecall(InodeId{recall.getIno()}, recall.getSerial(), recall.getToRead());
+    }
+    if (push.isAccessed()) {
+      std::vector<InodeId> inodes;
+      for (uint64_t ino : push.getAccessed()) inodes.emplace_back(ino);
+      hooks_.onAccessed(std::move(inodes));
+    }
+    if (push.isLockGranted())
+      hooks_.onLockGranted(push.getLockGranted().getId(), push.getLockGranted().getSerial());
+    if (push.isLockProbe())
+      hooks_.onLockProbe(InodeId{push.getLockProbe().getIno()}, push.getLockProbe().getSerial());
+  };
+  o.onConnect = [this](RpcClient& client) { return reclaim(client); };
+  return o;
 }
 
 Task<Result<void>> Session::reclaim(RpcClient& client) {
-  ++connections_;
   if (client.peerIdentity().cluster) cluster_ = client.peerIdentity().cluster;
   if (!id_) co_return Result<void>{};
   const Holdings held = hooks_.holdings();
@@ -120,7 +119,6 @@ Task<Result<void>> Session::reclaim(RpcClient& client) {
 
 Task<Result<InMessage>> Session::attempt(const Fill& fill, SessionId session, uint64_t seq,
                                          Duration timeout, bool onlyIfDone) {
-  size_t asked = current_;
   OutMessage message;
   auto request = message.body<schema::MdsRequest>();
   request.setSession(session.value);
@@ -129,22 +127,13 @@ Task<Result<InMessage>> Session::attempt(const Fill& fill, SessionId session, ui
   acknowledge(request);
   fill(request);
   const TimePoint sentAt = env_.reactor.now();
-  auto reply = co_await members_[asked]->call(std::move(message), timeout);
+  auto reply = co_await mds_.call(std::move(message), timeout);
   if (reply && session && session == id_) {
     auto barrier = decode(*reply, [](const InMessage& m) -> Result<uint64_t> {
       return m.body<schema::MdsReply>().getBarrier();
     });
     if (barrier && *barrier != 0) hooks_.onBarrier(MapEpoch{*barrier});
     hooks_.onAnswered(sentAt);
-  }
-  if (!reply) {
-    // The request may still be in flight. Reconnect, so that the retry cannot overtake it (see
-    // Hello.peer in rpc.capnp).
-    if (reply.error().code == Errc::kTimeout) members_[asked]->disconnect();
-    Errc code = reply.error().code;
-    if ((reply.error().retryable() && code != Errc::kBusyTryLater) || code == Errc::kCanceled) {
-      if (asked == current_ && members_.size() > 1) current_ = (asked + 1) % members_.size();
-    }
   }
   co_return reply;
 }
@@ -260,10 +249,8 @@ void Session::identify(SessionId id) {
   id_ = id;
   nextSeq_ = 1;
   unanswered_.clear();
-  for (auto& m : members_) {
-    m->setIdentity({schema::Hello::Role::CLIENT, cluster_, id.value});
-    m->disconnect();
-  }
+  mds_.setIdentity({schema::Hello::Role::CLIENT, cluster_, id.value});
+  mds_.disconnect();
 }
 
 Task<Result<void>> Session::open(Duration patience) {
@@ -324,7 +311,7 @@ Task<void> Session::end() {
 }
 
 Task<void> Session::close() {
-  for (auto& m : members_) co_await m->close();
+  return mds_.close();
 }
 
 }  // namespace cairn::client

@@ -1,5 +1,5 @@
-// This mount's session with the MDS. Keeps the session id, tracks which member of the MDS group is
-// the leader, and ensures that every mutation is executed exactly once.
+// This mount's session with the MDS. Keeps the session id, and ensures that every mutation is
+// executed exactly once.
 //
 // A mutation carries a sequence number. The session retries the mutation with the same number,
 // across reconnects, until a reply arrives. The MDS answers a duplicate with the original reply.
@@ -26,6 +26,7 @@
 #include "client/core/filesystem.h"
 #include "client/core/held_lock.h"
 #include "client/core/retry.h"
+#include "common/cluster/mds_clients.h"
 #include "common/reactor/sync.h"
 #include "common/schema/mds.capnp.h"
 #include "common/wire/rpc.h"
@@ -110,9 +111,10 @@ class Session {
   [[nodiscard]] Uuid cluster() const { return cluster_; }
   // Counts the connections made to the MDS. If two calls return the same count, no reclaim began
   // between them.
-  [[nodiscard]] uint64_t connections() const { return connections_; }
+  [[nodiscard]] uint64_t connections() const { return mds_.connections(); }
 
  private:
+  RpcClient::Options connectionOptions();
   Task<Result<InMessage>> attempt(const Fill& fill, SessionId session, uint64_t seq,
                                   Duration timeout, bool onlyIfDone = false);
   Task<Result<void>> reclaim(RpcClient& client);
@@ -129,11 +131,9 @@ class Session {
   const MountInfo info_;
   Event& stop_;
   const Hooks hooks_;
-  std::vector<std::unique_ptr<RpcClient>> members_;  // one for each address of the MDS group
-  size_t current_ = 0;                               // index of the presumed leader
-  SessionId id_;                                     // 0: none open
+  MdsClients mds_;
+  SessionId id_;  // 0: none open
   Uuid cluster_;
-  uint64_t connections_ = 0;
   uint64_t nextSeq_ = 1;
   std::set<uint64_t> unanswered_;  // sequence numbers in session `id_` that await a reply
   AsyncMutex renewing_;

@@ -75,6 +75,12 @@ Result<Endpoint> parseEndpoint(std::string_view text) {
   return e;
 }
 
+std::string endpointsText(const std::vector<Endpoint>& endpoints) {
+  std::string out;
+  for (const Endpoint& e : endpoints) out += (out.empty() ? "" : ",") + e.text();
+  return out;
+}
+
 Result<std::vector<Endpoint>> parseEndpoints(std::string_view text) {
   std::vector<Endpoint> out;
   while (true) {

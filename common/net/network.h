@@ -28,6 +28,8 @@ struct Endpoint {
 Result<Endpoint> parseEndpoint(std::string_view text);
 // Parses a comma-separated list of at least one endpoint.
 Result<std::vector<Endpoint>> parseEndpoints(std::string_view text);
+// The inverse of parseEndpoints().
+std::string endpointsText(const std::vector<Endpoint>& endpoints);
 
 class Stream {
  public:

@@ -55,6 +55,7 @@ struct MdsRequest {
     trashList @46 :TrashList;       # -> trashPage
     trashBins @47 :UInt64;          # from administrators: the last `dir` of the previous page -> trashBins
     snapshotChanges @48 :SnapshotChanges;  # from administrators -> changedDirectories
+    group @49 :AnyPointer;          # GroupRequest (group.capnp); the reply is not an MdsReply
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -745,6 +746,7 @@ struct MdsPush {
     accessed @3 :List(UInt64);  # other sessions have read these inodes, so the receiver's cached atimes are stale. Its
                                 # leases and other cached state stay valid. Neither answered nor resent.
     lockProbe @4 :LockProbe;    # answered by lockProbed once all completed closes are reported to the MDS
+    grouped @5 :Void;           # at the start of a connection: this MDS leads a group (group.capnp)
   }
 }
 
@@ -760,7 +762,8 @@ struct Recall {
 }
 
 struct StatusReply {
-  struct Mds { id @0 :UInt32; addr @1 :Text; role @2 :Text; pid @3 :UInt32; activity @4 :Activity; }
+  struct Mds { id @0 :UInt32; addr @1 :Text; role @2 :Text; pid @3 :UInt32; activity @4 :Activity;
+               host @5 :Text; outOfSync @6 :Bool; }  # `host`: of followers only
   struct PoolUse { id @0 :UInt32; chunks @1 :UInt64; bytes @2 :UInt64; }
   struct Client { id @0 :UInt64; addr @1 :Text; mount @2 :Text; pid @3 :UInt32; leases @4 :UInt32; host @5 :Text;
                   activity @6 :Activity; }

@@ -82,6 +82,8 @@ class RpcClient {
   // Fails every waiting call with kCanceled, closes the connection and waits until the client's own
   // tasks have ended.
   Task<void> close();
+  // Starts connecting in the background, unless a connection is open or being made.
+  void connect();
   // Drops the connection (the next call connects anew).
   void disconnect();
 
@@ -159,6 +161,9 @@ class RpcHandler {
   // `request` and `peer` live until the task ends. The returned message or Error is sent as the
   // reply.
   virtual Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) = 0;
+  // Called just before replies and pushes are written to a connected peer. If it returns false,
+  // they wait, in their order, until RpcServer::resume().
+  virtual bool maySend(const RpcPeer& /*peer*/) { return true; }
   virtual void onConnected(RpcPeer& peer) { (void)peer; }
   // Called when the connection is gone. Some of its requests may still be running, and their
   // replies will be dropped. The same peer cannot complete a new handshake until these requests
@@ -176,6 +181,10 @@ class RpcServer {
   // the error of Network::listen().
   Result<void> start(Endpoint at);
   [[nodiscard]] uint16_t port() const;
+  // Call when RpcHandler::maySend() may have become true.
+  void resume();
+  // Closes the connections of the matching peers that have completed their handshake.
+  void disconnectIf(const std::function<bool(const Identity&)>& matches);
   // Stops accepting, closes every connection, and waits until the running handlers have ended.
   Task<void> close();
 
@@ -199,6 +208,7 @@ class RpcServer {
   std::unique_ptr<Listener> listener_;
   std::list<std::shared_ptr<Conn>> conns_;
   bool closed_ = false;
+  bool holding_ = false;  // true if messages wait for resume()
   TaskScope scope_;
 };
 

@@ -63,6 +63,13 @@ void RpcClient::broken(Connection& conn, Error why) {
   if (setup_.get() == &conn) setup_.reset();
 }
 
+void RpcClient::connect() {
+  if (closed_ || conn_ || std::exchange(connecting_, true)) return;
+  ++attempts_;
+  changed_.reset();
+  scope_.spawn(establish());
+}
+
 void RpcClient::disconnect() {
   Error why(Errc::kUnavailable, "connection to " + options_.to.text() + " was dropped");
   if (auto c = conn_) broken(*c, why);
@@ -82,12 +89,7 @@ Task<Result<std::shared_ptr<RpcClient::Connection>>> RpcClient::connected(TimePo
   while (true) {
     if (closed_) co_return fail(Errc::kCanceled, "closing");
     if (conn_) co_return conn_;
-    if (!connecting_) {
-      connecting_ = true;
-      ++attempts_;
-      changed_.reset();
-      scope_.spawn(establish());
-    }
+    connect();
     uint64_t attempt = attempts_;
     Duration left = deadline - env_.reactor.now();
     if (left <= Duration::zero() || !co_await changed_.waitFor(left))

@@ -87,6 +87,17 @@ uint16_t RpcServer::port() const {
   return listener_ ? listener_->port() : 0;
 }
 
+void RpcServer::resume() {
+  if (!std::exchange(holding_, false)) return;
+  for (auto& c : conns_)
+    if (!c->out.empty()) c->wake.set();
+}
+
+void RpcServer::disconnectIf(const std::function<bool(const Identity&)>& matches) {
+  for (auto& c : conns_)
+    if (c->greeted && matches(c->self)) c->disconnect();
+}
+
 Task<void> RpcServer::close() {
   closed_ = true;
   if (listener_) listener_->close();
@@ -296,8 +307,9 @@ Task<void> RpcServer::serve(std::unique_ptr<Stream> stream) {
       } catch (const kj::Exception&) {  // `ok` already holds the error
       }
       if (!ok) {
-        env_.log.warning("peer refused",
-                         {{"peer", conn->address()}, {"reason", ok.error().text()}});
+        if (ok.error().code != Errc::kNotLeader)  // peers routinely look for the leader
+          env_.log.warning("peer refused",
+                           {{"peer", conn->address()}, {"reason", ok.error().text()}});
         conn->send(errorAnswer(in->header().getId(), ok.error()));
         while (!conn->out.empty() && !conn->dead.isSet()) {
           conn->room.reset();
@@ -387,6 +399,10 @@ Task<void> RpcServer::writeLoop(std::shared_ptr<Conn> conn) {
     co_await conn->wake.wait();
     if (conn->dead.isSet()) break;
     conn->wake.reset();
+    if (conn->greeted && !handler_.maySend(*conn)) {
+      holding_ = true;
+      continue;
+    }
     std::deque<OutMessage> batch = std::exchange(conn->out, {});
     if (!co_await writeFrames(*conn->stream, batch)) conn->disconnect();
     for (auto& m : batch) {

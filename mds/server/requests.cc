@@ -160,6 +160,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return reclaim(session, request.getReclaim(), peer);
     case MdsRequest::AUDIT:
       co_return co_await auditor_->answer(request.getAudit());
+    case MdsRequest::GROUP:
+      co_return fail(Errc::kNotSupported, "this metadata server is not in a group");
   }
   co_return fail(Errc::kNotSupported, "this metadata server does not know that request");
 }

@@ -28,9 +28,10 @@ void writeGroups(const std::set<GroupId>& groups, capnp::List<schema::GroupName>
   }
 }
 
-RpcClient::Options clientOptions(Endpoint to, Uuid cluster, OsdId self) {
+RpcClient::Options clientOptions(Uuid cluster, OsdId self,
+                                 std::function<void(const InMessage&)> onPush) {
   RpcClient::Options options;
-  options.to = std::move(to);
+  options.onPush = std::move(onPush);
   options.self = {schema::Hello::Role::OSD, cluster, self.value};
   options.connectTimeout = 1s;
   options.silenceTimeout = 2s;
@@ -44,31 +45,27 @@ MdsLink::MdsLink(Env& env, MdsLinkOptions options, Store& store, MapState& map)
       options_(std::move(options)),
       store_(store),
       map_(map),
+      mds_(
+          env, options_.mds,
+          clientOptions(store.cluster(), store.osdId(), [this](const InMessage& m) { onPush(m); })),
       held_(store),
       seals_(env.reactor, store),
       interval_(options_.retryEvery),
       beating_(env.reactor),
       wake_(env.reactor) {
-  for (const Endpoint& to : options_.mds) {
-    auto client = clientOptions(to, store_.cluster(), store_.osdId());
-    client.onPush = [this](const InMessage& m) {
-      if (m.body<schema::MdsPush>().isMapChanged() &&
-          m.body<schema::MdsPush>().getMapChanged() > map_.epoch().value)
-        poke();
-    };
-    clients_.push_back(std::make_unique<RpcClient>(env_, std::move(client)));
-  }
   if (store_.osdId()) map_.setSelf(store_.osdId());
 }
 
+void MdsLink::onPush(const InMessage& push) {
+  const auto news = push.body<schema::MdsPush>();
+  if (news.isMapChanged() && news.getMapChanged() > map_.epoch().value) poke();
+}
+
 Task<Result<InMessage>> MdsLink::call(OutMessage message, Duration timeout) {
-  RpcClient& client = *clients_[current_];
-  auto answer = co_await client.call(std::move(message), timeout);
+  auto answer = co_await mds_.call(std::move(message), timeout);
   if (answer) co_return answer;
   Error error = answer.error();
-  if (error.code == Errc::kTimeout) client.disconnect();
-  if (error.retryable()) current_ = (current_ + 1) % clients_.size();
-  error.message = "MDS " + client.endpoint().text() + ": " + error.message;
+  error.message = "MDS " + mds_.asked().endpoint().text() + ": " + error.message;
   co_return fail(std::move(error));
 }
 
@@ -137,7 +134,7 @@ Task<Result<void>> MdsLink::enroll() {
                        ": the MDS lost its data or was replaced; restore it");
   if (!store_.osdId()) CO_TRY(co_await store_.recordOsdId(id));
   map_.setSelf(id);
-  for (auto& c : clients_) c->setIdentity({schema::Hello::Role::OSD, store_.cluster(), id.value});
+  mds_.setIdentity({schema::Hello::Role::OSD, store_.cluster(), id.value});
   env_.log.info("registered", {{"osd", id.value}, {"addr", addr_}});
   enrolled_ = true;
   co_return Result<void>{};
@@ -326,7 +323,7 @@ Task<Result<void>> MdsLink::report(std::vector<GroupReport> changes) {
 Task<void> MdsLink::close() {
   closed_ = true;
   poke();
-  for (auto& c : clients_) co_await c->close();
+  co_await mds_.close();
   auto guard = co_await beating_.lock();  // all earlier waiters have seen closed_
   co_await seals_.close();
 }
@@ -335,11 +332,14 @@ Task<Result<ClusterMap>> askMap(Env& env, std::vector<Endpoint> mds, Duration pa
                                 Event& stop) {
   const TimePoint deadline = env.reactor.now() + patience;
   for (size_t i = 0;; i = (i + 1) % mds.size()) {
-    RpcClient client(env, clientOptions(mds[i], {}, {}));
-    OutMessage m;
-    m.body<schema::MdsRequest>().setMap(0);
-    auto answer = co_await client.call(std::move(m), 2s);
-    const Identity peer = client.peerIdentity();
+    MdsClients client(env, {mds[i]}, clientOptions({}, {}, {}));
+    const auto request = [] {
+      OutMessage m;
+      m.body<schema::MdsRequest>().setMap(0);
+      return m;
+    };
+    auto answer = co_await client.callAny(request, 2s);
+    const Identity peer = client.asked().peerIdentity();
     co_await client.close();
     Error error = answer ? Error(Errc::kUnavailable, "it does not say which cluster it belongs to")
                          : answer.error();

@@ -14,6 +14,7 @@
 #include "common/base/env.h"
 #include "common/base/uuid.h"
 #include "common/cluster/activity.h"
+#include "common/cluster/mds_clients.h"
 #include "common/reactor/sync.h"
 #include "common/schema/kj_fix.h"
 // clang-format off
@@ -128,6 +129,7 @@ class MdsLink final : public MapSource {
   Task<Result<void>> enroll();
   Task<Result<void>> beat();
   Task<Result<InMessage>> call(OutMessage message, Duration timeout);
+  void onPush(const InMessage& push);
   void noteJoined();
   Task<Result<void>> step();
   void note(const Result<void>& outcome);
@@ -138,8 +140,7 @@ class MdsLink final : public MapSource {
   std::string addr_;
   Store& store_;
   MapState& map_;
-  std::vector<std::unique_ptr<RpcClient>> clients_;  // one per MDS
-  size_t current_ = 0;                               // index of the MDS to call next
+  MdsClients mds_;
   HeldMap held_;
   KeptSeals seals_;
   bool tellHeld_ = false;  // true if the MDS has asked for the map in `held_`

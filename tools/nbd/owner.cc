@@ -1,7 +1,7 @@
 #include "tools/nbd/owner.h"
 
+#include "common/cluster/mds_clients.h"
 #include "common/schema/mds.capnp.h"
-#include "common/wire/rpc.h"
 
 namespace cairn::nbd {
 
@@ -15,21 +15,20 @@ constexpr Duration kAskEvery = 100ms, kNameOwnerWithin = 5s;
 // Describes the client whose file lock blocks a request: "host H, process P (MOUNT)", or empty.
 Task<std::string> ownerOf(Env& env, const std::vector<Endpoint>& mds, InodeId ino) {
   std::string owner;
-  for (const Endpoint& at : mds) {
-    RpcClient::Options options;
-    options.to = at;
-    RpcClient client(env, std::move(options));
-    OutMessage question;
-    question.body<schema::MdsRequest>().setBlockers(ino.value);
-    auto reply = co_await client.call(std::move(question), kNameOwnerWithin);
-    co_await client.close();
-    if (!reply) continue;
-    for (auto b : reply->body<schema::MdsReply>().getBlockers())
-      if (b.getLock())
-        owner = "host " + std::string(b.getHost().cStr()) + ", process " +
-                std::to_string(b.getPid()) + " (" + b.getMount().cStr() + ")";
-    break;
-  }
+  if (mds.empty()) co_return owner;
+  MdsClients clients(env, mds, {});
+  const auto question = [ino] {
+    OutMessage message;
+    message.body<schema::MdsRequest>().setBlockers(ino.value);
+    return message;
+  };
+  auto reply = co_await clients.callAny(question, kNameOwnerWithin);
+  co_await clients.close();
+  if (!reply) co_return owner;
+  for (auto b : reply->body<schema::MdsReply>().getBlockers())
+    if (b.getLock())
+      owner = "host " + std::string(b.getHost().cStr()) + ", process " +
+              std::to_string(b.getPid()) + " (" + b.getMount().cStr() + ")";
   co_return owner;
 }
 

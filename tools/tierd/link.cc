@@ -12,11 +12,11 @@ constexpr int kMaxRefusals = 5;
 // OSDs report their load with each heartbeat; a shorter time may contain none.
 constexpr Duration kLoadWindow = 450ms;
 
-std::unique_ptr<RpcClient> clientFor(Env& env, const Endpoint& to, Duration silence) {
+RpcClient::Options optionsFor(const Endpoint& to, Duration silence) {
   RpcClient::Options options;
   options.to = to;
   options.silenceTimeout = silence;
-  return std::make_unique<RpcClient>(env, std::move(options));
+  return options;
 }
 
 void appendPolicies(const InMessage& reply, std::vector<PlacedPolicy>& out) {
@@ -39,33 +39,29 @@ schema::TierReply::Reader tierReply(const InMessage& message) {
   return message.body<schema::MdsReply>().getTier().getAs<schema::TierReply>();
 }
 
-Link::Link(Env& env, const std::vector<Endpoint>& servers) : env_(env), refreshing_(env.reactor) {
-  for (const Endpoint& server : servers) servers_.push_back(clientFor(env, server, kMdsTimeout));
-}
+Link::Link(Env& env, const std::vector<Endpoint>& servers)
+    : env_(env), mds_(env, servers, optionsFor({}, kMdsTimeout)), refreshing_(env.reactor) {}
 
 Task<void> Link::close() {
   if (std::exchange(closed_, true)) co_return;
-  for (auto& client : servers_) co_await client->close();
+  co_await mds_.close();
   for (auto& [address, client] : osds_) co_await client->close();
 }
 
 Task<Result<InMessage>> Link::askMds(std::function<void(schema::MdsRequest::Builder)> fill) {
-  for (size_t tried = 1; !closed_; ++tried) {
-    const size_t asked = current_;
+  if (closed_) co_return fail(Errc::kCanceled);
+  const auto make = [&] {
     OutMessage message;
     auto request = message.body<schema::MdsRequest>();
     if (nameCaller != nullptr) nameCaller(request.initCaller());
     fill(request);
-    auto reply = co_await servers_[asked]->call(std::move(message), kMdsTimeout);
-    if (reply)
-      barrier_ = std::max(barrier_, MapEpoch(reply->body<schema::MdsReply>().getBarrier()));
-    if (reply || !reply.error().retryable()) co_return reply;
-    current_ = (asked + 1) % servers_.size();
-    if (tried == servers_.size())
-      co_return fail(Errc::kUnavailable, "no metadata server answers: " + reply.error().message +
-                                             "; start the cluster or check the address");
-  }
-  co_return fail(Errc::kCanceled);
+    return message;
+  };
+  auto reply = co_await mds_.callAny(make, kMdsTimeout);
+  if (reply) barrier_ = std::max(barrier_, MapEpoch(reply->body<schema::MdsReply>().getBarrier()));
+  if (reply || !reply.error().retryable()) co_return reply;
+  co_return fail(Errc::kUnavailable, "no metadata server answers: " + reply.error().message +
+                                         "; start the cluster or check the address");
 }
 
 Task<Result<InMessage>> Link::ask(Fill fill) {
@@ -155,7 +151,7 @@ Task<Result<InMessage>> Link::askOsd(std::string address, OutMessage request) {
   if (!osds_.contains(address)) {
     auto endpoint = parseEndpoint(address);
     CO_TRY(endpoint);
-    osds_[address] = clientFor(env_, *endpoint, kOsdTimeout);
+    osds_[address] = std::make_unique<RpcClient>(env_, optionsFor(*endpoint, kOsdTimeout));
   }
   co_return co_await osds_[address]->call(std::move(request), kOsdTimeout);
 }

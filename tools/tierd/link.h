@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "common/cluster/cluster_map.h"
+#include "common/cluster/mds_clients.h"
 #include "common/reactor/sync.h"
 #include "common/schema/mds.capnp.h"
 #include "common/schema/osd.capnp.h"
@@ -79,8 +80,7 @@ class Link {
   void noteLoad(uint64_t clientUs);
 
   Env& env_;
-  std::vector<std::unique_ptr<RpcClient>> servers_;
-  size_t current_ = 0;
+  MdsClients mds_;
   std::map<std::string, std::unique_ptr<RpcClient>> osds_;  // by address
   bool closed_ = false;
   AsyncMutex refreshing_;
