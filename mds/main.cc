@@ -7,6 +7,8 @@
 #include "common/kv/remedy.h"
 #include "common/logging/log.h"
 #include "common/reactor/uring_reactor.h"
+#include "mds/group/enrollment.h"
+#include "mds/group/member.h"
 #include "mds/server/backups.h"
 #include "mds/server/data_directory.h"
 #include "mds/server/inspect.h"
@@ -21,8 +23,10 @@ std::string backupDirectory(const Config& config) {
                                     : config.text("mds.data") + "/backup";
 }
 
-// The metadata has no replicas. If it is damaged, the remedy is a dump.
-Error withRemedy(Error error) {
+constexpr const char* kRestore = "restore the newest dump: cairn mds restore FILE";
+
+// Adds advice if the metadata is damaged.
+Error withRemedy(Error error, const char* remedy = kRestore) {
   if (error.code != Errc::kCorrupt && error.code != Errc::kIo) return error;
   std::string& text = error.message;
   if (error.code == Errc::kIo)
@@ -31,7 +35,7 @@ Error withRemedy(Error error) {
     text.resize(text.size() - std::strlen(kRebuildFromReplicas));
   else
     text += "; if nothing else helps, ";
-  text += "restore the newest dump: cairn mds restore FILE";
+  text += remedy;
   return error;
 }
 
@@ -68,24 +72,54 @@ Result<MdsOptions> mdsOptions(Daemon& daemon) {
   return o;
 }
 
-// Wakes the main task when the server cannot go on.
-Task<void> watchFailure(Mds& mds, Event& over) {
-  co_await mds.failed().wait();
-  over.set();
+Result<MemberOptions> memberOptions(Daemon& daemon) {
+  auto mds = mdsOptions(daemon);
+  TRY(mds);
+  if (mds->listen.port == 0)
+    return fail(Errc::kInvalid, "mds.listen: a member of a group needs a fixed port, not 0");
+  auto address = daemon.advertised(mds->listen.port);
+  TRY(address);
+  return MemberOptions{std::move(*mds), address->text(),
+                       daemon.config().duration("mds.group_timeout")};
 }
 
-Task<void> watchStopping(Daemon& daemon, Event& over) {
-  co_await daemon.stopping().wait();
-  over.set();
+// Null for a single server.
+Result<std::unique_ptr<Arbiter>> arbiterOf(Daemon& daemon) {
+  const Config& config = daemon.config();
+  const std::string group = config.text("mds.group");
+  if (group.empty()) return nullptr;
+  if (group.starts_with('/')) return makeFileArbiter(daemon.env(), group);
+  if (group.find_first_of("/:") != std::string::npos)
+    return fail(
+        Errc::kInvalid,
+        "mds.group: " + group +
+            " is neither a name nor an absolute path; the address of etcd belongs in mds.etcd");
+  return makeEtcdArbiter(daemon.env(),
+                         {config.text("mds.etcd"), "/cairn/" + group, config.text("mds.etcd_ca"),
+                          config.text("mds.etcd_cert"), config.text("mds.etcd_key")});
 }
 
-Task<Result<int>> serve(Daemon& daemon, Mds& mds) {
+// Call before anything is created.
+Result<void> checkCanListen(Daemon& daemon, const Endpoint& at) {
+  auto probe = daemon.env().network.listen(at);
+  TRY(probe);
+  (*probe)->close();
+  return {};
+}
+
+Task<void> relay(Event& from, Event& to) {
+  co_await from.wait();
+  to.set();
+}
+
+template <class Service>  // Mds or Member
+Task<Result<int>> serve(Daemon& daemon, Service& mds, const char* remedy) {
   daemon.setHealth([&mds] { return mds.health(); });
   daemon.ready(mds.address());
   Event over(daemon.env().reactor);
   TaskScope scope(daemon.env().reactor);
-  scope.spawn(watchFailure(mds, over));
-  scope.spawn(watchStopping(daemon, over));
+  scope.spawn(relay(mds.failed(), over));
+  scope.spawn(relay(daemon.stopping(), over));
   co_await over.wait();
   const bool failed = mds.failed().isSet();
   const Error why = mds.failure();
@@ -95,7 +129,7 @@ Task<Result<int>> serve(Daemon& daemon, Mds& mds) {
   daemon.stopping().set();
   mds.failed().set();
   co_await scope.join();
-  if (failed) co_return fail(withRemedy(why));
+  if (failed) co_return fail(withRemedy(why, remedy));
   co_return 0;
 }
 
@@ -104,41 +138,79 @@ Task<Result<int>> restore(Daemon& daemon, std::string dump) {
   CO_TRY(config.require("mds.data"));
   RestoreOptions o{config.text("mds.data"), std::move(dump),
                    roundDown(config.bytes("mds.log_bytes"), kBlockSize), backupDirectory(config)};
+  auto arbiter = arbiterOf(daemon);
+  CO_TRY(arbiter);
+  const auto grouped = co_await checkGroupStopped(daemon.env(), o.directory, arbiter->get());
+  CO_TRY(grouped);
+  if (*arbiter)
+    o.beforeReplacing = [&](Uuid cluster) {
+      return dissolveGroup(daemon.env(), **arbiter, cluster);
+    };
   auto done = co_await restoreMetadata(daemon.env(), std::move(o));
   CO_TRY(done);
   std::printf("The metadata in %s was restored from the dump.\n", config.text("mds.data").c_str());
   if (!done->replaced.empty())
     std::printf("The previous metadata is now in %s and can be deleted.\n", done->replaced.c_str());
+  if (*grouped)
+    std::puts(
+        "The other members must not start with their old data directories again. This server "
+        "starts first.");
   co_return 0;
 }
 
+Task<Result<int>> recover(Daemon& daemon, bool loseData) {
+  auto options = memberOptions(daemon);
+  CO_TRY(options);
+  auto arbiter = arbiterOf(daemon);
+  CO_TRY(arbiter);
+  auto dump = co_await dumpMember(daemon.env(), *options, arbiter->get(), loseData);
+  CO_TRY(dump);
+  std::printf("This member's metadata was dumped to %s.\n", dump->c_str());
+  co_return co_await restore(daemon, *dump);
+}
+
 Task<Result<int>> inspect(Daemon& daemon, std::string directory) {
-  auto problems = inspectMetadata(daemon.env(), directory,
-                                  [](const std::string& line) { std::puts(line.c_str()); });
+  const auto member = MemberFile::load(daemon.env().kv.files(), directory);
+  auto problems = inspectMetadata(
+      daemon.env(), directory, [](const std::string& line) { std::puts(line.c_str()); },
+      MemberFile::databaseName(member ? member->generation : 1));
   if (!problems) co_return fail(withRemedy(problems.error()));
   co_return *problems == 0 ? 0 : 1;
 }
 
-Task<Result<int>> run(Daemon& daemon) {
+Task<Result<int>> runMember(Daemon& daemon) {
+  auto options = memberOptions(daemon);
+  CO_TRY(options);
+  auto arbiter = arbiterOf(daemon);
+  CO_TRY(arbiter);
+  auto directory = DataDirectory::open(options->mds.directory);
+  CO_TRY(directory);
+  CO_TRY(checkCanListen(daemon, options->mds.listen));
+  const char* remedy = directory->isMember() ? kReplaceMember : kRestore;
+  auto enrolled = co_await enroll(daemon.env(), *options, **arbiter, *directory, daemon.stopping());
+  if (!enrolled) {
+    if (directory->fresh()) directory->discard();
+    co_return fail(withRemedy(enrolled.error(), remedy));
+  }
+  auto member = co_await Member::start(daemon.env(), std::move(*options), **arbiter);
+  if (!member) co_return fail(withRemedy(member.error(), remedy));
+  co_return co_await serve(daemon, **member, kReplaceMember);
+}
+
+Task<Result<int>> runSingle(Daemon& daemon) {
   auto options = mdsOptions(daemon);
   CO_TRY(options);
   auto directory = DataDirectory::open(options->directory);
   CO_TRY(directory);
-  const bool fresh = directory->fresh();
-  if (fresh) {
-    // The dumps show that a cluster exists: its disk was replaced, or is not mounted.
-    if (const std::string& dumps = options->server.backup.directory;
-        holdsDumps(daemon.env().kv.files(), dumps))
-      co_return fail(Errc::kNotFound,
-                     options->directory + ": the metadata is missing, but " + dumps +
-                         " holds dumps; put it back, or restore the newest dump: cairn mds restore "
-                         "FILE --config FILE. To start a new cluster, move the dumps away or set "
-                         "mds.backup to another directory");
-    // Check that the address can be bound before creating anything.
-    auto probe = daemon.env().network.listen(options->listen);
-    CO_TRY(probe);
-    (*probe)->close();
-    probe->reset();
+  if (directory->isMember())
+    co_return fail(
+        Errc::kInvalid,
+        options->directory +
+            ": belongs to a member of a group; set mds.group, or end the group: cairn mds recover");
+  if (directory->fresh()) {
+    CO_TRY(checkNoDumps(daemon.env().kv.files(), options->server.backup.directory,
+                        options->directory));
+    CO_TRY(checkCanListen(daemon, options->listen));
     if (auto ok = directory->prepare(); !ok) {
       directory->discard();
       co_return fail(ok.error());
@@ -158,7 +230,7 @@ Task<Result<int>> run(Daemon& daemon) {
     if (directory->fresh()) directory->discard();
     co_return fail(withRemedy(mds.error()));
   }
-  co_return co_await serve(daemon, **mds);
+  co_return co_await serve(daemon, **mds, kRestore);
 }
 
 }  // namespace
@@ -172,6 +244,7 @@ int main(int argc, char** argv) {
   spec.section = "mds";
   spec.settings = mdsSettings();
   std::string dump, inspected;
+  bool recover = false, loseData = false;
   spec.addOptions = [&](CLI::App& app) {
     app.add_option("--restore", dump,
                    "Restore the metadata from a dump into mds.data and exit; existing metadata is "
@@ -181,10 +254,17 @@ int main(int argc, char** argv) {
                    "Print and check the records of a stopped server, and exit")
         ->type_name("DIR")
         ->excludes("--restore");
+    app.add_flag("--recover", recover, "End a stopped group, keep this member's metadata, and exit")
+        ->excludes("--restore", "--inspect");
+    app.add_flag("--lose-data", loseData, "Recover even if this member may lack the latest changes")
+        ->needs("--recover");
   };
-  spec.isErrand = [&] { return !dump.empty() || !inspected.empty(); };
+  spec.isErrand = [&] { return !dump.empty() || !inspected.empty() || recover; };
   return runDaemon(argc, argv, spec, [&](Daemon& daemon) {
     if (!inspected.empty()) return mds::inspect(daemon, inspected);
-    return dump.empty() ? mds::run(daemon) : mds::restore(daemon, dump);
+    if (!dump.empty()) return mds::restore(daemon, dump);
+    if (recover) return mds::recover(daemon, loseData);
+    return daemon.config().text("mds.group").empty() ? mds::runSingle(daemon)
+                                                     : mds::runMember(daemon);
   });
 }

@@ -78,6 +78,21 @@ constexpr Setting kMds[] = {
      "The session of a client that is silent for this long expires: its open files are released "
      "and its unflushed data is lost.",
      Unit::kDuration, "60s", 5 * kSecond, kHour},
+    {"mds.group",
+     "Makes this server a member of a group that survives the loss of a server; see "
+     "cairn-mds-group(7). A name for the group's record in etcd, the same on all members. Members "
+     "on one machine may name a file by its absolute path instead. Unset: a single server.",
+     Unit::kText, ""},
+    {"mds.group_timeout",
+     "How long the leader of a group waits for a member. A member takes over from a leader that "
+     "is silent for 1.4 times as long.",
+     Unit::kDuration, "500ms", 100 * kMs, 60'000 * kMs},
+    {"mds.etcd", "URLs of the etcd that holds the group's record, separated by commas.",
+     Unit::kText, "http://127.0.0.1:2379"},
+    {"mds.etcd_ca", "Certificate that verifies an https etcd. Unset: those of the system.",
+     Unit::kPath, ""},
+    {"mds.etcd_cert", "Client certificate for an https etcd.", Unit::kPath, ""},
+    {"mds.etcd_key", "Private key of mds.etcd_cert.", Unit::kPath, ""},
     {"mds.log_bytes",
      "Size of the command log, preallocated and recycled. Set when the log is created.",
      Unit::kBytes, "256MiB", 16 * kMi, 64 * kGi},

@@ -86,9 +86,10 @@ Task<Result<void>> Auditor::resume() {
   Result<std::string> seal;
   if (newest->last > trail_.last())
     seal = co_await newestSealInFiles(newest->last);
-  else if (newest->last > trail_.archived())
-    CO_TRY(co_await propose([&](auto change) { change.setArchived(newest->last); }));
+  else
+    appended_ = newest->last;
   CO_TRY(seal);
+  static_cast<void>(co_await markArchived());  // archive() tries again
   const uint64_t lastBefore = std::max(newest->last, trail_.last());
   CO_TRY(co_await propose([&](auto change) {
     auto start = change.initStart();
@@ -229,14 +230,22 @@ Task<Result<void>> Auditor::list() {
 
 // Without `all`, records that fill no block stay in the database.
 Task<Result<void>> Auditor::archive(bool all) {
+  CO_TRY(co_await markArchived());  // or the records of a failed attempt would be appended twice
   const uint64_t last = trail_.last();
   while (last - trail_.archived() >= (all ? 1 : kRecordsPerBlock)) {
     auto run = trail_.read(trail_.archived() + 1, last, audit::kRunBytes);
     CO_TRY(run);
     CO_TRY(co_await onFiles([&] { return archive_.append(run->before, run->bytes); }));
-    CO_TRY(co_await propose([&](auto change) { change.setArchived(run->last); }));
+    appended_ = run->last;
+    CO_TRY(co_await markArchived());
   }
   co_return Result<void>{};
+}
+
+Task<Result<void>> Auditor::markArchived() {
+  if (appended_ <= trail_.archived()) co_return Result<void>{};
+  CO_TRY(co_await proposer_.shareFiles(FileArea::kAudit));
+  co_return co_await propose([&](auto change) { change.setArchived(appended_); });
 }
 
 Task<Result<audit::Digest>> Auditor::sealingKey() {
@@ -247,6 +256,7 @@ Task<Result<audit::Digest>> Auditor::sealingKey() {
   auto secret = co_await onFiles([&, previous = audit::Seal::decode(trail_.seal())] {
     return advanceSealingKey(env_.kv.files(), directory_ + "/key", previous, fresh);
   });
+  if (secret) CO_TRY(co_await proposer_.shareFiles(FileArea::kAudit));
   co_return secret;
 }
 

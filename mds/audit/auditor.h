@@ -68,6 +68,8 @@ class Auditor {
   // Like AuditArchive::firstToKeep(), for the limits of space and age.
   Task<uint64_t> firstToKeep();
   Task<Result<void>> archive(bool all);
+  // Drops the records up to `appended_` from the database.
+  Task<Result<void>> markArchived();
   Task<Result<void>> seal(uint64_t first);
   Task<Result<audit::Digest>> sealingKey();
   Task<Result<void>> list();
@@ -90,6 +92,7 @@ class Auditor {
   std::string published_;
   std::string problem_;  // why the last write of the files failed
   std::string fillProblem_;
+  uint64_t appended_ = 0;       // number of the last record in the files
   uint64_t expiredBefore_ = 0;  // number of the first record to keep; goes into the next seal
   // Both clocks at the start, or after the last jump of the wall clock.
   TimePoint steadySince_;

@@ -1,13 +1,12 @@
 // The interface of the command log, which holds the commands that the MDS's state machine applies
-// to its database. A *member* is a metadata server that keeps the log. The interface is designed so
-// that several members could replicate the log by Raft consensus (C-Raft). The only implementation
-// has a single member, and stores the log as a ring in one file (mds/log/FORMAT.md). One reactor
-// thread.
+// to its database. A single MDS stores the log as a ring in one file (mds/log/FORMAT.md). The
+// leader of a group replicates it (mds/group/leader.h). One reactor thread.
 #pragma once
 
 #include <functional>
 #include <memory>
 #include <span>
+#include <vector>
 
 #include "common/base/buffer.h"
 #include "common/base/env.h"
@@ -27,30 +26,58 @@ struct SingleLogOptions {
   bool create = false;  // create the file if it is missing and `applied` is zero
 };
 
-class CommandLog {
+// Files that the leader writes outside the database, and that its successor needs.
+enum class FileArea : uint8_t {
+  kAudit,  // the audit trail and its key
+  kMoves,  // the journal of moves between pools
+};
+inline constexpr size_t kFileAreas = 2;
+
+// For `cairn status`.
+struct MemberStatus {
+  uint32_t id = 0, pid = 0;
+  std::string addr, host, version;
+  bool down = false, inSync = false;
+};
+struct GroupStatus {
+  std::vector<MemberStatus> followers;
+  std::vector<std::string> problems;
+};
+
+// The part of a log that checkpoints need.
+class LogSpace {
+ public:
+  virtual ~LogSpace() = default;
+  // Lets the log drop the commands up to `upTo`. Requires: their effects are durable in the state
+  // machine's database.
+  virtual void trim(LogIndex upTo) = 0;
+  // The fraction of the capacity that is in use, from 0 (empty) to 1 (full). While the log is full,
+  // appends wait for a trim.
+  [[nodiscard]] virtual double fullness() const = 0;
+};
+
+// Call close() before the log is destroyed.
+class CommandLog : public LogSpace {
  public:
   // Called from the event loop with committed commands, including the commands that are replayed
   // during recovery. Each command is passed once, in log order. Commands that became durable
   // together are passed in one call. If the callback returns an error, the log stops.
   using OnCommitted = std::function<Result<void>(LogIndex first, std::span<const Bytes> commands)>;
 
-  virtual ~CommandLog() = default;  // requires: close() was called
-  // Appends a command. Completes after the command is committed (durable on a quorum) AND
-  // OnCommitted has returned for it. Commands commit in call order. Errors:
-  //   - kNotLeader: ask another member.
-  //   - kUnavailable, kTimeout: it is unknown whether the command commits.
+  // Appends a command. Completes after the command is committed (durable on all members in
+  // sync) AND OnCommitted has returned for it. Commands commit in call order. Errors:
+  //   - kUnavailable: this member has lost the lead, and it is unknown whether the command commits.
   //   - kTooBig: nothing was appended.
   //   - Any other error stops the log permanently, and the daemon must exit. The next recovery
   //     determines whether the command was committed.
   virtual Task<Result<LogIndex>> append(Buffer command) = 0;
-  [[nodiscard]] virtual bool isLeader() const = 0;
-  // Lets the log drop the commands up to `upTo`. Requires: their effects are durable in the state
-  // machine's database.
-  virtual void trim(LogIndex upTo) = 0;
-  // The fraction of the capacity that is in use, from 0 (empty) to 1 (full). While the log is full,
-  // append() waits for a trim.
-  [[nodiscard]] virtual double fullness() const = 0;
-  // Waits for pending appends; later appends fail with kCanceled.
+  // Completes when all members in sync have the area's files durably, as they are at the call.
+  // Errors: kUnavailable.
+  virtual Task<Result<void>> shareFiles(FileArea /*area*/) { co_return Result<void>{}; }
+  // For how long this leader was not allowed to answer since the previous call.
+  virtual Duration takeMutedTime() { return {}; }
+  [[nodiscard]] virtual GroupStatus group() const { return {}; }
+  // Waits for pending appends; later appends fail.
   virtual Task<void> close() = 0;
 
   // Creates an empty log for an existing database; ignores `applied` and `create`. Durable when it

@@ -87,8 +87,6 @@ class SingleLog final : public CommandLog {
     co_return fail(*failed_);
   }
 
-  bool isLeader() const override { return true; }
-
   void trim(LogIndex upTo) override {
     // After a failure the database may be ahead of appliedUpTo_.
     const uint64_t index = std::min(upTo.value, appliedUpTo_);

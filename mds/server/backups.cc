@@ -69,6 +69,16 @@ bool holdsDumps(leveldb::Env& files, const std::string& directory) {
   });
 }
 
+Result<void> checkNoDumps(leveldb::Env& files, const std::string& dumps,
+                          const std::string& metadata) {
+  if (!holdsDumps(files, dumps)) return {};
+  return fail(Errc::kNotFound,
+              metadata + ": the metadata is missing, but " + dumps +
+                  " holds dumps; put it back, or restore the newest dump: cairn mds restore "
+                  "FILE --config FILE. To start a new cluster, move the dumps away or set "
+                  "mds.backup to another directory");
+}
+
 Backups::Backups(Env& env, StateMachine& state, BackupOptions options)
     : env_(env),
       state_(state),
@@ -113,11 +123,13 @@ void Backups::note(const Result<Backup>& made) {
   const Error& error = made.error();
   if (error.code == Errc::kCanceled) return;
   const bool damaged = error.code == Errc::kCorrupt || error.code == Errc::kVersion;
-  (damaged ? damage_ : problem_) =
-      damaged ? "the metadata is damaged: " + error.message +
-                    "; stop the metadata server and restore the newest dump in " +
-                    options_.directory + ": cairn mds restore FILE"
-              : "the metadata could not be dumped: " + error.message;
+  const std::string remedy = !options_.remedy.empty()
+                                 ? options_.remedy
+                                 : "stop the metadata server and restore the newest dump in " +
+                                       options_.directory + ": cairn mds restore FILE";
+  (damaged ? damage_ : problem_) = damaged
+                                       ? "the metadata is damaged: " + error.message + "; " + remedy
+                                       : "the metadata could not be dumped: " + error.message;
   env_.log.error("metadata dump failed", {{"reason", error.message}});
 }
 

@@ -20,6 +20,7 @@ struct BackupOptions {
   Duration interval = 1h;      // time between dumps; 0: dump only on request
   uint64_t bytes = 10 * kGiB;  // size limit of all dumps together; the newest is always kept
   uint64_t reserve = 0;        // bytes that dumps must leave free on the file system
+  std::string remedy = {};     // advice for damaged metadata; empty: restore a dump
 };
 
 struct Backup {
@@ -34,6 +35,10 @@ std::vector<Backup> outdated(std::vector<Backup> all, uint64_t bytes);
 
 // True if `directory` holds a dump of any cluster, also one that was named by hand. Blocks.
 bool holdsDumps(leveldb::Env& files, const std::string& directory);
+// Call before a new cluster is made in `metadata`. Fails with kNotFound if `dumps` holds dumps.
+// They show that a cluster exists, whose disk was replaced or is not mounted. Blocks.
+Result<void> checkNoDumps(leveldb::Env& files, const std::string& dumps,
+                          const std::string& metadata);
 
 class Backups {
  public:

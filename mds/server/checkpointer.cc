@@ -7,7 +7,7 @@ constexpr Duration kWriteBackInterval = 1s;
 constexpr int kWriteBacksPerCheckpoint = 30;
 }  // namespace
 
-Checkpointer::Checkpointer(Env& env, StateMachine& state, CommandLog& log)
+Checkpointer::Checkpointer(Env& env, StateMachine& state, LogSpace& log)
     : state_(state), log_(log), work_(env.reactor) {}
 
 void Checkpointer::noteAppended() {

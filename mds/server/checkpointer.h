@@ -14,7 +14,7 @@ namespace cairn::mds {
 class Checkpointer {
  public:
   // `env`, `state` and `log` must outlive this object.
-  Checkpointer(Env& env, StateMachine& state, CommandLog& log);
+  Checkpointer(Env& env, StateMachine& state, LogSpace& log);
 
   // Call after commands were applied. Wakes run() if the log is filling up.
   void noteAppended();
@@ -26,7 +26,7 @@ class Checkpointer {
 
  private:
   StateMachine& state_;
-  CommandLog& log_;
+  LogSpace& log_;
   LogIndex trimmed_;
   Event work_;
   bool stopped_ = false;

@@ -20,7 +20,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr const char* kOurs[] = {"version", "cluster", "meta", "log", "audit", "making"};
+constexpr const char* kOurs[] = {"version", "cluster", "meta", "log", "audit", "member", "making"};
 
 Error whatFailed(int err, const std::string& what) {
   Error e = errnoError(err, what);
@@ -104,7 +104,8 @@ Result<DataDirectory> DataDirectory::open(const std::string& path) {
   if (ec) return fail(whatFailed(ec.value(), path));
   if (status.type() != fs::file_type::directory)
     return fail(Errc::kInvalid, path + ": is not a directory; set mds.data to one");
-  if (fs::exists(d.at("restoring"), ec) && !fs::exists(d.at("log"), ec))
+  if (fs::exists(d.at("restoring"), ec) && !fs::exists(d.at("log"), ec) &&
+      !fs::exists(d.at("member"), ec))
     return fail(Errc::kNotFound, path +
                                      ": a restore has not finished; if it was interrupted, run it "
                                      "again: cairn mds restore FILE");
@@ -166,10 +167,11 @@ Result<void> DataDirectory::readFormat() {
   if (fs::exists(at("making"), ec)) return {};  // it never served a request
   const auto version = readText(at("version"));
   if (!version) return fail(Errc::kCorrupt, at("version") + ": cannot be read; put the file back");
-  if (*version != std::to_string(kDirectoryFormat))
+  if (*version != std::to_string(kDirectoryFormat) && *version != std::to_string(kMemberFormat))
     return fail(Errc::kVersion, path_ + ": has format " + version->substr(0, 20) +
                                     ", this cairn-mds knows format " +
-                                    std::to_string(kDirectoryFormat) +
+                                    std::to_string(kDirectoryFormat) + " and " +
+                                    std::to_string(kMemberFormat) +
                                     "; run the release that wrote it, or a newer one");
   const auto text = readText(at("cluster"));
   const auto uuid = text ? parseUuid(*text) : std::nullopt;
@@ -197,30 +199,30 @@ void DataDirectory::clear() {
   for (const char* name : kOurs) fs::remove_all(at(name), ec);
 }
 
-Result<void> DataDirectory::prepare() {
+Result<void> DataDirectory::prepare(Uuid cluster) {
   std::error_code ec;
   madeDirectory_ = fs::create_directories(path_, ec);
   if (ec) return fail(whatFailed(ec.value(), "cannot make the directory " + path_));
   if (lockFd_ < 0) TRY(lock());
-  if (fs::exists(at("version"), ec) && !fs::exists(at("making"), ec)) {
+  if (!prepared_ && fs::exists(at("version"), ec) && !fs::exists(at("making"), ec)) {
     ::close(std::exchange(lockFd_, -1));
     return fail(
         Errc::kBusy,
         path_ + ": another cairn-mds has just created its data directory there; start again");
   }
-  prepared_ = true;
+  prepared_ = fresh_ = true;
   // Write the marker first, so that the next start clears the remains if this one is interrupted.
   TRY(writeText(at("making"), "this directory is being made"));
   for (const char* name : kOurs)
     if (std::string_view(name) != "making") fs::remove_all(at(name), ec);
   TRY(syncPath(path_, O_RDONLY | O_DIRECTORY));
-  cluster_ = randomUuid();
+  cluster_ = cluster ? cluster : randomUuid();
   return {};
 }
 
-Result<void> DataDirectory::commit() {
+Result<void> DataDirectory::commit(int format) {
   TRY(writeText(at("cluster"), cluster_.text()));
-  TRY(writeText(at("version"), std::to_string(kDirectoryFormat)));
+  TRY(writeText(at("version"), std::to_string(format)));
   TRY(syncPath(path_, O_RDONLY | O_DIRECTORY));
   std::error_code ec;
   fs::remove(at("making"), ec);
@@ -228,6 +230,21 @@ Result<void> DataDirectory::commit() {
   TRY(syncPath(path_, O_RDONLY | O_DIRECTORY));
   fresh_ = false;
   return {};
+}
+
+// While `log` exists, the directory is that of a single server, and `member` is ignored.
+bool DataDirectory::isMember() const {
+  std::error_code ec;
+  return !fresh_ && fs::exists(at("member"), ec) && !fs::exists(at("log"), ec);
+}
+
+Result<void> DataDirectory::commitMember() {
+  if (fresh_) return commit(kMemberFormat);
+  TRY(writeText(at("version.new"), std::to_string(kMemberFormat)));
+  if (::rename(at("version.new").c_str(), at("version").c_str()) != 0)
+    return fail(whatFailed(errno, at("version")));
+  if (::unlink(at("log").c_str()) != 0) return fail(whatFailed(errno, at("log")));
+  return syncPath(path_, O_RDONLY | O_DIRECTORY);
 }
 
 Result<DataDirectory> DataDirectory::openToRestore(const std::string& path, Uuid cluster) {
@@ -264,7 +281,7 @@ Result<std::string> DataDirectory::prepareRestore() {
 Result<std::string> DataDirectory::replaceMetadata(WallNs now) {
   std::string old;
   std::error_code ec;
-  for (const char* name : {"log", "meta"}) {
+  for (const char* name : {"member", "log", "commands", "meta", "meta-b"}) {
     if (!fs::exists(at(name), ec)) continue;
     // An earlier restore may have taken this second's name.
     for (WallNs second = now / 1'000'000'000; old.empty(); ++second) {

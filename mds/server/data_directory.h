@@ -2,7 +2,7 @@
 // and the cluster that it belongs to. Only one daemon may use the directory at a time. The methods
 // block the thread, so call them before serving. A new directory is not durable until commit().
 //
-//   version   the number of the directory's format; it must be kDirectoryFormat (else kVersion)
+//   version   the number of the directory's format: kDirectoryFormat or kMemberFormat
 //   cluster   the cluster's UUID
 //   lock      locked (flock) while a daemon uses the directory; holds its process id
 //   making    exists while the directory is being created: the other files are not valid yet
@@ -12,6 +12,7 @@
 //   audit/    the files of the audit trail, see mds/audit/README.md
 //   meta/     LevelDB, see mds/FORMAT.md
 //   log       the command log, see mds/log/FORMAT.md
+//   member, commands, meta-b/   instead of `log` in a group, see mds/group/FORMAT.md
 #pragma once
 
 #include <memory>
@@ -24,6 +25,7 @@
 namespace cairn::mds {
 
 inline constexpr int kDirectoryFormat = 1;
+inline constexpr int kMemberFormat = 2;
 
 class DataDirectory {
  public:
@@ -44,12 +46,14 @@ class DataDirectory {
 
   // True if the directory holds no cluster yet; prepare() and commit() create one.
   [[nodiscard]] bool fresh() const { return fresh_; }
+  // True if the directory belongs to a member of a group.
+  [[nodiscard]] bool isMember() const;
   [[nodiscard]] const std::string& path() const { return path_; }
   [[nodiscard]] Uuid cluster() const { return cluster_; }
 
-  // Requires: fresh(). Creates and locks the directory, clears the remains of an interrupted
-  // creation, and picks the cluster's UUID.
-  Result<void> prepare();
+  // Requires: the directory was fresh() when it was opened. Creates and locks it, and clears the
+  // remains of an earlier creation. Picks the cluster's UUID, unless one is given.
+  Result<void> prepare(Uuid cluster = {});
   // ---- Replacing the metadata, even if it is damaged (mds/server/restore.h) ----
   // Locks the directory; creates it if it is missing. Errors: kBusy, kInvalid (it contains
   // unrelated files), kWrongCluster.
@@ -62,7 +66,10 @@ class DataDirectory {
   Result<std::string> replaceMetadata(WallNs now);
 
   // Finishes the creation that prepare() began: durably marks the directory as complete.
-  Result<void> commit();
+  Result<void> commit(int format = kDirectoryFormat);
+  // Durably makes isMember() true. Requires: the file `member` is durable, and so are the effects
+  // of all commands in `log`.
+  Result<void> commitMember();
   // Undoes prepare() and clears the directory.
   void discard();
 

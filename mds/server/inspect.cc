@@ -7,14 +7,15 @@
 namespace cairn::mds {
 
 Result<size_t> inspectMetadata(Env& env, const std::string& directory,
-                               const std::function<void(const std::string&)>& print) {
+                               const std::function<void(const std::string&)>& print,
+                               const std::string& database) {
   auto locked = DataDirectory::open(directory);
   TRY(locked);
   if (locked->fresh())
     return fail(Errc::kNotFound,
                 directory + ": holds no metadata; name the directory that mds.data is set to");
-  auto kv =
-      env.kv.open(env.reactor, directory + "/meta", {.createIfMissing = false, .readOnly = true});
+  auto kv = env.kv.open(env.reactor, directory + "/" + database,
+                        {.createIfMissing = false, .readOnly = true});
   TRY(kv);
   size_t records = 0, problems = 0;
   auto problem = [&](const std::string& text) {

@@ -14,6 +14,7 @@ namespace cairn::mds {
 // command log. The call blocks the thread.
 // Errors: kNotFound if `directory` holds no metadata; any error of DataDirectory::open or Kv.
 Result<size_t> inspectMetadata(Env& env, const std::string& directory,
-                               const std::function<void(const std::string&)>& print);
+                               const std::function<void(const std::string&)>& print,
+                               const std::string& database = "meta");
 
 }  // namespace cairn::mds

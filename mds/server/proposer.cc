@@ -73,9 +73,8 @@ Task<Result<std::string>> Proposer::propose(Draft draft) {
   if (!index) {
     const Errc code = index.error().code;
     // These errors leave the log intact. After any other, only recovery can tell its contents.
-    const bool harmless = code == Errc::kTooBig || code == Errc::kCanceled ||
-                          code == Errc::kNotLeader || code == Errc::kUnavailable ||
-                          code == Errc::kTimeout;
+    const bool harmless =
+        code == Errc::kTooBig || code == Errc::kCanceled || code == Errc::kUnavailable;
     if (!harmless) {
       fatal(index.error());
       co_return fail(Errc::kUnavailable, "this metadata server is stopping");

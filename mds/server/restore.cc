@@ -30,6 +30,7 @@ Task<Result<Restored>> restoreMetadata(Env& env, RestoreOptions options) {
   CO_TRY(co_await CommandLog::makeSingle(env, std::move(log)));
   // The restored metadata needs the journal to find chunks that moved after the dump.
   CO_TRY(adoptJournal(env, options.dump, options.backups));
+  if (options.beforeReplacing) CO_TRY(co_await options.beforeReplacing(info->cluster));
   auto replaced = directory->replaceMetadata(env.reactor.wallNow());
   CO_TRY(replaced);
   co_return Restored{*info, *replaced};

@@ -17,6 +17,8 @@ struct RestoreOptions {
   // beside `dump` are copied into this directory. These files record the chunks that were moved
   // between pools.
   std::string backups;
+  // Optional. Runs when the new metadata is complete, before it replaces the old.
+  std::function<Task<Result<void>>(Uuid cluster)> beforeReplacing = {};
 };
 
 struct Restored {

@@ -24,14 +24,13 @@ InodeId openedBy(const Applied& answer) {
   return InodeId{reply.getEntry().getAttr().getIno()};
 }
 
-// A dump must leave more free space than the metadata itself needs.
-BackupOptions backupOptions(const ServerOptions& options) {
-  BackupOptions o = options.backup;
-  o.reserve = 2 * options.reserve;
+}  // namespace
+
+BackupOptions ServerOptions::dumps() const {
+  BackupOptions o = backup;
+  o.reserve = 2 * reserve;
   return o;
 }
-
-}  // namespace
 
 Server::Server(Env& env, StateMachine& state, ServerOptions options)
     : env_(env),
@@ -54,11 +53,12 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
       orphans_(env, state, proposer_, sessions_),
       leaks_(env, state, proposer_),
       space_(env, options_.directory, options_.reserve),
-      backups_(env, state, backupOptions(options_)),
+      backups_(env, state, options_.dumps()),
       search_(env, state, proposer_),
       stopped_(env.reactor),
       snapshotRemoved_(env.reactor),
       scope_(env.reactor) {
+  proposer_.continueFrom(options_.lastCommandNs);
   proposer_.onFatal = [this](const Error& error) {
     env_.log.error("fatal error: the metadata cannot be changed any more",
                    {{"reason", error.text()}});
@@ -74,7 +74,11 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
                            .clientUs = [this] { return activity().opsUs; }});
 }
 
-Server::~Server() = default;  // scope_ asserts that close() drained it
+// A member of a group goes on as a follower, and must not show the figures of its last term.
+Server::~Server() {
+  if (serving_) env_.metrics.beforeRender({});
+  for (std::string_view name : gauges_) env_.metrics.removeGauge(std::string(name));
+}
 
 Task<Result<void>> Server::start(CommandLog& log) {
   log_ = &log;
@@ -329,10 +333,12 @@ Task<void> Server::tick() {
   TimePoint last = env_.reactor.now();
   while (!co_await stopped_.waitFor(interval)) {
     const TimePoint now = env_.reactor.now();
-    if (now - last > 2 * interval) {
-      // This process was stopped or starved, and messages may still be queued in the sockets. One
-      // interval still counts, so that a server that is always late detects failures eventually.
-      const Duration gap = now - last - interval;
+    // While the leader of a group may not answer, its peers cannot report.
+    Duration gap = log_->takeMutedTime();
+    // If this process was stopped or starved, messages may still be queued in the sockets. One
+    // interval still counts, so that a server that is always late detects failures eventually.
+    if (now - last > 2 * interval) gap = std::max(gap, now - last - interval);
+    if (gap > 0s) {
       osds_.forgive(gap, now);
       sessions_.forgive(gap, now);
       leases_.forgive(gap);
@@ -387,12 +393,15 @@ Task<void> Server::checkpoints() {
   if (!ended && !stopped_.isSet()) proposer_.onFatal(ended.error());
 }
 
+void Server::setGauge(const char* name, const char* help, std::function<double()> sample,
+                      std::string labels) {
+  gauges_.insert(name);
+  env_.metrics.gauge(name, help, std::move(sample), std::move(labels));
+}
+
 void Server::addGauges() {
-  // The registry outlives this server, and may be asked after its end.
   auto add = [this](const char* name, const char* help, double (*sample)(const Server&)) {
-    env_.metrics.gauge(name, help, [this, sample, alive = std::weak_ptr<bool>(alive_)] {
-      return alive.expired() ? 0 : sample(*this);
-    });
+    setGauge(name, help, [this, sample] { return sample(*this); });
   };
   using S = const Server&;
   add("mds_sessions", "Clients that have this filesystem mounted",
@@ -403,16 +412,11 @@ void Server::addGauges() {
       [](S s) { return static_cast<double>(s.leases_.table().size()); });
   // A summary would be more usual. But this metric was released as a gauge.
   for (const auto& [text, q] : {std::pair{"0.5", 0.5}, {"0.95", 0.95}, {"0.99", 0.99}}) {
-    env_.metrics.gauge(
+    setGauge(
         "mds_recall_seconds", "Time from a lease recall to its answer, since the daemon started",
-        [this, q, alive = std::weak_ptr<bool>(alive_)] {
-          return alive.expired() ? 0 : leases_.answers().quantileSeconds(q);
-        },
-        metricLabel("quantile", text));
+        [this, q] { return leases_.answers().quantileSeconds(q); }, metricLabel("quantile", text));
   }
-  env_.metrics.beforeRender([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) publishHealth();
-  });
+  env_.metrics.beforeRender([this] { publishHealth(); });
   add("mds_locks", "File locks that are held, counted as ranges",
       [](S s) { return static_cast<double>(s.locks_.table().size()); });
   add("mds_lock_waits", "Requests that wait for a file lock",
@@ -448,7 +452,7 @@ void Server::addGauges() {
 void Server::publishHealth() {
   const auto set = [this](const char* name, const char* help, uint64_t value,
                           std::string labels = {}) {
-    env_.metrics.gauge(name, help, [value] { return static_cast<double>(value); }, labels);
+    setGauge(name, help, [value] { return static_cast<double>(value); }, labels);
   };
   const ClusterMap map = osds_.currentMap();
   const Health now = health(map);

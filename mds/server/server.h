@@ -59,14 +59,18 @@ struct ServerOptions {
   Duration gcInterval = 1s;
   std::string directory;          // holds the metadata; empty: free space is not watched
   uint64_t reserve = 128 * kMiB;  // with fewer bytes free in `directory`, nothing new is created
-  BackupOptions backup;           // the Server itself sets `backup.reserve`
+  BackupOptions backup;           // `backup.reserve` is ignored; see dumps()
   uint32_t id = 1;                // this server's id in the MDS group
   std::string advertise;          // HOST:PORT, for status
   std::string host;               // this machine's name
   uint32_t pid = 0;
+  WallNs lastCommandNs = 0;  // of the previous leader, whose clock may be ahead
   AuditOptions audit;
   // Called once when the log or the database has failed: the daemon must exit.
   std::function<void(const Error&)> onFatal;
+
+  // `backup`, with a reserve: a dump must leave more free space than the metadata itself needs.
+  [[nodiscard]] BackupOptions dumps() const;
 };
 
 class Server final : public RpcHandler {
@@ -197,6 +201,7 @@ class Server final : public RpcHandler {
   // status_reply.cc
   Health health(const ClusterMap& map);  // for status() and the metrics
   Answer status();
+  bool hasFirstReleasePeers();
   [[nodiscard]] Activity activity() const;
   // lock_requests.cc
   Task<Answer> lock(schema::MdsRequest::Reader request, RpcPeer& peer);
@@ -217,6 +222,8 @@ class Server final : public RpcHandler {
   Task<void> keepProgress();
   Task<void> checkpoints();
   OpMetrics& metricsOf(schema::MdsRequest::Reader request);
+  void setGauge(const char* name, const char* help, std::function<double()> sample,
+                std::string labels = {});
   void addGauges();
   void publishHealth();
 
@@ -258,8 +265,7 @@ class Server final : public RpcHandler {
   MapEpoch pushed_;                                           // the last epoch announced to peers
   std::set<PoolId> placed_;  // pools in which every group has at least one in-sync member
   bool serving_ = false;
-  // Lets the metrics gauges, which outlive this Server, detect that it has been destroyed.
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  std::set<std::string_view> gauges_;  // the names that the destructor removes from the registry
   Event stopped_, snapshotRemoved_;
   Caller scheduler_;
   // The latest attempts of a snapshot schedule since this server started.

@@ -11,6 +11,16 @@ namespace cairn::mds {
 namespace {
 constexpr size_t kMaxClientsBytes = 128u << 10;
 constexpr size_t kFailingSchedulesShown = 5;
+
+void writeFollower(const MemberStatus& member, schema::StatusReply::Mds::Builder out) {
+  out.setId(member.id);
+  out.setAddr(member.addr);
+  out.setRole(member.down ? "down" : "follower");
+  out.setPid(member.pid);
+  out.setHost(member.host);
+  out.setOutOfSync(!member.inSync);
+  out.initActivity().setVersion(member.version);
+}
 }  // namespace
 
 // Counts client requests only. Heartbeats and status queries do not indicate load.
@@ -35,6 +45,10 @@ Health Server::health(const ClusterMap& map) {
   }
   if (!backups_.damage().empty()) {
     health.problems.insert(health.problems.begin(), backups_.damage());
+    if (health.text == "ok") health.text = "degraded";
+  }
+  for (const GroupStatus group = log_->group(); const std::string& problem : group.problems) {
+    health.problems.push_back(problem);
     if (health.text == "ok") health.text = "degraded";
   }
   if (!backups_.problem().empty()) health.problems.push_back(backups_.problem());
@@ -62,6 +76,16 @@ Health Server::health(const ClusterMap& map) {
   return health;
 }
 
+// Those peers report no version.
+bool Server::hasFirstReleasePeers() {
+  for (const auto& [id, activity] : osds_.activities())
+    if (activity.version.empty()) return true;
+  return std::ranges::any_of(state_.sessions(), [this](const SessionInfo& session) {
+    const Sessions::State* state = sessions_.find(session.id);
+    return state != nullptr && state->activity && state->activity->version.empty();
+  });
+}
+
 Result<OutMessage> Server::status() {
   const ClusterMap map = osds_.currentMap();
   const Counts counts = state_.counts();
@@ -81,13 +105,20 @@ Result<OutMessage> Server::status() {
   if (const size_t n = quotas_.exceeded(); n != 0)
     told.push_back(std::to_string(n) + (n == 1 ? " quota is" : " quotas are") +
                    " at or over a limit; see: cairn quota ls");
+  const auto followers = log_->group().followers;
+  if (!followers.empty() && hasFirstReleasePeers())
+    told.emplace_back(
+        "mounts or OSDs of the first release find a new leader only if they were given its "
+        "address; restart them with this release");
   auto notices = reply.initNotices(static_cast<uint32_t>(told.size()));
   for (uint32_t i = 0; i < notices.size(); ++i) notices.set(i, told[i].c_str());
   tiering_->listDaemons(reply);
-  auto self = reply.initMds(1)[0];
+  auto members = reply.initMds(static_cast<uint32_t>(1 + followers.size()));
+  for (uint32_t n = 1; n < members.size(); ++n) writeFollower(followers[n - 1], members[n]);
+  auto self = members[0];
   self.setId(options_.id);
   self.setAddr(options_.advertise);
-  self.setRole(log_->isLeader() ? "leader" : "follower");
+  self.setRole("leader");
   self.setPid(options_.pid);
   activity().write(self.initActivity());
   reply.setHost(options_.host);

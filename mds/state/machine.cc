@@ -201,15 +201,7 @@ Result<Applied> Machine::applyOne(schema::Command::Reader command) {
   Session& session = found->second;
   if (seq < session.ackedBelow || session.answered.contains(seq))
     return failureOf(Error(Errc::kInvalid, "a mutation came again after it was acknowledged"));
-  if (session.remembered.contains(seq)) {
-    const auto key = keys::reply(id, seq);
-    auto value = state_.txn.get(key);
-    TRY(value);
-    if (!*value) return fail(Errc::kCorrupt, "record " + keys::text(key) + " is missing");
-    auto reply = decodeReply(key, **value);
-    TRY(reply);
-    return std::move(reply->applied);
-  }
+  if (session.remembered.contains(seq)) return storedAnswer(id, seq);
   if (session.remembered.size() >= kMaxRemembered)
     return failureOf(Error(Errc::kBusyTryLater, "too many unacknowledged mutations"));
 

@@ -77,6 +77,7 @@ class Machine final : public StateMachine {
   Result<Inode> viewedLookup(InodeId parent, std::string_view name);
   Result<std::vector<Dentry>> viewedReaddir(const Inode& dir, uint64_t cookie, size_t limit);
   Result<Applied> applyOne(schema::Command::Reader command);
+  Result<Applied> storedAnswer(SessionId session, uint64_t seq);
   Result<Applied> execute(schema::Command::Reader command);
   void acknowledge(SessionId id, Session& session, schema::Command::Reader command);
 

@@ -230,19 +230,26 @@ bool Machine::remembers(SessionId session, uint64_t seq) const {
   return it != state_.sessions.end() && it->second.remembered.contains(seq);
 }
 
+// A scan would also step over all deleted replies, and block a new leader for too long.
 Result<void> Machine::answers(const VisitAnswer& visit) {
-  const std::string prefix(1, keys::kReply);
-  Result<void> failure;
-  TRY(state_.txn.scan(prefix, prefix, [&](std::string_view key, std::string_view value) {
-    auto reply = decodeReply(key, value);
-    if (!reply) {
-      failure = fail(std::move(reply).error());
-      return false;
+  for (const auto& [id, session] : state_.sessions) {
+    for (uint64_t seq : session.remembered) {
+      auto answer = storedAnswer(id, seq);
+      TRY(answer);
+      visit(id, seq, *answer);
     }
-    visit(SessionId(keys::be64(key, 1)), keys::be64(key, 9), reply->applied);
-    return true;
-  }));
-  return failure;
+  }
+  return {};
+}
+
+Result<Applied> Machine::storedAnswer(SessionId session, uint64_t seq) {
+  const auto key = keys::reply(session, seq);
+  auto value = state_.txn.get(key);
+  TRY(value);
+  if (!*value) return fail(Errc::kCorrupt, "record " + keys::text(key) + " is missing");
+  auto reply = decodeReply(key, **value);
+  TRY(reply);
+  return std::move(reply->applied);
 }
 
 }  // namespace cairn::mds

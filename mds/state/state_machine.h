@@ -46,6 +46,11 @@ namespace cairn::mds {
 
 class AuditTrail;
 
+// The version of the set of commands. Members of a group that differ in it refuse each other.
+// Increase it with each new kind or field of a command. An existing command must keep its result,
+// because a member that catches up applies commands that others applied under an older release.
+inline constexpr uint32_t kCommandRules = 1;
+
 struct Dentry {
   std::string name;
   InodeId ino;

@@ -14,7 +14,6 @@
 namespace cairn::mds {
 namespace {
 
-constexpr std::string_view kJournalSuffix = ".moves";
 constexpr size_t kEntryBytes = 42, kSummedBytes = 34, kEntriesPerRedo = 1024;
 constexpr uint8_t kEntryVersion = 1;
 

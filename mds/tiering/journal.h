@@ -15,6 +15,8 @@
 
 namespace cairn::mds {
 
+inline constexpr std::string_view kJournalSuffix = ".moves";
+
 class MoveJournal {
  public:
   using Entry = Switched;
@@ -28,7 +30,6 @@ class MoveJournal {
   // Writes the added entries; they are durable when the call succeeds. After a failure, the next
   // call writes the entries that are still pending.
   Task<Result<void>> flush();
-  [[nodiscard]] bool failing() const { return failing_; }
   // Hands all readable entries to `redo`, in batches, the oldest first.
   using Redo = std::function<Task<Result<void>>(std::vector<Entry>)>;
   Task<Result<void>> replay(Redo redo);

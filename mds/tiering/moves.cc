@@ -99,7 +99,9 @@ void Moves::noteSwitched(const Switched& switched) {
 Task<Result<void>> Moves::flushJournal() {
   const std::vector<ChunkId> ids = std::exchange(unjournaled_, {});
   auto done = co_await journal_.flush();
+  if (done && !ids.empty()) done = co_await proposer_.shareFiles(FileArea::kMoves);
   std::ranges::copy(ids, std::back_inserter(done ? toRelease_ : unjournaled_));
+  flushFailed_ = !done || (flushFailed_ && !unjournaled_.empty());
   co_return done;
 }
 
@@ -162,7 +164,7 @@ Task<Result<void>> Moves::begin(schema::TierRequest::BeginMove::Reader args, Cal
   const auto indexes = args.getIndexes();
   if (indexes.size() > tiering::kChunksPerMove) co_return fail(Errc::kInvalid, "too many chunks");
   // A restore could not follow more moves.
-  if (journal_.failing()) CO_TRY(co_await flushJournal());
+  if (flushFailed_) CO_TRY(co_await flushJournal());
   const InodeId ino(args.getIno());
   if (moves_.contains(ino) || moves_.size() >= kMaxMoves)
     co_return fail(Errc::kWouldBlock, "another move is under way");
@@ -304,7 +306,7 @@ Task<void> Moves::sweep() {
     if (now - move.began > kLongestHold) move.hold.reset();
     if (now - move.heard > kMoveTimeout) end(move);
   }
-  if (journal_.failing()) (void)co_await flushJournal();  // begin() reports the failure
+  if (flushFailed_) (void)co_await flushJournal();  // begin() reports the failure
   (void)co_await release();  // fails only with the log; the next start releases the chunks
 }
 

@@ -94,7 +94,8 @@ class Moves {
   Caller holder_;  // shared by all holds (Move::hold), which outlive the requests that took them
   std::map<InodeId, Move> moves_;
   std::vector<ChunkId> unjournaled_, toRelease_;
-  AsyncMutex redoing_;  // protects redone_
+  bool flushFailed_ = false;  // true until the switches of a failed flushJournal() are written
+  AsyncMutex redoing_;        // protects redone_
   bool redone_ = false;
   bool redoFailed_ = false;  // only the first failure is logged
 };

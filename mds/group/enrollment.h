@@ -1,0 +1,32 @@
+// Turns a data directory on the host's file system into that of a member, and back. These functions
+// run before a server starts, and may block the reactor.
+#pragma once
+
+#include "mds/group/arbiter.h"
+#include "mds/group/options.h"
+#include "mds/server/data_directory.h"
+
+namespace cairn::mds {
+
+// Prepares `directory` for Member::start(). Durable when it completes.
+//   - The directory of a member is only checked.
+//   - An empty directory joins the group. If there is no record, it founds a new cluster.
+//   - The directory of a single MDS founds a group. There must be no record.
+// The last two cases wait for the arbiter. Errors: kCanceled if `stop` is set meanwhile.
+Task<Result<void>> enroll(Env& env, const MemberOptions& options, Arbiter& arbiter,
+                          DataDirectory& directory, Event& stop);
+
+// Fails with kBusy if a member answers that the directory or the arbiter names. Returns false if
+// there is no sign of a group. `arbiter` may be null.
+Task<Result<bool>> checkGroupStopped(Env& env, std::string directory, Arbiter* arbiter);
+
+// Dumps the metadata of a stopped member, with all commands in its log. Returns the dump's path.
+// Without `loseData`, fails unless the arbiter lists the member as in sync. `arbiter` may be null.
+Task<Result<std::string>> dumpMember(Env& env, const MemberOptions& options, Arbiter* arbiter,
+                                     bool loseData);
+
+// Removes the record, so that the members cannot lead any more. Errors: kBusy if a member answers;
+// kWrongCluster if the record is not that of `cluster`.
+Task<Result<void>> dissolveGroup(Env& env, Arbiter& arbiter, Uuid cluster);
+
+}  // namespace cairn::mds

@@ -1,0 +1,135 @@
+// One key in etcd, through its JSON gateway (/v3/kv). A swap compares whole values: before etcd
+// 3.4.32, revisions could differ between its members (etcd-io/etcd#14211).
+#include <curl/curl.h>
+
+#include <nlohmann/json.hpp>
+#include <sstream>
+
+#include "common/base/text.h"
+#include "common/reactor/reactor.h"
+#include "mds/group/arbiter.h"
+
+namespace cairn::mds {
+namespace {
+
+using nlohmann::json;
+
+class EtcdArbiter final : public Arbiter {
+ public:
+  EtcdArbiter(Env& env, EtcdOptions options, std::vector<std::string> urls)
+      : env_(env), options_(std::move(options)), urls_(std::move(urls)) {}
+
+  Task<Result<std::string>> read() override { return ask("range", key().dump(), ""); }
+
+  Task<Result<std::string>> swap(std::string expected, std::string wanted) override {
+    json test = key(), change = key(), request;
+    test["target"] = expected.empty() ? "CREATE" : "VALUE";
+    if (expected.empty())
+      test["create_revision"] = 0;
+    else
+      test["value"] = toBase64(expected);
+    if (!wanted.empty()) change["value"] = toBase64(wanted);
+    request["compare"][0] = test;
+    request["success"][0][wanted.empty() ? "request_delete_range" : "request_put"] = change;
+    request["failure"][0]["request_range"] = key();
+    return ask("txn", request.dump(), std::move(wanted));
+  }
+
+  [[nodiscard]] std::string place() const override { return "etcd's key " + options_.key; }
+
+ private:
+  // Without a majority, etcd itself would give up only after 7 s.
+  static constexpr long kTimeoutMs = 1000;
+  static constexpr size_t kLongestAnswer = kMiB;
+
+  [[nodiscard]] json key() const { return {{"key", toBase64(options_.key)}}; }
+
+  // Tries each URL once, beginning with the one that answered last.
+  Task<Result<std::string>> ask(std::string method, std::string request, std::string wanted) {
+    Result<std::string> value;
+    for (size_t tried = 0; tried < urls_.size(); ++tried) {
+      const std::string& url = urls_[current_];
+      co_await offloaded(
+          env_.reactor, [&] { value = post(url + "/v3/kv/" + method, request); },
+          Blocks::kElsewhere);
+      if (value) value = valueIn(*value, wanted);
+      if (value) break;
+      value.error().message = "etcd at " + url + ": " + value.error().message;
+      current_ = (current_ + 1) % urls_.size();
+    }
+    co_return value;
+  }
+
+  static size_t collect(char* data, size_t, size_t bytes, void* to) {
+    return static_cast<std::string*>(to)->append(data, bytes).size() > kLongestAnswer ? 0 : bytes;
+  }
+
+  // Blocks.
+  [[nodiscard]] Result<std::string> post(const std::string& url, const std::string& body) const {
+    std::string answer;
+    char reason[CURL_ERROR_SIZE] = "";
+    const std::unique_ptr<CURL, void (*)(CURL*)> curl(curl_easy_init(), curl_easy_cleanup);
+    if (!curl) return fail(Errc::kUnavailable, "out of memory");
+    const auto set = [&](CURLoption name, auto value) {
+      curl_easy_setopt(curl.get(), name, value);
+    };
+    set(CURLOPT_URL, url.c_str());
+    set(CURLOPT_POSTFIELDS, body.c_str());
+    set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
+    set(CURLOPT_PROXY, "");  // ignore the environment's http_proxy
+    set(CURLOPT_NOSIGNAL, 1L);
+    set(CURLOPT_TIMEOUT_MS, kTimeoutMs);
+    set(CURLOPT_WRITEFUNCTION, collect);
+    set(CURLOPT_WRITEDATA, &answer);
+    set(CURLOPT_ERRORBUFFER, reason);
+    if (!options_.caFile.empty()) {
+      set(CURLOPT_CAINFO, options_.caFile.c_str());
+      set(CURLOPT_CAPATH, nullptr);
+    }
+    if (!options_.certFile.empty()) set(CURLOPT_SSLCERT, options_.certFile.c_str());
+    if (!options_.keyFile.empty()) set(CURLOPT_SSLKEY, options_.keyFile.c_str());
+    if (const CURLcode code = curl_easy_perform(curl.get()); code != CURLE_OK)
+      return fail(Errc::kUnavailable, *reason != '\0' ? reason : curl_easy_strerror(code));
+    return answer;
+  }
+
+  // The gateway leaves out fields that are false or empty.
+  static Result<std::string> valueIn(const std::string& text, const std::string& wanted) try {
+    const json answer = json::parse(text);
+    if (!answer.contains("header"))
+      return fail(Errc::kUnavailable, answer.at("message").get<std::string>());
+    if (answer.value("succeeded", false)) return wanted;
+    const json& range =
+        answer.contains("responses") ? answer.at("responses").at(0).at("response_range") : answer;
+    if (!range.contains("kvs")) return "";
+    if (auto value = fromBase64(range.at("kvs").at(0).at("value").get<std::string>()))
+      return *value;
+    return fail(Errc::kUnavailable, "the value is not base64");
+  } catch (const json::exception&) {
+    return fail(Errc::kUnavailable, "unexpected answer \"" + printable(text.substr(0, 120)) +
+                                        "\"; check mds.etcd, and etcd's enable-grpc-gateway");
+  }
+
+  Env& env_;
+  const EtcdOptions options_;
+  const std::vector<std::string> urls_;
+  size_t current_ = 0;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Arbiter>> makeEtcdArbiter(Env& env, EtcdOptions options) {
+  std::vector<std::string> urls;
+  std::istringstream list(options.urls + ",");
+  for (std::string url; std::getline(list >> std::ws, url, ',');) {
+    url.erase(url.find_last_not_of("/ ") + 1);
+    if (!url.starts_with("http://") && !url.starts_with("https://"))
+      return fail(Errc::kInvalid, "mds.etcd: \"" + url +
+                                      "\" is not a URL; write http://HOST:PORT or "
+                                      "https://HOST:PORT");
+    urls.push_back(std::move(url));
+  }
+  return std::make_unique<EtcdArbiter>(env, std::move(options), std::move(urls));
+}
+
+}  // namespace cairn::mds

@@ -1,0 +1,79 @@
+// The leader's connection to one follower. Sends commands and heartbeats, a copy of the database if
+// the follower is too far behind, and the mirrored files. One reactor thread.
+#pragma once
+
+#include "common/schema/group.capnp.h"
+#include "mds/group/mirror.h"
+#include "mds/group/term.h"
+
+namespace cairn::mds {
+
+class FollowerLink {
+ public:
+  enum class Standing : uint8_t {
+    kOut,      // commits do not wait for the follower
+    kJoining,  // commits wait for it, unless it fails
+    kInSync,   // the arbiter may list it as in sync, so commits and answers wait for it
+  };
+
+  // Starts sending. `term` must outlive this object.
+  FollowerLink(Term& term, GroupMember to);
+  Task<void> close();
+  // Requires: the term has ended.
+  Task<void> handOver();
+
+  const GroupMember member;
+  Standing standing;
+  TimePoint restUntil;  // a follower that was too slow does not join before this time
+
+  // True if the follower's log is durable and equal to the leader's up to `index`.
+  [[nodiscard]] bool has(uint64_t index) const { return matched_ && sent_ >= index; }
+  [[nodiscard]] uint64_t files(size_t area) const { return files_[area]; }
+  [[nodiscard]] bool filesFail(size_t area) const {
+    return !fileFailure_[area].empty() || !unreadable_[area].empty();
+  }
+  // True if the last order left no entry to send.
+  [[nodiscard]] bool caughtUp() const { return caughtUp_; }
+  // When the newest order that the follower has confirmed was sent.
+  [[nodiscard]] TimePoint confirmedAt() const { return confirmedAt_; }
+  // True if the follower did not accept the last order.
+  [[nodiscard]] bool down() const { return down_; }
+  // Why the follower cannot be in sync; empty if it can.
+  [[nodiscard]] std::string failure() const;
+  // The oldest entry that the follower needs; UINT64_MAX if it has been silent for a minute.
+  [[nodiscard]] uint64_t needsFrom() const;
+
+  [[nodiscard]] const MemberStatus& reported() const { return reported_; }
+  // A problem that does not keep the follower from being in sync.
+  [[nodiscard]] std::string problem() const;
+
+ private:
+  using Fill = std::function<void(schema::LeaderOrder::Builder)>;
+  Task<Result<InMessage>> order(Fill fill, std::string payload, Duration timeout);
+  [[nodiscard]] bool over() const { return closed_.isSet() || term_.ended.isSet(); }
+  void noteFailure(std::string& slot, std::string reason);
+  Task<void> sendCommands();
+  Task<Result<void>> sendBatch();
+  Result<void> checkHistory(LogPosition applied);
+  Task<Result<void>> sendDatabase();
+  Task<void> sendFiles(uint8_t area);
+  // Returns true if the follower's files were equal to ours already.
+  Task<Result<bool>> sendDifference(uint8_t area);
+
+  Term& term_;
+  RpcClient client_;
+  uint64_t sent_;  // the next batch follows this entry
+  bool matched_ = false, caughtUp_ = false, down_ = false;
+  bool diverged_ = false;    // the follower has applied commands that this log never had
+  uint64_t toldSerial_ = 0;  // of the record that the follower has
+  TimePoint confirmedAt_ = TimePoint::min();
+  FileVersions files_{};
+  std::string logFailure_, problem_;
+  std::array<std::string, kFileAreas> fileFailure_, unreadable_;
+  std::set<std::string> skipped_;  // old files that the leader cannot read
+  MemberStatus reported_;
+  Event closed_;
+  TaskScope scope_;
+};
+
+}  // namespace cairn::mds

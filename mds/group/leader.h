@@ -1,0 +1,58 @@
+// The command log of a Server that leads a group, for one term. One reactor thread.
+//
+// Invariants
+//   - A command is applied only when it is durable on this member and on all members in sync.
+//   - A batch is written only when all earlier entries are committed. So the uncommitted end of any
+//     member's log is short, and cannot fill its ring.
+#pragma once
+
+#include "mds/group/roster.h"
+
+namespace cairn::mds {
+
+class Leader final : public CommandLog {
+ public:
+  // Requires: the replica's record makes this member the leader. `onConfirmed` is called when
+  // Roster::mayAnswer() may have become true. The references must outlive this object.
+  Leader(Env& env, const MemberOptions& options, Replica& replica, Arbiter& arbiter,
+         std::function<void()> onConfirmed);
+
+  // Commits and applies the entries of earlier leaders. If their leases were longer than ours,
+  // waits for the difference; the Server waits out the rest. False if the term ends first.
+  Task<bool> inherit();
+  // Call after inherit() and before append().
+  void attach(OnCommitted onCommitted) { onCommitted_ = std::move(onCommitted); }
+
+  [[nodiscard]] Term& term() { return term_; }
+  [[nodiscard]] Roster& roster() { return roster_; }
+
+  Task<Result<LogIndex>> append(Buffer command) override;
+  Task<Result<void>> shareFiles(FileArea area) override;
+  Duration takeMutedTime() override;
+  [[nodiscard]] GroupStatus group() const override { return roster_.status(); }
+  void trim(LogIndex upTo) override { log_.trim(upTo); }
+  [[nodiscard]] double fullness() const override { return log_.fullness(); }
+  // Requires: the term has ended.
+  Task<void> close() override;
+
+ private:
+  Task<void> commitAll();
+  Task<Result<void>> writeBatch();
+  Result<void> applyBatch();
+  Task<void> watchDisk();
+  void countMutedTime();
+
+  Term term_;
+  MemberLog& log_;
+  Roster roster_;
+  OnCommitted onCommitted_;
+  uint64_t assigned_;            // the index of the last append
+  std::deque<LogEntry> queued_;  // not written yet
+  std::deque<Event*> waiting_;   // one for each append that is not applied yet
+  std::optional<TimePoint> writingSince_;
+  Duration muted_{};
+  TimePoint mutedFrom_ = TimePoint::max();  // time after this is muted, and not counted yet
+  TaskScope scope_;
+};
+
+}  // namespace cairn::mds

@@ -1,0 +1,75 @@
+// A metadata server in a group; the counterpart of Mds (mds/server/mds.h). It follows and leads in
+// turn, and runs a new Server for each of its terms. README.md has the rules. One reactor thread.
+//
+// Connections with the role `mds` are served in both roles (common/schema/group.capnp). All other
+// connections belong to the Server of one term, and end with it.
+#pragma once
+
+#include "mds/group/follower.h"
+#include "mds/group/leader.h"
+
+namespace cairn::mds {
+
+// The remedy for a member with damaged data.
+inline constexpr const char* kReplaceMember =
+    "check that another member is in sync (cairn mds ls), move this data directory away, and start "
+    "again; without such a member, restore the newest dump";
+
+class Member final : private RpcHandler {
+ public:
+  // Opens a data directory that has a MemberFile, and listens. Does not wait for the arbiter or for
+  // other members. A failure leaves nothing running. The references must outlive the member.
+  static Task<Result<std::unique_ptr<Member>>> start(Env& env, MemberOptions options,
+                                                     Arbiter& arbiter);
+  // A leader hands over to a follower. Call once, before the member is destroyed.
+  Task<void> stop();
+
+  // Set when this member cannot go on. failure() gives the reason.
+  [[nodiscard]] Event& failed() { return replica_.failed(); }
+  [[nodiscard]] const Error& failure() const { return replica_.failure(); }
+  // For /healthz. Succeeds if this member serves, or is in sync with a leader that it hears.
+  [[nodiscard]] Result<void> health() const;
+
+  [[nodiscard]] const std::string& address() const { return options_.address; }
+  [[nodiscard]] Replica& replica() { return replica_; }
+  // True if this member leads, and may answer mounts at this moment.
+  [[nodiscard]] bool answers() const { return serving_ && leader_->roster().mayAnswer(); }
+
+ private:
+  Member(Env& env, MemberOptions options, Arbiter& arbiter);
+  Task<void> run();
+  Task<void> lead();
+  Task<void> serve();
+  Task<void> closeTerm();
+  void setServing(bool serving);
+  void addGauges();
+  [[nodiscard]] std::vector<std::string> problems() const;
+  [[nodiscard]] uint64_t stamp() const { return 2 * replica_.record().serial + (serving_ ? 2 : 1); }
+  Task<Result<OutMessage>> answerGroup(const InMessage& message);
+  OutMessage view();
+
+  Identity identity() override;
+  Task<Result<void>> onHello(const Identity& peer) override;
+  Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) override;
+  bool maySend(const RpcPeer& peer) override;
+  void onConnected(RpcPeer& peer) override;
+  void onClosing(RpcPeer& peer) override;
+  void onDisconnected(RpcPeer& peer) override;
+
+  Env& env_;
+  const MemberOptions options_;
+  Arbiter& arbiter_;
+  Replica replica_;
+  Follower follower_;
+  std::shared_ptr<Leader> leader_;
+  std::unique_ptr<Server> server_;
+  RpcServer rpc_;
+  bool serving_ = false, stopping_ = false;
+  size_t served_ = 0;  // the connections of `server_`
+  uint64_t& takeovers_;
+  Pulse changed_;  // wakes serve()
+  Pulse viewChanged_;
+  TaskScope scope_;
+};
+
+}  // namespace cairn::mds

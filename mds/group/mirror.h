@@ -1,0 +1,63 @@
+// One FileArea of a member: files that the leader writes outside its database, and copies to the
+// followers. These files are small or grow at the end, so a file's size and the checksum of its end
+// show what a follower lacks. Any thread; the calls block.
+//
+// The leader's file may be the one that is damaged or missing. So a follower keeps the records that
+// it is told to replace or remove, as NAME.replaced.
+#pragma once
+
+#include "mds/group/options.h"
+
+namespace cairn::mds {
+
+class Mirror {
+ public:
+  static constexpr uint64_t kPartBytes = 256 * kKiB;
+
+  struct Held {
+    std::string name;
+    uint64_t bytes = 0;
+    uint32_t tailBytes = 0, tailCrc = 0;  // the checksum covers the last `tailBytes`
+  };
+  struct Missing {
+    std::string name;
+    uint64_t from = 0, to = 0;  // if `from` is 0, the bytes replace the follower's file
+    bool recent = false;        // false: the leader has stopped appending to this file
+  };
+  struct Difference {
+    std::vector<Missing> missing;
+    std::vector<std::string> surplus;
+  };
+
+  Mirror(Env& env, const MemberOptions& options, FileArea area);
+  [[nodiscard]] const std::string& directory() const { return directory_; }
+
+  // ---- On the leader ----
+  [[nodiscard]] Result<Difference> compare(const std::vector<Held>& follower) const;
+  [[nodiscard]] Result<std::string> read(const std::string& name, uint64_t offset,
+                                         uint64_t bytes) const;
+
+  // ---- On a follower. Changes are durable when the calls return. ----
+  [[nodiscard]] Result<std::vector<Held>> list() const;
+  // See LeaderOrder.WriteFile in group.capnp.
+  [[nodiscard]] Result<void> write(const std::string& name, uint64_t offset, std::string_view bytes,
+                                   bool replace, bool last) const;
+  [[nodiscard]] Result<void> remove(const std::string& name) const;
+  // Removes the replaced audit files that begin before the record `first`.
+  void dropExpired(uint64_t first) const;
+  // Call once after a start: a process that was killed may have left changes that are not durable.
+  [[nodiscard]] Result<void> syncAll() const;
+
+ private:
+  [[nodiscard]] bool covers(std::string_view name) const;
+  [[nodiscard]] Result<std::vector<std::string>> names() const;  // sorted
+  [[nodiscard]] Result<void> keepCopy(const std::string& name) const;
+  [[nodiscard]] Result<uint32_t> tailCrc(const Held& file) const;
+  [[nodiscard]] std::string at(const std::string& name) const { return directory_ + "/" + name; }
+
+  leveldb::Env& files_;
+  const FileArea area_;
+  const std::string directory_;  // empty: this member keeps no such files
+};
+
+}  // namespace cairn::mds

@@ -1,0 +1,24 @@
+// The settings of one member of a group.
+#pragma once
+
+#include "mds/group/record.h"
+#include "mds/server/mds.h"
+
+namespace cairn::mds {
+
+struct MemberOptions {
+  MdsOptions mds;       // `cluster`, `create`, `addr` and `onMade` are not used
+  std::string address;  // HOST:PORT at which the other members and all clients reach this member
+  Duration timeout = 500ms;
+  // The newest commands stay in memory up to this size. A member that has missed more gets a copy
+  // of the database.
+  uint64_t catchUpBytes = 32 * kMiB;
+
+  [[nodiscard]] GroupTiming timing() const {
+    // The record has whole milliseconds.
+    const auto whole = [](Duration d) { return std::chrono::ceil<std::chrono::milliseconds>(d); };
+    return {whole(timeout), whole(mds.server.osdLease), whole(mds.server.clientLease)};
+  }
+};
+
+}  // namespace cairn::mds

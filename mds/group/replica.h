@@ -1,0 +1,80 @@
+// The data of one member in either role: its database, its log and the newest record that it has
+// seen. Takes checkpoints in the background. One reactor thread.
+//
+// Invariant: the database has applied only commands that are committed, and durable in this log.
+//
+// A failure of the log or the database is permanent, and sets failed().
+#pragma once
+
+#include "mds/group/member_file.h"
+#include "mds/group/options.h"
+
+namespace cairn::mds {
+
+class Replica {
+ public:
+  // The references must outlive this object.
+  Replica(Env& env, const MemberOptions& options);
+  // Reads the data directory, and applies the commands that are known to be committed.
+  Task<Result<void>> open();
+  Task<void> close();  // also after a failed open()
+
+  [[nodiscard]] uint64_t token() const { return file_.token; }
+  [[nodiscard]] const GroupRecord& record() const { return file_.record; }
+  // Stores `record` durably, unless a newer one is stored.
+  Task<Result<void>> remember(GroupRecord record);
+  std::function<void()> onRecord;  // optional; called when record() has changed
+
+  // False while a new member waits for its copy. The next six functions require true.
+  [[nodiscard]] bool hasData() const { return log_ != nullptr; }
+  [[nodiscard]] StateMachine& state() { return *state_; }
+  [[nodiscard]] MemberLog& log() { return *log_; }
+  [[nodiscard]] LogPosition applied() const;
+  // The time of the last applied command; 0 if the log does not hold that command.
+  [[nodiscard]] WallNs lastCommandTime() const;
+  // Like MemberLog::write().
+  Task<Result<void>> write(uint64_t first, std::vector<LogEntry> entries, uint64_t committed);
+  // Applies the commands up to `index`. If `through` is set, it applies them instead.
+  Result<void> apply(uint64_t index, const CommandLog::OnCommitted& through = {});
+
+  // Takes one part of a copy of the leader's database, which has applied `of`. Part 0 begins a
+  // copy. The last part replaces the database and the log, atomically and durably.
+  Task<Result<void>> receive(LogPosition of, uint64_t part, bool last, Buffer records);
+
+  // A follower dumps its database as the leader's Server does, and so finds damage in it.
+  void setDumping(bool on);
+  [[nodiscard]] std::string dumpProblem() const;
+
+  // Sets failed(), and returns `error`.
+  std::unexpected<Error> fatal(Error error);
+  [[nodiscard]] Event& failed() { return failed_; }
+  [[nodiscard]] const Error& failure() const { return failure_; }
+
+ private:
+  Task<Result<void>> update(std::function<void(MemberFile&)> change);
+  Task<Result<void>> openData();
+  Task<void> closeData();
+  Task<void> takeCheckpoints();
+  [[nodiscard]] std::string databasePath(uint64_t generation) const;
+
+  Env& env_;
+  const MemberOptions& options_;
+  MemberFile file_;
+  AsyncMutex updating_;
+  std::unique_ptr<StateMachine> state_;
+  std::unique_ptr<MemberLog> log_;
+  std::optional<Checkpointer> checkpointer_;
+  std::optional<Backups> dumps_;
+  bool dumpsOn_ = false;
+  std::unique_ptr<Kv> copy_;  // the database that is arriving
+  uint64_t nextPart_ = 0;
+  Event failed_;
+  Error failure_;
+  TaskScope checkpointing_, dumping_;
+};
+
+// For CommandLog::OnCommitted where no request waits for the results.
+Result<void> applyCommands(Env& env, StateMachine& state, LogIndex first,
+                           std::span<const Bytes> commands);
+
+}  // namespace cairn::mds

@@ -1,0 +1,59 @@
+// The leader's list of followers. Decides which of them are in sync, and keeps the arbiter's record
+// up to date. One reactor thread.
+//
+// Invariant: if any record that the arbiter may hold lists a follower as in sync, its link has the
+// standing kInSync. So a link gets this standing before a swap is sent, and loses it only after the
+// arbiter has answered.
+#pragma once
+
+#include <list>
+
+#include "mds/group/arbiter.h"
+#include "mds/group/follower_link.h"
+
+namespace cairn::mds {
+
+class Roster {
+ public:
+  // Starts the links and the background work. The references must outlive this object.
+  Roster(Term& term, Arbiter& arbiter);
+  // Asks a follower to take over, and ends all tasks. Requires: the term has ended.
+  Task<void> close();
+
+  // True if no other member can be the leader at this moment.
+  [[nodiscard]] bool mayAnswer() const;
+  // When mayAnswer() becomes false, unless followers confirm more orders.
+  [[nodiscard]] TimePoint permittedUntil() const;
+  // True if `test` holds for each follower that commits wait for.
+  [[nodiscard]] bool allNeeded(const std::function<bool(const FollowerLink&)>& test) const;
+  [[nodiscard]] const std::list<FollowerLink>& links() const { return links_; }
+  [[nodiscard]] GroupStatus status() const;
+
+  // Notes a new member, or a member's new address, for the next change of the record.
+  Result<void> join(uint64_t token, const std::string& address);
+  // Removes a member that is down. Errors: kNotFound, kBusy, kTimeout.
+  Task<Result<void>> remove(uint32_t id);
+
+  FileVersions filesShared = {1, 1};  // the versions that all in-sync members must have
+  bool oldLeasesOver = false;         // true once the leases of earlier leaders need no extra wait
+
+ private:
+  Task<void> run();
+  [[nodiscard]] const FollowerLink* linkTo(uint64_t token) const;
+  GroupRecord nextRecord();
+  void admit(FollowerLink& link, bool urgent);
+  Task<void> store(GroupRecord next);
+  Task<void> adopt(GroupRecord next);
+  void addLinks();
+  void noteArbiter(std::string problem);
+
+  Term& term_;
+  Arbiter& arbiter_;
+  std::list<FollowerLink> links_;
+  std::map<uint64_t, std::string> joining_;  // addresses by token
+  std::set<uint32_t> removing_;
+  std::string arbiterProblem_;
+  TaskScope scope_;
+};
+
+}  // namespace cairn::mds

@@ -1,0 +1,33 @@
+// A *term* is one member's leadership, for one epoch. This is the state that the Leader shares with
+// its FollowerLinks. One reactor thread.
+#pragma once
+
+#include <array>
+
+#include "common/reactor/pulse.h"
+#include "mds/group/replica.h"
+
+namespace cairn::mds {
+
+// A number for each FileArea. It counts the requests to share the area's files.
+using FileVersions = std::array<uint64_t, kFileAreas>;
+
+struct Term {
+  Env& env;
+  const MemberOptions& options;
+  Replica& replica;
+  GroupRecord record = replica.record();  // the newest that the arbiter has confirmed
+  FileVersions filesWanted = {1, 1};
+  TimePoint silentUntil = {};              // no orders are sent until then
+  std::function<void()> onConfirmed = {};  // called for each reply of a follower
+
+  Pulse newEntries{env.reactor}, newFiles{env.reactor};  // wake the links
+  Pulse progress{env.reactor};  // a follower has stored something, or is not needed any more
+  Pulse review{env.reactor};    // the record may need a change
+  Event ended{env.reactor};
+
+  // After this call the leader answers nothing and commits nothing.
+  void end(const std::string& reason);
+};
+
+}  // namespace cairn::mds
