@@ -41,7 +41,8 @@ ClusterView ClusterView::read(schema::StatusReply::Reader r) {
   v.map = ClusterMap::read(r.getMap());
   for (auto m : r.getMds())
     v.mds.push_back({m.getId(), m.getPid(), text(m.getAddr()), text(m.getRole()),
-                     Activity::read(m.getActivity())});
+                     text(m.hasHost() ? m.getHost() : r.getHost()), Activity::read(m.getActivity()),
+                     !m.getOutOfSync()});
   for (auto t : r.getTierds())
     v.tierds.push_back({text(t.getHost()), text(t.getVersion()), t.getPid()});
   for (auto c : r.getClients())
@@ -52,7 +53,6 @@ ClusterView ClusterView::read(schema::StatusReply::Reader r) {
   for (auto p : r.getProblems()) v.problems.push_back(text(p));
   for (auto n : r.getNotices()) v.notices.push_back(text(n));
   v.health = text(r.getHealth());
-  v.mdsHost = text(r.getHost());
   v.inodes = r.getInodes();
   v.garbageChunks = r.getGarbageChunks();
   for (auto d : r.getDown()) v.downMs[OsdId(d.getOsd())] = d.getForMs();
@@ -114,7 +114,8 @@ nlohmann::json ClusterView::json() const {
     j["mds"].push_back({{"id", m.id},
                         {"addr", m.addr},
                         {"role", m.role},
-                        {"pid", pidHere(mdsHost, m.pid)},
+                        {"in_sync", m.inSync},
+                        {"pid", pidHere(m.host, m.pid)},
                         {"version", release(m.activity.version)}});
   j["osds"] = json::array();
   for (const auto& [id, o] : map.osds) {

@@ -32,8 +32,9 @@ schema::FailureDomain failureDomainNamed(std::string_view name);
 struct ClusterView {
   struct Mds {
     uint32_t id = 0, pid = 0;
-    std::string addr, role;
+    std::string addr, role, host;
     Activity activity;
+    bool inSync = true;
   };
   struct Client {
     uint64_t id = 0;
@@ -75,7 +76,7 @@ struct ClusterView {
     bool keyRequired = false;
   };
   std::optional<Connections> connections;
-  std::string health, mdsHost;
+  std::string health;
   uint64_t inodes = 0, garbageChunks = 0;
   struct Disk {
     uint64_t badBlocks = 0;

@@ -64,7 +64,7 @@ Result<std::vector<Endpoint>> Target::endpoints() const {
   if (directory.empty()) return findCluster();
   auto found = Embedded::load(directory);
   TRY(found);
-  return std::vector<Endpoint>{found->mdsEndpoint()};
+  return found->mdsEndpoints();
 }
 
 std::string Target::keyFile() const {
@@ -118,41 +118,32 @@ void nameThisProcess(schema::Caller::Builder caller) {
 }
 
 MdsConnection::MdsConnection(Env& env, std::vector<Endpoint> servers)
-    : env_(env), servers_(std::move(servers)) {
-  for (const auto& s : servers_) {
-    RpcClient::Options o;
-    o.to = s;
-    o.onConnect = [this](RpcClient&) { return countConnection(); };
-    clients_.push_back(std::make_unique<RpcClient>(env_, std::move(o)));
-  }
-}
-
-Task<Result<void>> MdsConnection::countConnection() {
-  ++connections_;
-  co_return Result<void>{};
-}
+    : servers_(std::move(servers)), clients_(env, servers_, {}) {}
 
 Task<Result<InMessage>> MdsConnection::ask(std::function<void(schema::MdsRequest::Builder)> fill,
                                            Duration timeout) {
-  Error last;
-  std::string names;
-  for (auto& client : clients_) {
+  const auto make = [&] {
     OutMessage m;
     auto request = m.body<schema::MdsRequest>();
     nameThisProcess(request.initCaller());
     fill(request);
-    auto reply = co_await client->call(std::move(m), timeout);
-    if (reply || !reply.error().retryable()) co_return reply;
-    last = reply.error();
-    names += (names.empty() ? "" : ", ") + client->endpoint().text();
-  }
+    return m;
+  };
+  auto reply = co_await clients_.callAny(make, timeout);
+  if (reply || !reply.error().retryable()) co_return reply;
+  const Error& last = reply.error();
+  if (last.code == Errc::kNotLeader)
+    co_return fail(Errc::kUnavailable, "the group of metadata servers does not serve (" +
+                                           last.message + "); see: cairn mds ls");
+  std::string names;
+  for (const Endpoint& server : servers_) names += (names.empty() ? "" : ", ") + server.text();
   co_return fail(Errc::kUnavailable,
                  "no metadata server answers at " + names + ": " + last.message +
                      " (systemctl start cairn-mds; for an embedded cluster: cairn up)");
 }
 
 Task<void> MdsConnection::close() {
-  for (auto& c : clients_) co_await c->close();
+  return clients_.close();
 }
 
 std::string resolved(const std::string& path) {

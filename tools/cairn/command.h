@@ -9,6 +9,7 @@
 #include "common/base/env.h"
 #include "common/base/result.h"
 #include "common/cluster/cluster_map.h"
+#include "common/cluster/mds_clients.h"
 #include "common/net/network.h"
 #include "common/reactor/uring_reactor.h"
 #include "common/schema/mds.capnp.h"
@@ -67,15 +68,11 @@ class MdsConnection {
                               Duration timeout = 5s);
   Task<void> close();
   // The number of connections made so far. If it has grown, the server may have restarted.
-  [[nodiscard]] uint64_t connections() const { return connections_; }
+  [[nodiscard]] uint64_t connections() const { return clients_.connections(); }
 
  private:
-  Task<Result<void>> countConnection();
-
-  Env& env_;
-  uint64_t connections_ = 0;
   std::vector<Endpoint> servers_;
-  std::vector<std::unique_ptr<RpcClient>> clients_;
+  MdsClients clients_;
 };
 
 // The timeout of a request that recalls leases. It allows time for mounts to write back their

@@ -10,6 +10,7 @@
 #include "common/base/text.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/embedded.h"
+#include "tools/cairn/mds_group.h"
 #include "tools/cairn/spawn.h"
 #include "tools/cairn/volume.h"
 
@@ -54,6 +55,22 @@ Result<void> unmountAt(const std::string& mount, const DaemonProcess& process) {
   return {};
 }
 
+// The leader of a group stops first, because it needs the others to seal the audit trail.
+Result<void> stopAllMds(const Embedded& e) {
+  std::vector<std::string> names = e.mdsNames();
+  if (names.size() > 1) {
+    const auto leader = std::ranges::find(e.mdsPorts, leaderPort(e));
+    if (leader != e.mdsPorts.end())
+      std::iter_swap(names.begin(), names.begin() + (leader - e.mdsPorts.begin()));
+  }
+  for (const std::string& name : names) {
+    DaemonProcess mds(e, name);
+    if (mds.running()) step("stopping " + (names.size() > 1 ? name : "the metadata server"));
+    TRY(mds.stop(SIGTERM, kStopSec));
+  }
+  return {};
+}
+
 Result<void> down(const std::string& data) {
   std::string directory = normalPath(data.empty() ? defaultDataDirectory() : data);
   auto lock = EmbeddedLock::take(directory);
@@ -66,9 +83,7 @@ Result<void> down(const std::string& data) {
   TRY(volume::stopExports(e));
   TRY(DaemonProcess(e, "tierd").stop(SIGTERM, kStopSec));
   // Stop the MDS first, or it would hand the groups of each stopped OSD to those that stop next.
-  DaemonProcess mds(e, "mds");
-  if (mds.running()) step("stopping the metadata server");
-  TRY(mds.stop(SIGTERM, kStopSec));
+  TRY(stopAllMds(e));
   for (const auto& o : e.osds) {
     DaemonProcess process(e, "osd" + std::to_string(o.number));
     if (process.running()) step("stopping osd" + std::to_string(o.number));

@@ -25,6 +25,7 @@ namespace cairn::tools {
 namespace {
 
 constexpr int kFormat = 1;
+constexpr int kGroupFormat = 2;  // has `mds_ports`
 
 Error noCluster(const std::string& directory) {
   return Error(Errc::kNotFound, quotedName(directory) +
@@ -59,14 +60,16 @@ Result<Embedded> Embedded::load(const std::string& directory) {
         quotedName(file) +
             ": not readable as JSON; restore it from a copy, the data beside it is untouched");
   int format = j.value("format", 0);
-  if (format != kFormat)
+  if (format != kFormat && format != kGroupFormat)
     return fail(Errc::kVersion, quotedName(file) + ": format " + std::to_string(format) +
-                                    ", this release knows " + std::to_string(kFormat) +
+                                    ", this release knows " + std::to_string(kFormat) + " and " +
+                                    std::to_string(kGroupFormat) +
                                     "; use the release that made it");
   Embedded e;
   e.directory = directory;
   try {
-    e.mdsPort = j.at("mds_port");
+    e.mdsPorts = j.value("mds_ports", e.mdsPorts);
+    if (e.mdsPorts.empty()) e.mdsPorts.push_back(j.at("mds_port"));
     e.replicas = j.at("replicas");
     e.mount = nameIn(j, "mount");
     e.cluster = j.value("cluster", "");
@@ -90,8 +93,11 @@ std::string Embedded::configFile() const {
 }
 
 Result<void> Embedded::save() const {
-  nlohmann::json j = {
-      {"format", kFormat}, {"mds_port", mdsPort}, {"replicas", replicas}, {"osd_bytes", osdBytes}};
+  nlohmann::json j = {{"format", kFormat},
+                      {"mds_port", mdsPorts[0]},
+                      {"replicas", replicas},
+                      {"osd_bytes", osdBytes}};
+  if (mdsPorts.size() > 1) j.update({{"format", kGroupFormat}, {"mds_ports", mdsPorts}});
   setName(j, "mount", mount);
   if (!cluster.empty()) j["cluster"] = cluster;
   j["osds"] = nlohmann::json::array();
@@ -116,6 +122,36 @@ Result<void> Embedded::save() const {
   return fail(errnoError(ok ? errno : err, quotedName(file)));
 }
 
+std::vector<Endpoint> Embedded::mdsEndpoints() const {
+  std::vector<Endpoint> all;
+  for (uint16_t port : mdsPorts) all.push_back({"127.0.0.1", port});
+  return all;
+}
+
+std::vector<std::string> Embedded::mdsNames() const {
+  std::vector<std::string> names{"mds"};
+  for (size_t n = 2; n <= mdsPorts.size(); ++n) names.push_back("mds" + std::to_string(n));
+  return names;
+}
+
+std::vector<std::string> Embedded::mdsArguments(const std::string& name) const {
+  return {"--set", "mds.data=" + path(name),
+          "--set", "mds.backup=" + dumpDirectory(name),
+          "--set", "mds.group=" + (mdsPorts.size() > 1 ? normalPath(path("members")) : "")};
+}
+
+bool Embedded::hasMetadata(const std::string& name) const {
+  for (const char* file : {"/version", "/cluster", "/meta", "/log"})
+    if (::access(path(name + file).c_str(), F_OK) == 0) return true;
+  return false;
+}
+
+bool Embedded::anyMdsRuns() const {
+  return std::ranges::any_of(mdsNames(), [this](const std::string& name) {
+    return DaemonProcess(*this, name).running().has_value();
+  });
+}
+
 std::string Embedded::storedCluster() const {
   std::ifstream in(path("mds/cluster"));
   std::string text;
@@ -130,8 +166,8 @@ Result<void> Embedded::checkMetadata() const {
                                          path("embedded.json") + " belongs to cluster " + cluster +
                                          "; put the right directory back");
   std::error_code ec;
-  for (const char* name : {"version", "cluster", "meta", "log"})
-    if (std::filesystem::exists(mds + "/" + name, ec)) return {};
+  for (const std::string& name : mdsNames())
+    if (hasMetadata(name)) return {};
   // The store of an OSD is made after the metadata of its cluster.
   const bool hadOsds = std::ranges::any_of(osds, [&](const EmbeddedOsd& osd) {
     return std::filesystem::exists(path("osd" + std::to_string(osd.number) + "/block"), ec);

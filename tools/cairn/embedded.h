@@ -5,6 +5,8 @@
 //   DIR/key             the cluster's secret key; clusters of older releases have none
 //   DIR/cairn.conf      optional settings for the daemons, written by the user
 //   DIR/mds/ osd1/ ...  the daemons' data
+//   DIR/mds2/ ...       further metadata servers of a group, each with its own dumps
+//   DIR/members         the record of that group
 //   DIR/backup/         dumps of the metadata
 //   DIR/run/NAME.pid    a daemon's process id; the running daemon holds a flock(2) on this file
 //   DIR/log/NAME.log
@@ -37,7 +39,7 @@ class Embedded {
   [[nodiscard]] Result<void> save() const;
 
   std::string directory;
-  uint16_t mdsPort = 0;
+  std::vector<uint16_t> mdsPorts;  // several for a group
   unsigned replicas = 0;
   std::vector<EmbeddedOsd> osds;
   std::string mount;      // the mount point; "" if `up` does not mount the cluster
@@ -51,7 +53,16 @@ class Embedded {
   // it belongs to another cluster.
   [[nodiscard]] Result<void> checkMetadata() const;
 
-  [[nodiscard]] Endpoint mdsEndpoint() const { return {"127.0.0.1", mdsPort}; }
+  [[nodiscard]] std::vector<Endpoint> mdsEndpoints() const;
+  // The names of the metadata servers and their directories: mds, mds2, ...
+  [[nodiscard]] std::vector<std::string> mdsNames() const;
+  // The arguments that tell cairn-mds where the files of the server `name` are.
+  [[nodiscard]] std::vector<std::string> mdsArguments(const std::string& name) const;
+  [[nodiscard]] std::string dumpDirectory(const std::string& name) const {
+    return path(name == "mds" ? "backup" : name + "/backup");
+  }
+  [[nodiscard]] bool hasMetadata(const std::string& name) const;
+  [[nodiscard]] bool anyMdsRuns() const;
   [[nodiscard]] std::string path(const std::string& name) const { return directory + "/" + name; }
   // DIR/key, which authenticates both ends of every connection; empty if the cluster has no key.
   [[nodiscard]] std::string keyFile() const;

@@ -54,18 +54,21 @@ std::string serverIn(const std::string& file) {
 }
 
 std::string configuredCluster(const std::string& directory) {
+  const std::string settings = directory + "/mds.conf", server = serverIn(settings);
+  // A member of a group may be stopped while others serve.
+  if (const auto own = Config::load(mdsSettings(), settings);
+      own && !server.empty() && own->text("mds.group").empty())
+    return server;
   std::set<std::string> osds;
   std::error_code ec;
   for (const auto& entry : std::filesystem::directory_iterator(directory, ec)) {
     const std::string name = entry.path().filename();
-    if (name == "mds.conf")
-      if (std::string server = serverIn(entry.path()); !server.empty()) return server;
     if (name.starts_with("osd-") && name.ends_with(".conf")) osds.insert(entry.path());
   }
   for (const std::string& file : osds)
     if (auto config = Config::load(osdSettings(), file); config && !config->text("osd.mds").empty())
-      return config->text("osd.mds");
-  return "";
+      return (server.empty() ? "" : server + ",") + config->text("osd.mds");
+  return server;
 }
 
 }  // namespace

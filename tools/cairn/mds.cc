@@ -1,4 +1,4 @@
-// `cairn mds dump` and `cairn mds restore`: save the metadata to one file, and restore it.
+// `cairn mds dump`, `restore` and `recover`: save the metadata to one file, and bring it back.
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -6,12 +6,14 @@
 #include <CLI/CLI.hpp>
 #include <cerrno>
 #include <filesystem>
+#include <fstream>
 #include <iostream>
 
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/embedded.h"
+#include "tools/cairn/mds_group.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/spawn.h"
 
@@ -104,15 +106,57 @@ Task<Result<void>> dump(Env& env, std::vector<Endpoint> servers, std::string pat
 }
 
 struct RestoreOptions {
-  std::string dump, data, config;
+  std::string dump;  // empty: recover from `member`
+  std::string data, config, member = "mds";
+  bool loseData = false;
 };
+
+// The member `kept` may have been down while files were moved between pools. All journals are
+// copies of the leader's, so the longest file of a day is the complete one.
+Result<void> gatherJournals(const Embedded& e, const std::string& kept) try {
+  namespace fs = std::filesystem;
+  const fs::path into = e.dumpDirectory(kept);
+  for (const std::string& name : e.mdsNames()) {
+    if (name == kept || !fs::exists(e.dumpDirectory(name))) continue;
+    for (const auto& file : fs::directory_iterator(e.dumpDirectory(name))) {
+      const fs::path to = into / file.path().filename();
+      if (to.extension() != ".moves" || (fs::exists(to) && fs::file_size(to) >= file.file_size()))
+        continue;
+      fs::create_directories(into);
+      std::vector<char> bytes(file.file_size());
+      if (!std::ifstream(file.path()).read(bytes.data(), std::ssize(bytes)))
+        return fail(errnoError(errno, quotedName(file.path().string())));
+      WholeFile copy(to);
+      TRY(copy.open());
+      TRY(copy.append(reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size()));
+      TRY(copy.finish());
+    }
+  }
+  return {};
+} catch (const std::filesystem::filesystem_error& error) {
+  return fail(Errc::kIo, std::string("the journal of moves: ") + error.what());
+}
+
+// The other members of an embedded group join again, with empty directories.
+Result<void> setOthersAside(const Embedded& e, const std::string& kept) {
+  for (const std::string& name : e.mdsNames()) {
+    if (name == kept || !e.hasMetadata(name)) continue;
+    std::string aside = e.path(name + ".replaced-XXXXXX");
+    if (::mkdtemp(aside.data()) == nullptr || ::rename(e.path(name).c_str(), aside.c_str()) != 0)
+      return fail(errnoError(errno, quotedName(e.path(name)) + " has to be moved away"));
+    std::cout << "The data of " << name << " is now in " << shownName(aside)
+              << ", with its audit trail and dumps.\n";
+  }
+  return {};
+}
 
 // Delegates to cairn-mds, which knows the layout of its files.
 Result<int> restore(const RestoreOptions& o) {
   auto binary = siblingBinary("cairn-mds");
   TRY(binary);
-  std::vector<std::string> command{*binary, "--restore",
-                                   std::filesystem::absolute(o.dump).string()};
+  std::vector<std::string> command{*binary, o.dump.empty() ? "--recover" : "--restore"};
+  if (!o.dump.empty()) command.push_back(std::filesystem::absolute(o.dump).string());
+  if (o.loseData) command.emplace_back("--lose-data");
   if (!o.config.empty()) {
     command.insert(command.end(), {"--config", o.config});
     return runAndWait(command);
@@ -122,17 +166,22 @@ Result<int> restore(const RestoreOptions& o) {
   TRY(lock);
   auto embedded = Embedded::load(directory);
   TRY(embedded);
-  if (DaemonProcess(*embedded, "mds").running())
+  if (embedded->anyMdsRuns())
     return fail(Errc::kBusy, quotedName(directory) +
                                  ": the cluster is running; stop it first: cairn down --data " +
                                  quotedName(directory));
-  command.insert(command.end(), {"--set", "mds.data=" + embedded->path("mds")});
-  command.insert(command.end(), {"--set", "mds.backup=" + embedded->path("backup")});
+  if (std::ranges::count(embedded->mdsNames(), o.member) == 0)
+    return fail(Errc::kNotFound, "--member " + quotedName(o.member) +
+                                     ": name the directory of a metadata server in " +
+                                     quotedName(directory) + ", such as mds2");
+  std::ranges::copy(embedded->mdsArguments(o.member), std::back_inserter(command));
   if (const std::string file = embedded->configFile(); !file.empty())
     command.insert(command.end(), {"--config", file});
   const int code = runAndWait(command);
-  if (code == 0)
-    std::cout << "Start the cluster again: cairn up --data " << shownName(directory) << "\n";
+  if (code != 0) return code;
+  TRY(gatherJournals(*embedded, o.member));
+  TRY(setOthersAside(*embedded, o.member));
+  std::cout << "Start the cluster again: cairn up --data " << shownName(directory) << "\n";
   return code;
 }
 
@@ -157,12 +206,8 @@ void addDump(CLI::App& mds, int& exitCode) {
   });
 }
 
-void addRestore(CLI::App& mds, int& exitCode) {
-  auto o = std::make_shared<RestoreOptions>();
-  auto* c = mds.add_subcommand("restore",
-                               "Replace the metadata of a stopped metadata server with a dump");
-  c->add_option("FILE", o->dump, "A dump made by `cairn mds dump` or by the server itself")
-      ->required();
+// The options and the action that `restore` and `recover` share.
+void addRestoring(CLI::App* c, std::shared_ptr<RestoreOptions> o, int& exitCode) {
   auto* data = c->add_option("--data", o->data,
                              "Embedded cluster on this machine (default: ~/.local/share/cairn)")
                    ->type_name("DIR");
@@ -177,13 +222,38 @@ void addRestore(CLI::App& mds, int& exitCode) {
   });
 }
 
+void addRestore(CLI::App& mds, int& exitCode) {
+  auto o = std::make_shared<RestoreOptions>();
+  auto* c = mds.add_subcommand("restore",
+                               "Replace the metadata of a stopped metadata server with a dump");
+  c->add_option("FILE", o->dump, "A dump made by `cairn mds dump` or by the server itself")
+      ->required()
+      ->check([](const std::string& file) { return file.empty() ? "the name is empty" : ""; });
+  addRestoring(c, o, exitCode);
+}
+
+void addRecover(CLI::App& mds, int& exitCode) {
+  auto o = std::make_shared<RestoreOptions>();
+  auto* c = mds.add_subcommand("recover",
+                               "End a stopped group, and go on with the metadata of one member");
+  addRestoring(c, o, exitCode);
+  c->add_option("--member", o->member,
+                "In an embedded cluster: the member's directory (default: mds)")
+      ->type_name("NAME")
+      ->excludes("--config");
+  c->add_flag("--lose-data", o->loseData, "Go on even if the member may lack the latest changes");
+}
+
 }  // namespace
 
 void addMdsCommand(CLI::App& app, int& exitCode) {
-  auto* mds = app.add_subcommand("mds", "Dump the metadata to a file, and restore it");
+  auto* mds =
+      app.add_subcommand("mds", "List and remove metadata servers; dump and restore the metadata");
   mds->require_subcommand(1);
+  addGroupCommands(*mds, exitCode);
   addDump(*mds, exitCode);
   addRestore(*mds, exitCode);
+  addRecover(*mds, exitCode);
 }
 
 }  // namespace cairn::tools

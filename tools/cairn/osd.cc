@@ -154,7 +154,7 @@ Task<Result<ClusterMap>> fetchMap(MdsConnection& connection) {
 // For an embedded cluster, whose daemons this program manages: stops an OSD that holds no more
 // data, and waits until the MDS marks it down.
 Task<Result<void>> retire(Env& env, const Embedded& e, OsdId id) {
-  MdsConnection connection(env, {e.mdsEndpoint()});
+  MdsConnection connection(env, e.mdsEndpoints());
   Result<void> outcome;
   const TimePoint deadline = env.reactor.now() + kDownPatience;
   bool stopped = false;

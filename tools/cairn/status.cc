@@ -89,7 +89,8 @@ std::string keyText(const ClusterView::Connections& c) {
 // Empty if all daemons and mounts are of one release.
 std::string mixedReleases(const ClusterView& v) {
   std::set<std::string> releases;
-  for (const auto& m : v.mds) releases.insert(m.activity.version);
+  for (const auto& m : v.mds)
+    if (!m.host.empty()) releases.insert(m.activity.version);
   for (const auto& [id, o] : v.osdActivity) releases.insert(o.version);
   for (const auto& t : v.tierds) releases.insert(t.version);
   for (const auto& c : v.clients)
@@ -120,7 +121,8 @@ Result<void> showStatus(const ClusterView& v) {
   std::cout << "\n";
   std::vector<std::vector<std::string>> mds = {{"MDS", "ADDRESS", "ROLE", "VERSION"}};
   for (const auto& m : v.mds)
-    mds.push_back({std::to_string(m.id), m.addr, m.role, versionText(m.activity.version)});
+    mds.push_back({std::to_string(m.id), m.addr, m.role,
+                   m.host.empty() ? "-" : versionText(m.activity.version)});
   printTable(mds);
   std::cout << "\n";
   printTable(osdTable(v));

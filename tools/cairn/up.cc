@@ -38,7 +38,7 @@ constexpr uint64_t kMinOsdBytes = 512 * kMiB;
 
 struct UpOptions {
   std::string data, mount, osdSize;
-  unsigned osds = 0, replicas = 0, mds = 1;
+  unsigned osds = 0, replicas = 0, mds = 0;
   bool secure = false;  // give a key to a cluster that has none
   Words classes;        // one per OSD, in order; repeated if there are more OSDs
 };
@@ -60,13 +60,21 @@ std::string classAt(const Words& classes, size_t position) {
   return classes.empty() ? "ssd" : classes[position % classes.size()];
 }
 
-Result<void> addOsds(Embedded& e, unsigned wanted, const Words& classes) {
-  while (e.osds.size() < wanted) {
+// A port that is free, and not in the plan yet.
+Result<uint16_t> newPort(const Embedded& e) {
+  while (true) {
     auto port = freePort();
     TRY(port);
-    bool taken = *port == e.mdsPort;
-    for (const auto& o : e.osds) taken = taken || o.port == *port;
-    if (taken) continue;
+    if (std::ranges::count(e.mdsPorts, *port) == 0 &&
+        std::ranges::count(e.osds, *port, &EmbeddedOsd::port) == 0)
+      return port;
+  }
+}
+
+Result<void> addOsds(Embedded& e, unsigned wanted, const Words& classes) {
+  while (e.osds.size() < wanted) {
+    auto port = newPort(e);
+    TRY(port);
     unsigned number = e.osds.empty() ? 1 : e.osds.back().number + 1;
     e.osds.push_back({number, *port, classAt(classes, e.osds.size())});
   }
@@ -104,7 +112,7 @@ Result<void> checkHidesNothing(const std::string& mount, const std::filesystem::
   const std::string name = point.filename();
   const std::string stem = name.substr(0, name.find_last_not_of("0123456789") + 1);
   bool hides = point.parent_path() == resolvedSoFar(directory) &&
-               (name == "backup" || name == "log" || name == "mds" || name == "nbd" ||
+               (name == "backup" || name == "log" || stem == "mds" || name == "nbd" ||
                 name == "run" || (stem == "osd" && name != stem));
   // The mount may also hide a symbolic link on the way to the directory.
   for (auto above = directory; above.has_relative_path(); above = above.parent_path())
@@ -117,10 +125,6 @@ Result<void> checkHidesNothing(const std::string& mount, const std::filesystem::
 
 // The cluster that `options` ask for: the one in the directory, or a new one.
 Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
-  if (o.mds != 1)
-    return fail(Errc::kNotSupported,
-                "--mds " + std::to_string(o.mds) +
-                    ": this release runs one metadata server; leave --mds out");
   if (o.osds != 0 && o.classes.size() > o.osds)
     return fail(Errc::kInvalid, "--osd-class names " + std::to_string(o.classes.size()) +
                                     " OSDs, and --osds is " + std::to_string(o.osds) +
@@ -158,10 +162,16 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
       return fail(Errc::kInvalid, "--replicas " + std::to_string(e.replicas) +
                                       " needs at least as many OSDs, and --osds is " +
                                       std::to_string(osds));
-    auto port = freePort();
-    TRY(port);
-    e.mdsPort = *port;
     TRY(addOsds(e, osds, o.classes));
+  }
+  if (o.mds != 0 && o.mds < e.mdsPorts.size())
+    return fail(Errc::kInvalid, quotedName(directory) + ": this cluster has " +
+                                    std::to_string(e.mdsPorts.size()) +
+                                    " metadata servers; --mds can add servers but not remove them");
+  while (e.mdsPorts.size() < std::max(o.mds, 1u)) {
+    auto port = newPort(e);
+    TRY(port);
+    e.mdsPorts.push_back(*port);
   }
   if (o.mount.empty()) return e;
   const std::string mount = normalPath(o.mount);
@@ -178,18 +188,21 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
 }
 
 Result<void> makeDirectories(const Embedded& e) {
-  for (const char* sub : {"", "run", "log", "mds"}) {
+  for (const char* sub : {"", "run", "log"}) {
     std::error_code ec;
     std::filesystem::create_directories(e.path(sub), ec);
     if (ec) return fail(errnoError(ec.value(), e.path(sub)));
   }
+  for (const std::string& name : e.mdsNames())
+    if (::mkdir(e.path(name).c_str(), 0700) != 0 && errno != EEXIST)
+      return fail(errnoError(errno, e.path(name)));
   return {};
 }
 
 // A new cluster gets a key; an older one gets it when `--secure` asks for it, while it is down.
 Result<void> makeKey(const Embedded& e, bool fresh, bool asked) {
   if (!e.keyFile().empty() || (!fresh && !asked)) return {};
-  bool runs = DaemonProcess(e, "mds").running().has_value();
+  bool runs = e.anyMdsRuns();
   for (const auto& o : e.osds)
     runs = runs || DaemonProcess(e, "osd" + std::to_string(o.number)).running();
   if (runs)
@@ -219,25 +232,52 @@ Words operator+(Words words, const Words& more) {
   return words;
 }
 
-Result<void> startMds(const Embedded& e) {
-  DaemonProcess process(e, "mds");
+Result<void> startMds(const Embedded& e, const std::string& name, const Endpoint& at) {
+  DaemonProcess process(e, name);
+  const bool group = e.mdsPorts.size() > 1;
+  // A single server becomes a member when it starts.
+  if (group && ::access(e.path(name + "/log").c_str(), F_OK) == 0)
+    TRY(process.stop(SIGTERM, kStopSec));
   if (process.running()) return {};
   auto binary = siblingBinary("cairn-mds");
   TRY(binary);
-  step("starting the metadata server on " + e.mdsEndpoint().text());
-  return process.start(
-      Words{*binary, "--set", "mds.data=" + e.path("mds"), "--set",
-            "mds.listen=" + e.mdsEndpoint().text(), "--set",
-            "mds.replicas=" + std::to_string(e.replicas), "--set", "mds.backup=" + e.path("backup"),
-            "--set", "mds.metrics_listen=", "--set", "mds.advertise="} +
-          commonArguments(e, "mds"),
-      kStartSec);
+  step("starting " + (group ? name : "the metadata server") + " on " + at.text());
+  return process.start(Words{*binary, "--set", "mds.listen=" + at.text(), "--set",
+                             "mds.replicas=" + std::to_string(e.replicas), "--set",
+                             "mds.metrics_listen=", "--set", "mds.advertise="} +
+                           e.mdsArguments(name) + commonArguments(e, "mds"),
+                       kStartSec);
+}
+
+// Returns the number of metadata servers that run. Those with metadata start first: without the
+// group's record, an empty one would make a new cluster.
+Result<unsigned> startAllMds(const Embedded& e, bool fresh) {
+  const Words names = e.mdsNames();
+  std::vector<size_t> order;
+  for (bool withData : {true, false})
+    for (size_t i = 0; i < names.size(); ++i)
+      if (e.hasMetadata(names[i]) == withData) order.push_back(i);
+  unsigned running = 0;
+  Result<void> failure;
+  for (size_t i : order) {
+    struct stat record{};
+    const bool founded = ::stat(e.path("members").c_str(), &record) == 0 && record.st_size != 0;
+    if (i != order[0] && !e.hasMetadata(names[i]) && !founded) break;
+    auto started = startMds(e, names[i], e.mdsEndpoints()[i]);
+    running += started ? 1 : 0;
+    if (started) continue;
+    failure = started;
+    if (fresh || names.size() == 1) break;
+    step(started.error().message);
+  }
+  if (fresh || running == 0) TRY(failure);
+  return running;
 }
 
 // Makes this user the owner of the root directory. In a new filesystem only root may write there.
-Task<Result<void>> takeRootDirectory(Env& env, Endpoint mds) {
+Task<Result<void>> takeRootDirectory(Env& env, std::vector<Endpoint> mds) {
   client::Options options;
-  options.mds = {std::move(mds)};
+  options.mds = std::move(mds);
   auto fs = co_await client::Filesystem::mount(env, std::move(options),
                                                {"cairn up", Daemon::hostName(), Daemon::pid()});
   CO_TRY(fs);
@@ -261,9 +301,10 @@ Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o) {
   step("starting " + name + " on " + at.text());
   return process.start(
       Words{*binary, "--set", "osd.data=" + e.path(name), "--set", "osd.listen=" + at.text(),
-            "--set", "osd.mds=" + e.mdsEndpoint().text(), "--set", "osd.replace=spared", "--set",
-            "osd.class=" + o.deviceClass, "--set", "osd.size=" + std::to_string(e.osdBytes),
-            "--set", "osd.metrics_listen=", "--set", "osd.advertise=", "--set", "osd.device="} +
+            "--set", "osd.mds=" + endpointsText(e.mdsEndpoints()), "--set", "osd.replace=spared",
+            "--set", "osd.class=" + o.deviceClass, "--set",
+            "osd.size=" + std::to_string(e.osdBytes), "--set", "osd.metrics_listen=", "--set",
+            "osd.advertise=", "--set", "osd.device="} +
           commonArguments(e, "osd"),
       kStartSec);
 }
@@ -275,7 +316,7 @@ Result<void> startTierd(const Embedded& e) {
   TRY(binary);
   step("starting the tiering daemon");
   return process.start(
-      Words{*binary, "--set", "tierd.mds=" + e.mdsEndpoint().text(), "--set",
+      Words{*binary, "--set", "tierd.mds=" + endpointsText(e.mdsEndpoints()), "--set",
             "tierd.while_exists=" + e.path("embedded.json"), "--set", "tierd.metrics_listen="} +
           commonArguments(e, "tierd"),
       kStartSec);
@@ -290,9 +331,9 @@ std::string joined(const std::vector<std::string>& problems) {
 // Waits until every group has all its members, or the cluster serves with fewer and has stopped
 // changing, but at most kServesSec. kTimeout if it does not serve by then. `problems` receives the
 // remaining problems, such as lost blocks, which waiting does not solve.
-Task<Result<void>> started(Env& env, Endpoint mds, unsigned osds,
+Task<Result<void>> started(Env& env, std::vector<Endpoint> mds, unsigned members, unsigned osds,
                            std::vector<std::string>& problems) {
-  MdsConnection connection(env, {mds});
+  MdsConnection connection(env, mds);
   const TimePoint deadline = env.reactor.now() + std::chrono::seconds(kServesSec);
   TimePoint changed = env.reactor.now();
   std::array<uint64_t, 4> last{};
@@ -314,8 +355,12 @@ Task<Result<void>> started(Env& env, Endpoint mds, unsigned osds,
       problems = v.problems;
       if (up < osds)
         problems.push_back(std::to_string(up) + " of " + std::to_string(osds) + " OSDs are up");
+      if (v.mds.size() < mds.size())
+        problems.push_back(std::to_string(v.mds.size()) + " of " + std::to_string(mds.size()) +
+                           " metadata servers have joined; see their logs");
       serves = whole + degraded != 0 && unavailable == 0;
-      if (up >= osds && serves && degraded + empty == 0) break;
+      const bool inSync = std::ranges::count_if(v.mds, &ClusterView::Mds::inSync) >= members;
+      if (inSync && up >= osds && serves && degraded + empty == 0) break;
       const std::array<uint64_t, 4> state{v.map.epoch.value, static_cast<uint64_t>(up),
                                           v.recovery.chunksLeft, v.recovery.bytesLeft};
       if (std::exchange(last, state) != state) changed = now;
@@ -346,12 +391,12 @@ Result<void> mountHere(const Embedded& e) {
   client::clearDeadMount(resolved(e.mount));
   step("mounting at " + quotedName(e.mount));
   return process.start(Words{ownPath(), "mount", "--foreground"} + commonArguments(e, "client") +
-                           Words{e.mdsEndpoint().text(), e.mount},
+                           Words{endpointsText(e.mdsEndpoints()), e.mount},
                        kStartSec);
 }
 
 // Starts the OSDs that are not running, and mounts. Returns the cluster's problems.
-Result<std::vector<std::string>> startAll(const Embedded& e, bool fresh) {
+Result<std::vector<std::string>> startAll(const Embedded& e, bool fresh, unsigned members) {
   std::vector<std::string> problems;
   unsigned osds = 0;
   for (const auto& osd : e.osds) {
@@ -362,7 +407,9 @@ Result<std::vector<std::string>> startAll(const Embedded& e, bool fresh) {
     step(running.error().message);  // other OSDs may have all its data
   }
   int code = runInWorld(
-      [&](Env& env, UringReactor&) { return started(env, e.mdsEndpoint(), osds, problems); },
+      [&](Env& env, UringReactor&) {
+        return started(env, e.mdsEndpoints(), members, osds, problems);
+      },
       e.keyFile());
   if (code != 0) return fail(Errc::kCanceled);  // printed already
   if (osds < e.osds.size())
@@ -386,7 +433,7 @@ Result<std::vector<std::string>> startAll(const Embedded& e, bool fresh) {
 void abandon(const Embedded& e) {
   for (const auto& o : e.osds)
     (void)DaemonProcess(e, "osd" + std::to_string(o.number)).stop(SIGKILL, kStopSec);
-  (void)DaemonProcess(e, "mds").stop(SIGKILL, kStopSec);
+  for (const std::string& name : e.mdsNames()) (void)DaemonProcess(e, name).stop(SIGKILL, kStopSec);
   std::error_code ec;
   for (const auto& path : contents(e)) std::filesystem::remove_all(path, ec);
 }
@@ -451,9 +498,10 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
     }
     TRY(makeKey(e, fresh, o.secure));
     TRY(e.save());
-    TRY(startMds(e));
+    auto members = startAllMds(e, fresh);
+    TRY(members);
     const auto takeRoot = [&](Env& env, UringReactor&) {
-      return takeRootDirectory(env, e.mdsEndpoint());
+      return takeRootDirectory(env, e.mdsEndpoints());
     };
     // Not just `fresh`: the first `cairn up` may have been killed before this step.
     const bool unused =
@@ -466,7 +514,7 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
       e.cluster = e.storedCluster();
       TRY(e.save());
     }
-    return startAll(e, fresh);
+    return startAll(e, fresh, *members);
   }();
   if (!outcome) {
     // Keep the directory after a timeout, which can be retried, and after a daemon has exited
@@ -509,7 +557,7 @@ Result<void> add(const std::string& data, unsigned count, const std::string& dev
   TRY(lock);
   auto loaded = Embedded::load(directory);
   TRY(loaded);
-  if (!DaemonProcess(*loaded, "mds").running())
+  if (!loaded->anyMdsRuns())
     return fail(Errc::kUnavailable,
                 quotedName(directory) +
                     ": this cluster is not running; start it with: cairn up --data " +
@@ -544,7 +592,9 @@ void addUpCommand(CLI::App& app, int& exitCode) {
                 "Copies of every chunk of a new cluster (default: 3, at most the OSDs)")
       ->check(CLI::Range(1, 7))
       ->type_name("N");
-  c->add_option("--mds", o->mds, "Metadata servers (default: 1)")
+  c->add_option(
+       "--mds", o->mds,
+       "Metadata servers (default: 1); a higher number adds servers to an existing cluster")
       ->check(CLI::Range(1, 9))
       ->type_name("N");
   c->add_option("--osd-size", o->osdSize,

@@ -52,12 +52,6 @@ std::string machineBase() {
   return normalPath(std::string(home != nullptr ? home : "/tmp") + "/.local/state/cairn/exports");
 }
 
-std::string listOf(const std::vector<Endpoint>& endpoints) {
-  std::string out;
-  for (const Endpoint& e : endpoints) out += (out.empty() ? "" : ",") + e.text();
-  return out;
-}
-
 // The path within the cluster of a file on a mount, and the servers of that mount.
 struct OnMount {
   std::string file, servers;
@@ -112,13 +106,13 @@ Result<Exported> locate(const ExportCommand& o) {
   if (named || e.mds.empty()) {
     auto endpoints = o.target.endpoints();
     TRY(endpoints);
-    e.mds = listOf(*endpoints);
+    e.mds = endpointsText(*endpoints);
   }
   e.base = machineBase();
   e.key = o.target.keyFile();
   if (const std::string data = o.target.embedded(); !data.empty())
     if (auto embedded = Embedded::load(std::filesystem::absolute(data).lexically_normal().string());
-        embedded && embedded->mdsEndpoint().text() == e.mds) {
+        embedded && (endpointsText(embedded->mdsEndpoints()) + ",").starts_with(e.mds + ",")) {
       e.base = embedded->directory;
       e.key = embedded->keyFile();
     }
@@ -142,7 +136,10 @@ std::vector<Exported> exportsIn(const std::string& base) {
 // Several files can have one export name: volumes of two clusters, or /a/b-c and /a-b/c.
 Result<void> checkSameFile(const Exported& e, const Config& stored) {
   const std::string &file = stored.text("nbd.file"), &mds = stored.text("nbd.mds");
-  if (file == e.file && mds == e.mds) return {};
+  // The list of addresses grows with the group of metadata servers.
+  const auto before = parseEndpoints(mds), now = parseEndpoints(e.mds);
+  if (file == e.file && before && now && std::ranges::find_first_of(*before, *now) != before->end())
+    return {};
   const bool isVolume = file == "/" + std::string(kDirectory) + "/" + e.name;
   const std::string target =
       e.base == machineBase() ? " --cluster " + mds : " --data " + quotedName(e.base);
