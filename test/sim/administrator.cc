@@ -64,7 +64,7 @@ void Administrator::replace(size_t osd) {
     return;
   }
   c.loseOsd(osd);
-  REQUIRE_MESSAGE(c.world.runUntil([&] { return !c.mds().state().map().osd(old)->up; }, 30s),
+  REQUIRE_MESSAGE(c.world.runUntil([&] { return !c.metadata().map().osd(old)->up; }, 30s),
                   "it is not called down");
   c.removeOsd(old);
   out_.erase(osd);

@@ -21,7 +21,7 @@ void jump(SimWorld& world) {
 
 // True if an OSD that the MDS has marked down still holds its lease.
 bool anyServesThatIsDown(SimCluster& c) {
-  const auto& osds = c.mds().state().map().osds;
+  const auto& osds = c.metadata().map().osds;
   for (size_t i = 0; i < c.osds(); ++i) {
     if (!c.running(i)) continue;
     const auto entry = osds.find(c.osd(i).id());

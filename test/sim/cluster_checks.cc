@@ -116,7 +116,7 @@ Stored listAll(SimCluster& cluster) {
 // that it is the OSD's shard in that group.
 void checkPlace(SimCluster& cluster, const std::map<ChunkId, Known>& known, size_t osd,
                 ChunkId stored, const osd::ChunkInfo& info) {
-  const ClusterMap& map = cluster.mds().state().map();
+  const ClusterMap& map = cluster.metadata().map();
   const OsdId self = cluster.osd(osd).id();
   const ChunkId id = osd::unstaged(osd::onWire(stored));
   const bool isStaged = osd::isStaged(stored);
@@ -213,7 +213,7 @@ void checkWords(SimCluster& cluster, const Stored& stored, const Pool& pool,
 }  // namespace
 
 void checkDrained(SimCluster& cluster) {
-  mds::StateMachine& state = cluster.mds().state();
+  mds::StateMachine& state = cluster.metadata();
   // True if the map assigns the stored group and its shard to this OSD.
   auto belongs = [&](osd::GroupId stored, OsdId self) {
     const osd::GroupId id = osd::onWire(stored);
@@ -251,11 +251,11 @@ void checkDrained(SimCluster& cluster) {
 }
 
 void checkState(SimCluster& cluster) {
-  for (const std::string& broken : cluster.mds().state().verify()) FAIL_CHECK(broken);
+  for (const std::string& broken : cluster.metadata().verify()) FAIL_CHECK(broken);
 }
 
 void checkReplicas(SimCluster& cluster, Equality equality) {
-  mds::StateMachine& state = cluster.mds().state();
+  mds::StateMachine& state = cluster.metadata();
   const auto known = knownChunks(state);
   const Stored stored = listAll(cluster);
   for (size_t i = 0; i < stored.chunks.size(); ++i)

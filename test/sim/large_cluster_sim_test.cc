@@ -53,7 +53,7 @@ void makePools(Run& run) {
 
 // No host, or rack, has two members of a group.
 void checkDomains(SimCluster& c) {
-  const ClusterMap& map = c.mds().state().map();
+  const ClusterMap& map = c.metadata().map();
   for (const PoolOf& pool : kPools) {
     const Pool* p = map.poolByName(pool.name);
     REQUIRE(p != nullptr);
@@ -78,7 +78,7 @@ void loseHost(Run& run, size_t host) {
     if (c.hostOf(i) == host) there.push_back(i);
   sendAway(c, there, [&] {
     run.go(6s);  // they are marked down, and others take over
-    const ClusterMap& map = c.mds().state().map();
+    const ClusterMap& map = c.metadata().map();
     for (const PoolOf& pool : kPools)
       CHECK_MESSAGE(countPgs(map, *map.poolByName(pool.name)).unavailable == 0, pool.name,
                     ": not served without host ", host);
@@ -95,7 +95,7 @@ void replaceOsd(Run& run, size_t which) {
   REQUIRE_MESSAGE(c.world.runUntil([&] { return c.whole() && !c.uses(old); }, 120s),
                   "it is not drained");
   c.loseOsd(which);
-  REQUIRE_MESSAGE(c.world.runUntil([&] { return !c.mds().state().map().osd(old)->up; }, 30s),
+  REQUIRE_MESSAGE(c.world.runUntil([&] { return !c.metadata().map().osd(old)->up; }, 30s),
                   "it is not called down");
   c.removeOsd(old);
   c.startOsd(which);

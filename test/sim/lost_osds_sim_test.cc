@@ -136,7 +136,7 @@ TEST_CASE("OSDs: what is lost with them gives errors once it is given up, and no
         world.run(upTo(world, 1s));
       }
     });
-    const auto down = [&](OsdId id) { return !c.mds().state().map().osd(id)->up; };
+    const auto down = [&](OsdId id) { return !c.metadata().map().osd(id)->up; };
     REQUIRE_MESSAGE(world.runUntil([&] { return std::ranges::all_of(ids, down); }, 30s),
                     "the MDS does not see who is gone");
     for (size_t i = 0; i < gone.size(); ++i) {

@@ -28,7 +28,10 @@ SimCluster::SimCluster(uint64_t seed, ClusterOptions options, Idle)
     : world(seed, {.logToStderr = verbose()}),
       options_(options),
       osds_(options.osds),
-      mounts_(options.clients) {}
+      mounts_(options.clients) {
+  if (options.members != 0)
+    group_.emplace(world, options.members, mdsOptions(), nodeOptions("", options.driftPpm));
+}
 
 // Delegates, so that the destructor cleans up if something does not start.
 SimCluster::SimCluster(uint64_t seed, ClusterOptions options) : SimCluster(seed, options, Idle{}) {
@@ -59,17 +62,16 @@ NodeOptions SimCluster::nodeOptions(std::string name, int64_t driftPpm) const {
 }
 
 std::vector<std::string> SimCluster::daemonHosts() const {
-  std::vector<std::string> hosts{mdsHost()};
+  std::vector<std::string> hosts;
+  if (!group_) hosts.push_back(mdsHost());
+  for (size_t i = 0; i < options_.members; ++i) hosts.push_back(SimGroup::host(i));
   for (size_t i = 0; i < osds_.size(); ++i) hosts.push_back(osdHost(i));
   return hosts;
 }
 
 // ---- The MDS ----
 
-void SimCluster::startMds() {
-  mds_.node = &world.addNode(mdsHost(), nodeOptions("mds", options_.driftPpm));
-  mds_.env.emplace(mds_.node->env());
-  if (!restoreFrom_.empty()) restoreNow();
+mds::MdsOptions SimCluster::mdsOptions() const {
   mds::MdsOptions o;
   o.directory = mdsDirectory_;
   o.cluster = kCluster;
@@ -84,7 +86,28 @@ void SimCluster::startMds() {
   o.server.clientLease = 10s;
   o.server.sessionTimeout = 60s;
   o.server.gcInterval = 200ms;
-  auto started = world.await(*mds_.node, mds::Mds::start(*mds_.env, std::move(o)));
+  return o;
+}
+
+std::vector<Endpoint> SimCluster::mdsAddresses() const {
+  if (!group_) return {{mdsHost(), kMdsPort}};
+  return {group_->address(0), group_->address(1)};  // clients learn the others
+}
+
+Endpoint SimCluster::leaderAddress() const {
+  return group_ ? group_->address(group_->leader().value()) : mdsAddresses()[0];
+}
+
+mds::StateMachine& SimCluster::metadata() const {
+  return group_ ? group_->member(group_->leader().value()).replica().state() : mds_.daemon->state();
+}
+
+void SimCluster::startMds() {
+  if (group_) return group_->settle();
+  mds_.node = &world.addNode(mdsHost(), nodeOptions("mds", options_.driftPpm));
+  mds_.env.emplace(mds_.node->env());
+  if (!restoreFrom_.empty()) restoreNow();
+  auto started = world.await(*mds_.node, mds::Mds::start(*mds_.env, mdsOptions()));
   REQUIRE_MESSAGE(started.has_value(), "the MDS does not come up");
   if (!mds_.node->alive()) return;  // killed during startup
   REQUIRE_MESSAGE(started->has_value(), started->error().text());
@@ -95,7 +118,7 @@ void SimCluster::startMds() {
 void SimCluster::dumpMds(const std::string& path) {
   leveldb::Env& files = mds_.env->kv.files();
   static_cast<void>(files.CreateDir("dumps"));
-  auto records = mds().state().records();
+  auto records = metadata().records();
   auto made = mds::writeDump(files, path, **records, mds_.node->reactor().wallNow(), {});
   REQUIRE_MESSAGE(made.has_value(), made.error().text());
 }
@@ -120,6 +143,7 @@ void SimCluster::restoreNow() {
 }
 
 void SimCluster::endMds() {
+  for (size_t i = 0; i < options_.members; ++i) group_->end(i);
   if (mds_.daemon) CHECK_MESSAGE(world.await(*mds_.node, mds_.daemon->stop()), "MDS: stop hangs");
   mds_.daemon.reset();
   if (mds_.node) CHECK_MESSAGE(world.drain(*mds_.node), "MDS: tasks are left");
@@ -146,7 +170,7 @@ void SimCluster::startOsd(size_t i) {
   osd::OsdOptions o;
   o.store = storeOptions(i);
   o.listen = {osdHost(i), kOsdPort};
-  o.link.mds = {{mdsHost(), kMdsPort}};
+  o.link.mds = mdsAddresses();
   o.link.host = "host" + std::to_string(hostOf(i));
   o.link.rack = "rack" + std::to_string(hostOf(i) / options_.hostsPerRack);
   o.replace = osd::Replace::kAlways;  // loseOsd() intends the replacement
@@ -210,7 +234,7 @@ Result<void> SimCluster::tryToAdminister(
     const std::function<void(schema::Mutation::Builder)>& fill) {
   OutMessage message;
   fill(message.body<schema::MdsRequest>().initMutate());
-  TRY(tryToAsk({mdsHost(), kMdsPort}, std::move(message)));
+  TRY(tryToAsk(leaderAddress(), std::move(message)));
   return {};
 }
 
@@ -244,7 +268,7 @@ SimCluster::Scrubbed SimCluster::scrubbed() {
   world.run(1s);  // a few heartbeats, which carry the scrub state
   OutMessage message;
   message.body<schema::MdsRequest>().setStatus();
-  const InMessage answer = ask({mdsHost(), kMdsPort}, std::move(message));
+  const InMessage answer = ask(leaderAddress(), std::move(message));
   const auto state = answer.body<schema::MdsReply>().getStatus().getScrub();
   CHECK(state.getUnrepairable() == 0);
   CHECK(state.getErrorsRepaired() == state.getErrorsFound());
@@ -304,7 +328,7 @@ void SimCluster::mount(size_t i) {
   m.node = &world.addNode(clientHost(i), nodeOptions("client." + std::to_string(i), driftOf(i)));
   m.env.emplace(m.node->env());
   client::Options o;
-  o.mds = {{mdsHost(), kMdsPort}};
+  o.mds = mdsAddresses();
   o.cacheBytes = 3 * kMiB;
   o.writeBufferBytes = 2 * kMiB;
   o.flushAge = 300ms;
@@ -365,8 +389,7 @@ void SimCluster::startDaemons() {
 }
 
 void SimCluster::losePower() {
-  world.powerOff(mdsHost());
-  for (size_t i = 0; i < osds_.size(); ++i) world.powerOff(osdHost(i));
+  for (const std::string& host : daemonHosts()) world.powerOff(host);
   for (size_t i = 0; i < mounts_.size(); ++i) world.powerOff(clientHost(i));
   abandonMounts();
   for (size_t i = 0; i < osds_.size(); ++i) endOsd(i);
@@ -394,8 +417,8 @@ void SimCluster::makeStripedPool(const StripedPool& pool) {
 }
 
 bool SimCluster::whole() const {
-  if (!mds_.daemon) return false;
-  const ClusterMap& map = mds_.daemon->state().map();
+  if (group_ ? !group_->leader() : !mds_.daemon) return false;
+  const ClusterMap& map = metadata().map();
   if (map.pools.empty()) return false;
   for (const auto& [id, pool] : map.pools) {
     if (pool.pgs.empty()) return false;
@@ -408,7 +431,7 @@ bool SimCluster::whole() const {
 }
 
 bool SimCluster::uses(OsdId osd) const {
-  for (const auto& [id, pool] : mds_.daemon->state().map().pools)
+  for (const auto& [id, pool] : metadata().map().pools)
     for (const PlacementGroup& group : pool.pgs)
       if (std::ranges::count(group.osds, osd) + std::ranges::count(group.joining, osd) != 0)
         return true;
@@ -456,7 +479,7 @@ void SimCluster::waitForService() {
     if (!whole()) return false;
     for (auto& p : osds_)
       if (!p.daemon || !p.daemon->health()) return false;
-    for (const auto& [id, entry] : mds_.daemon->state().map().osds)
+    for (const auto& [id, entry] : metadata().map().osds)
       if (!entry.up) return false;
     return true;
   };

@@ -16,6 +16,7 @@
 #include "common/sim/sim_world.h"
 #include "mds/server/mds.h"
 #include "osd/service/osd.h"
+#include "test/sim/sim_group.h"
 
 namespace cairn::sim::test {
 
@@ -43,6 +44,7 @@ struct ClusterOptions {
   //   - Slower by this much: even-numbered OSDs and even-numbered mounts.
   int64_t driftPpm = 0;
   Duration requestTimeout{};  // of the mounts; zero: none
+  size_t members = 0;         // of a group of metadata servers; 0: a single MDS
 
   // The number of members in a group.
   [[nodiscard]] size_t width() const {
@@ -72,6 +74,10 @@ class SimCluster {
   void dumpMds(const std::string& path);
   // The next startMds() will restore the metadata from the dump at `path`.
   void restoreMds(std::string path) { restoreFrom_ = std::move(path); }
+  // The database of the single MDS, or of the group's leader.
+  [[nodiscard]] mds::StateMachine& metadata() const;
+  [[nodiscard]] SimGroup& group() { return *group_; }
+  // These two require a single MDS.
   [[nodiscard]] mds::Mds& mds() { return *mds_.daemon; }
   [[nodiscard]] SimNode& mdsNode() { return *mds_.node; }
 
@@ -177,9 +183,13 @@ class SimCluster {
 
   const ClusterOptions options_;
   void restoreNow();
+  [[nodiscard]] mds::MdsOptions mdsOptions() const;
+  [[nodiscard]] std::vector<Endpoint> mdsAddresses() const;
+  [[nodiscard]] Endpoint leaderAddress() const;
   bool mdsMade_ = false;
   std::string mdsDirectory_ = "mds", restoreFrom_;
   MdsProcess mds_;
+  std::optional<SimGroup> group_;
   std::deque<OsdProcess> osds_;  // a deque keeps their addresses stable
   std::vector<Mounted> mounts_;
 };

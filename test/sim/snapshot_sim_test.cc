@@ -138,8 +138,8 @@ TEST_CASE("snapshots: an emptied chunk can be written when its spare is in anoth
   const auto writer = image.must(c.fs(0).open(image.file, O_WRONLY)).handle;
   image.must(c.fs(0).zeroRange(writer, 0, kBlockSize, false));
   image.snapshot();
-  const mds::Chunk frozen = c.mds().state().chunks(image.file, 0, 1)->at(0);
-  const Pool& pool = *c.mds().state().map().pool(frozen.pool);
+  const mds::Chunk frozen = c.metadata().chunks(image.file, 0, 1)->at(0);
+  const Pool& pool = *c.metadata().map().pool(frozen.pool);
   const size_t osd = pool.pgs[pool.pgOf(frozen.id).value].osds[0] == c.osd(0).id() ? 0 : 1;
   c.endOsd(osd);
   c.world.run(5s);

@@ -48,7 +48,7 @@ struct Tiers {
     c.world.await(c.clientNode(0), c.fs(0).release(opened.handle));
     return static_cast<char>(parts.at(0).data()[0]);
   }
-  PoolId poolOf(InodeId ino) { return c.mds().state().chunks(ino, 0, 1)->at(0).pool; }
+  PoolId poolOf(InodeId ino) { return c.metadata().chunks(ino, 0, 1)->at(0).pool; }
   InodeId snapshots() { return must(c.fs(0).lookup(kRootInode, ".snap")).ino; }
   // Takes a snapshot and returns the first file in it.
   InodeId snapshot(const char* name) {
@@ -89,12 +89,12 @@ void moveToAndFro(Load& load, const std::function<void()>& begin) {
 
 TEST_CASE_FIXTURE(Tiers, "tiering: a synced write during the copy outlives its mount") {
   const InodeId file = make('a');
-  const uint64_t move = admin.copy(file, slow), version = c.mds().state().inode(file)->dataVersion;
+  const uint64_t move = admin.copy(file, slow), version = c.metadata().inode(file)->dataVersion;
   write(file, 'b', false);
   c.killMount(0);
   c.mount(0);
   CHECK(read(file) == 'b');
-  REQUIRE(c.mds().state().inode(file)->dataVersion == version);
+  REQUIRE(c.metadata().inode(file)->dataVersion == version);
   CHECK(admin.finish(move) == Errc::kLeaseLost);
   CHECK(admin.finish(admin.copy(file, slow)) == Errc::kOk);
   CHECK(poolOf(file) == slow);
@@ -127,7 +127,7 @@ TEST_CASE_FIXTURE(Tiers, "tiering: a mount that stands still keeps its session")
   c.world.run(6s);  // over half of its lease
   CHECK(admin.finish(move) == Errc::kBusy);
   c.world.resume(c.clientNode(0));
-  CHECK(c.mds().state().fenceEpoch() == MapEpoch());
+  CHECK(c.metadata().fenceEpoch() == MapEpoch());
   checkAtRest();
 }
 

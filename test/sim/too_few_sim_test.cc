@@ -80,7 +80,7 @@ TEST_CASE("OSDs: with too few of them nothing is served, and all is there again"
       sendAway(c, which, [&] {
         const bool noticed = world.runUntil(
             [&] {
-              const auto& osds = c.mds().state().map().osds;
+              const auto& osds = c.metadata().map().osds;
               return static_cast<size_t>(std::ranges::count_if(
                          osds, [](const auto& o) { return !o.second.up; })) == which.size();
             },

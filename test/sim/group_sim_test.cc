@@ -1,0 +1,239 @@
+// Clusters whose metadata servers are a group. SimGroup checks its invariants after every event.
+#include <doctest/doctest.h>
+
+#include "test/sim/failures.h"
+#include "test/sim/seeds.h"
+#include "test/sim/shared_locks.h"
+
+namespace cairn::sim::test {
+namespace {
+
+ClusterOptions groupOf(size_t members) {
+  return {.osds = 2, .replicas = 2, .driftPpm = 50'000, .members = members};
+}
+
+ClusterOptions anyGroup(uint64_t seed) {
+  return groupOf(std::array<size_t, 4>{3, 2, 3, 5}[seed % 4]);
+}
+
+void pass(SimGroup& group, Duration duration) {
+  group.runUntil([] { return false; }, duration);
+}
+
+// Kills, stops, cuts off, pauses or slows down one member. A member that is down starts instead.
+void harassMember(SimCluster& c) {
+  SimGroup& group = c.group();
+  SimWorld& world = c.world;
+  const size_t other = world.random().below(group.size());
+  const size_t i = world.chance(0.5) ? group.leader().value_or(other) : other;
+  if (!group.running(i)) return group.start(i);
+  const std::string host = SimGroup::host(i);
+  const Duration lasts = upTo(world, 3s);
+  switch (world.random().below(8)) {
+    case 0:
+      world.crash(group.node(i), world.chance(0.5) ? Crash::kPower : Crash::kProcess);
+      return group.end(i);
+    case 1:
+      world.crashDuringKv(group.node(i), 1 + world.random().below(8), Crash::kPower);
+      group.runUntil([&] { return !group.node(i).alive(); }, lasts);
+      world.kill(group.node(i));
+      return group.end(i);
+    case 2:
+      return group.end(i);
+    case 3:
+      world.pause(group.node(i));
+      return world.after(lasts, [&world, &node = group.node(i)] { world.resume(node); });
+    case 4: {
+      DiskOptions& disk = world.machine(host).disk.options;
+      disk.writeLatency = upTo(world, 3s);
+      return world.after(lasts, [&disk] { disk = {}; });
+    }
+    default:  // mounts and OSDs still reach the member
+      for (size_t n = 0; n <= group.size(); ++n) {
+        const std::string peer = n < group.size() ? SimGroup::host(n) : SimGroup::kArbiterHost;
+        if (n != i && world.chance(0.6)) world.network().cutOneWay(host, peer);
+        if (n != i && world.chance(0.6)) world.network().cutOneWay(peer, host);
+      }
+      return world.after(lasts, [&world] { world.network().healAll(); });
+  }
+}
+
+// Injects overlapping faults until `over`, and leaves a group that is in sync.
+void harassGroup(SimCluster& c, const std::function<bool()>& over) {
+  SimGroup& group = c.group();
+  SimWorld& world = c.world;
+  for (int round = 0; round < 200 && !group.runUntil(over, upTo(world, 100ms)); ++round) {
+    group.arbiterErrors = world.chance(0.5) ? 0.3 : 0;
+    for (uint64_t faults = 1 + world.random().below(4); faults > 0; --faults) {
+      harassMember(c);
+      pass(group, upTo(world, world.chance(0.5) ? 1500ms : 20ms));
+    }
+    for (size_t i = 0; i < group.size(); ++i)
+      if (!group.running(i)) group.start(i);
+    REQUIRE_MESSAGE(group.runUntil([&] { return group.leader().has_value(); }, 60s), group.stored);
+  }
+  group.arbiterErrors = 0;
+  pass(group, 7s);  // lets the last fault end
+  group.settle();
+  c.waitForService();
+}
+
+// Returns how long the first mount takes to make a directory.
+Duration timeMkdir(SimCluster& c) {
+  const TimePoint begun = c.world.now();
+  const std::string name = std::to_string(c.world.events());
+  const auto made = c.world.await(c.clientNode(0), c.fs(0).mkdir(kRootInode, name, 0755, {}));
+  REQUIRE(made.has_value());
+  REQUIRE(made->has_value());
+  return c.world.now() - begun;
+}
+
+// Makes the directories 0, 1, ... until `stop` is set. A mkdir that is executed twice fails.
+Task<void> makeNames(Env& env, client::Filesystem& fs, const bool& stop, uint64_t& made) {
+  for (; !stop; ++made) {
+    const auto dir = co_await fs.mkdir(kRootInode, std::to_string(made), 0755, {});
+    CHECK_MESSAGE(dir.has_value(), made);
+    if (!dir) break;
+    co_await sleepFor(env.reactor, env.random.below(100) * 1ms);
+  }
+}
+
+}  // namespace
+
+TEST_CASE("group: each change happens once across twenty takeovers") {
+  forSeeds(12, [](uint64_t seed) {
+    bool stop = false;
+    uint64_t made = 0;
+    SimCluster c(seed, anyGroup(seed));
+    c.mount(0);
+    c.clientNode(0).spawn(makeNames(c.clientEnv(0), c.fs(0), stop, made));
+    harassGroup(c, [&] {
+      const auto leader = c.group().leader();
+      return stop = leader && c.group().member(*leader).replica().record().epoch > 20;
+    });
+    REQUIRE(stop);
+    CHECK(c.metadata().inode(kRootInode)->size == made);
+    c.group().checkCopies();
+  });
+}
+
+TEST_CASE("group: members fail, and applications see nothing of it") {
+  forSeeds(4, [](uint64_t seed) {
+    Run run(seed, anyGroup(seed));
+    run.begin(100);
+    harassGroup(run.cluster, [&] { return run.over(); });
+    run.finish();
+    run.cluster.group().checkCopies();
+    run.check(Equality::kBelowSize);
+  });
+}
+
+TEST_CASE("group: no lease is held twice across changes of the leader") {
+  forSeeds(4, [](uint64_t seed) {
+    SharedRun run(seed, anyGroup(seed));
+    run.begin(60);
+    harassGroup(run.cluster, [&] { return run.over(); });
+    run.finish();
+    run.check(Equality::kBelowSize);
+  });
+}
+
+TEST_CASE("group: no lock is held twice across changes of the leader") {
+  forSeeds(12, [](uint64_t seed) {
+    SharedLocks locks(seed);
+    SimCluster c(seed, anyGroup(seed));
+    for (size_t m : {0u, 1u}) c.mount(m);
+    REQUIRE(c.world.await(c.clientNode(0), locks.prepare(c.fs(0))));
+    for (size_t i = 0; i < SharedLocks::kAgents; ++i)
+      c.clientNode(i % 2).spawn(locks.run(i, c.clientEnv(i % 2), c.fs(i % 2), 60));
+    c.world.run(1ms);
+    harassGroup(c, [&] { return locks.done() || !locks.failure().empty(); });
+    REQUIRE_MESSAGE(locks.failure().empty(), locks.failure());
+    REQUIRE(locks.done());
+    c.group().checkCopies();
+  });
+}
+
+TEST_CASE("group: power is lost everywhere, and the leader's disk with it") {
+  forSeeds(4, [](uint64_t seed) {
+    Run run(seed, anyGroup(seed));
+    SimCluster& c = run.cluster;
+    for (int round = 0; round < 2; ++round) {
+      run.begin(1000);
+      c.group().runUntil([&] { return run.over(); }, upTo(c.world, 2s));
+      const size_t leader = c.group().leader().value();
+      c.losePower();
+      c.group().loseDisk(leader);
+      run.judge();
+      c.startDaemons();
+      run.mountAgain();
+      run.verify();
+    }
+    c.group().checkCopies();
+    run.check(Equality::kBelowSize);
+  });
+}
+
+TEST_CASE("group: a failure stalls changes only briefly, also beside an idle mount") {
+  SimCluster c(1, groupOf(3));
+  for (size_t m : {0u, 1u}) c.mount(m);
+  SimGroup& group = c.group();
+  const auto stall = [&](const std::function<void(size_t leader, size_t follower)>& fault) {
+    c.world.network().healAll();
+    group.settle();
+    pass(group, 7s);  // all watches are open again
+    fault(*group.leader(), (*group.leader() + 1) % 3);
+    return timeMkdir(c) / 1ms;
+  };
+  const auto isolate = [&](size_t i) {
+    auto others = c.daemonHosts();
+    others.insert(others.end(), {SimCluster::clientHost(0), SimCluster::clientHost(1), "etcd"});
+    std::erase(others, SimGroup::host(i));
+    c.world.network().partition({SimGroup::host(i)}, others);
+  };
+  CHECK(stall([&](size_t leader, size_t) { isolate(leader); }) < 900);
+  CHECK(stall([&](size_t, size_t follower) { isolate(follower); }) < 650);
+  CHECK(stall([&](size_t leader, size_t) { group.end(leader); }) < 100);
+  CHECK(stall([&](size_t leader, size_t follower) {
+          c.world.network().cut(SimGroup::host(leader), "etcd");
+          isolate(follower);
+        }) < 5000);
+  CHECK(stall([&](size_t leader, size_t) {
+          c.world.machine(SimGroup::host(leader)).disk.options.writeLatency = 10s;
+        }) < 3000);
+}
+
+TEST_CASE("group: a member that is not in sync does not lead") {
+  SimCluster c(1, groupOf(2));
+  c.mount(0);
+  SimGroup& group = c.group();
+  group.end(1);
+  timeMkdir(c);
+  group.end(0);
+  group.start(1);
+  CHECK(!group.runUntil([&] { return group.leader().has_value(); }, 10s));
+  group.settle();
+  group.checkCopies();
+}
+
+TEST_CASE("group: sessions and OSDs outlast a long wait for followers") {
+  SimCluster c(1, groupOf(3));
+  for (size_t m : {0u, 1u}) c.mount(m);
+  SimGroup& group = c.group();
+  const MapEpoch before = c.metadata().map().epoch;
+  for (size_t i : {1u, 2u}) group.end(i);
+  pass(group, 90s);
+  REQUIRE(!group.leader());
+  group.settle();
+  pass(group, 15s);
+  CHECK(c.metadata().map().epoch == before);  // a fence or a down OSD would change the map
+}
+
+TEST_CASE("group: the leader writes a lost record again") {
+  SimCluster c(1, groupOf(3));
+  c.group().stored.clear();
+  REQUIRE(c.group().runUntil([&] { return !c.group().stored.empty(); }, 4s));
+  CHECK(c.group().record().inSyncCount() == 3);
+}
+
+}  // namespace cairn::sim::test

@@ -1,0 +1,72 @@
+// A group of metadata servers in a simulated world, each on its own host. The arbiter is a value on
+// the host "etcd": it obeys the cuts of the network, and its swaps may take effect late.
+//
+// Call these functions from the body of the test, as those of SimCluster.
+#pragma once
+
+#include <deque>
+
+#include "common/sim/sim_world.h"
+#include "mds/group/member.h"
+
+namespace cairn::sim::test {
+
+class SimGroup {
+ public:
+  static constexpr const char* kArbiterHost = "etcd";
+
+  // `options` apply to each member, except for its directory and host. Clocks alternate between
+  // `node.driftPpm` and its negative.
+  SimGroup(SimWorld& world, size_t members, mds::MdsOptions options, NodeOptions node);
+
+  static std::string host(size_t i) { return "mds" + std::to_string(i); }
+  [[nodiscard]] Endpoint address(size_t i) const { return {host(i), options_.listen.port}; }
+  [[nodiscard]] size_t size() const { return members_.size(); }
+
+  void start(size_t i);
+  void end(size_t i);  // stops it cleanly, or cleans up after a crash
+  // The next start(i) has an empty data directory.
+  void loseDisk(size_t i);
+  // Starts the members that are not running, and waits until all are in sync with a leader.
+  void settle();
+
+  [[nodiscard]] bool running(size_t i) const { return members_[i].daemon != nullptr; }
+  [[nodiscard]] SimNode& node(size_t i) { return *members_[i].node; }
+  [[nodiscard]] mds::Member& member(size_t i) const { return *members_[i].daemon; }
+  // The member that may answer.
+  [[nodiscard]] std::optional<size_t> leader() const;
+  [[nodiscard]] mds::GroupRecord record() const;
+
+  // Like SimWorld::runUntil(). After each event, checks that at most one member may answer, and
+  // that this member has applied every command that any member has ever applied.
+  bool runUntil(const std::function<bool()>& done, Duration limit);
+  // Checks that the databases are equal, and that each member has the whole audit trail.
+  void checkCopies();
+
+  std::string stored;        // the arbiter's value
+  double arbiterErrors = 0;  // the probability that a request gets no answer
+
+ private:
+  class Link;
+  struct Process {
+    SimNode* node = nullptr;
+    std::optional<Env> env;
+    std::unique_ptr<mds::Arbiter> arbiter;
+    std::unique_ptr<mds::Member> daemon;
+    std::string directory = "mds";
+    bool enrolled = false;
+  };
+  void enroll(size_t i);
+  // Returns the invariant that is broken, or null.
+  const char* observe();
+  void checkTrail(Process& process);
+
+  SimWorld& world_;
+  const mds::MdsOptions options_;
+  const NodeOptions nodeOptions_;
+  std::deque<Process> members_;
+  std::optional<mds::GroupRecord> founding_;
+  std::map<uint64_t, uint64_t> epochs_;  // of the applied commands that were seen, by index
+};
+
+}  // namespace cairn::sim::test
