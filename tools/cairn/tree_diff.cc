@@ -39,39 +39,27 @@ Task<Result<DiffScope>> askDiffScope(MdsConnection& mds, InodeId before, InodeId
   co_return DiffScope(std::move(dirs));
 }
 
-// One name of an inode, in one of the two states.
-struct DiffEntry {
-  using Place = std::pair<InodeId, std::string>;  // the directory's live number, and the name
-
-  DiffEntry(Place at, std::string shown, schema::Attr::Reader attr)
-      : place(std::move(at)),
-        path(std::move(shown)),
-        ino(attr.getIno()),
-        mode(attr.getMode()),
-        owner(attr.getUid(), attr.getGid()),
-        mtimeNs(attr.getMtimeNs()),
-        ctimeNs(attr.getCtimeNs()),
-        dataVersion(attr.getDataVersion()),
-        hasXattrs(!attr.getBare()),
-        isView(attr.getView()) {}
-
-  Place place;
-  std::string path;
-  InodeId ino;
-  uint32_t mode;
-  std::pair<uint32_t, uint32_t> owner;
-  int64_t mtimeNs, ctimeNs;
-  uint64_t dataVersion;
-  bool hasXattrs, isView;
-};
-
 // Each listed entry waits until its counterpart in the other state is listed too. The entries that
 // are left at the end were renamed, replaced, removed or added.
 class TreeComparison {
  public:
   enum Side { kBefore, kAfter };
 
-  TreeComparison(MdsConnection& mds, const DiffScope& scope) : mds_(mds), scope_(scope) {}
+  // If `stored` is given, the comparison enters views and fills it as pairEntries() describes.
+  TreeComparison(MdsConnection& mds, const DiffScope& scope,
+                 std::vector<EntryPair>* stored = nullptr)
+      : mds_(mds), scope_(scope), stored_(stored) {}
+
+  Task<Result<void>> addTops(InodeId before, InodeId after, std::string name) {
+    for (auto [side, dir] : {std::pair(kBefore, before), {kAfter, after}}) {
+      if (!dir) continue;
+      auto found = co_await lookUp(mds_, dir, name);
+      if (!found && found.error().code == Errc::kNotFound && !stored_) continue;
+      CO_TRY(found);
+      add(side, {{}, name, found->body<schema::MdsReply>().getEntry().getAttr()});
+    }
+    co_return {};
+  }
 
   void add(Side side, DiffEntry entry) {
     // A directory has only one name, so its number identifies it.
@@ -99,7 +87,10 @@ class TreeComparison {
     }
     pairRenamedFiles();
     CO_TRY(co_await comparePairs());
-    reportUnpaired();
+    if (stored_)
+      storeUnpaired();
+    else
+      reportUnpaired();
     co_return std::move(changes_);
   }
 
@@ -119,7 +110,7 @@ class TreeComparison {
 
   Task<Result<void>> list(Side side, DiffEntry dir) {
     constexpr uint32_t kPage = 1024;
-    if (dir.isView || !listed_[side].insert(liveOf(dir.ino)).second) co_return {};
+    if ((dir.isView && !stored_) || !listed_[side].insert(liveOf(dir.ino)).second) co_return {};
     const std::string prefix = dir.path == "." ? "" : dir.path + "/";
     for (uint64_t cookie = 0;;) {
       auto reply = co_await mds_.ask(
@@ -138,7 +129,9 @@ class TreeComparison {
         cookie = e.getCookie();
         const std::string name = nameText(e.getName());
         if (name == "." || name == "..") continue;
-        add(side, {{liveOf(dir.ino), name}, prefix + name, e.getAttr()});
+        DiffEntry entry({liveOf(dir.ino), name}, prefix + name, e.getAttr());
+        entry.belowView = dir.isView || dir.belowView;
+        add(side, std::move(entry));
       }
       if (page.getEnd()) co_return {};
     }
@@ -152,6 +145,7 @@ class TreeComparison {
         changes_.push_back({Kind::kRenamed, after.mode, after.path, before.path});
       auto fields = co_await differingFields(before, after);
       CO_TRY(fields);
+      if (stored_) store({before, after, !fields->empty()});
       if (!fields->empty())
         changes_.push_back({Kind::kModified, after.mode, after.path, {}, std::move(*fields)});
       if (!S_ISDIR(after.mode)) continue;
@@ -169,7 +163,7 @@ class TreeComparison {
     std::vector<std::string> fields;
     // A mere count of a sparse file's blocks raises the data version too, but not the ctime.
     if (a.dataVersion != b.dataVersion && a.ctimeNs != b.ctimeNs) fields.emplace_back("data");
-    if (a.isView && b.isView && inScope(a.ino)) {
+    if (!stored_ && a.isView && b.isView && inScope(a.ino)) {
       auto differs = co_await viewDiffers(a, b);
       CO_TRY(differs);
       if (*differs) fields.emplace_back("data");
@@ -235,6 +229,17 @@ class TreeComparison {
     }
   }
 
+  void store(EntryPair pair) {
+    const DiffEntry &a = *pair.before, &b = *pair.after;
+    pair.differs |= a.place != b.place || a.mtimeNs != b.mtimeNs || a.size != b.size;
+    if (pair.touched() || S_ISDIR(b.mode) || b.nlink > 1) stored_->push_back(std::move(pair));
+  }
+
+  void storeUnpaired() {
+    for (auto& [key, entry] : waiting_[kBefore]) stored_->push_back({std::move(entry), {}});
+    for (auto& [key, entry] : waiting_[kAfter]) stored_->push_back({{}, std::move(entry)});
+  }
+
   // Editors save a file by replacing it, so a new file under an old name counts as modified.
   void reportUnpaired() {
     std::map<DiffEntry::Place, const DiffEntry*> gone;
@@ -254,6 +259,7 @@ class TreeComparison {
 
   MdsConnection& mds_;
   const DiffScope& scope_;
+  std::vector<EntryPair>* const stored_;
   std::array<std::map<Key, DiffEntry>, 2> waiting_;
   std::set<std::tuple<int, Side, InodeId>> singleDirs_;  // waiting directories, in listing order
   std::array<std::set<InodeId>, 2> listed_;
@@ -261,22 +267,57 @@ class TreeComparison {
   std::vector<TreeChange> changes_;
 };
 
+// True if an added file has further names that the comparison has not met. A directory that moves
+// into the tree can bring a second name of a file without changing that file.
+bool mayLackLinks(const std::vector<EntryPair>& pairs) {
+  std::map<InodeId, uint32_t> names;
+  for (const EntryPair& pair : pairs)
+    if (pair.after) ++names[pair.after->ino];
+  return std::ranges::any_of(pairs, [&](const EntryPair& pair) {
+    return !pair.before && !S_ISDIR(pair.after->mode) && names[pair.after->ino] < pair.after->nlink;
+  });
+}
+
 }  // namespace
+
+DiffEntry::DiffEntry(Place at, std::string shown, schema::Attr::Reader attr)
+    : place(std::move(at)),
+      path(std::move(shown)),
+      ino(attr.getIno()),
+      pool(attr.getPool()),
+      mode(attr.getMode()),
+      nlink(attr.getNlink()),
+      owner(attr.getUid(), attr.getGid()),
+      atimeNs(attr.getAtimeNs()),
+      mtimeNs(attr.getMtimeNs()),
+      ctimeNs(attr.getCtimeNs()),
+      size(attr.getSize()),
+      rdev(attr.getRdev()),
+      dataVersion(attr.getDataVersion()),
+      hasXattrs(!attr.getBare()),
+      isView(attr.getView()) {}
+
+Task<Result<std::vector<EntryPair>>> pairEntries(MdsConnection& mds, InodeId before,
+                                                 InodeId after) {
+  Result<DiffScope> scope;
+  if (before) scope = co_await askDiffScope(mds, before, after);
+  CO_TRY(scope);
+  for (;; scope->reset()) {
+    std::vector<EntryPair> pairs;
+    TreeComparison comparison(mds, *scope, &pairs);
+    CO_TRY(co_await comparison.addTops(before, after, "."));
+    CO_TRY(co_await comparison.run());
+    if (!*scope || !mayLackLinks(pairs)) co_return pairs;
+  }
+}
 
 Task<Result<std::vector<TreeChange>>> compareTrees(MdsConnection& mds, InodeId before,
                                                    InodeId after, std::string only) {
   Result<DiffScope> scope;
   if (only.empty()) scope = co_await askDiffScope(mds, before, after);
   CO_TRY(scope);
-  const std::string top = only.empty() ? "." : only;
   TreeComparison comparison(mds, *scope);
-  for (auto [side, dir] :
-       {std::pair(TreeComparison::kBefore, before), {TreeComparison::kAfter, after}}) {
-    auto found = co_await lookUp(mds, dir, top);
-    if (!found && found.error().code == Errc::kNotFound) continue;
-    CO_TRY(found);
-    comparison.add(side, {{}, top, found->body<schema::MdsReply>().getEntry().getAttr()});
-  }
+  CO_TRY(co_await comparison.addTops(before, after, only.empty() ? "." : only));
   auto changes = co_await comparison.run();
   CO_TRY(changes);
   std::ranges::sort(*changes, {}, [](const TreeChange& c) { return std::tie(c.path, c.kind); });

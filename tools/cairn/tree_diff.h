@@ -22,4 +22,38 @@ struct TreeChange {
 Task<Result<std::vector<TreeChange>>> compareTrees(MdsConnection& mds, InodeId before,
                                                    InodeId after, std::string only);
 
+// One name of an inode, in one of the two states.
+struct DiffEntry {
+  using Place = std::pair<InodeId, std::string>;  // the directory's live number, and the name
+
+  DiffEntry(Place at, std::string shown, schema::Attr::Reader attr);
+
+  Place place;  // unset for the top of the tree
+  std::string path;
+  InodeId ino;
+  PoolId pool;
+  uint32_t mode, nlink;
+  std::pair<uint32_t, uint32_t> owner;
+  int64_t atimeNs, mtimeNs, ctimeNs;
+  uint64_t size;  // of a directory: its number of entries
+  uint64_t rdev, dataVersion;
+  bool hasXattrs, isView, belowView = false;
+};
+
+// A name of one inode in both states. An added name has no `before`, a removed one no `after`.
+struct EntryPair {
+  std::optional<DiffEntry> before, after;
+  bool differs = true;  // in its place, its data, or an attribute other than atime, ctime and nlink
+
+  [[nodiscard]] bool touched() const {
+    return differs || before->ctimeNs != after->ctimeNs ||
+           before->dataVersion != after->dataVersion;
+  }
+};
+
+// Like compareTrees(), but for copying: views count as the files that store them, and an unset
+// `before` is an empty state. The result has each touched name, the directories above it, and the
+// other names of each added file. It may have further names, and is not sorted.
+Task<Result<std::vector<EntryPair>>> pairEntries(MdsConnection& mds, InodeId before, InodeId after);
+
 }  // namespace cairn::tools
