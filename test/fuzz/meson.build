@@ -11,3 +11,6 @@ executable('document_fuzz', 'document_fuzz.cc', include_directories: root_inc, d
   cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)
 executable('s3_fuzz', 's3_fuzz.cc', include_directories: root_inc, dependencies: dep_s3,
   cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)
+executable('stream_fuzz', 'stream_fuzz.cc', meson.project_source_root() / 'tools/cairn/transfer/stream.cc',
+  include_directories: root_inc, dependencies: [dep_common, dep_xxhash],
+  cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)

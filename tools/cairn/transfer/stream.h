@@ -1,0 +1,84 @@
+// The steps that turn one state of a tree into another, and their encoding (FORMAT.md). No I/O.
+#pragma once
+
+#include <optional>
+
+#include "common/base/ids.h"
+#include "common/base/result.h"
+#include "common/base/units.h"
+
+namespace cairn::tools::transfer {
+
+inline constexpr uint64_t kTopNode = 0;
+inline constexpr uint64_t kMaxStepData = kMiB;
+
+struct Stat {
+  uint32_t mode = 0, uid = 0, gid = 0;
+  uint64_t size = 0;  // of a directory: its number of entries
+  int64_t mtimeNs = 0;
+  bool operator==(const Stat&) const = default;
+};
+
+// FORMAT.md lists the fields of each kind.
+struct Step {
+  enum Kind : uint8_t {
+    kSnapshot = 1,
+    kBase,
+    kFind,
+    kDetach,
+    kRemove,
+    kAttach,
+    kMake,
+    kLink,
+    kWrite,
+    kPunch,
+    kXattr,
+    kFinish,
+    kEnd,
+    kShare,  // never in a stream: like kWrite, with the blocks of `source` at the same offset
+  };
+  Kind kind = kEnd;
+  uint64_t node = 0, parent = 0;
+  std::string name = {}, data = {};
+  uint64_t offset = 0, length = 0, rdev = 0;
+  Stat stat = {};
+  int64_t atimeNs = 0;
+  InodeId source = {};  // never in a stream
+  PoolId pool = {};     // never in a stream: the pool for kMake
+  bool operator==(const Step&) const = default;
+};
+
+std::string encodeStep(const Step& step);
+// Errors: kBadMessage.
+Result<Step> decodeStep(std::string_view body);
+// The error for a stream that has correct checksums, but breaks a rule.
+std::unexpected<Error> illFormed(const std::string& reason);
+
+class StreamEncoder {
+ public:
+  // Returns the next bytes of the stream.
+  std::string add(const Step& step);
+
+ private:
+  std::optional<uint64_t> checksum_;
+};
+
+class StreamDecoder {
+ public:
+  void feed(std::string_view bytes);
+  // Returns nullopt if it needs more bytes. Errors: kVersion, kCorrupt, kBadMessage.
+  Result<std::optional<Step>> next();
+  // Call at the end of the input. Fails unless the input ended with kEnd.
+  [[nodiscard]] Result<void> finish() const;
+
+ private:
+  Result<void> takeOpening();
+  [[nodiscard]] std::string_view rest() const { return std::string_view(buffer_).substr(used_); }
+
+  std::string buffer_;
+  uint64_t used_ = 0, dropped_ = 0;  // decoded bytes in `buffer_`, and before it
+  uint64_t checksum_ = 0, steps_ = 0;
+  bool ended_ = false;
+};
+
+}  // namespace cairn::tools::transfer
