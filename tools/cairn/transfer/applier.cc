@@ -1,0 +1,323 @@
+#include "tools/cairn/transfer/applier.h"
+
+#include <fcntl.h>
+
+#include <set>
+
+#include "client/views/views.h"
+#include "tools/cairn/cluster_view.h"
+
+namespace cairn::tools::transfer {
+
+namespace {
+
+constexpr uint64_t kStepsAtOnce = 96;
+
+class Applier {
+ public:
+  Applier(Site& site, Directory top, Applied& applied)
+      : site_(site), top_(std::move(top)), applied_(applied) {}
+
+  Task<Result<void>> run(StepSource source) {
+    auto top = co_await fs_.getattr(top_.ino);
+    CO_TRY(top);
+    nodes_[kTopNode] = {.name = top_.path, .type = S_IFDIR, .attr = *top, .unfinished = true};
+    auto done = co_await source(std::bind_front(&Applier::put, this));
+    co_await running_.join();
+    bool unfinished = !slots_.empty();
+    for (auto& [number, node] : nodes_) {
+      unfinished |= node.unfinished;
+      if (node.file) co_await fs_.release(node.file);
+    }
+    if (error_) co_return fail(*error_);
+    CO_TRY(done);
+    if (unfinished) co_return illFormed("it leaves a file unfinished");
+    co_return {};
+  }
+
+ private:
+  struct Node {
+    const Node* parent = nullptr;  // with `name`: for messages
+    std::string name;
+    uint32_t type = 0;
+    client::Attr attr = {};  // when it was found or made
+    bool unfinished = false;
+    OpenFile file = {};
+    std::map<std::string, std::string> xattrs = {};  // for kFinish
+  };
+
+  static bool hasPlace(const Step& step) {
+    return step.kind >= Step::kFind && step.kind <= Step::kLink;
+  }
+
+  [[nodiscard]] uint32_t typeOf(uint64_t node) const {
+    return nodes_.contains(node) ? nodes_.at(node).type : 0;
+  }
+
+  // Steps for different files run at once, so that they share the servers' disk flushes.
+  Task<Result<void>> put(Step step) {
+    auto turn = co_await admitting_.lock();
+    CO_TRY(admit(step));
+    applied_.began |= step.kind != Step::kFind;
+    const bool alone = (hasPlace(step) && step.kind != Step::kMake) || S_ISDIR(typeOf(step.node));
+    if (alone) co_await running_.join();
+    co_await room_.acquire();
+    running_.spawn(runInOrder(std::move(step)));
+    if (alone) co_await running_.join();
+    if (error_) co_return fail(*error_);
+    co_return {};
+  }
+
+  Result<void> admit(const Step& step) {
+    if (hasPlace(step) && !S_ISDIR(typeOf(step.parent)))
+      return illFormed("the parent of a name is not a directory");
+    bool valid = true;
+    switch (step.kind) {
+      case Step::kFind:
+      case Step::kMake:
+        valid = nodes_
+                    .emplace(step.node,
+                             Node{&nodes_.at(step.parent), step.name, step.stat.mode & S_IFMT})
+                    .second;
+        break;
+      case Step::kDetach:
+        valid = slots_.insert(step.node).second;
+        break;
+      case Step::kAttach:
+        valid = slots_.erase(step.node) != 0;
+        break;
+      case Step::kRemove:
+        break;
+      case Step::kLink:
+      case Step::kXattr:
+        valid = nodes_.contains(step.node);
+        break;
+      case Step::kFinish:
+        valid = nodes_.contains(step.node) && typeOf(step.node) == (step.stat.mode & S_IFMT);
+        break;
+      default:
+        valid = S_ISREG(typeOf(step.node));
+    }
+    if (!valid) return illFormed("a step does not fit the file that it refers to");
+    return {};
+  }
+
+  Task<void> runInOrder(Step step) {
+    auto turn = co_await order_.lock(step.node, step.node + 1, true);
+    Result<void> done;
+    if (site_.expired)
+      done = fail(Errc::kSessionExpired, "this command was silent for too long; run it again");
+    else if (!error_ && hasPlace(step))
+      done = co_await changeName(step, nodes_.at(step.parent).attr);
+    else if (!error_)
+      done = co_await changeInode(step, nodes_.at(step.node));
+    if (!done && !error_) error_ = errorAt(pathOf(step), done.error());
+    room_.release();
+  }
+
+  [[nodiscard]] std::string pathOf(const Step& step) const {
+    std::string path = hasPlace(step) ? "/" + step.name : "";
+    for (auto* at = &nodes_.at(hasPlace(step) ? step.parent : step.node); at; at = at->parent)
+      path.insert(0, "/" + at->name);
+    return path.substr(1);
+  }
+
+  Task<Result<void>> changeName(const Step& step, const client::Attr& dir) {
+    switch (step.kind) {
+      case Step::kFind:
+        return find(nodes_.at(step.node), dir.ino);
+      case Step::kDetach:
+        return detach(step, dir.ino);
+      case Step::kRemove:
+        return removeEntry(site_, dir.ino, step.name);
+      case Step::kAttach:
+        return attach(step, dir.ino);
+      case Step::kMake:
+        return make(step, nodes_.at(step.node), dir);
+      default:
+        return link(step, dir.ino);
+    }
+  }
+
+  Task<Result<void>> find(Node& node, InodeId dir) {
+    auto attr = co_await fs_.lookup(dir, node.name);
+    CO_TRY(attr);
+    node.attr = *attr;
+    node.type = attr->mode & S_IFMT;
+    if (!S_ISREG(node.type)) co_return {};
+    auto file = co_await fs_.open(attr->ino, O_RDONLY, false, caller_);
+    CO_TRY(file);
+    auto held = co_await fs_.testLock(file->handle, {.piece = {.type = LockType::kWrite}});
+    co_await fs_.release(file->handle);
+    CO_TRY(held);
+    if (held->type == LockType::kNone) co_return {};
+    co_return fail(Errc::kBusy,
+                   "the file is locked; stop the program or the volume export that uses it");
+  }
+
+  Task<Result<void>> detach(const Step& step, InodeId dir) {
+    if (!slotDir_) {
+      auto made = co_await fs_.mkdir(top_.ino, slotDirName_, 0700, ownMaker());
+      CO_TRY(made);
+      slotDir_ = made->ino;
+    }
+    co_return co_await fs_.rename(dir, step.name, slotDir_, std::to_string(step.node),
+                                  RENAME_NOREPLACE, caller_);
+  }
+
+  Task<Result<void>> attach(const Step& step, InodeId dir) {
+    CO_TRY(co_await fs_.rename(slotDir_, std::to_string(step.node), dir, step.name,
+                               RENAME_NOREPLACE, caller_));
+    if (!slots_.empty()) co_return {};
+    slotDir_ = {};
+    co_return co_await fs_.rmdir(top_.ino, slotDirName_, caller_);
+  }
+
+  Task<Result<void>> link(const Step& step, InodeId dir) {
+    CO_TRY(co_await fs_.link(nodes_.at(step.node).attr.ino, dir, step.name, caller_));
+    co_return {};
+  }
+
+  // The inode is private until kFinish.
+  Task<Result<void>> make(const Step& step, Node& node, const client::Attr& dir) {
+    const bool otherPool = step.pool && step.pool != dir.pool;
+    Result<client::Attr> made;
+    if (S_ISREG(node.type) && !otherPool) {  // create() puts the first chunk into the pool of `dir`
+      auto file = co_await fs_.create(dir.ino, step.name, 0600, ownMaker(), O_WRONLY | O_EXCL);
+      CO_TRY(file);
+      node.file = file->handle;
+      made = file->attr;
+    } else if (S_ISDIR(node.type)) {
+      made = co_await fs_.mkdir(dir.ino, step.name, 0700, ownMaker());
+    } else if (S_ISLNK(node.type)) {
+      made = co_await fs_.symlink(dir.ino, step.name, step.data, ownMaker());
+    } else {
+      made = co_await fs_.mknod(dir.ino, step.name, node.type | 0600, step.rdev, ownMaker());
+    }
+    CO_TRY(made);
+    node.attr = *made;
+    node.unfinished = true;
+    if (!otherPool) co_return {};
+    node.attr.pool = step.pool;
+    co_return co_await choosePool(site_, made->ino, step.pool);
+  }
+
+  Task<Result<void>> changeInode(const Step& step, Node& node) {
+    if (S_ISREG(node.type) && !node.file) {
+      auto file = co_await fs_.open(node.attr.ino, O_WRONLY, false, caller_);
+      CO_TRY(file);
+      node.file = file->handle;
+      // kFinish would hide such a write.
+      if (file->attr.mtimeNs != node.attr.mtimeNs)
+        co_return fail(Errc::kBusy, "another program has written the file meanwhile; stop it");
+    }
+    node.unfinished = step.kind != Step::kFinish;
+    switch (step.kind) {
+      case Step::kWrite:
+        co_return co_await writeBytes(site_, node.file, step.offset, step.data);
+      case Step::kPunch:
+        co_return co_await fs_.fallocate(node.file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                                         step.offset, step.length);
+      case Step::kShare:
+        co_return co_await share(step, node.file);
+      case Step::kXattr:
+        node.xattrs[step.name] = step.data;
+        co_return {};
+      default:
+        co_return co_await finish(step, node);
+    }
+  }
+
+  Task<Result<void>> share(const Step& step, OpenFile to) {
+    auto from = co_await fs_.open(step.source, O_RDONLY, false, caller_);
+    CO_TRY(from);
+    Result<uint64_t> copied;
+    const uint64_t end = step.offset + step.length;
+    for (uint64_t at = step.offset; copied && at < end; at += copied.value_or(0)) {
+      copied = co_await fs_.copyRange(from->handle, at, to, at, end - at);
+      if (copied && *copied == 0) copied = fail(Errc::kIo, "its source ends too early");
+    }
+    co_await fs_.release(from->handle);
+    CO_TRY(copied);
+    co_return {};
+  }
+
+  Task<Result<void>> finish(const Step& step, Node& node) {
+    const InodeId ino = node.attr.ino;
+    client::AttrChange change;
+    change.caller = caller_;
+    if (node.file) {
+      CO_TRY(co_await fs_.fsync(node.file));
+      if (client::lastKnownAttr(*node.file).size != step.stat.size) change.size = step.stat.size;
+    }
+    const auto xattrs = std::exchange(node.xattrs, {});
+    auto present = co_await fs_.listxattr(ino);
+    CO_TRY(present);
+    for (const std::string& name : *present)
+      if (!xattrs.contains(name)) CO_TRY(co_await fs_.removexattr(ino, name, caller_));
+    if (!S_ISLNK(node.type)) change.mode = step.stat.mode & ALLPERMS;
+    change.uid = step.stat.uid;
+    change.gid = step.stat.gid;
+    change.atime = {false, step.atimeNs};
+    change.mtime = {false, step.stat.mtimeNs};
+    auto attr = co_await fs_.setattr(ino, change);
+    CO_TRY(attr);
+    // These come after the owner, because setting the owner removes capabilities.
+    for (const auto& [name, value] : xattrs) {
+      if (name == client::kViewMark && S_ISDIR(node.type)) CO_TRY(co_await listView(*attr, value));
+      CO_TRY(co_await fs_.setxattr(ino, name, value, 0, false, caller_));
+    }
+    if (node.file) {
+      CO_TRY(co_await fs_.flush(node.file));
+      co_await fs_.release(std::exchange(node.file, {}));
+    }
+    applied_.finished[ino] = step.stat;
+    co_return {};
+  }
+
+  Task<Result<void>> listView(const client::Attr& view, std::string mark) {
+    auto parent = co_await fs_.getattr(view.parent);
+    CO_TRY(parent);
+    if (parent->view) co_return {};
+    co_return co_await fs_.setxattr(kRootInode, viewRecord(view.ino), mark, 0, false, caller_);
+  }
+
+  Site& site_;
+  const Directory top_;
+  Applied& applied_;
+  client::Filesystem& fs_ = site_.fs;
+  const client::Caller& caller_ = client::ownCaller();
+  std::map<uint64_t, Node> nodes_;
+
+  std::set<uint64_t> slots_;  // the detached entries, which wait in `slotDir_`
+  InodeId slotDir_;
+  const std::string slotDirName_ = ".cairn-moving." + std::to_string(site_.env.random.next());
+
+  AsyncMutex admitting_{site_.env.reactor};
+  Semaphore room_{site_.env.reactor, kStepsAtOnce};
+  RangeLock order_{site_.env.reactor};  // keeps the steps of each node in order
+  TaskScope running_{site_.env.reactor};
+  std::optional<Error> error_;  // the first one; later steps are skipped
+};
+
+}  // namespace
+
+Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Applied& applied) {
+  co_return co_await Applier(site, std::move(top), applied).run(std::move(source));
+}
+
+Task<Result<void>> choosePool(Site& site, InodeId ino, PoolId pool) {
+  auto status = co_await site.mds.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
+  CO_TRY(status);
+  const ClusterView view = ClusterView::read(status->body<schema::MdsReply>().getStatus());
+  if (view.map.pool(pool) == nullptr) co_return {};
+  auto request = [&](schema::MdsRequest::Builder b) {
+    auto layout = b.initMutate().initSetLayout();
+    layout.setIno(ino.value);
+    layout.setPool(view.map.pool(pool)->name);
+  };
+  CO_TRY(co_await site.mds.ask(request, kRecallPatience));
+  co_return {};
+}
+
+}  // namespace cairn::tools::transfer

@@ -1,0 +1,116 @@
+#include "tools/cairn/transfer/site.h"
+
+#include <fcntl.h>
+
+#include "client/views/documents/document_file.h"
+#include "client/views/views.h"
+#include "common/base/snapshot_inodes.h"
+#include "common/base/text.h"
+#include "tools/cairn/snapshot_list.h"
+
+namespace cairn::tools::transfer {
+
+Task<Result<Snapshot>> findSnapshot(Site& site, Directory dir, std::string name) {
+  const Error missing(Errc::kNotFound, quotedName(dir.path) + " is in no snapshot " +
+                                           quotedName(name) + "; see: cairn snapshot ls");
+  if (name.empty() || name == "." || name == ".." || name.contains('/')) co_return fail(missing);
+  auto found = co_await lookUp(site.mds, inView(kListView, dir.ino), name);
+  if (failedWith(found, Errc::kNotFound)) co_return fail(missing);
+  CO_TRY(found);
+  const InodeId top(found->body<schema::MdsReply>().getEntry().getAttr().getIno());
+  if (viewOf(top) == kListView)
+    co_return fail(Errc::kInvalid, "the snapshot " + quotedName(name) +
+                                       " holds only single files; take one of " +
+                                       quotedName(dir.path) + " under another name");
+  InodeId list = top;  // ends as the `.snap` of the directory of which the snapshot was taken
+  while (viewOf(list) != kListView) {
+    auto attr = co_await site.fs.getattr(list);
+    CO_TRY(attr);
+    list = attr->parent;
+  }
+  auto all = co_await fetchSnapshots(site.mds, liveOf(list));
+  CO_TRY(all);
+  for (auto s : all->entries)
+    if (!s.getRemoved() && nameText(s.getName()) == name)
+      co_return Snapshot{name, top, s.getNumber(), s.getTimeNs(), liveOf(list) != dir.ino};
+  co_return fail(missing);
+}
+
+Task<Result<Snapshot>> takeSnapshot(Site& site, Directory dir, std::string name) {
+  auto request = [&](schema::MdsRequest::Builder b) {
+    auto args = b.initMutate().initSnapshotCreate();
+    args.setDir(dir.ino.value);
+    args.setName(nameData(name));
+  };
+  CO_TRY(co_await site.mds.ask(request, kRecallPatience));
+  co_return co_await findSnapshot(site, dir, name);
+}
+
+Task<Result<void>> dropSnapshot(Site& site, InodeId dir, std::string name) {
+  auto request = [&](schema::MdsRequest::Builder b) {
+    auto args = b.initMutate().initSnapshotRemove();
+    args.setDir(dir.value);
+    args.setName(nameData(name));
+  };
+  CO_TRY(co_await site.mds.ask(request, kRecallPatience));
+  co_return {};
+}
+
+client::Maker ownMaker() {
+  const client::Caller& caller = client::ownCaller();
+  return {.uid = caller.uid, .gid = caller.gid, .caller = caller};
+}
+
+Task<Result<client::Filesystem::Opened>> lockFile(Site& site, InodeId dir, std::string name,
+                                                  std::string path) {
+  // Only for root does create() open an existing file.
+  auto file = co_await site.fs.create(dir, name, 0644, {.caller = client::ownCaller()}, O_RDWR);
+  if (!file) co_return fail(errorAt(path, file.error()));
+  auto locked = co_await site.fs.lock(file->handle,
+                                      {.owner = 1, .piece = {.type = LockType::kWrite}}, nullptr);
+  // The previous holder may have removed the file.
+  auto named = co_await site.fs.lookup(dir, name);
+  if (locked && named && named->ino == file->attr.ino) co_return file;
+  co_await site.fs.release(file->handle);
+  if (!failedWith(locked, Errc::kWouldBlock)) CO_TRY(locked);
+  co_return fail(
+      Errc::kBusy,
+      quotedName(path) + ": another receive, clone or rollback is writing it; wait for its end");
+}
+
+Task<Result<std::string>> readBytes(Site& site, OpenFile file, uint64_t offset, uint64_t length) {
+  return client::views::documents::readRange(site.fs, std::move(file), offset, length);
+}
+
+Task<Result<void>> writeBytes(Site& site, OpenFile file, uint64_t offset, std::string_view bytes) {
+  if (bytes.empty()) co_return {};
+  const Bytes raw(reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
+  co_return co_await site.fs.write(file, offset, site.env.buffers.copyOf(raw));
+}
+
+Task<Result<void>> removeEntry(Site& site, InodeId dir, std::string name) {
+  const client::Caller& caller = client::ownCaller();
+  auto attr = co_await site.fs.lookup(dir, name);
+  CO_TRY(attr);
+  if (!S_ISDIR(attr->mode)) co_return co_await site.fs.unlink(dir, name, caller);
+  CO_TRY(co_await site.fs.rmdir(dir, name, caller));
+  // A nested view has no record, and a record that stays is ignored.
+  if (attr->view) (void)co_await site.fs.removexattr(kRootInode, viewRecord(attr->ino), caller);
+  co_return {};
+}
+
+std::string viewRecord(InodeId view) {
+  return std::string(client::kViewRecord) + std::to_string(view.value);
+}
+
+Error errorAt(const std::string& path, const Error& error) {
+  std::string reason = error.message.empty() ? error.text() : error.message;
+  if (error.outOfSpace()) reason += "; make room, and try again";
+  if (error.code == Errc::kNotEmpty)
+    reason =
+        "the directory has snapshots or new entries, and cannot be removed; move it out of the "
+        "tree";
+  return Error(error.code, quotedName(path) + ": " + reason);
+}
+
+}  // namespace cairn::tools::transfer
