@@ -14,6 +14,7 @@
 #include "tools/cairn/output.h"
 #include "tools/cairn/snapshot_diff.h"
 #include "tools/cairn/snapshot_list.h"
+#include "tools/cairn/snapshot_transfer.h"
 
 namespace cairn::tools {
 
@@ -458,6 +459,7 @@ void addSnapshotCommand(CLI::App& app, int& exitCode) {
         ->expected(1, 2);
     c->add_flag("--json", o->json, "Print JSON");
   }
+  transfer::addCommands(*snapshot, exitCode);
   addScheduleCommands(*snapshot, exitCode);
 }
 

@@ -1,0 +1,150 @@
+#include "tools/cairn/snapshot_transfer.h"
+
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <csignal>
+#include <filesystem>
+
+#include "common/base/snapshot_inodes.h"
+#include "common/base/text.h"
+#include "common/daemon/daemon.h"
+#include "tools/cairn/transfer/commands.h"
+
+namespace cairn::tools::transfer {
+
+namespace {
+
+struct Invocation {
+  Task<Result<void>> (*action)(Site&, const Request&);
+  Target target;
+  Request request;
+  std::vector<Endpoint> servers;
+};
+
+// Both parts of DIR@NAME can contain '@'. The longest DIR that exists counts.
+Result<void> splitSource(Request& request) {
+  const std::string text = request.dir.path;
+  for (size_t at = text.find('@', text.rfind('/') + 1); at != text.npos;
+       at = text.find('@', at + 1)) {
+    std::error_code ignored;
+    if (!request.name.empty() && !std::filesystem::is_directory(text.substr(0, at), ignored))
+      continue;
+    request.dir.path = text.substr(0, at);
+    request.name = text.substr(at + 1);
+  }
+  if (!request.name.empty() && !request.dir.path.empty()) return {};
+  return fail(Errc::kInvalid, quotedName(text) + " does not name a snapshot; write DIR@NAME");
+}
+
+Result<void> checkUsage(Invocation& call) {
+  if (call.action == sendSnapshot && ::isatty(STDOUT_FILENO))
+    return fail(Errc::kInvalid, "the output is a terminal; send the stream to a file or a pipe");
+  if (call.action == receiveSnapshot && ::isatty(STDIN_FILENO))
+    return fail(Errc::kInvalid, "the input is a terminal; take the stream from a file or a pipe");
+  if (call.action == sendSnapshot || call.action == cloneSnapshot) return splitSource(call.request);
+  return {};
+}
+
+// Also sets `call.servers`.
+Result<void> locateDirectory(Invocation& call, const std::string& path, InodeId& ino) {
+  auto at = mountedPath(path);
+  TRY(at);
+  if (!at->isDirectory || inSnapshot(at->ino))
+    return fail(Errc::kInvalid,
+                quotedName(path) +
+                    " is a file, or lies in a snapshot or a view; name a directory above it");
+  if (!call.servers.empty() &&
+      !std::ranges::is_permutation(call.servers, at->servers, {}, &Endpoint::text, &Endpoint::text))
+    return fail(Errc::kCrossDevice,
+                quotedName(path) + " is on another cluster; use cairn snapshot send and receive");
+  call.servers = at->servers;
+  ino = at->ino;
+  return {};
+}
+
+Result<void> locateDestination(Invocation& call) {
+  Destination& to = call.request.to;
+  while (to.path.size() > 1 && to.path.ends_with('/')) to.path.pop_back();
+  const std::filesystem::path path = resolved(to.path);
+  if (auto at = mountedPath(to.path); to.path.empty() || (at && at->mount == path))
+    return fail(
+        Errc::kInvalid,
+        quotedName(to.path) + " is not below a mount point; name a directory inside the mount");
+  to.name = path.filename();
+  return locateDirectory(call, path.has_parent_path() ? path.parent_path() : ".", to.parent);
+}
+
+Task<Result<void>> runOnSite(Env& env, Invocation& call) {
+  Request& request = call.request;
+  if (call.action != receiveSnapshot)
+    CO_TRY(locateDirectory(call, request.dir.path, request.dir.ino));
+  if (call.action == receiveSnapshot || call.action == cloneSnapshot)
+    CO_TRY(locateDestination(call));
+  // The mount decides the cluster, because its inode numbers mean other files elsewhere.
+  client::Options options;
+  options.mds = call.servers;
+  options.readaheadBytes = 2 * kMiB;  // many files are read at once
+  options.access.when = client::AccessPolicy::When::kNever;
+  auto fs = co_await client::Filesystem::mount(
+      env, options, {"cairn snapshot", Daemon::hostName(), Daemon::pid()});
+  CO_TRY(fs);
+  MdsConnection mds(env, call.servers);
+  Site site{env, **fs, mds};
+  site.fs.onSessionLost = [&site] { site.expired = true; };
+  auto done = co_await call.action(site, request);
+  co_await mds.close();
+  auto ended = co_await site.fs.unmount();
+  co_return done ? ended : done;
+}
+
+int runTransfer(Invocation& call) {
+  if (auto usable = checkUsage(call); !usable) {
+    printError(usable.error());
+    return 2;
+  }
+  std::signal(SIGPIPE, SIG_IGN);  // the session must end in order, or its leases delay mounts
+  return runInWorld([&](Env& env, UringReactor&) { return runOnSite(env, call); },
+                    call.target.keyFile());
+}
+
+}  // namespace
+
+void addCommands(CLI::App& snapshot, int& exitCode) {
+  auto add = [&](const char* name, const char* help, decltype(Invocation::action) action) {
+    auto call = std::make_shared<Invocation>();
+    call->action = action;
+    auto* c = snapshot.add_subcommand(name, help);
+    addTargetOptions(*c, call->target);
+    c->callback([call, &exitCode] { exitCode = runTransfer(*call); });
+    return std::pair(c, &call->request);
+  };
+  {
+    auto [c, r] = add("send", "Write a snapshot to standard output, as a stream", sendSnapshot);
+    c->add_option("SNAPSHOT", r->dir.path, "DIR@NAME, with DIR on a mount")->required();
+    c->add_option_function<std::string>(
+         "--since", [r](const std::string& name) { r->since = name; },
+         "Send only the changes since this snapshot, which the receiver has")
+        ->type_name("NAME");
+  }
+  {
+    auto [c, r] = add("receive", "Apply a stream from standard input, and take its snapshot",
+                      receiveSnapshot);
+    c->add_option("NEWDIR", r->to.path, "New directory on a mount, or one with the stream's base")
+        ->required();
+  }
+  {
+    auto [c, r] =
+        add("clone", "Make a writable copy of a snapshot that shares its blocks", cloneSnapshot);
+    c->add_option("SNAPSHOT", r->dir.path, "DIR@NAME, with DIR on a mount")->required();
+    c->add_option("NEWDIR", r->to.path, "New directory on the same cluster")->required();
+  }
+  {
+    auto [c, r] = add("rollback", "Return a directory to a snapshot; a new one keeps its state",
+                      rollBackToSnapshot);
+    c->add_option("DIR", r->dir.path, "Directory on a mount")->required();
+    c->add_option("NAME", r->name, "One of its snapshots")->required();
+  }
+}
+
+}  // namespace cairn::tools::transfer

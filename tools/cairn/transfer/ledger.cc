@@ -1,0 +1,123 @@
+#include "tools/cairn/transfer/ledger.h"
+
+#include <set>
+
+#include "client/views/state_directory.h"
+#include "common/base/codec.h"
+#include "common/base/text.h"
+#include "tools/cairn/snapshot_list.h"
+
+namespace cairn::tools::transfer {
+
+namespace {
+
+constexpr const char* kLedgers = ".transfers";
+constexpr const char* kTaking = "taking";
+
+std::string xattrOfNote(const std::string& note) {
+  return "trusted." + note;
+}
+
+std::string idNote(uint64_t snapshot) {
+  return "id." + std::to_string(snapshot);
+}
+
+}  // namespace
+
+Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work) {
+  auto root = co_await site.fs.getattr(kRootInode);
+  CO_TRY(root);
+  auto all = co_await client::views::findOrMakeDirectory(site.fs, kRootInode, kLedgers, 0700,
+                                                         client::views::ownerOf(*root));
+  if (!all) co_return fail(errorAt(kLedgers, all.error()));
+  if (dir.ino == kRootInode || dir.ino == all->ino)
+    co_return fail(Errc::kInvalid,
+                   quotedName(dir.path) +
+                       " holds the filesystem's own files; name a directory below the root");
+  auto file = co_await lockFile(site, all->ino, std::to_string(dir.ino.value), dir.path);
+  CO_TRY(file);
+  Ledger ledger(site, dir, file->attr.ino);
+  auto done = co_await ledger.settle();
+  if (done) done = co_await work(ledger);
+  co_await site.fs.release(file->handle);
+  co_return done;
+}
+
+Task<Result<std::string>> Ledger::identify(Site& site, Snapshot snapshot) {
+  const InodeId dir = liveOf(snapshot.top);
+  auto file = co_await site.fs.lookup(kRootInode, kLedgers);
+  if (file) file = co_await site.fs.lookup(file->ino, std::to_string(dir.value));
+  if (!failedWith(file, Errc::kNotFound)) {
+    CO_TRY(file);
+    auto id = co_await Ledger(site, {}, file->ino).get(idNote(snapshot.number));
+    if (!id || !id->empty()) co_return id;
+  }
+  auto top = co_await site.fs.getattr(snapshot.top);
+  CO_TRY(top);
+  co_return codec::Encoder()
+      .varint(snapshot.number)
+      .delta(snapshot.timeNs, 0)
+      .varint(dir.value)
+      .varint(top->generation)
+      .take();
+}
+
+Task<Result<std::string>> Ledger::get(std::string note) {
+  auto value = co_await site.fs.getxattr(file_, xattrOfNote(note));
+  if (failedWith(value, Errc::kNoAttribute)) co_return "";
+  co_return value;
+}
+
+Task<Result<void>> Ledger::set(std::string note, std::string value) {
+  if (site.expired)
+    co_return fail(Errc::kSessionExpired, "this command was silent for too long; run it again");
+  if (!value.empty())
+    co_return co_await site.fs.setxattr(file_, xattrOfNote(note), value, 0, false,
+                                        client::ownCaller());
+  auto removed = co_await site.fs.removexattr(file_, xattrOfNote(note), client::ownCaller());
+  if (failedWith(removed, Errc::kNoAttribute)) co_return {};
+  co_return removed;
+}
+
+Task<Result<Snapshot>> Ledger::takeReceived(Step sent) {
+  CO_TRY(co_await set(kTaking, encodeStep(sent)));
+  auto taken = co_await takeSnapshot(site, dir, sent.name);
+  // Without an answer, the snapshot may exist.
+  if (!taken && !taken.error().retryable()) CO_TRY(co_await set(kTaking, ""));
+  if (taken) CO_TRY(co_await settle());
+  co_return taken;
+}
+
+// Completes takeReceived(), also for a killed command. Drops the ids of removed snapshots.
+Task<Result<void>> Ledger::settle() {
+  auto taking = co_await get(kTaking);
+  CO_TRY(taking);
+  if (taking->empty()) co_return {};
+  auto sent = decodeStep(*taking);
+  CO_TRY(sent);
+  auto snapshots = co_await fetchSnapshots(site.mds, dir.ino);
+  CO_TRY(snapshots);
+  std::set<std::string> used;
+  uint64_t taken = 0;
+  for (auto s : snapshots->entries) {
+    if (s.getRemoved()) continue;
+    used.insert(xattrOfNote(idNote(s.getNumber())));
+    if (nameText(s.getName()) == sent->name) taken = s.getNumber();
+  }
+  auto names = co_await site.fs.listxattr(file_);
+  CO_TRY(names);
+  for (const std::string& name : *names)
+    if (name.starts_with(xattrOfNote("id.")) && !used.contains(name))
+      CO_TRY(co_await site.fs.removexattr(file_, name, client::ownCaller()));
+  if (taken != 0) {
+    auto noted = co_await set(idNote(taken), sent->data);
+    if (failedWith(noted, Errc::kNoSpace))
+      noted.error().message =
+          quotedName(dir.path) + " has no room to note another received snapshot; remove old ones";
+    CO_TRY(noted);
+    CO_TRY(co_await set(kUnfinished, ""));
+  }
+  co_return co_await set(kTaking, "");
+}
+
+}  // namespace cairn::tools::transfer

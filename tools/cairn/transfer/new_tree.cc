@@ -1,0 +1,80 @@
+#include "tools/cairn/transfer/new_tree.h"
+
+#include <xxhash.h>
+
+#include "client/views/documents/document_file.h"
+#include "client/views/state_directory.h"
+#include "common/base/text.h"
+#include "tools/cairn/snapshot_list.h"
+
+namespace cairn::tools::transfer {
+
+namespace {
+
+constexpr const char* kStagedTree = "tree";
+constexpr const char* kStageLock = "lock";
+
+Task<Result<void>> removeAll(Site& site, InodeId parent, std::string name, InodeId dir) {
+  auto entries = co_await client::views::namesIn(site.fs, dir);
+  CO_TRY(entries);
+  std::vector<std::string> files;
+  for (const client::DirEntry& entry : *entries) {
+    if (entry.type == S_IFDIR >> 12)
+      CO_TRY(co_await removeAll(site, dir, entry.name, entry.ino));
+    else
+      files.push_back(entry.name);
+  }
+  CO_TRY(co_await client::views::documents::forEach(
+      site.env.reactor, files.size(), [&](size_t i) { return removeEntry(site, dir, files[i]); }));
+  co_return co_await removeEntry(site, parent, name);
+}
+
+Task<Result<void>> clearStage(Site& site, InodeId stage) {
+  auto tree = co_await site.fs.lookup(stage, kStagedTree);
+  if (failedWith(tree, Errc::kNotFound)) co_return {};
+  CO_TRY(tree);
+  auto snapshots = co_await fetchSnapshots(site.mds, tree->ino);
+  CO_TRY(snapshots);
+  for (auto s : snapshots->entries)
+    if (!s.getRemoved()) CO_TRY(co_await dropSnapshot(site, tree->ino, nameText(s.getName())));
+  co_return co_await removeAll(site, stage, kStagedTree, tree->ino);
+}
+
+Task<Result<void>> fillStage(Site& site, InodeId stage, Destination to, FillTree fill) {
+  if (co_await site.fs.lookup(to.parent, to.name))
+    co_return fail(Errc::kExists, quotedName(to.path) + " exists already; name a new directory");
+  CO_TRY(co_await clearStage(site, stage));
+  auto tree = co_await site.fs.mkdir(stage, kStagedTree, 0700, ownMaker());
+  if (!tree) co_return fail(errorAt(to.path, tree.error()));
+  co_return co_await fill({to.path, tree->ino});
+}
+
+}  // namespace
+
+Task<Result<void>> makeTree(Site& site, Destination to, FillTree fill) {
+  const std::string name =
+      ".cairn-partial." + std::to_string(XXH3_64bits(to.name.data(), to.name.size()));
+  auto stage =
+      co_await client::views::findOrMakeDirectory(site.fs, to.parent, name, 0700, ownMaker());
+  if (!stage) co_return fail(errorAt(to.path, stage.error()));
+  if (stage->uid != ownMaker().uid || (stage->mode & ACCESSPERMS) != 0700)
+    co_return fail(Errc::kExists, name + " beside " + quotedName(to.path) +
+                                      " is not private to this user; remove it");
+  auto lock = co_await lockFile(site, stage->ino, kStageLock, to.path);
+  CO_TRY(lock);
+  Result<void> done;
+  if (fill) done = co_await fillStage(site, stage->ino, to, fill);
+  if (fill && done) {
+    done = co_await site.fs.rename(stage->ino, kStagedTree, to.parent, to.name, RENAME_NOREPLACE,
+                                   client::ownCaller(), lock->handle);
+    if (!done) done = fail(errorAt(to.path, done.error()));
+  }
+  // Without the lock, the stage may belong to another command.
+  if (!site.expired && co_await clearStage(site, stage->ino) &&
+      co_await removeEntry(site, stage->ino, kStageLock))
+    (void)co_await removeEntry(site, to.parent, name);
+  co_await site.fs.release(lock->handle);
+  co_return done;
+}
+
+}  // namespace cairn::tools::transfer

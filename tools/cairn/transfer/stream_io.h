@@ -1,0 +1,51 @@
+// Moves a stream of steps through standard output, standard input, or a file in the cluster.
+#pragma once
+
+#include "tools/cairn/transfer/site.h"
+
+namespace cairn::tools::transfer {
+
+class StreamOutput {
+ public:
+  explicit StreamOutput(Reactor& reactor) : reactor_(reactor), writing_(reactor) {}
+  // A StepSink. The stream is buffered until kEnd at the latest.
+  Task<Result<void>> put(Step step);
+
+ private:
+  Reactor& reactor_;
+  AsyncMutex writing_;
+  StreamEncoder encoder_;
+  std::string buffer_;
+};
+
+class StreamInput {
+ public:
+  // Reads standard input, unless `file` is given.
+  explicit StreamInput(Site& site, OpenFile file = {}) : site_(site), file_(std::move(file)) {}
+
+  // Reads `snapshot` and `base`.
+  Task<Result<void>> start();
+  // A StepSource for the steps after the start, without kEnd. Fails unless the stream is whole.
+  Task<Result<void>> drain(StepSink sink);
+  // Like drain(), but drops the steps.
+  Task<Result<void>> verify();
+  // Like verify(), and copies the stream from its first byte into `file`. Returns its size.
+  Task<Result<uint64_t>> save(OpenFile file);
+
+  Step snapshot;
+  std::optional<Step> base;  // unset in a full stream
+
+ private:
+  Task<Result<void>> advance();
+  Task<Result<std::string>> read();
+
+  Site& site_;
+  OpenFile file_, copy_;
+  uint64_t offset_ = 0;
+  std::string head_;  // the bytes that start() has read
+  bool started_ = false;
+  StreamDecoder decoder_;
+  std::optional<Step> next_;  // unset at the end of the input
+};
+
+}  // namespace cairn::tools::transfer

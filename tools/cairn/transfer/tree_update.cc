@@ -1,0 +1,184 @@
+#include "tools/cairn/transfer/tree_update.h"
+
+#include <fcntl.h>
+#include <xxhash.h>
+
+#include <iostream>
+
+#include "common/base/codec.h"
+#include "common/base/snapshot_inodes.h"
+#include "common/base/text.h"
+#include "common/config/config.h"
+#include "tools/cairn/transfer/applier.h"
+#include "tools/cairn/transfer/tree_changes.h"
+
+namespace cairn::tools::transfer {
+
+namespace {
+
+// The names in the second state that are new or differ. A removal shows in its directory.
+using Drift = std::vector<EntryPair>;
+
+Task<Result<Drift>> driftOf(Site& site, const Snapshot& since, InodeId state) {
+  auto pairs = co_await pairEntries(site.mds, since.top, state);
+  if (pairs) std::erase_if(*pairs, [](const EntryPair& p) { return !p.differs || !p.after; });
+  co_return pairs;
+}
+
+// A rollback makes removed files anew, so its result still has a drift. The digest recognises it.
+std::string digestOf(const Snapshot& since, const Drift& drift) {
+  uint64_t sum = 0;
+  for (const EntryPair& pair : drift) {
+    const std::string bytes =
+        codec::Encoder().varint(pair.after->ino.value).delta(pair.after->ctimeNs, 0).take();
+    sum += XXH3_64bits(bytes.data(), bytes.size());
+  }
+  return codec::Encoder().varint(since.number).fixed64(sum).take();
+}
+
+Task<Result<bool>> isUnchanged(Ledger& ledger, const Snapshot& since, const Drift& drift) {
+  auto restored = co_await ledger.get(Ledger::kRestored);
+  CO_TRY(restored);
+  co_return drift.empty() || *restored == digestOf(since, drift);
+}
+
+// Fails if `state` differs from `since` by a change that the steps did not make.
+Task<Result<void>> checkResult(Ledger& ledger, const Snapshot& since, InodeId state,
+                               const Applied& applied) {
+  auto drift = co_await driftOf(ledger.site, since, state);
+  CO_TRY(drift);
+  for (const EntryPair& pair : *drift) {
+    const auto wanted = applied.finished.find(liveOf(pair.after->ino));
+    if (wanted == applied.finished.end() || wanted->second != statOf(*pair.after))
+      co_return fail(Errc::kBusy,
+                     quotedName(ledger.dir.path + "/" + pair.after->path) +
+                         " was changed by another program meanwhile; stop that program");
+  }
+  co_return {};
+}
+
+Error halfDone(const Directory& dir, Error error) {
+  error.message += ". " + quotedName(dir.path) + " is partly changed until the command is repeated";
+  return error;
+}
+
+Task<Result<Snapshot>> keepPresent(Site& site, const Directory& dir) {
+  const std::string name = "before-rollback-" + timeText(site.env.reactor.wallNow());
+  auto kept = co_await takeSnapshot(site, dir, name);
+  for (int n = 2; failedWith(kept, Errc::kExists); ++n)
+    kept = co_await takeSnapshot(site, dir, name + "-" + std::to_string(n));
+  CO_TRY(kept);
+  std::cerr << "cairn: the present state of " << quotedName(dir.path) << " is kept as the snapshot "
+            << kept->name << "\n";
+  co_return kept;
+}
+
+// Returns the drift of the result.
+Task<Result<Drift>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
+  Site& site = ledger.site;
+  auto present = co_await keepPresent(site, ledger.dir);
+  CO_TRY(present);
+  Applied applied;
+  auto done = co_await applySteps(
+      site, ledger.dir, treeChanges(site, present->top, snapshot.top, Reach::kSameCluster),
+      applied);
+  if (!done) co_return fail(applied.began ? halfDone(ledger.dir, done.error()) : done.error());
+  auto drift = co_await driftOf(site, snapshot, ledger.dir.ino);
+  CO_TRY(drift);
+  done = co_await checkResult(ledger, *present, ledger.dir.ino, applied);
+  if (!done) co_return fail(halfDone(ledger.dir, done.error()));
+  CO_TRY(co_await ledger.set(Ledger::kRestored, digestOf(snapshot, *drift)));
+  CO_TRY(co_await ledger.set(Ledger::kUnfinished, ""));
+  co_return drift;
+}
+
+// Makes sure that the directory equals `base`, and returns its drift.
+Task<Result<Drift>> startFrom(Ledger& ledger, const Snapshot& base) {
+  auto drift = co_await driftOf(ledger.site, base, ledger.dir.ino);
+  CO_TRY(drift);
+  auto unchanged = co_await isUnchanged(ledger, base, *drift);
+  CO_TRY(unchanged);
+  if (*unchanged) co_return drift;
+  auto unfinished = co_await ledger.get(Ledger::kUnfinished);
+  CO_TRY(unfinished);
+  const std::string dir = quotedName(ledger.dir.path), name = quotedName(base.name);
+  if (*unfinished != std::to_string(base.number))
+    co_return fail(Errc::kBusy, dir + " has changed since the stream's base " + name + " (at " +
+                                    quotedName(drift->back().after->path) +
+                                    "); send --since its newest snapshot, or undo the changes "
+                                    "with: cairn snapshot rollback " +
+                                    dir + " " + name);
+  std::cerr << "cairn: an earlier receive was interrupted; rolling back to " << name << "\n";
+  co_return co_await restoreTree(ledger, base);
+}
+
+Task<Result<void>> saveStream(Site& site, InodeId dir, StreamInput& input, OpenFile file) {
+  auto size = co_await input.save(file);
+  CO_TRY(size);
+  auto room = co_await site.fs.statfs(dir);
+  CO_TRY(room);
+  if (std::max(room->bytesFree, room->roomIfPurged) >= *size) co_return {};
+  co_return fail(Errc::kNoSpace, "the stream needs " + formatBytes(2 * *size) + " of free space");
+}
+
+Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, OpenFile file) {
+  Site& site = ledger.site;
+  StreamInput input(site, file);
+  CO_TRY(co_await input.start());
+  auto drift = co_await startFrom(ledger, base);
+  CO_TRY(drift);
+  Applied applied;
+  for (const EntryPair& pair : *drift) applied.finished[pair.after->ino] = statOf(*pair.after);
+  CO_TRY(co_await ledger.set(Ledger::kUnfinished, std::to_string(base.number)));
+  auto done =
+      co_await applySteps(site, ledger.dir, std::bind_front(&StreamInput::drain, &input), applied);
+  if (!done && !applied.began) {
+    CO_TRY(co_await ledger.set(Ledger::kUnfinished, ""));
+    co_return done;
+  }
+  if (done) done = co_await checkResult(ledger, base, ledger.dir.ino, applied);
+  if (!done) co_return fail(halfDone(ledger.dir, done.error()));
+  auto taken = co_await ledger.takeReceived(input.snapshot);
+  CO_TRY(taken);
+  // A change may have come between the first check and the snapshot.
+  done = co_await checkResult(ledger, base, taken->top, applied);
+  if (!failedWith(done, Errc::kBusy)) co_return done;
+  CO_TRY(co_await dropSnapshot(site, ledger.dir.ino, taken->name));
+  CO_TRY(co_await ledger.set(Ledger::kUnfinished, std::to_string(base.number)));
+  co_return fail(halfDone(ledger.dir, done.error()));
+}
+
+}  // namespace
+
+Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
+  auto drift = co_await driftOf(ledger.site, snapshot, ledger.dir.ino);
+  CO_TRY(drift);
+  auto unchanged = co_await isUnchanged(ledger, snapshot, *drift);
+  CO_TRY(unchanged);
+  if (*unchanged) co_return co_await ledger.set(Ledger::kUnfinished, "");
+  // Mounts cache the state of a view, and rely on its log never going back.
+  for (const EntryPair& pair : *drift)
+    if (pair.before && pair.after->belowView)
+      co_return fail(Errc::kBusy,
+                     quotedName(ledger.dir.path + "/" + pair.after->path) +
+                         " has changed inside a view, which cannot go back in place; move the view "
+                         "out of the directory first, or use: cairn snapshot clone");
+  CO_TRY(co_await restoreTree(ledger, snapshot));
+  co_return {};
+}
+
+Task<Result<void>> updateTree(Ledger& ledger, Snapshot base, StreamInput& input) {
+  Site& site = ledger.site;
+  CO_TRY(co_await startFrom(ledger, base));  // a refusal should come before a long transfer
+  auto file = co_await site.fs.tmpfile(ledger.dir.ino, 0600, ownMaker(), O_RDWR);
+  if (!file) co_return fail(errorAt(ledger.dir.path, file.error()));
+  auto done = co_await saveStream(site, ledger.dir.ino, input, file->handle);
+  if (done)
+    done = co_await applySaved(ledger, base, file->handle);
+  else
+    done = fail(errorAt(ledger.dir.path, done.error()));
+  co_await site.fs.release(file->handle);
+  co_return done;
+}
+
+}  // namespace cairn::tools::transfer
