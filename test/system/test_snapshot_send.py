@@ -1,0 +1,226 @@
+#!/usr/bin/env python3
+"""`cairn snapshot send`, `receive`, `clone` and `rollback` on two clusters, checked by walks of whole trees."""
+import contextlib
+import ctypes
+import fcntl
+import glob
+import itertools
+import os
+import random
+import shutil
+import struct
+import subprocess
+import time
+from pathlib import Path
+
+from harness import CAIRN, SANITIZED, Cluster, check, eventually, fingerprint, need, same, say, sh, write
+
+SEED = int(os.environ.get("CAIRN_SEED", str(random.randrange(1 << 32))))
+ROUNDS = int(os.environ.get("CAIRN_ROUNDS", "4"))
+MIB = 1 << 20
+
+
+def snapshot(words: str, stream: bytes = b"", fails: str = "") -> bytes:
+    done = subprocess.run([CAIRN, "snapshot", *words.split()], input=stream, capture_output=True, timeout=120, check=False)
+    check(done.returncode == bool(fails) and fails.encode() in done.stderr, f"{words}: {done.returncode} {done.stderr}")
+    return done.stdout
+
+
+def contents(top: str) -> tuple:
+    """The fingerprint, without the links that lie outside of the tree."""
+    names, links = fingerprint(top)
+    for name in itertools.chain(*links):
+        names[name][6] = 1
+    return names, [group for group in links if len(group) > 1]
+
+
+def equal(a: str, b: str) -> None:
+    same(contents(a), contents(b), f"{a} and {b}")
+
+
+def send(name: str, since: str = "") -> bytes:
+    snapshot(f"create src {name}")
+    return snapshot(f"send src@{name}" + (since and f" --since {since}"))
+
+
+def receive(name: str, stream: bytes) -> int:
+    snapshot("receive far/copy", stream)
+    equal(f"src/.snap/{name}", f"far/copy/.snap/{name}")
+    return len(stream)
+
+
+def patch(path: str, offset: int, data: bytes) -> None:
+    with open(path, "r+b") as file:
+        os.pwrite(file.fileno(), data, offset)
+
+
+def all_kinds() -> None:
+    sh("""set -e; mkdir out; cd src; mkdir -p d/e; echo a >d/f; ln d/f g; ln g ../out/h; ln -s /none s; mkfifo p; mknod c c 1 3
+          chown -h 7:8 g s d; chmod 6755 g; setfacl -m u:9:r g; setfacl -dm u:9:rw d; touch -d 1960-01-01 p""")
+    os.setxattr("src/g", "security.capability", struct.pack("<5I", 0x2000000, 1, 0, 0, 0))
+    os.setxattr("src", "user.large", os.urandom(65536))
+    write(b"src/\xff\n -", b"")
+    write("src/d/big", os.urandom(4 * MIB))
+    patch("src/d/big", 65 * MIB, b"end")
+    check(receive("@a", send("@a")) < 5 * MIB, "holes are sent")
+    snapshot("clone src@@a clone")
+    equal("src", "clone")
+    snapshot("clone src@@a clone", fails="exists already")
+    snapshot("clone src@@a far/clone", fails="another cluster")
+    patch("clone/d/big", 0, b"only in the clone")
+    patch("src/d/big", MIB, b"new")
+    os.removexattr("src", "user.large")
+    sh("fallocate -p -o 2M -l 1M src/d/big; mv out src; cd src; touch d/n; setfacl -b d/n; mv d/e e; mv d e/d")
+    check(receive("b", send("b", "@a")) < 6000, "more than the changed block is sent")
+    check(os.stat("far/copy/e/d/big").st_blocks == os.stat("src/e/d/big").st_blocks, "holes are filled")
+    with open("src/e/d/big", "r+b") as used:
+        fcntl.lockf(used, fcntl.LOCK_EX)
+        snapshot("rollback src @a", fails="locked")
+
+
+def shared_blocks() -> None:
+    """The copies would not fit into the OSD."""
+    write("src/0", os.urandom(MIB) * 32)
+    sh("for n in $(seq 19); do cp src/0 src/$n; done")
+    snapshot("create src a")
+    snapshot("clone src@a clone")
+    sh("cmp src/0 clone/19")
+
+
+def views() -> None:
+    sh([CAIRN, "view", "create", "kv", "src/keys"])
+    for name, since in (("a", ""), ("b", "a")):
+        write("src/keys/k", name.encode())
+        snapshot("receive far/copy", send(name, since))
+        check(sh(f"cat far/copy/.snap/{name}/keys/k") == name, "the key differs")
+    check("copy/keys" in far.admin("view", "ls"), "the view is not listed")
+    snapshot("rollback src a", fails="move the view out")
+    os.rename("src/keys", "keys")
+    snapshot("rollback src a")
+    check(sh("cat src/keys/k keys/k") == "ab", "the view is not rolled back")
+
+
+def refusals() -> None:
+    write("src/f", os.urandom(MIB))
+    full = send("a")
+    write("src/f", os.urandom(MIB))
+    changes = send("b", "a")
+    snapshot("receive far/copy", changes, "without --since")
+    for name, stream in (("a", full), ("b", changes)):
+        before = os.listdir("far"), fingerprint("far/copy")
+        snapshot("receive far/copy", stream[:-1], "cut off")
+        snapshot("receive far/copy", stream[:9999] + bytes([stream[9999] ^ 1]) + stream[10000:], "damaged")
+        check(before == (os.listdir("far"), fingerprint("far/copy")), "a bad stream has left traces")
+        receive(name, stream)
+        receive(name, stream)
+    sh("mkdir far/other far/other/.snap/a; echo >>src/f; mv far/copy/f far/copy/mine; echo mine >far/copy/mine")
+    snapshot("receive far/other", full, "exists already")
+    snapshot("receive far/other", changes, "not the sender's snapshot")
+    changes = send("c", "b")
+    snapshot("receive far/other", changes, "lacks the stream's base")
+    snapshot("receive far/copy", changes, "has changed since")
+    snapshot("rollback far/copy b")
+    check(sh("cat far/copy/.snap/before-rollback-*/mine") == "mine\n", "the change by hand is lost")
+    sh([CAIRN, "quota", "set", "far/copy", "--size", "1MiB"])
+    eventually(lambda: os.statvfs("far/copy").f_bavail == 0, "the quota is used up")
+    snapshot("receive far/copy", changes, "make room")
+    sh([CAIRN, "quota", "set", "far/copy", "--size", "1GiB"])
+    receive("c", changes)
+    sh("echo back >far/copy/g; mkdir far/copy/.snap/d")
+    snapshot("receive src", snapshot("send far/copy@d --since c"))
+    equal("src", "far/copy")
+
+
+def handmade(*steps: bytes) -> bytes:
+    """A stream as FORMAT.md describes it."""
+    xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits_withSeed
+    xxh3.argtypes, xxh3.restype = [ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64], ctypes.c_uint64
+    stream, checksum = b"CAIRNSND" + struct.pack("<Q", 1), 0
+    for step in (b"\1\1a\1i", *steps, b"\x0d"):
+        checksum = xxh3(step, len(step), checksum)
+        stream += struct.pack("<QQ", len(step), checksum) + step
+    return stream
+
+
+def ill_formed() -> None:
+    symlink = b"\7\1\0\1s\x80\xc0\2\0\2.."
+    for reason, steps in {"not a valid name": [b"\3\1\0\2.."], "not a directory": [symlink, b"\5\1\1x"],
+                          "does not fit": [symlink, b"\x09\1\0\1x"], "unfinished": [symlink]}.items():
+        snapshot("receive far/copy", handmade(*steps), reason)
+        check(not os.listdir("far"), "an ill-formed stream has left traces")
+    snapshot("receive far/copy", handmade(bytes.fromhex("0c 00 ed 83 01 00 00 00 00 00")))
+    check(os.stat("far/copy/.snap/a").st_mode == 0o40755, "the example of FORMAT.md gives another mode")
+
+
+def killed_receiver() -> None:
+    write("src/f", b"old")
+    receive("a", send("a"))
+    sh("cd src; mv f g; mkdir $(seq 150)")
+    write("stream", send("b", "a"))
+    with open("stream", "rb") as stream, subprocess.Popen([CAIRN, "snapshot", "receive", "far/copy"], stdin=stream) as receiver:
+        while receiver.poll() is None and os.stat("far/copy").st_nlink < 4:
+            time.sleep(0.002)
+        receiver.kill()
+    check(os.listdir("far/copy/.snap") == ["a"], "the killed receiver has taken a snapshot")
+    write("far/copy/mine", b"mine")
+    receive("b", Path("stream").read_bytes())
+    check(glob.glob("far/copy/.snap/before-rollback-*/mine"), "the change by hand is lost")
+
+
+def change_something(dice: random.Random) -> None:
+    listing = sorted([*os.walk("src"), *os.walk("out")])
+    dirs = [top for top, _, _ in listing]
+    files = sorted(f"{top}/{name}" for top, _, names in listing for name in names)
+    inner = [d for d in dirs if "/" in d]
+    target = f"{dice.choice(dirs)}/{dice.randrange(4)}"
+    offset, size = (dice.randrange(1, dice.choice([9000, 400000])) for _ in range(2))
+    steps = {lambda: os.mkdir(target): 6,
+             lambda: write(target, dice.randbytes(size)): 6,
+             lambda: patch(dice.choice(files), offset, dice.randbytes(size)): 3,
+             lambda: os.truncate(dice.choice(files), size): 3,
+             lambda: subprocess.call(["fallocate", "-p", f"-o{offset}", f"-l{size}", dice.choice(files)], stderr=subprocess.DEVNULL): 1,
+             lambda: os.rename(dice.choice(files + inner), target): 8,
+             lambda: os.link(dice.choice(files), target, follow_symlinks=False): 2,
+             lambda: os.symlink("no/where", target): 1,
+             lambda: os.chmod(dice.choice(files + dirs), dice.randrange(0o10000)): 1,
+             lambda: os.setxattr(dice.choice(files + dirs), "user.tag", dice.randbytes(4)): 1,
+             lambda: os.unlink(dice.choice(files)): 1,
+             lambda: shutil.rmtree(dice.choice(inner)): 1}
+    with contextlib.suppress(OSError, IndexError):  # many random steps are impossible
+        dice.choices(list(steps), steps.values())[0]()
+
+
+def random_history() -> None:
+    dice = random.Random(SEED)
+    sh("mkdir -p src/0/0 src/1 out")
+    for number in range(ROUNDS):
+        for _ in range(dice.choice([3, 30]) if number else 50):
+            change_something(dice)
+        snapshot("receive far/copy", send(str(number), str(number - 1) if number else ""))
+        equal("src", f"far/copy/.snap/{number}")
+        if number % 3 == 2:
+            earlier = dice.randrange(max(0, number - 4), number)
+            for top, name in (("src", earlier), ("far/copy", earlier), ("far/copy", number)):
+                snapshot(f"rollback {top} {name}")
+                equal(f"src/.snap/{name}", top)
+
+
+def quick_cluster(name: str) -> Cluster:
+    """Small logs shorten the start, and a short lease shortens the wait for a killed receiver."""
+    cluster = Cluster(name, osds=1, replicas=1, osd_size="512MiB")
+    if not SANITIZED:
+        os.makedirs(cluster.data)
+        write(f"{cluster.data}/cairn.conf", b'[mds]\nclient_lease = "2s"\nlog_bytes = "32MiB"\n[osd]\nwal_bytes = "32MiB"\n')
+    return cluster
+
+
+need("setfacl")
+with quick_cluster("send_near") as near, quick_cluster("send_far") as far:
+    say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
+    for part in (all_kinds, shared_blocks, views, refusals, ill_formed, random_history, killed_receiver):
+        say(part.__name__)
+        os.makedirs(f"{near.mount}/{part.__name__}/src")
+        os.mkdir(f"{far.mount}/{part.__name__}")
+        with contextlib.chdir(f"{near.mount}/{part.__name__}"):
+            os.symlink(f"{far.mount}/{part.__name__}", "far")
+            part()
