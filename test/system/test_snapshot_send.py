@@ -106,6 +106,9 @@ def refusals() -> None:
     write("src/f", os.urandom(MIB))
     changes = send("b", "a")
     snapshot("receive far/copy", changes, "without --since")
+    for option in (f"--data {far.data}", "--cluster " + sh(["findmnt", "-no", "SOURCE", far.mount])):
+        snapshot(f"rollback src a {option}", fails="does not name the cluster")
+        snapshot(f"receive far/named {option}", full)
     for name, stream in (("a", full), ("b", changes)):
         before = os.listdir("far"), fingerprint("far/copy")
         snapshot("receive far/copy", stream[:-1], "cut off")

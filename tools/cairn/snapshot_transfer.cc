@@ -75,13 +75,26 @@ Result<void> locateDestination(Invocation& call) {
   return locateDirectory(call, path.has_parent_path() ? path.parent_path() : ".", to.parent);
 }
 
+// The mount decides the cluster, because its inode numbers mean other files elsewhere.
+Result<void> checkTarget(const Invocation& call) {
+  if (call.target.cluster.empty() && call.target.data.empty()) return {};
+  auto named = call.target.endpoints();
+  TRY(named);
+  for (const Endpoint& server : *named)
+    if (std::ranges::count(call.servers, server.text(), &Endpoint::text) != 0) return {};
+  return fail(Errc::kInvalid, std::string(call.target.data.empty() ? "--cluster" : "--data") +
+                                  " does not name the cluster of the directory's mount (" +
+                                  call.servers.front().text() +
+                                  "); leave it out, or use a mount of that cluster");
+}
+
 Task<Result<void>> runOnSite(Env& env, Invocation& call) {
   Request& request = call.request;
   if (call.action != receiveSnapshot)
     CO_TRY(locateDirectory(call, request.dir.path, request.dir.ino));
   if (call.action == receiveSnapshot || call.action == cloneSnapshot)
     CO_TRY(locateDestination(call));
-  // The mount decides the cluster, because its inode numbers mean other files elsewhere.
+  CO_TRY(checkTarget(call));
   client::Options options;
   options.mds = call.servers;
   options.readaheadBytes = 2 * kMiB;  // many files are read at once
