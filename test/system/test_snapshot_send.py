@@ -134,6 +134,21 @@ def refusals() -> None:
     equal("src", "far/copy")
 
 
+def refused_removals() -> None:
+    snapshot("create src empty")
+    sh("cd src; mkdir d; touch volume z")
+    receive("a", send("a"))
+    stream = snapshot("send src@empty --since a")
+    for top, command in (("src", "rollback src empty"), ("far/copy", "receive far/copy")):
+        before = os.listdir(f"{top}/.snap"), fingerprint(top)
+        with open(f"{top}/volume", "r+b") as used:
+            fcntl.lockf(used, fcntl.LOCK_EX)
+            snapshot(command, stream, "locked")
+        os.mkdir(f"{top}/d/.snap/nested")
+        snapshot(command, stream, "has snapshots")
+        check(before == (os.listdir(f"{top}/.snap"), fingerprint(top)), "a refusal has left traces")
+
+
 def handmade(*steps: bytes) -> bytes:
     """A stream as FORMAT.md describes it."""
     xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits_withSeed
@@ -220,7 +235,8 @@ def quick_cluster(name: str) -> Cluster:
 need("setfacl")
 with quick_cluster("send_near") as near, quick_cluster("send_far") as far:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
-    for part in (all_kinds, shared_blocks, views, refusals, ill_formed, random_history, killed_receiver):
+    for part in (all_kinds, shared_blocks, views, refusals, refused_removals, ill_formed,
+                 random_history, killed_receiver):
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")
         os.mkdir(f"{far.mount}/{part.__name__}")

@@ -6,6 +6,7 @@
 
 #include "client/views/views.h"
 #include "tools/cairn/cluster_view.h"
+#include "tools/cairn/snapshot_list.h"
 
 namespace cairn::tools::transfer {
 
@@ -24,7 +25,7 @@ class Applier {
     nodes_[kTopNode] = {.name = top_.path, .type = S_IFDIR, .attr = *top, .unfinished = true};
     auto done = co_await source(std::bind_front(&Applier::put, this));
     co_await running_.join();
-    bool unfinished = !slots_.empty();
+    bool unfinished = !slots_.empty() || !postponed_.empty();
     for (auto& [number, node] : nodes_) {
       unfinished |= node.unfinished;
       if (node.file) co_await fs_.release(node.file);
@@ -54,10 +55,27 @@ class Applier {
     return nodes_.contains(node) ? nodes_.at(node).type : 0;
   }
 
-  // Steps for different files run at once, so that they share the servers' disk flushes.
+  // No name goes until all removals are checked, so a refusal leaves the tree unchanged.
   Task<Result<void>> put(Step step) {
     auto turn = co_await admitting_.lock();
+    if (step.kind != Step::kDetach && step.kind != Step::kRemove) {
+      for (Step& earlier : std::exchange(postponed_, {}))
+        CO_TRY(co_await start(std::move(earlier)));
+      CO_TRY(admit(step));
+      co_return co_await start(std::move(step));
+    }
     CO_TRY(admit(step));
+    if (step.kind == Step::kRemove) {
+      co_await running_.join();
+      auto allowed = co_await checkRemovable(nodes_.at(step.parent).attr.ino, step.name);
+      if (!allowed) co_return fail(errorAt(pathOf(step), allowed.error()));
+    }
+    postponed_.push_back(std::move(step));
+    co_return {};
+  }
+
+  // Steps for different files run at once, so that they share the servers' disk flushes.
+  Task<Result<void>> start(Step step) {
     applied_.began |= step.kind != Step::kFind;
     const bool alone = (hasPlace(step) && step.kind != Step::kMake) || S_ISDIR(typeOf(step.node));
     if (alone) co_await running_.join();
@@ -144,8 +162,25 @@ class Applier {
     CO_TRY(attr);
     node.attr = *attr;
     node.type = attr->mode & S_IFMT;
-    if (!S_ISREG(node.type)) co_return {};
-    auto file = co_await fs_.open(attr->ino, O_RDONLY, false, caller_);
+    co_return co_await checkUnused(*attr);
+  }
+
+  Task<Result<void>> checkRemovable(InodeId dir, std::string name) {
+    auto attr = co_await fs_.lookup(dir, name);
+    CO_TRY(attr);
+    if (!S_ISDIR(attr->mode)) co_return co_await checkUnused(*attr);
+    auto snapshots = co_await fetchSnapshots(site_.mds, attr->ino);
+    CO_TRY(snapshots);
+    for (auto s : snapshots->entries)
+      if (!s.getRemoved())
+        co_return fail(Errc::kBusy,
+                       "the directory must be removed, but has snapshots; remove them first");
+    co_return {};
+  }
+
+  Task<Result<void>> checkUnused(client::Attr attr) {
+    if (!S_ISREG(attr.mode)) co_return {};
+    auto file = co_await fs_.open(attr.ino, O_RDONLY, false, caller_);
     CO_TRY(file);
     auto held = co_await fs_.testLock(file->handle, {.piece = {.type = LockType::kWrite}});
     co_await fs_.release(file->handle);
@@ -288,6 +323,7 @@ class Applier {
   client::Filesystem& fs_ = site_.fs;
   const client::Caller& caller_ = client::ownCaller();
   std::map<uint64_t, Node> nodes_;
+  std::vector<Step> postponed_;  // kDetach and kRemove, until a step of another kind comes
 
   std::set<uint64_t> slots_;  // the detached entries, which wait in `slotDir_`
   InodeId slotDir_;

@@ -82,7 +82,12 @@ Task<Result<Drift>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   auto done = co_await applySteps(
       site, ledger.dir, treeChanges(site, present->top, snapshot.top, Reach::kSameCluster),
       applied);
-  if (!done) co_return fail(applied.began ? halfDone(ledger.dir, done.error()) : done.error());
+  if (!done && !applied.began) {
+    if (co_await dropSnapshot(site, ledger.dir.ino, present->name))
+      std::cerr << "cairn: nothing was rolled back, so that snapshot is removed again\n";
+    co_return fail(done.error());
+  }
+  if (!done) co_return fail(halfDone(ledger.dir, done.error()));
   auto drift = co_await driftOf(site, snapshot, ledger.dir.ino);
   CO_TRY(drift);
   done = co_await checkResult(ledger, *present, ledger.dir.ino, applied);
