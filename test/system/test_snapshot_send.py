@@ -149,6 +149,20 @@ def refused_removals() -> None:
         check(before == (os.listdir(f"{top}/.snap"), fingerprint(top)), "a refusal has left traces")
 
 
+def late_writers() -> None:
+    """A full pipe stops the rollback at the message about its snapshot."""
+    sh("echo a >src/changed; mkdir src/.snap/a; echo b | tee src/changed src/added")
+    for name, script in (("changed", "echo late >changed"), ("added", "echo late >added"), ("added", "echo late >n; mv n added")):
+        reader, writer = os.pipe()
+        os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))
+        with subprocess.Popen([CAIRN, "snapshot", "rollback", "src", "a"], stderr=writer), open(reader, "rb") as messages:
+            os.close(writer)
+            eventually(lambda: len(os.listdir("src/.snap")) == 2, "the rollback takes its snapshot")
+            sh(script, cwd="src")
+            told = messages.read().lstrip(b"\0")
+        check(b"another program" in told and sh(f"cat src/{name}") == "late\n", f"{script}: the write is lost: {told}")
+
+
 def handmade(*steps: bytes) -> bytes:
     """A stream as FORMAT.md describes it."""
     xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits_withSeed
@@ -235,7 +249,7 @@ def quick_cluster(name: str) -> Cluster:
 need("setfacl")
 with quick_cluster("send_near") as near, quick_cluster("send_far") as far:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
-    for part in (all_kinds, shared_blocks, views, refusals, refused_removals, ill_formed,
+    for part in (all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, ill_formed,
                  random_history, killed_receiver):
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")

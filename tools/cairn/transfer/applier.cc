@@ -5,6 +5,7 @@
 #include <set>
 
 #include "client/views/views.h"
+#include "common/base/snapshot_inodes.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/snapshot_list.h"
 
@@ -16,8 +17,8 @@ constexpr uint64_t kStepsAtOnce = 96;
 
 class Applier {
  public:
-  Applier(Site& site, Directory top, Applied& applied)
-      : site_(site), top_(std::move(top)), applied_(applied) {}
+  Applier(Site& site, Directory top, Applied& applied, InodeId before)
+      : site_(site), top_(std::move(top)), before_(before), applied_(applied) {}
 
   Task<Result<void>> run(StepSource source) {
     auto top = co_await fs_.getattr(top_.ino);
@@ -147,7 +148,7 @@ class Applier {
       case Step::kDetach:
         return detach(step, dir.ino);
       case Step::kRemove:
-        return removeEntry(site_, dir.ino, step.name);
+        return remove(dir.ino, step.name);
       case Step::kAttach:
         return attach(step, dir.ino);
       case Step::kMake:
@@ -178,6 +179,19 @@ class Applier {
     co_return {};
   }
 
+  // No snapshot holds a write that came after `before_`, and kFinish or kRemove would hide it.
+  Task<Result<void>> checkUnwritten(client::Attr file) {
+    if (!before_) co_return {};
+    if (const auto known = applied_.finished.find(file.ino); known != applied_.finished.end()) {
+      if (known->second.mtimeNs == file.mtimeNs && known->second.size == file.size) co_return {};
+    } else {
+      auto then = co_await fs_.getattr(inView(viewOf(before_), file.ino));
+      if (!failedWith(then, Errc::kStale)) CO_TRY(then);
+      if (then && then->mtimeNs == file.mtimeNs && then->size == file.size) co_return {};
+    }
+    co_return fail(Errc::kBusy, "another program has written the file meanwhile; stop it");
+  }
+
   Task<Result<void>> checkUnused(client::Attr attr) {
     if (!S_ISREG(attr.mode)) co_return {};
     auto file = co_await fs_.open(attr.ino, O_RDONLY, false, caller_);
@@ -185,9 +199,14 @@ class Applier {
     auto held = co_await fs_.testLock(file->handle, {.piece = {.type = LockType::kWrite}});
     co_await fs_.release(file->handle);
     CO_TRY(held);
-    if (held->type == LockType::kNone) co_return {};
+    if (held->type == LockType::kNone) co_return co_await checkUnwritten(attr);
     co_return fail(Errc::kBusy,
                    "the file is locked; stop the program or the volume export that uses it");
+  }
+
+  Task<Result<void>> remove(InodeId dir, std::string name) {
+    CO_TRY(co_await checkRemovable(dir, name));  // the check in put() may be minutes old
+    co_return co_await removeEntry(site_, dir, name);
   }
 
   Task<Result<void>> detach(const Step& step, InodeId dir) {
@@ -242,7 +261,7 @@ class Applier {
       auto file = co_await fs_.open(node.attr.ino, O_WRONLY, false, caller_);
       CO_TRY(file);
       node.file = file->handle;
-      // kFinish would hide such a write.
+      // kFinish would hide a write that came after kFind.
       if (file->attr.mtimeNs != node.attr.mtimeNs)
         co_return fail(Errc::kBusy, "another program has written the file meanwhile; stop it");
     }
@@ -319,6 +338,7 @@ class Applier {
 
   Site& site_;
   const Directory top_;
+  const InodeId before_;
   Applied& applied_;
   client::Filesystem& fs_ = site_.fs;
   const client::Caller& caller_ = client::ownCaller();
@@ -338,8 +358,9 @@ class Applier {
 
 }  // namespace
 
-Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Applied& applied) {
-  co_return co_await Applier(site, std::move(top), applied).run(std::move(source));
+Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Applied& applied,
+                              InodeId before) {
+  co_return co_await Applier(site, std::move(top), applied, before).run(std::move(source));
 }
 
 Task<Result<void>> choosePool(Site& site, InodeId ino, PoolId pool) {

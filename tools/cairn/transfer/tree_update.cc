@@ -80,8 +80,8 @@ Task<Result<Drift>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   CO_TRY(present);
   Applied applied;
   auto done = co_await applySteps(
-      site, ledger.dir, treeChanges(site, present->top, snapshot.top, Reach::kSameCluster),
-      applied);
+      site, ledger.dir, treeChanges(site, present->top, snapshot.top, Reach::kSameCluster), applied,
+      present->top);
   if (!done && !applied.began) {
     if (co_await dropSnapshot(site, ledger.dir.ino, present->name))
       std::cerr << "cairn: nothing was rolled back, so that snapshot is removed again\n";
@@ -135,8 +135,8 @@ Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, OpenFile fil
   Applied applied;
   for (const EntryPair& pair : *drift) applied.finished[pair.after->ino] = statOf(*pair.after);
   CO_TRY(co_await ledger.set(Ledger::kUnfinished, std::to_string(base.number)));
-  auto done =
-      co_await applySteps(site, ledger.dir, std::bind_front(&StreamInput::drain, &input), applied);
+  auto done = co_await applySteps(site, ledger.dir, std::bind_front(&StreamInput::drain, &input),
+                                  applied, base.top);
   if (!done && !applied.began) {
     CO_TRY(co_await ledger.set(Ledger::kUnfinished, ""));
     co_return done;
