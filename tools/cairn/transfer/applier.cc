@@ -56,7 +56,7 @@ class Applier {
     return nodes_.contains(node) ? nodes_.at(node).type : 0;
   }
 
-  // No name goes until all removals are checked, so a refusal leaves the tree unchanged.
+  // Checks all removals before it starts the first, so that a refusal leaves the tree unchanged.
   Task<Result<void>> put(Step step) {
     auto turn = co_await admitting_.lock();
     if (step.kind != Step::kDetach && step.kind != Step::kRemove) {
@@ -175,7 +175,7 @@ class Applier {
     for (auto s : snapshots->entries)
       if (!s.getRemoved())
         co_return fail(Errc::kBusy,
-                       "the directory must be removed, but has snapshots; remove them first");
+                       "the directory must be removed, but has snapshots; move it out of the tree");
     co_return {};
   }
 

@@ -77,7 +77,8 @@ struct FileComparison {
     for (const auto& [start, chunk] : after.chunks) {
       const bool existed = before.chunks.contains(start);
       const uint64_t end = after.chunkEnd(start);
-      // A truncation hides bytes of a chunk, and leaves its id.
+      // A write or a move to another pool changes the id of a chunk, but a truncation does not. So
+      // equal ids prove equal bytes only below both sizes.
       if (existed && before.chunks[start] == chunk && end <= before.size) continue;
       const PoolId pool = file.before ? before.pool : after.pool;
       if (reach == Reach::kAnyCluster || end - start < kMinShared || chunk.second != pool) {

@@ -63,7 +63,7 @@ client::Maker ownMaker() {
 
 Task<Result<client::Filesystem::Opened>> lockFile(Site& site, InodeId dir, std::string name,
                                                   std::string path) {
-  // Only for root does create() open an existing file.
+  // The maker is root, because create() opens an existing file only for root.
   auto file = co_await site.fs.create(dir, name, 0644, {.caller = client::ownCaller()}, O_RDWR);
   if (!file) co_return fail(errorAt(path, file.error()));
   auto locked = co_await site.fs.lock(file->handle,

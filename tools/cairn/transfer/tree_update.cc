@@ -16,7 +16,7 @@ namespace cairn::tools::transfer {
 
 namespace {
 
-// The names in the second state that are new or differ. A removal shows in its directory.
+// The names that were added or changed since a snapshot. A removal counts as a changed directory.
 using Drift = std::vector<EntryPair>;
 
 Task<Result<Drift>> driftOf(Site& site, const Snapshot& since, InodeId state) {
@@ -25,7 +25,8 @@ Task<Result<Drift>> driftOf(Site& site, const Snapshot& since, InodeId state) {
   co_return pairs;
 }
 
-// A rollback makes removed files anew, so its result still has a drift. The digest recognises it.
+// A rollback restores a removed file as a new inode, so its result still differs from the snapshot.
+// The digest tells that drift from later changes.
 std::string digestOf(const Snapshot& since, const Drift& drift) {
   uint64_t sum = 0;
   for (const EntryPair& pair : drift) {
@@ -97,7 +98,8 @@ Task<Result<Drift>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   co_return drift;
 }
 
-// Makes sure that the directory equals `base`, and returns its drift.
+// Fails if the directory has changed since `base`, but rolls an interrupted receive back. Returns
+// the drift that a rollback has left.
 Task<Result<Drift>> startFrom(Ledger& ledger, const Snapshot& base) {
   auto drift = co_await driftOf(ledger.site, base, ledger.dir.ino);
   CO_TRY(drift);
