@@ -109,6 +109,9 @@ def refusals() -> None:
     for option in (f"--data {far.data}", "--cluster " + sh(["findmnt", "-no", "SOURCE", far.mount])):
         snapshot(f"rollback src a {option}", fails="does not name the cluster")
         snapshot(f"receive far/named {option}", full)
+    os.chown(f"{far.mount}/.transfers", 7, 7)
+    snapshot("receive far/named", changes, "not private")
+    os.chown(f"{far.mount}/.transfers", 0, 0)
     for name, stream in (("a", full), ("b", changes)):
         before = os.listdir("far"), fingerprint("far/copy")
         snapshot("receive far/copy", stream[:-1], "cut off")

@@ -30,6 +30,12 @@ Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work) {
   auto all = co_await client::views::findOrMakeDirectory(site.fs, kRootInode, kLedgers, 0700,
                                                          client::views::ownerOf(*root));
   if (!all) co_return fail(errorAt(kLedgers, all.error()));
+  // If all users may write to the root, any of them could have made the directory.
+  if ((all->uid != 0 && all->uid != root->uid) || (all->mode & (S_IWGRP | S_IWOTH)) != 0)
+    co_return fail(
+        Errc::kAccess,
+        std::string(kLedgers) +
+            " in the root of the filesystem is not private; give it the root's owner and mode 700");
   if (dir.ino == kRootInode || dir.ino == all->ino)
     co_return fail(Errc::kInvalid,
                    quotedName(dir.path) +
