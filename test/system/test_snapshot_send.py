@@ -166,6 +166,14 @@ def late_writers() -> None:
         check(b"another program" in told and sh(f"cat src/{name}") == "late\n", f"{script}: the write is lost: {told}")
 
 
+def full_quota() -> None:
+    sh("cd src; touch y; mkdir .snap/a; mv y z; touch 1 2")
+    sh([CAIRN, "quota", "set", "src", "--inodes", "3"])
+    eventually(lambda: os.statvfs("src").f_ffree == 0, "the quota is used up")
+    snapshot("rollback src a")
+    equal("src", "src/.snap/a")
+
+
 def handmade(*steps: bytes) -> bytes:
     """A stream as FORMAT.md describes it."""
     xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits_withSeed
@@ -252,7 +260,7 @@ def quick_cluster(name: str) -> Cluster:
 need("setfacl")
 with quick_cluster("send_near") as near, quick_cluster("send_far") as far:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
-    for part in (all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, ill_formed,
+    for part in (all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, full_quota, ill_formed,
                  random_history, killed_receiver):
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")

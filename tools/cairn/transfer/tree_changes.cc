@@ -86,6 +86,9 @@ class TreeEmitter {
   }
 
   Task<Result<void>> takeNames() {
+    // Files are removed first, because kDetach needs room for one inode in the quota.
+    std::ranges::stable_partition(old_,
+                                  [](auto* p) { return !p->after && !S_ISDIR(p->before->mode); });
     for (const EntryPair* pair : old_) {
       if (pair->after && pair->after->place == pair->before->place) continue;
       Step step = named(pair->after ? Step::kDetach : Step::kRemove, *pair->before);
