@@ -94,6 +94,7 @@ def views() -> None:
         snapshot("receive far/copy", send(name, since))
         check(sh(f"cat far/copy/.snap/{name}/keys/k") == name, "the key differs")
     check("copy/keys" in far.admin("view", "ls"), "the view is not listed")
+    snapshot("clone src@a src/keys/clone", fails="lies in a view")
     snapshot("rollback src a", fails="move the view out")
     os.rename("src/keys", "keys")
     snapshot("rollback src a")

@@ -52,6 +52,11 @@ Task<Result<void>> fillStage(Site& site, InodeId stage, Destination to, FillTree
 }  // namespace
 
 Task<Result<void>> makeTree(Site& site, Destination to, FillTree fill) {
+  auto parent = co_await site.fs.getattr(to.parent);
+  CO_TRY(parent);
+  if (parent->view)
+    co_return fail(Errc::kInvalid,
+                   quotedName(to.path) + " lies in a view; name a directory outside of it");
   const std::string name =
       ".cairn-partial." + std::to_string(XXH3_64bits(to.name.data(), to.name.size()));
   auto stage =

@@ -15,8 +15,8 @@ struct Destination {
 
 using FillTree = std::function<Task<Result<void>>(Directory)>;
 
-// Errors: kExists, kBusy, and those of `fill`. If `fill` is empty, the call only removes the
-// remains of a killed attempt.
+// Errors: kExists, kBusy, kInvalid in a view, and those of `fill`. If `fill` is empty, the call
+// only removes the remains of a killed attempt.
 Task<Result<void>> makeTree(Site& site, Destination to, FillTree fill);
 
 }  // namespace cairn::tools::transfer
