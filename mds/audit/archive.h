@@ -65,12 +65,13 @@ class AuditArchive {
   Result<Listing> list();
   // Finds the files that have expired. Returns the number of the first record to keep, or 0 if no
   // file has expired. Files expire oldest first, until the remaining files total at most `bytes`. A
-  // file also expires if its newest record is older than the time `oldestUs`. A file that is
-  // dated after `nowUs` expires once later files that span a day have. The newest file never
-  // expires.
+  // file also expires if its newest record is older than the time `oldestUs`. A file with a future
+  // date (after `nowUs`) expires if it is followed by files that are older than `oldestUs` and
+  // together span at least a day. The newest file never expires.
   uint64_t firstToKeep(uint64_t bytes, int64_t oldestUs, int64_t nowUs);
-  // Returns `nowUs`, unless the files show that the date jumped ahead within the last day. Then
-  // returns a time from before the jump. A long time without records looks like a jump.
+  // Normally returns `nowUs`. If the times in the files show that the clock jumped ahead within the
+  // last day, returns a time from before the jump. A long period without records also counts as a
+  // jump.
   int64_t confirmedTime(int64_t nowUs);
   Result<void> removeBefore(uint64_t first);
 

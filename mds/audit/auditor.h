@@ -94,7 +94,7 @@ class Auditor {
   std::string fillProblem_;
   uint64_t appended_ = 0;       // number of the last record in the files
   uint64_t expiredBefore_ = 0;  // number of the first record to keep; goes into the next seal
-  // Both clocks at the start, or after the last jump of the wall clock.
+  // The monotonic time and the wall time when the Auditor started, or last saw the wall clock jump.
   TimePoint steadySince_;
   WallNs steadySinceWall_;
   bool started_ = false;

@@ -15,7 +15,8 @@ struct AuditOptions {
   bool refuseWhenFull = false;
   uint64_t reserveBytes = 0;  // mds.reserve; the trail leaves twice this amount free on its disk
   Duration sealInterval = 1min;
-  Duration clockTrustedAfter = 24h;  // of running without a jump of the wall clock
+  // The wall clock is trusted once the MDS has run this long without seeing it jump.
+  Duration clockTrustedAfter = 24h;
   std::string forward = {};  // where records are forwarded (audit::Destination); empty: nowhere
   // A *seal* is a signature over the trail's records so far. This function supplies the random
   // numbers for a new signing key. Such a key is needed for the first seal, and if the key file is

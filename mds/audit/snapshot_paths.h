@@ -1,5 +1,8 @@
-// Finds where an inode was when a snapshot was taken. Part of the state machine, so it reads
-// only single records, and a bounded number of them. One thread.
+// Finds the path that an inode had when a snapshot was taken. This code is part of the state
+// machine, so it never scans the database, and reads only a bounded number of records. One thread.
+//
+// An inode has one number in the live filesystem, its *live number*, and another in each snapshot
+// (common/base/snapshot_inodes.h). All functions except snapshotOf() use live numbers.
 #pragma once
 
 #include <set>
@@ -13,23 +16,29 @@ struct Snapshot;
 class SnapshotPaths {
  public:
   static constexpr size_t kMostAbove = 256;
+  // Two paths of one inode. Each starts with the current path of a *base*, which is one of the
+  // inode's ancestors in the snapshot. The names below the base come from the snapshot.
+  // Example: a snapshot of /p holds a/f, and /p/a was later moved to /q/a. If no directory is
+  // watched, `then` is "/p/a/f" and `now` is "/q/a/f".
   struct Paths {
-    std::string then;  // follows the snapshot up to the topmost watched directory, or to home()
-    std::string now;   // follows the snapshot up to the nearest directory that still has a name
+    // The base is the topmost ancestor that is watched (trail.h) and not removed. If there is no
+    // such ancestor, the base is Snapshot::home().
+    std::string then;
+    std::string now;  // the base is the nearest ancestor that is not removed
   };
 
   // `state` and `names` must outlive this object.
   SnapshotPaths(State& state, NameIndex& names) : state_(state), names_(names) {}
 
-  // The snapshot that the view of `ino` selects. Null if `ino` is live, or the snapshot is removed.
+  // The snapshot that the inode number `ino` belongs to. Null if `ino` is a live number, or if the
+  // snapshot is removed.
   [[nodiscard]] const Snapshot* snapshotOf(InodeId ino) const;
-  // The directories above `ino` in the snapshot, from its parent up to Snapshot::home(). If the
-  // parent is not recorded, as with hard links, the result is only home(). All numbers are live.
-  // If there are more than kMostAbove, the result is the nearest kMostAbove followed by home().
+  // The ancestors of `ino` in the snapshot, from its parent up to Snapshot::home(). Exceptions:
+  //   - If the inode records no parent, as with hard links, returns only home().
+  //   - If there are more than kMostAbove ancestors, returns the nearest kMostAbove, then home().
   Result<std::vector<InodeId>> above(const Snapshot& snapshot, InodeId ino);
-  // Each path is the present path of a directory above the live number `ino`, followed by names in
-  // the snapshot. A name that has changed since is "#INODE". NameIndex::pathOf() says when to call
-  // this function.
+  // A name that has changed since the snapshot appears as "#INODE", for example "/p/a/#123". Like
+  // NameIndex::pathOf(), this function must not be called while a command is partly executed.
   Result<Paths> pathsOf(const Snapshot& snapshot, InodeId ino, const std::set<InodeId>& watches);
 
  private:

@@ -21,7 +21,8 @@ class AuditTrail {
  public:
   explicit AuditTrail(State& state) : state_(state), names_(state), snapshotPaths_(state, names_) {}
   Result<void> load();
-  // Marks the stored header `value`, so that the next start records the restore.
+  // For a restore from a dump. `value` is the trail's header as stored in the database. Returns the
+  // header with a flag set that makes the next start add an audit record about the restore.
   static std::string restoredHeader(std::string_view value);
 
   // ---- inside apply() ----
@@ -76,7 +77,8 @@ class AuditTrail {
   audit::Digest head_{};
   std::string seal_;
   std::set<InodeId> watches_;
-  // Caches: by live directory, and by snapshot number and parent in that snapshot.
+  // Cached results of belowWatch() and belowWatchIn(). The first map's key is a live directory. The
+  // second map's key is a snapshot number and the inode's parent in that snapshot.
   std::unordered_map<InodeId, bool> belowWatch_;
   std::map<std::pair<uint64_t, InodeId>, bool> belowWatchIn_;
 };
