@@ -1,5 +1,6 @@
-// Turns a data directory on the host's file system into that of a member, and back. These functions
-// run before a server starts, and may block the reactor.
+// Converts an MDS data directory on the host's file system for use in a group, and back for use by
+// a single MDS. "The record" is the group's record (record.h). These functions run before a server
+// starts, and may block the reactor.
 #pragma once
 
 #include "mds/group/arbiter.h"
@@ -16,8 +17,9 @@ namespace cairn::mds {
 Task<Result<void>> enroll(Env& env, const MemberOptions& options, Arbiter& arbiter,
                           DataDirectory& directory, Event& stop);
 
-// Fails with kBusy if a member answers that the directory or the arbiter names. Returns false if
-// there is no sign of a group. `arbiter` may be null.
+// Contacts each member that is listed in the directory's copy of the record, or in the arbiter's.
+// Fails with kBusy if one of them answers. `arbiter` may be null. Returns false if it is null and
+// the directory has no readable MemberFile.
 Task<Result<bool>> checkGroupStopped(Env& env, std::string directory, Arbiter* arbiter);
 
 // Dumps the metadata of a stopped member, with all commands in its log. Returns the dump's path.

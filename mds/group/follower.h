@@ -1,11 +1,13 @@
-// A member while it does not lead. Carries out the leader's orders, and takes over if the leader is
-// silent. One reactor thread.
+// The role of a member that does not lead. The follower carries out the leader's requests, called
+// *orders*. A successful reply *confirms* an order. If the leader is silent, the follower takes
+// over. One reactor thread.
 //
 // Invariants
-//   - After it has confirmed an order, or has started, the member does not try to lead for
-//     GroupTiming::promise(). Only the leader's handOver ends this promise early.
-//   - It confirms no order of an epoch below the one that it has stored.
-//   - It leads only if the arbiter has answered its swap, and it confirmed nothing meanwhile.
+//   - The *promise*: after the member starts or confirms an order, it does not try to lead for
+//     GroupTiming::promise(). Only the leader's handOver order ends the promise early.
+//   - The member confirms no order whose epoch is older than the member's stored epoch.
+//   - The member leads only after the arbiter has acknowledged the swap that makes it the leader.
+//     The member confirms no order during that swap.
 #pragma once
 
 #include <array>
@@ -30,7 +32,7 @@ class Follower {
   // The message of `order` must outlive the task.
   Task<Result<OutMessage>> obey(schema::LeaderOrder::Reader order, Buffer payload);
 
-  // True if no leader was heard for the time of a promise.
+  // True if this member's promise has ended, and no order has renewed it.
   [[nodiscard]] bool leaderIsSilent() const { return env_.reactor.now() >= promiseEnd(); }
   // Why this member could not take over or join, or a problem with its dumps. May be empty.
   [[nodiscard]] std::string problem() const;

@@ -1,5 +1,6 @@
-// The leader's connection to one follower. Sends commands and heartbeats, a copy of the database if
-// the follower is too far behind, and the mirrored files. One reactor thread.
+// The leader's connection to one follower. Sends *orders* (follower.h) that carry commands,
+// heartbeats and mirrored files (mirror.h). If the follower is too far behind, also sends a copy of
+// the database. One reactor thread.
 #pragma once
 
 #include "common/schema/group.capnp.h"
@@ -32,9 +33,9 @@ class FollowerLink {
   [[nodiscard]] bool filesFail(size_t area) const {
     return !fileFailure_[area].empty() || !unreadable_[area].empty();
   }
-  // True if the last order left no entry to send.
+  // True if the follower stored the last batch, and that batch reached the end of the leader's log.
   [[nodiscard]] bool caughtUp() const { return caughtUp_; }
-  // When the newest order that the follower has confirmed was sent.
+  // The send time of the newest confirmed order.
   [[nodiscard]] TimePoint confirmedAt() const { return confirmedAt_; }
   // True if the follower did not accept the last order.
   [[nodiscard]] bool down() const { return down_; }
@@ -65,7 +66,7 @@ class FollowerLink {
   uint64_t sent_;  // the next batch follows this entry
   bool matched_ = false, caughtUp_ = false, down_ = false;
   bool diverged_ = false;    // the follower has applied commands that this log never had
-  uint64_t toldSerial_ = 0;  // of the record that the follower has
+  uint64_t toldSerial_ = 0;  // GroupRecord::serial of the follower's copy of the record
   TimePoint confirmedAt_ = TimePoint::min();
   FileVersions files_{};
   std::string logFailure_, problem_;

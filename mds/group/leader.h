@@ -1,4 +1,4 @@
-// The command log of a Server that leads a group, for one term. One reactor thread.
+// The command log of a Server that leads a group, for one term (term.h). One reactor thread.
 //
 // Invariants
 //   - A command is applied only when it is durable on this member and on all members in sync.
@@ -17,8 +17,9 @@ class Leader final : public CommandLog {
   Leader(Env& env, const MemberOptions& options, Replica& replica, Arbiter& arbiter,
          std::function<void()> onConfirmed);
 
-  // Commits and applies the entries of earlier leaders. If their leases were longer than ours,
-  // waits for the difference; the Server waits out the rest. False if the term ends first.
+  // Commits and applies the log entries of earlier leaders. If those leaders granted longer leases
+  // than this one does, first waits for the extra time. The Server waits for the normal lease time
+  // itself. Returns false if the term ends first.
   Task<bool> inherit();
   // Call after inherit() and before append().
   void attach(OnCommitted onCommitted) { onCommitted_ = std::move(onCommitted); }
@@ -51,7 +52,9 @@ class Leader final : public CommandLog {
   std::deque<Event*> waiting_;   // one for each append that is not applied yet
   std::optional<TimePoint> writingSince_;
   Duration muted_{};
-  TimePoint mutedFrom_ = TimePoint::max();  // time after this is muted, and not counted yet
+  // From this time on, the leader is *muted*: it may not answer. `muted_` does not include this
+  // period yet.
+  TimePoint mutedFrom_ = TimePoint::max();
   TaskScope scope_;
 };
 

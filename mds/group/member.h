@@ -1,8 +1,10 @@
 // A metadata server in a group; the counterpart of Mds (mds/server/mds.h). It follows and leads in
-// turn, and runs a new Server for each of its terms. README.md has the rules. One reactor thread.
+// turn, and runs a new Server for each *term* (period as the leader). README.md has the rules. One
+// reactor thread.
 //
-// Connections with the role `mds` are served in both roles (common/schema/group.capnp). All other
-// connections belong to the Server of one term, and end with it.
+// Connections whose Hello has the role `mds` (common/schema/group.capnp) are served whether this
+// member leads or follows. All other connections belong to the Server, and close when its term
+// ends.
 #pragma once
 
 #include "mds/group/follower.h"
@@ -27,7 +29,8 @@ class Member final : private RpcHandler {
   // Set when this member cannot go on. failure() gives the reason.
   [[nodiscard]] Event& failed() { return replica_.failed(); }
   [[nodiscard]] const Error& failure() const { return replica_.failure(); }
-  // For /healthz. Succeeds if this member serves, or is in sync with a leader that it hears.
+  // For /healthz. Succeeds if this member serves clients. Also succeeds if it is in sync and has
+  // recently heard from the leader.
   [[nodiscard]] Result<void> health() const;
 
   [[nodiscard]] const std::string& address() const { return options_.address; }

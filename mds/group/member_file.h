@@ -13,7 +13,8 @@ struct MemberFile {
   GroupRecord record;  // the newest that this member has seen
   // Counts the databases that this member has had. 0: it waits for its first copy.
   uint64_t generation = 0;
-  // If set, the log has yet to be made for a database that ends at this position.
+  // Set while the log of a new database has yet to be created. The value is the position of the
+  // last command that this database has applied.
   std::optional<LogPosition> newLog = {};
 
   static constexpr const char* kLogName = "/commands";
@@ -22,7 +23,8 @@ struct MemberFile {
   static std::string databaseName(uint64_t generation) {
     return generation % 2 == 1 ? "meta" : "meta-b";
   }
-  // The file of a group's first member, whose database `meta` has applied `applied`.
+  // Builds the file for a group's first member. `applied` is the index of the last command that the
+  // member's database `meta` has applied.
   static MemberFile ofFounder(Random& random, Uuid cluster, std::string address, LogIndex applied);
 
   // Errors: kNotFound, kCorrupt, kVersion.

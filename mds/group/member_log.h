@@ -13,7 +13,7 @@
 
 namespace cairn::mds {
 
-// If two logs hold the same position, they are equal up to it.
+// If two logs have an entry with the same index and epoch, they are equal up to that entry.
 struct LogPosition {
   uint64_t index = 0;
   uint64_t epoch = 0;  // of the leader that made the entry
@@ -46,7 +46,7 @@ class MemberLog final : public LogSpace {
   Task<void> close() { return ring_->close(); }
 
   [[nodiscard]] uint64_t last() const { return first_ + entries_.size() - 1; }
-  // The highest `committed` that was written.
+  // The highest value of `committed` that was passed to write().
   [[nodiscard]] uint64_t committed() const { return committed_; }
   [[nodiscard]] bool inMemory(uint64_t index) const { return index >= first_ && index <= last(); }
   [[nodiscard]] bool holds(LogPosition p) const {
@@ -68,7 +68,8 @@ class MemberLog final : public LogSpace {
 
   // Frees the memory of the oldest entries below `index`, until at most `keptBytes` are in use.
   void forget(uint64_t index, uint64_t keptBytes);
-  // Keeps an eighth of the ring, so that a member that was away can catch up after a restart.
+  // Keeps the newest entries, an eighth of the ring's capacity, regardless of `upTo`. So even after
+  // a restart, this log has the entries with which an absent member can catch up.
   void trim(LogIndex upTo) override;
   [[nodiscard]] double fullness() const override;
 

@@ -1,9 +1,12 @@
-// One FileArea of a member: files that the leader writes outside its database, and copies to the
-// followers. These files are small or grow at the end, so a file's size and the checksum of its end
-// show what a follower lacks. Any thread; the calls block.
+// Keeps a follower's copies of the leader's files up to date. These are the files that the leader
+// writes outside its database. One Mirror handles one FileArea on one member: the audit trail, or
+// the journal of moves. Any thread; the calls block.
 //
-// The leader's file may be the one that is damaged or missing. So a follower keeps the records that
-// it is told to replace or remove, as NAME.replaced.
+// The follower reports the size of each file, and a checksum of its last bytes. That tells the
+// leader which bytes to send, because each file is either small or only appended to.
+//
+// If the copies differ, the leader's copy may be the damaged or missing one. So when a follower
+// replaces or removes a file of audit or journal records, it keeps the old file as NAME.replaced.
 #pragma once
 
 #include "mds/group/options.h"
@@ -43,7 +46,7 @@ class Mirror {
   [[nodiscard]] Result<void> write(const std::string& name, uint64_t offset, std::string_view bytes,
                                    bool replace, bool last) const;
   [[nodiscard]] Result<void> remove(const std::string& name) const;
-  // Removes the replaced audit files that begin before the record `first`.
+  // Removes each audit file NAME.replaced whose first record has a number below `first`.
   void dropExpired(uint64_t first) const;
   // Call once after a start: a process that was killed may have left changes that are not durable.
   [[nodiscard]] Result<void> syncAll() const;

@@ -11,14 +11,15 @@
 
 namespace cairn::mds {
 
-// The settings of a leader that its successor must wait out.
+// A leader's timeout and lease periods. The next leader needs them to know how long to wait.
 struct GroupTiming {
   Duration timeout = 500ms;  // mds.group_timeout
   Duration osdLease{}, clientLease{};
 
   [[nodiscard]] Duration heartbeat() const { return timeout / 5; }
-  // A follower does not try to lead for this long after it has confirmed an order. The leader
-  // relies on a confirmation only for `timeout`, which allows for clocks of different speeds.
+  // A follower does not try to lead for this long after it has confirmed an order (follower.h). The
+  // leader relies on a confirmation only for `timeout`. The difference allows for clocks of
+  // different speeds.
   [[nodiscard]] Duration promise() const { return timeout * 7 / 5; }
   bool operator==(const GroupTiming&) const = default;
 };

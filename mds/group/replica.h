@@ -1,5 +1,5 @@
-// The data of one member in either role: its database, its log and the newest record that it has
-// seen. Takes checkpoints in the background. One reactor thread.
+// The data of one member, leader or follower: its database, its log and the newest GroupRecord that
+// it has seen. Takes checkpoints in the background. One reactor thread.
 //
 // Invariant: the database has applied only commands that are committed, and durable in this log.
 //
@@ -25,7 +25,8 @@ class Replica {
   Task<Result<void>> remember(GroupRecord record);
   std::function<void()> onRecord;  // optional; called when record() has changed
 
-  // False while a new member waits for its copy. The next six functions require true.
+  // False while a new member waits for its copy of the database. The next six functions require
+  // hasData().
   [[nodiscard]] bool hasData() const { return log_ != nullptr; }
   [[nodiscard]] StateMachine& state() { return *state_; }
   [[nodiscard]] MemberLog& log() { return *log_; }
@@ -34,14 +35,17 @@ class Replica {
   [[nodiscard]] WallNs lastCommandTime() const;
   // Like MemberLog::write().
   Task<Result<void>> write(uint64_t first, std::vector<LogEntry> entries, uint64_t committed);
-  // Applies the commands up to `index`. If `through` is set, it applies them instead.
+  // Applies the commands up to `index`. If `through` is set, passes the commands to that function,
+  // which must apply them.
   Result<void> apply(uint64_t index, const CommandLog::OnCommitted& through = {});
 
-  // Takes one part of a copy of the leader's database, which has applied `of`. Part 0 begins a
-  // copy. The last part replaces the database and the log, atomically and durably.
+  // Stores one part of a copy of the leader's database. `of` is the position of the last command
+  // that the copy includes. Part 0 begins a copy. The last part replaces the database and the log,
+  // atomically and durably.
   Task<Result<void>> receive(LogPosition of, uint64_t part, bool last, Buffer records);
 
-  // A follower dumps its database as the leader's Server does, and so finds damage in it.
+  // Turns periodic dumps on or off. A follower writes dumps just as the leader's Server does, and
+  // so detects damage in its own database.
   void setDumping(bool on);
   [[nodiscard]] std::string dumpProblem() const;
 

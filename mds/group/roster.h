@@ -1,9 +1,9 @@
 // The leader's list of followers. Decides which of them are in sync, and keeps the arbiter's record
 // up to date. One reactor thread.
 //
-// Invariant: if any record that the arbiter may hold lists a follower as in sync, its link has the
-// standing kInSync. So a link gets this standing before a swap is sent, and loses it only after the
-// arbiter has answered.
+// Invariant: a link has Standing::kInSync whenever the arbiter might list its follower as in sync.
+// So a link gets kInSync before the leader sends the swap that lists the follower. The link loses
+// kInSync only after the arbiter has acknowledged the swap that takes the follower out.
 #pragma once
 
 #include <list>
@@ -35,7 +35,8 @@ class Roster {
   Task<Result<void>> remove(uint32_t id);
 
   FileVersions filesShared = {1, 1};  // the versions that all in-sync members must have
-  bool oldLeasesOver = false;         // true once the leases of earlier leaders need no extra wait
+  // True once Leader::inherit() has waited for any longer leases of earlier leaders.
+  bool oldLeasesOver = false;
 
  private:
   Task<void> run();

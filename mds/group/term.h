@@ -9,7 +9,7 @@
 
 namespace cairn::mds {
 
-// A number for each FileArea. It counts the requests to share the area's files.
+// The version of each FileArea. Each Leader::shareFiles() call starts a new version of its area.
 using FileVersions = std::array<uint64_t, kFileAreas>;
 
 struct Term {
@@ -22,8 +22,9 @@ struct Term {
   std::function<void()> onConfirmed = {};  // called for each reply of a follower
 
   Pulse newEntries{env.reactor}, newFiles{env.reactor};  // wake the links
-  Pulse progress{env.reactor};  // a follower has stored something, or is not needed any more
-  Pulse review{env.reactor};    // the record may need a change
+  // Fires when a follower has stored something, or commits stop waiting for a follower.
+  Pulse progress{env.reactor};
+  Pulse review{env.reactor};  // the record may need a change
   Event ended{env.reactor};
 
   // After this call the leader answers nothing and commits nothing.
