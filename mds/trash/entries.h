@@ -6,18 +6,21 @@
 
 namespace cairn::mds::ops {
 
-// Call when `victim` loses this name. Adds an entry if the name is to be kept.
+// Call when `victim` loses the name `name` in `dir`. Adds an entry if the trash must keep the name.
 // Requires: the command has touched both inodes.
 Result<void> trashName(OpContext& ctx, Inode& dir, std::string_view name, Inode& victim);
-// Call when the trash alone keeps the inode: it has no name, no holders and no condemned chunks.
+// *Retires* the inode: takes it off the list of orphans, and charges its size to its bin instead of
+// its quota. Call when only the trash keeps the inode: it has no name, no client has it open, and
+// it has no condemned chunks (mds/state/inode.h).
 Result<void> retire(OpContext& ctx, Inode& inode);
 
-// An inode that an entry refers to. Errors: kCorrupt if it has no record.
+// Loads an inode that an entry refers to. Errors: kCorrupt if the inode does not exist.
 Result<Inode*> inodeOfTrash(OpContext& ctx, InodeId ino);
 // Removes an entry of `inode`. The caller then links the inode, or calls release().
 Result<void> takeFromTrash(OpContext& ctx, const TrashEntry& entry, Inode& inode);
-// Removes an entry of `inode`, and frees the inode unless something else keeps it. A directory
-// that has entries in the trash lingers instead.
+// Removes an entry of `inode`, and frees the inode unless something else keeps it. Exception: a
+// directory *lingers* while the trash holds names that were removed from it. Its own entry then
+// leaves its bin, but stays in the trash.
 Result<void> purgeFromTrash(OpContext& ctx, TrashEntry entry, Inode& inode);
 
 }  // namespace cairn::mds::ops

@@ -1,5 +1,6 @@
-// Purges the trash in the background (README.md). An entry goes when its time is over, when its bin
-// is too large, or when its pool is nearly full. One reactor thread.
+// Purges the trash in the background (README.md). An entry is purged when it is older than
+// TrashBin::keepSec, when its bin exceeds TrashBin::maxBytes, or when its file's pool is nearly
+// full. One reactor thread.
 #pragma once
 
 #include "mds/server/osd_monitor.h"
@@ -24,7 +25,8 @@ class TrashExpiry {
   [[nodiscard]] uint64_t total(uint64_t TrashBin::* field) const;
 
  private:
-  // The search for files in the nearly full pools. It spans many steps.
+  // The search for files to purge from nearly full pools. It spans many calls of step(). It works
+  // in *rounds*: each round frees 1 % of the smallest of these pools.
   struct Search {
     std::vector<PoolId> pools;
     std::map<InodeId, uint64_t> after = {};  // for each bin, the id of the last examined entry

@@ -1,5 +1,6 @@
-// The records of the trash (README.md, mds/FORMAT.md). Bins are also kept in memory. Owned by
-// State. One thread.
+// The database records of the trash (README.md, mds/FORMAT.md). An *entry* records one removed
+// name. A *bin* belongs to a directory with a trash setting, and queues the entries of the names
+// that were removed below that directory. Bins are also kept in memory. Owned by State. One thread.
 #pragma once
 
 #include <map>
@@ -58,10 +59,11 @@ class TrashTable {
   Result<std::vector<TrashEntry>> queuedIn(InodeId bin, uint64_t after, size_t limit);
   // Up to `limit` of the entries that refer to the inode.
   Result<std::vector<TrashEntry>> namesOf(InodeId ino, size_t limit);
-  // The bin that keeps the names which are removed from `dir`; 0: they are not kept.
+  // The bin for names that are removed from `dir`. Returns 0 if the trash does not keep them.
   Result<InodeId> binFor(InodeId dir);
-  // Succeeds if `dir` is `via`, or if a path of removed directories leads from `via` down to `dir`.
-  // All of those must be visible to `user`. Errors: kNotFound.
+  // Succeeds if `dir` is `via`, or is a removed directory below `via`. In the second case, `dir`
+  // and each directory between the two must be in the trash and visible to `user`. Errors:
+  // kNotFound.
   Result<void> checkReach(InodeId via, InodeId dir, uint32_t user);
 
   // These changes are rolled back if the command fails.
@@ -79,7 +81,8 @@ class TrashTable {
   std::map<InodeId, TrashBin> bins_;
 };
 
-// The size with which a retired inode counts for its bin.
+// The bytes that the inode adds to its bin's total once it is *retired*. An inode is retired when
+// only the trash keeps it: it has no name left, and no client has it open.
 uint64_t trashedBytes(const Inode& inode);
 
 Result<TrashBin> decodeTrashBin(std::string_view key, std::string_view value);
