@@ -15,7 +15,8 @@ class OpContext;
 
 class QuotaLedger {
  public:
-  // One command recounts at most this many directory entries.
+  // A *recount* corrects Inode::quota below a directory that has gained or lost a quota, or has
+  // moved into another one. One command recounts at most this many directory entries.
   static constexpr size_t kEntriesAtOnce = 1024;
 
   QuotaLedger(OpContext& ctx, QuotaTable& table) : ctx_(ctx), table_(table) {}
@@ -26,13 +27,14 @@ class QuotaLedger {
     return hasQuota(dir.ino) ? dir.ino : dir.quota;
   }
   [[nodiscard]] bool hasQuota(InodeId dir) const;
-  // Makes the command fail if it takes a quota of `dir`, or one around it, over a limit.
+  // Makes the command fail if it pushes a quota over a limit. Applies to the quota inside(dir), and
+  // to all quotas that enclose that one.
   void enforce(const Inode& dir) { enforced_.push_back(&dir); }
   // Returns the directory's quota for the caller to change. Creates the quota if there is none.
   Result<Quota*> ensure(Inode& dir);
   // Requires: hasQuota(dir.ino).
   void remove(const Inode& dir);
-  // Makes this command work on the directories that earlier commands have left in the queue.
+  // Makes this command continue the recounts that earlier commands left in QuotaTable::queue().
   void resume() { resumes_ = true; }
 
   // ---- for OpContext, in this order ----

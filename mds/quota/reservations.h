@@ -31,7 +31,8 @@ class Reservations {
     uint64_t needed = 0, granted = 0;  // sizes of the file; the difference is the *slack*
     uint64_t growth = 0;               // an upper bound on the bytes that the file may still gain
   };
-  // How left() treats the bytes that may be free soon: slack, and files without a name.
+  // Slack and the bytes of unlinked files may become free soon. left() counts them as used with
+  // kNow, and as free with kSoon.
   enum class Outlook : uint8_t { kNow, kSoon };
   // A quota in which a writer has recently had to wait. It grants no slack.
   struct Tight {

@@ -20,12 +20,12 @@ class QuotaService {
   Task<void> run(Event& stopped);
 
   // If the mutation brings files under a quota, waits until their buffered writes are committed.
-  // Requires: the request holds no name lock and no claim.
+  // Requires: the request holds no name lock and no Claim (mds/server/leases.h).
   Task<Result<void>> prepare(schema::Mutation::Reader mutation, Caller& caller);
   Reservations& reservations() { return reservations_; }
 
   Result<OutMessage> list(schema::QuotaList::Reader request);
-  // Lowers the figures in `reply` to those of the quotas that apply to the inode.
+  // Caps the total and free amounts in `reply` according to the quotas that apply to the inode.
   void limit(InodeId ino, schema::StatfsReply::Builder reply);
   // The number of quotas that are above a soft limit, or have reached a hard limit.
   [[nodiscard]] size_t exceeded() const;

@@ -36,7 +36,7 @@ struct Quota {
   uint32_t graceSec = 7 * 24 * 3600;
   uint64_t members = 0;        // like inodes.used, but includes unlinked inodes
   uint64_t unlinkedBytes = 0;  // the part of bytes.used that belongs to files without a name
-  bool removed = false;        // a removed quota has no limits, and stays until it has no members
+  bool removed = false;        // a removed quota has no limits, and stays until `members` is 0
   bool operator==(const Quota&) const = default;
 };
 
@@ -45,7 +45,7 @@ struct Charge {
   InodeId quota;
   uint64_t bytes = 0, inodes = 0, members = 0, unlinkedBytes = 0;
 
-  // The counting rule of cairn-quota(7).
+  // The amount that the inode adds to its quota, as cairn-quota(7) defines it.
   static Charge of(const Inode& inode);
   // The whole usage of a quota, as it counts for the outer quota.
   static Charge of(const Quota& quota);
@@ -58,7 +58,8 @@ class QuotaTable {
   Result<void> load();
 
   [[nodiscard]] const std::map<InodeId, Quota>& all() const { return all_; }
-  // The directories whose entries must be recounted, each with the cookie to continue after.
+  // The directories whose entries must be recounted (ledger.h). Each value is a readdir cookie: the
+  // recount continues after that entry.
   [[nodiscard]] const std::map<InodeId, uint64_t>& queue() const { return queue_; }
   [[nodiscard]] const Quota* find(InodeId dir) const;
   // The inode's own quota if it has one, or else the quota that the inode is charged to.
@@ -70,9 +71,11 @@ class QuotaTable {
   void set(const Quota& quota);
   void setQueued(InodeId dir, std::optional<uint64_t> cookie);  // nullopt: leaves the queue
 
-  // The *link index* (README.md). These changes are rolled back if the command fails.
+  // For each file with several names, the *link index* lists the names that lie under a quota
+  // (README.md). These changes are rolled back if the command fails.
   void putLink(InodeId file, InodeId dir, std::string_view name);
-  // Erases the entry of this name. If there is none, erases the entry with the empty name.
+  // Erases the index entry for `name`. If there is none, erases the entry with the empty name,
+  // which stands for the file's first name.
   Result<void> eraseLink(InodeId file, InodeId dir, std::string_view name);
   // The lowest-numbered directory that the index lists for the file; 0: none.
   Result<InodeId> firstLink(InodeId file);
