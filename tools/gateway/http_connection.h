@@ -41,8 +41,9 @@ class HttpConnection final : Timer {
 
   // Sends a whole reply. A reply to HEAD gets the length of `body`, but not `body` itself.
   Task<void> reply(int status, HttpFields fields, std::string body = {});
-  // Starts a reply, whose body follows in calls of send(). The head leaves with the first call, so
-  // make one even for an empty body. If `length` is not given, end the body with endReply().
+  // Starts a reply, whose body follows in calls of send(). The first send() also sends the status
+  // line and headers, so call it even for an empty body. If `length` is not given, end the body
+  // with endReply().
   void beginReply(int status, HttpFields fields, std::optional<uint64_t> length);
   Task<Result<void>> send(std::vector<iovec> parts);
   Task<void> endReply();
@@ -61,16 +62,16 @@ class HttpConnection final : Timer {
   Stream& stream_;
   HttpInput in_;
   bool stopped_ = false, receiving_ = false;
-  std::optional<TimePoint> readDeadline_;  // if set, it replaces the minute of each read
+  std::optional<TimePoint> readDeadline_;  // if set, replaces the 1-minute timeout of each read
   bool reusable_ = true;                   // another request may follow
 
   HttpHead head_;
-  uint64_t allowed_ = 0;  // the rest of the limit of limitBody()
-  uint64_t unread_ = 0;   // of the request's body, or of its current chunk
+  uint64_t allowed_ = 0;  // body bytes that limitBody() still allows
+  uint64_t unread_ = 0;   // bytes left in the request's body, or in its current chunk
   bool bodyBegun_ = false, bodyEnded_ = true;
   bool replying_ = false, replied_ = true;
   std::string unsentHead_;
-  std::optional<uint64_t> unsent_;  // of the reply's body; nullopt if the reply is chunked
+  std::optional<uint64_t> unsent_;  // bytes left in the reply's body; nullopt if it is chunked
 };
 
 }  // namespace cairn::gateway

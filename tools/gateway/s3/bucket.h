@@ -31,17 +31,17 @@ class Bucket {
   // Errors: kNoSuchKey.
   Task<Outcome<Object>> object(std::string key, bool open);
 
-  // Creates a draft (Store::draft) in the place where `key` will be, so that it gets the pool, the
-  // quota and the default ACL of that place. Errors: those of checkKey(); kPathConflict.
+  // Creates a *draft*: a file without a name (Store::draft). The draft gets the pool, the quota and
+  // the default ACL that apply at the path `key`. Errors: those of checkKey(); kPathConflict.
   Task<Outcome<File>> draft(std::string key);
-  // Gives a sealed draft the name `key`, and makes the missing directories. Errors: kPathConflict,
-  // kPreconditionFailed; kNoSuchKey if `conditions.ifMatch` finds no object.
+  // Gives a sealed draft (Store::seal) the name `key`, and makes the missing directories. Errors:
+  // kPathConflict, kPreconditionFailed; kNoSuchKey if `conditions.ifMatch` finds no object.
   Task<Outcome<void>> publish(File draft, std::string key, Conditions conditions);
   // Like publish(), for a name in an existing directory. Returns false, and leaves the draft as it
   // was, if the directory no longer exists.
   Task<Outcome<bool>> publishIn(File draft, InodeId directory, std::string name,
                                 Conditions conditions);
-  // Stores the empty object for a key that ends in '/': a directory with a record.
+  // Stores the empty object for a key that ends in '/': a directory with a Record (record.h).
   Task<Outcome<void>> markDirectory(std::string key, Record record, Conditions conditions);
   // Succeeds if there is no such object. Errors: kPreconditionFailed.
   Task<Outcome<void>> remove(std::string key, Conditions conditions);
@@ -58,8 +58,8 @@ class Bucket {
   // The directories on the way to a key, as far as they exist.
   struct Trail {
     std::vector<std::string> names;  // of all the directories
-    std::vector<Attr> found;         // the bucket; then found[i + 1] is the directory names[i]
-    bool blocked = false;            // the next name exists, but is not a plain directory
+    std::vector<Attr> found;  // found[0] is the bucket; found[i + 1] is the directory names[i]
+    bool blocked = false;     // the next name exists, but is not a plain directory
     [[nodiscard]] bool complete() const { return found.size() > names.size(); }
   };
   struct NameLock {

@@ -25,7 +25,8 @@ struct Call {
   Task<Outcome<void>> reply(int status, HttpFields fields = {});
   Task<Outcome<void>> replyXml(std::string document);
   // Runs `work`, and replies with the XML document that it returns. If the work takes long, the
-  // reply begins early with status 200, and blanks keep the client from timing out.
+  // reply begins early with status 200. The gateway then keeps sending whitespace, so that the
+  // client does not time out.
   Task<Outcome<void>> replyWhenDone(Task<Outcome<std::string>> work);
 
   [[nodiscard]] Conditions conditions() const;
@@ -44,7 +45,8 @@ struct Call {
 
 // The headers of every reply.
 HttpFields replyFields(Env& env, HttpFields more);
-// Ends the reply with a fault, as far as the part that was already sent allows.
+// Sends `fault` as an XML error document. If the reply to a GET has already begun, sends nothing:
+// the connection then closes, and the client sees a short body.
 Task<void> replyFault(Env& env, gateway::HttpConnection& http, Fault fault);
 
 std::string inQuotes(std::string_view etag);

@@ -57,7 +57,7 @@ struct Fault {
   Fault(const Error& error);
   Code code;
   std::string message;
-  // For kInvalidRange. By this, some clients recognise an empty object.
+  // For kInvalidRange. Some clients use this field to recognise an empty object.
   std::optional<uint64_t> objectSize;
 };
 

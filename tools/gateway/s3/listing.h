@@ -39,7 +39,7 @@ class Listing {
   struct Level {
     InodeId directory;
     std::string path;  // ends in '/', or is empty for the bucket itself
-    // The entries that are still to come, the next one last. A directory's name ends in '/'.
+    // The entries that are not listed yet, in reverse order. A directory's name ends in '/'.
     std::vector<std::string> names;
   };
   // A directory entry that may give an item.

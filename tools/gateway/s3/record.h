@@ -1,5 +1,5 @@
-// The facts about an object that its inode has no field for. They are stored in an extended
-// attribute; README.md has the format. Pure; any thread.
+// An object's *record* holds the S3 metadata that an inode has no field for, such as the ETag. The
+// record is stored in an extended attribute; README.md has the format. Pure; any thread.
 #pragma once
 
 #include <optional>
@@ -26,7 +26,8 @@ struct Record {
   static Outcome<Record> ofRequest(const Request& request);
 };
 
-// A file's size and mtime. A write through a mount changes the stamp, which voids the record.
+// A file's *stamp*: its size and mtime. A write through a mount changes the stamp, and so makes the
+// stored record invalid.
 std::string stampOf(const client::Attr& attr);
 
 // The ETag of a file whose MD5 is unknown. It looks like the ETag of a multipart upload, so clients

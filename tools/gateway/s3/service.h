@@ -18,7 +18,7 @@ class Service {
   // Replies to the connection's current request.
   Task<void> serve(gateway::HttpConnection& http);
   Result<void> health() { return credentials_.health(); }
-  // Ends the waits for locks, which another gateway may hold for long.
+  // Makes requests stop waiting for locks, because another gateway may hold a lock for a long time.
   void stop();
   // Requires: no serve() is running.
   Task<void> close() { return pending_.closes.join(); }

@@ -35,7 +35,7 @@ inline bool plainDirectory(const Attr& attr) {
   return S_ISDIR(attr.mode) && !attr.view;
 }
 
-// How often an operation starts again because another client changed its path meanwhile.
+// An operation starts again if another client changes its path meanwhile. This limits the attempts.
 inline constexpr int kMostAttempts = 32;
 std::unexpected<Fault> keepsChanging();
 
@@ -68,8 +68,8 @@ class Store {
 
   // A new inode gets the owner and the group of its directory.
   [[nodiscard]] client::Maker makerIn(const Attr& directory) const;
-  // Creates a file without a name. It gets the directory's permissions, without those to execute.
-  // Returns null if the directory no longer exists.
+  // Creates a *draft*: a file without a name. It gets the directory's permissions, except the
+  // execute bits. Returns null if the directory no longer exists.
   Task<Outcome<File>> draft(Attr directory);
   // Makes the draft durable, and stores `record` with it. If `record` has no ETag, the object gets
   // one from etagWithoutMd5().
