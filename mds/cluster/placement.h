@@ -27,8 +27,8 @@ size_t usableDomains(const ClusterMap& map, const Pool& pool);
 // different host. Otherwise returns FailureDomain::OSD.
 schema::FailureDomain chooseFailureDomain(const ClusterMap& map, const Pool& pool);
 
-// True if some group of the pool has two in-sync members on one host, and would not with
-// FailureDomain::HOST. This happens if a pool gets its data before the cluster has enough hosts.
+// True if some group of the pool has two in-sync members on one host, although FailureDomain::HOST
+// would avoid that. This happens if a pool gets its data before the cluster has enough hosts.
 bool sharesHostsNeedlessly(const ClusterMap& map, const Pool& pool);
 
 // Number of groups for a new pool: a power of two in [128, 8192], chosen so that each OSD holds

@@ -71,8 +71,8 @@ class CommandLog : public LogSpace {
   //   - Any other error stops the log permanently, and the daemon must exit. The next recovery
   //     determines whether the command was committed.
   virtual Task<Result<LogIndex>> append(Buffer command) = 0;
-  // Completes when all members in sync have the area's files durably, as they are at the call.
-  // Errors: kUnavailable.
+  // Copies the current contents of the area's files to all members in sync. Durable when it
+  // completes. Errors: kUnavailable.
   virtual Task<Result<void>> shareFiles(FileArea /*area*/) { co_return Result<void>{}; }
   // For how long this leader was not allowed to answer since the previous call.
   virtual Duration takeMutedTime() { return {}; }

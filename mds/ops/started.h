@@ -1,5 +1,6 @@
-// Skipping the chunk ids and session ids that lost metadata may have allocated. Ids are measured in
-// seconds since 2020, as started.cc explains.
+// If the database is an old copy, a newer one was lost. These functions skip the chunk ids and
+// session ids that the lost database may have allocated. Ids are derived from the clock, in seconds
+// since 2020 (see started.cc).
 #pragma once
 
 #include "mds/ops/context.h"
@@ -10,8 +11,8 @@ namespace cairn::mds::ops {
 Result<void> skipChunks(OpContext& ctx, uint64_t to);
 // For an old copy of the metadata. Skips ids if its counters are ahead of the clock.
 Result<void> skipIdsAheadOfClock(OpContext& ctx);
-// `found` is a map that newer, lost metadata has written. Skips the ids that the lost metadata may
-// have allocated, unless this server has skipped them at its start.
+// `found` is a cluster map from the lost database. Skips the ids that the lost database may have
+// allocated, unless this server already skipped them when it started.
 Result<void> skipIdsOf(OpContext& ctx, const ClusterMap& found);
 
 }  // namespace cairn::mds::ops

@@ -36,7 +36,8 @@ std::vector<Backup> outdated(std::vector<Backup> all, uint64_t bytes);
 // True if `directory` holds a dump of any cluster, also one that was named by hand. Blocks.
 bool holdsDumps(leveldb::Env& files, const std::string& directory);
 // Call before a new cluster is made in `metadata`. Fails with kNotFound if `dumps` holds dumps.
-// They show that a cluster exists, whose disk was replaced or is not mounted. Blocks.
+// Dumps mean that a cluster already exists, and that its metadata disk was replaced or is not
+// mounted. Blocks.
 Result<void> checkNoDumps(leveldb::Env& files, const std::string& dumps,
                           const std::string& metadata);
 
@@ -63,9 +64,9 @@ class Backups {
 
  private:
   Task<Result<Backup>> makeAlone();
-  // The dumps that count for the schedule and may be deleted, sorted, with names above `after`.
-  // Leaves out files that were named by hand, names that are dated in the future, and files whose
-  // header is unreadable or names another cluster.
+  // Lists the dumps whose names sort after `after`, in that order. Only listed dumps count for the
+  // schedule and may be deleted. Leaves out files that were named by hand, names that are dated in
+  // the future, and files whose header is unreadable or names another cluster.
   Task<Result<std::vector<Backup>>> list(std::string after);
   Task<void> prune();
   void note(const Result<Backup>& made);

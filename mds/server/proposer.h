@@ -47,7 +47,7 @@ class Proposer {
   Proposer(Env& env, StateMachine& state, Observer observer, AfterGroup afterGroup);
   // Sets the log for all later commands. `log` must outlive every propose().
   void attach(CommandLog& log) { log_ = &log; }
-  // Later commands get no earlier time, unless the clock is more than a minute behind.
+  // Later commands get a time of at least `time`, unless the clock is more than a minute behind it.
   void continueFrom(WallNs time) { lastTimeNs_ = time; }
 
   // Called by CommandLog with committed commands. Applies them to the state machine.
@@ -57,7 +57,8 @@ class Proposer {
   // the command's Error. The command is durable when the call completes. If an error stops the log,
   // onFatal is called before propose() returns.
   Task<Result<std::string>> propose(Draft draft);
-  // Call before a command drops from the database what was written to the area's files.
+  // See CommandLog::shareFiles(). Call after writing records to the area's files, and before
+  // proposing the command that deletes those records from the database.
   Task<Result<void>> shareFiles(FileArea area) { return log_->shareFiles(area); }
 
   // Called once when the log or the database has failed: no further change is possible.
