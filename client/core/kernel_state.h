@@ -90,7 +90,8 @@ class KernelState {
   // ---- Appends into a mapped page: see KernelFiles::guardedAppend ----
   void guardAppend(uint64_t offset, Bytes data);
   [[nodiscard]] std::optional<KernelFiles::Append> guardedAppend() const;
-  // Puts the guarded bytes into `data`, if they were zeroed there from some point on.
+  // `data` is a write-back from the kernel. If the kernel has zeroed all of the guarded bytes in
+  // it, or their last part, restores those bytes.
   void mendWriteBack(uint64_t offset, MutBytes data) const;
   void endGuard() { guard_.reset(); }
   // An append needs no guard if its page is not cached. But a read may fill that page before the

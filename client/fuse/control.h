@@ -15,7 +15,8 @@ constexpr unsigned kSyncMount = _IO(0xCA, 1);
 constexpr unsigned kListTrash = _IOWR(0xCA, 2, TrashPage);
 
 // Names for setxattr(2) on a directory: Trash::restore() and Trash::purge(). The value is the
-// request, and no attribute is stored. An ioctl would also work through a read-only bind mount.
+// request, and no attribute is stored. These commands are not ioctls, because a read-only bind
+// mount would not block an ioctl.
 constexpr const char* kRestoreFromTrash = "system.cairn.trash.restore";
 constexpr const char* kPurgeFromTrash = "system.cairn.trash.purge";
 

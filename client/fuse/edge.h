@@ -126,8 +126,8 @@ class FuseEdge {
   // Mounts the filesystem on `directory`, which the caller has already checked (see mount.h).
   // `arguments`: "-o" options for libfuse.
   Result<void> mount(const std::string& directory, const std::vector<std::string>& arguments);
-  // Serves until the kernel ends the mount or quit() is called. Then completes every request that
-  // was already read. Calls `onGone` between the two.
+  // Serves until the kernel ends the mount or quit() is called. Then calls `onGone`, and completes
+  // every request that was already read.
   Task<void> serve(std::function<void()> onGone);
   // Ends the connection to the kernel. Programs that still use the mount get errors.
   void quit();
@@ -209,8 +209,9 @@ class FuseEdge {
   // and `end` is the offset at which the write would have ended. Send the write's error reply only
   // after writeFailed() completes.
   Task<void> writeFailed(InodeId ino, OpenFile& file, uint32_t caller, uint64_t end);
-  // Drops the pages that KernelFiles::takeCachedEnd() names, and returns that offset. A drop skips
-  // locked pages. To repeat an earlier drop as well, pass its result as `again`.
+  // Gets an offset from KernelFiles::takeCachedEnd(), drops the cached pages from there on, and
+  // returns the offset. A drop skips locked pages. To repeat an earlier drop as well, pass its
+  // result as `again`.
   Task<std::optional<uint64_t>> dropCachedEnd(InodeId ino, std::optional<uint64_t> again = {});
   // Call before replying to an append; see KernelFiles::guardedAppend.
   Task<void> settleAppend(InodeId ino);

@@ -1,5 +1,5 @@
 // Access control lists, acl(5), in the format of Linux's extended attributes. An empty string means
-// that the file has no list. An access list has a mask: the MDS stores none without one.
+// that the file has no list. Every access ACL that the MDS stores has a mask entry.
 #pragma once
 
 #include <cstdint>
@@ -19,12 +19,13 @@ Task<Result<std::string>> readAcl(Filesystem& fs, InodeId ino, const char* name)
 
 // Returns the list as chmod(2) to `mode` would leave it.
 std::string aclWithMode(std::string_view acl, uint32_t mode);
-// The mode of a file with a list shows the list's mask in place of the rights of the file's group.
-// Returns the group bits (within 0070) that the list withholds from that group.
+// If a file has an ACL, the group bits of its mode show the ACL's mask, not the rights of the
+// file's group. Returns the group bits (within 0070) that the ACL denies to that group.
 uint32_t withheldFromGroup(std::string_view acl);
 
 // True if `user` has `right` (R_OK or W_OK) on a file with this owner, group, mode and access list.
-// If the user's groups are not known, true only if the user has the right with any groups.
+// If the user's groups are not known, true only if the user has the right regardless of those
+// groups.
 bool permits(uint32_t uid, uint32_t gid, uint32_t mode, std::string_view acl,
              const Credentials& user, uint32_t right);
 

@@ -223,7 +223,8 @@ class MountedViews final : public Filesystem, private KernelCache {
     std::function<Task<Result<void>>(InodeId)> apply;
     std::function<Task<Result<void>>(OpenItem&)> announce;
     bool inherited = true;  // the next version of a stored file must keep the change
-    bool ownerOnly = true;  // the mode, the group and the ACL give no right to make the change
+    // True if the right to make the change depends on the owner, not on the mode, group or ACL.
+    bool ownerOnly = true;
   };
   Task<Result<void>> changeMetadata(InodeId ino, MetadataChange change);
   Task<Result<void>> changeVersions(InodeId ino, const MetadataChange& change);

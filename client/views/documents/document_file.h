@@ -29,7 +29,7 @@ struct Content {
 // Returns the file's metadata, with `exact` true. The result has no mtime and no privileges
 // (set-user-ID, capabilities).
 Task<Result<Metadata>> metadataOf(Filesystem& fs, InodeId ino);
-// Makes `metadata` that of the file, but keeps `mtimeNs`. Reads no extended attributes if
+// Reloads `metadata` from the file `ino`, but keeps `mtimeNs`. Reads no extended attributes if
 // `metadata` is from this file and the file has not changed since.
 Task<Result<void>> refreshMetadata(Filesystem& fs, InodeId ino, Metadata& metadata);
 // Gives `file` exactly the owner, the mode and the extended attributes of `wanted`.

@@ -36,9 +36,9 @@ class Stage final : public kv::SideEffects {
   // of this turn's earlier steps.
   Task<Result<InodeId>> current(std::string name);
 
-  // A snapshot can hold a commit whose renames and unlinks are missing, and cannot be changed. Its
-  // readers therefore treat these *pending* changes as done. readPending() finds them at its first
-  // call. Requires: the collection is in a snapshot.
+  // A snapshot may be taken after a commit is stored, but before its renames and unlinks are done.
+  // The snapshot is read-only, so its readers treat these *pending* changes as done. readPending()
+  // finds them at its first call. Requires: the collection is in a snapshot.
   Task<Result<void>> readPending(kv::Transaction& stored);
   // The new file of each name with a pending change, or 0 for a removal.
   [[nodiscard]] const std::map<std::string, InodeId, std::less<>>& pending() const {

@@ -47,7 +47,8 @@ struct Circumstances {
   // Runs that must be rewritten, however few of their series are deleted. See runsWithDeletions().
   std::set<TableId> runsToPurge = {};
   bool indexMayShrink = false;  // true if the index may hold names of retired series
-  // If true, Job::kMergeIndex, Job::kShrinkIndex and the drops behind the latter are put off.
+  // If true, Job::kMergeIndex and Job::kShrinkIndex are put off. So are the jobs that would drop
+  // data for the size limit, if they must wait for kShrinkIndex.
   bool noRoomForIndex = false;
   // If true, Job::kMergeWindow and Job::kRollUp are put off, unless retention or the size limit
   // needs them to free space.
@@ -65,8 +66,9 @@ std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstance
 std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now);
 // Returns the first table of each run that still holds deleted series.
 std::set<TableId> runsWithDeletions(const Catalog& catalog);
-// Returns a retention job or a job that rewrites one of `now.runsToPurge`. The size limit requires
-// no job while other runs hold deleted series, because steady deletions would never let it finish.
+// Returns a retention job or a job that rewrites one of `now.runsToPurge`. While other runs hold
+// deleted series, returns no job for the size limit. Otherwise continual deletions could keep the
+// required jobs from ever ending.
 std::optional<Job> nextRequiredJob(const Catalog& catalog, const Circumstances& now);
 // Returns a required job if there is one; otherwise any other job that is due.
 std::optional<Job> nextJob(const Catalog& catalog, const Circumstances& now);

@@ -52,10 +52,10 @@ class Maintenance {
   bool scheduled_ = false;
   std::set<Day> damagedDays_;
   Day firstUnsettledDay_ = 0;  // see Circumstances
-  // The series of this many Catalog::retirements are known to have left the index.
+  // The value of Catalog::retirements when retired series were last dropped from the index.
   uint64_t shrunkRetirements_ = 0;
-  // Separate, so that an index that never fits does not stop the merges of blocks. compact() resets
-  // both.
+  // The earliest retries after a rewrite found no room. There are two times, so that an index that
+  // never fits does not stop the merges of blocks. compact() resets both.
   TimePoint noIndexRewriteBefore_ = {}, noBlockRewriteBefore_ = {};
   uint64_t failures_ = 0;  // the number of background passes that have failed
   Error lastFailure_;
