@@ -35,8 +35,9 @@ class Verifier {
   void expect(const std::string& holder, uint64_t number, const std::string& name,
               int64_t timeUs = INT64_MAX);
   // Declares that the administrator restored the metadata at `timeUs`. If record `from` is a
-  // restore, the trail may lack the seals that are older than both that record and `timeUs`. The
-  // record alone excuses no seal, because an intruder on the MDS can forge it.
+  // restore, the trail may lack the seals that are older than both that record and `timeUs`.
+  // Without this call, those seals are reported as missing, because an intruder on the MDS could
+  // forge the restore record.
   void acceptRestore(int64_t timeUs) { acceptedUs_ = timeUs; }
   // `first` is the number of the file's first record. Add the files in ascending order of `first`.
   void addFile(uint64_t first, std::string_view bytes);

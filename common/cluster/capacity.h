@@ -18,8 +18,9 @@ uint64_t roomOn(const OsdEntry& osd);
 // True if less than 1 % of the OSD's usable space is free. New data for such an OSD may be refused
 // (ENOSPC).
 bool isFull(const OsdEntry& osd);
-// False if the OSD keeps its remaining room for clients, so that data moves to it only to restore
-// redundancy. That room is 1.25 % of the OSD or 512 MiB, whichever is more, but at most an eighth.
+// False if the OSD's free space is below a threshold. The remaining space is for clients, so data
+// then moves to the OSD only to restore redundancy. The threshold is 1.25 % of the OSD's size or
+// 512 MiB, whichever is more, but at most an eighth of its size.
 bool hasRoomForMoves(const OsdEntry& osd);
 
 // `bytesFree` is the amount of user data that the pool can still take before one of its OSDs is

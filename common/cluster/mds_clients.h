@@ -1,9 +1,10 @@
 // The connection of a mount, an OSD or a tool to the metadata server that leads.
 //
-// Calls go to one address, and to the next after a failure. If a server turns out to be a member of
+// Calls go to one address. After a failure, they go to the next address. If a server is a member of
 // a group (mds/group/README.md), this object *watches* the group: it keeps a request open at each
-// member, which the member answers when its role changes. So it learns all addresses from any one,
-// and turns to a new leader at once, even if the connection to the old leader hangs.
+// member. A member answers when its role changes, and lists all members in its answer. So one
+// address is enough to find the others. Calls switch to a new leader at once, even if the
+// connection to the old leader hangs.
 //
 // One reactor thread. Call close() before the object is destroyed.
 #pragma once
@@ -25,8 +26,8 @@ class MdsClients {
   // cannot overtake the request (see Hello.peer in rpc.capnp).
   Task<Result<InMessage>> call(OutMessage message, Duration timeout);
   // For tools: tries each address once, and waits up to 5 s for a group to find a leader. `make`
-  // builds the request of each attempt. A mutation that a group's leader may have got is not sent
-  // again, and fails with kIo.
+  // builds the request of each attempt. If the connection ends after a mutation may have reached a
+  // group's leader, the mutation is not sent again. The call then fails with kIo.
   Task<Result<InMessage>> callAny(std::function<OutMessage()> make, Duration timeout);
   // The client of the call that completed last.
   [[nodiscard]] const RpcClient& asked() const { return servers_[asked_].calls; }
@@ -44,20 +45,22 @@ class MdsClients {
     RpcClient calls, watch;
     uint64_t leadsIn = 0;  // the epoch in which the server claims to lead; 0 if it does not
     bool watched = false;
-    bool retired = false;  // the address was learned from the group, and has left it
+    // True if the address was not configured, and its server has left the group.
+    bool retired = false;
   };
   void add(const Endpoint& address);
   void watchAll();
   void forgetGroup(size_t single);
   Task<void> watch(size_t server);
-  // Returns the view's stamp.
+  // Processes a member's answer to a watch. Returns GroupView.stamp, for the next watch request.
   Result<uint64_t> noteView(size_t server, const InMessage& reply);
   void disconnectOthers(const RpcClient* kept);
   Task<Result<void>> onConnect(RpcClient& client);
 
   Env& env_;
   RpcClient::Options options_;
-  const size_t configured_;     // the first servers; the others were learned
+  // The number of configured addresses. They come first in `servers_`, before the learned ones.
+  const size_t configured_;
   std::deque<Server> servers_;  // only grows
   size_t current_ = 0, asked_ = 0;
   Uuid cluster_;  // of the first member that answered a watch

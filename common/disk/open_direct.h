@@ -20,9 +20,9 @@ struct DirectFile {
 // fails after creating the file, it removes the file again.
 Result<DirectFile> openDirect(const std::string& path, const OpenOptions& options);
 
-// Reserves the space that the first `bytes` of a regular file lack, as after a sparse copy.
-// Creates or extends the file if necessary, and changes no data. Errors: kNoSpace, with nothing
-// changed, if less than `spareBytes` would stay free on the file system.
+// Allocates disk space for the holes in the first `bytes` of a regular file, for example after a
+// sparse copy. Creates or extends the file if necessary, and changes no data. Errors: kNoSpace,
+// with nothing changed, if less than `spareBytes` would stay free on the file system.
 Result<void> reserveAgain(const std::string& path, uint64_t bytes, uint64_t spareBytes);
 
 // As Disk::makeDirectory and Disk::remove; durable when they return.

@@ -3,7 +3,8 @@
 
 namespace cairn {
 
-// Ends the message of a kCorrupt error. A daemon without replicas puts its own remedy in its place.
+// The advice at the end of a kCorrupt message. A daemon without replicas replaces this text with
+// its own advice.
 inline constexpr char kRebuildFromReplicas[] = "rebuild this store from its replicas";
 
 }  // namespace cairn

@@ -56,7 +56,8 @@ class RpcClient {
     // considered dead. The connection is then closed, and the waiting calls fail.
     Duration silenceTimeout = 5s;
     // If true, a call's timeout starts again whenever a frame makes progress on a slow link, in
-    // either direction. This ends once the peer has answered a much younger call.
+    // either direction. The timeout stops restarting once the peer has answered a call that was
+    // sent many calls later.
     bool waitsForSlowLink = false;
     RpcLimits limits;
     std::function<void(const InMessage&)> onPush;  // may be empty
