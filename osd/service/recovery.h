@@ -57,7 +57,7 @@ class Recovery {
   void wake() { work_.set(); }
 
   [[nodiscard]] RecoveryProgress progress();
-  // The groups that this OSD has left, and whose primary has not declined its data.
+  // The groups that this OSD has left, but whose primary may still need this OSD's old data.
   [[nodiscard]] std::set<GroupId> kept() const;
   // True while the local data of the group is being removed and must not be used. `stored` is a
   // *store id*: the id of a group or chunk, combined with the shard number (erasure/shard_ids.h).
