@@ -97,13 +97,13 @@ struct ClusterView {
 int withClusterView(const Target& target,
                     const std::function<Result<void>(const ClusterView&)>& use);
 
-// For wording the message of a change that has succeeded. Empty if the MDS does not answer, because
-// the command must not fail any more: a script would repeat the change.
+// Fetches the view after a successful change, for use in the command's message. If the MDS does not
+// answer, returns an empty view. An error at this point would make a script repeat the change.
 ClusterView viewAfterChange(const Target& target);
 
 // Prints `done`, the message of a command that has changed where data belongs, followed by `moves`.
-// While rebalancing is paused, prints that in place of `moves`. With an empty view, prints only
-// `done`.
+// While rebalancing is paused, prints a notice about the pause in place of `moves`. With an empty
+// view, prints only `done`.
 void printMoves(const ClusterView& v, const std::string& done, const std::string& moves);
 
 // Prints left-aligned columns. The first row is the heading.

@@ -11,8 +11,9 @@ struct TreeChange {
   enum class Kind { kRemoved, kAdded, kRenamed, kModified };
   Kind kind;
   uint32_t mode;
-  std::string path;       // relative to the tree; for kRemoved in the first state, else the second
-  std::string from = {};  // kRenamed: the path in the first state
+  // Relative to the tree. For kRemoved, the path in the first state; otherwise in the second.
+  std::string path;
+  std::string from = {};                 // kRenamed: the path in the first state
   std::vector<std::string> fields = {};  // kModified: the parts that differ, as cairn(1) names them
 };
 
