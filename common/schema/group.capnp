@@ -64,5 +64,5 @@ struct FollowerReply {
   pid @4 :UInt32;
   version @5 :Text;
   problem @6 :Text;           # for `cairn status`
-  struct File { name @0 :Text; bytes @1 :UInt64; tailBytes @2 :UInt32; tailCrc @3 :UInt32; }
+  struct File { name @0 :Text; bytes @1 :UInt64; tailBytes @2 :UInt32; tailHash @3 :UInt64; }  # XXH3
 }

@@ -277,7 +277,7 @@ Task<Result<void>> Follower::changeFiles(schema::LeaderOrder::Reader order, Buff
     list[i].setName(file.name);
     list[i].setBytes(file.bytes);
     list[i].setTailBytes(file.tailBytes);
-    list[i++].setTailCrc(file.tailCrc);
+    list[i++].setTailHash(file.tailHash);
   }
   co_return done;
 }

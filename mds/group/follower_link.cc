@@ -267,7 +267,7 @@ Task<Result<bool>> FollowerLink::sendDifference(uint8_t area) {
   CO_TRY(listed);
   std::vector<Mirror::Held> held;
   for (auto f : listed->body<schema::FollowerReply>().getFiles())
-    held.push_back({f.getName().cStr(), f.getBytes(), f.getTailBytes(), f.getTailCrc()});
+    held.push_back({f.getName().cStr(), f.getBytes(), f.getTailBytes(), f.getTailHash()});
   Result<Mirror::Difference> difference;
   co_await offloaded(term_.env.reactor, [&] { difference = mirror.compare(held); });
   if (!difference) co_return unreadable(difference.error());

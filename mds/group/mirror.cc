@@ -1,10 +1,10 @@
 #include "mds/group/mirror.h"
 
+#include <xxhash.h>
+
 #include "common/audit/block.h"
 #include "common/audit/files.h"
-#include "common/crc/crc32c.h"
 #include "leveldb/env.h"
-#include "mds/group/member_log.h"
 #include "mds/tiering/journal.h"
 
 namespace cairn::mds {
@@ -49,11 +49,12 @@ Result<std::string> Mirror::read(const std::string& name, uint64_t offset, uint6
   return audit::readPart(files_, at(name), offset, bytes);
 }
 
-Result<uint32_t> Mirror::tailCrc(const Held& file) const {
+// Not CRC32C: the header of an audit block ends in its own CRC32C, so all headers would look equal.
+Result<uint64_t> Mirror::tailHash(const Held& file) const {
   const uint64_t bytes = std::min<uint64_t>({file.tailBytes, file.bytes, kRecentTailBytes});
   auto tail = read(file.name, file.bytes - bytes, bytes);
   TRY(tail);
-  return crc32c(asBytes(*tail));
+  return XXH3_64bits(tail->data(), tail->size());
 }
 
 Result<std::vector<Mirror::Held>> Mirror::list() const {
@@ -65,9 +66,9 @@ Result<std::vector<Mirror::Held>> Mirror::list() const {
     TRY(bytes);
     const bool recent = all->size() - held.size() <= kRecentFiles;
     Held file{name, *bytes, static_cast<uint32_t>(recent ? kRecentTailBytes : kBlockSize)};
-    auto crc = tailCrc(file);
-    TRY(crc);
-    file.tailCrc = *crc;
+    auto hash = tailHash(file);
+    TRY(hash);
+    file.tailHash = *hash;
     held.push_back(std::move(file));
   }
   return held;
@@ -83,7 +84,7 @@ Result<Mirror::Difference> Mirror::compare(const std::vector<Held>& follower) co
     uint64_t from = 0;
     const auto held = std::ranges::lower_bound(follower, name, {}, &Held::name);
     if (held != follower.end() && held->name == name && held->bytes <= *bytes &&
-        tailCrc(*held) == held->tailCrc)
+        tailHash(*held) == held->tailHash)
       from = held->bytes;
     const bool recent = left-- <= kRecentFiles;
     if (from < *bytes) difference.missing.push_back({name, from, *bytes, recent});

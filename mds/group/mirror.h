@@ -20,7 +20,8 @@ class Mirror {
   struct Held {
     std::string name;
     uint64_t bytes = 0;
-    uint32_t tailBytes = 0, tailCrc = 0;  // the checksum covers the last `tailBytes`
+    uint32_t tailBytes = 0;
+    uint64_t tailHash = 0;  // the checksum covers the last `tailBytes`
   };
   struct Missing {
     std::string name;
@@ -55,7 +56,7 @@ class Mirror {
   [[nodiscard]] bool covers(std::string_view name) const;
   [[nodiscard]] Result<std::vector<std::string>> names() const;  // sorted
   [[nodiscard]] Result<void> keepCopy(const std::string& name) const;
-  [[nodiscard]] Result<uint32_t> tailCrc(const Held& file) const;
+  [[nodiscard]] Result<uint64_t> tailHash(const Held& file) const;
   [[nodiscard]] std::string at(const std::string& name) const { return directory_ + "/" + name; }
 
   leveldb::Env& files_;

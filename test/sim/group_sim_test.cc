@@ -1,6 +1,8 @@
 // Clusters whose metadata servers are a group. SimGroup checks its invariants after every event.
 #include <doctest/doctest.h>
 
+#include "common/base/codec.h"
+#include "common/crc/crc32c.h"
 #include "test/sim/failures.h"
 #include "test/sim/seeds.h"
 #include "test/sim/shared_locks.h"
@@ -227,6 +229,23 @@ TEST_CASE("group: sessions and OSDs outlast a long wait for followers") {
   group.settle();
   pass(group, 15s);
   CHECK(c.metadata().map().epoch == before);  // a fence or a down OSD would change the map
+}
+
+TEST_CASE("group: mirrored files that end in their own CRC32C are told apart") {
+  SimWorld world(1);
+  Env env = world.addNode("mds").env();
+  mds::MemberOptions options;
+  options.mds.server.backup.directory = "backup";
+  const mds::Mirror mirror(env, options, mds::FileArea::kMoves);
+  const auto store = [&](const std::string& text) {
+    const std::string crc = codec::Encoder().fixed64(crc32c(mds::asBytes(text))).take();
+    REQUIRE(mirror.write("day.moves", 0, text + crc, true, true).has_value());
+  };
+  store("one");
+  const auto follower = mirror.list().value();
+  CHECK(mirror.compare(follower)->missing.empty());
+  store("two");
+  CHECK(mirror.compare(follower)->missing.size() == 1);
 }
 
 TEST_CASE("group: the leader writes a lost record again") {
