@@ -53,7 +53,9 @@ Auditor::Auditor(Env& env, StateMachine& state, Proposer& proposer, std::string 
 Task<Result<void>> Auditor::propose(std::function<void(schema::AuditChange::Builder)> fill) {
   Draft draft(128 + options_.forward.size() / 8);
   fill(draft.mutation().initAudit());
-  CO_TRY(co_await proposer_.propose(std::move(draft)));
+  auto done = co_await proposer_.propose(std::move(draft));
+  if (!done && done.error().code == Errc::kUnavailable) logEnded_ = fail(done.error());
+  CO_TRY(done);
   co_return Result<void>{};
 }
 
@@ -205,6 +207,7 @@ Task<uint64_t> Auditor::firstToKeep() {
 
 Task<Result<void>> Auditor::tend(bool sealing) {
   auto turn = co_await tending_.lock();
+  CO_TRY(logEnded_);
   CO_TRY(co_await env_.disk.makeDirectory(directory_));  // it may have been removed
   Result<void> written = co_await archive(false);
   CO_TRY(co_await list());

@@ -97,6 +97,9 @@ class Auditor {
   // The monotonic time and the wall time when the Auditor started, or last saw the wall clock jump.
   TimePoint steadySince_;
   WallNs steadySinceWall_;
+  // Set to the error of a command whose outcome is unknown. The files must not change after that:
+  // the next leader may commit the command, and would then need the present sealing key.
+  Result<void> logEnded_;
   bool started_ = false;
   Event stopped_;
   TaskScope scope_;
