@@ -19,8 +19,14 @@ class FileArbiter final : public Arbiter {
 
   Task<Result<std::string>> swap(std::string expected, std::string wanted) override {
     Result<std::string> value;
-    co_await offloaded(env_.reactor, [&] { value = lockAndSwap(expected, wanted); });
-    co_return value;
+    // flock(2) has no timeout, and the lock's holder may be a stopped process.
+    const TimePoint deadline = env_.reactor.now() + 1s;
+    while (true) {
+      co_await offloaded(env_.reactor, [&] { value = lockAndSwap(expected, wanted); });
+      if (value || value.error().code != Errc::kBusyTryLater || env_.reactor.now() >= deadline)
+        co_return value;
+      co_await sleepFor(env_.reactor, 5ms);
+    }
   }
 
   [[nodiscard]] std::string place() const override { return path_; }
@@ -28,8 +34,7 @@ class FileArbiter final : public Arbiter {
  private:
   static constexpr uint64_t kLongest = 64 * kKiB;
 
-  // Readers take the lock too, so that they see no record before it is durable. They do not wait
-  // for the lock, because its holder may be a stopped process.
+  // Readers take the lock too, so that they see no record before it is durable.
   Result<std::string> lockAndSwap(const std::string& expected, const std::string& wanted) {
     const std::string lock = path_ + ".lock";
     const int fd = ::open(lock.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
