@@ -64,5 +64,6 @@ struct FollowerReply {
   pid @4 :UInt32;
   version @5 :Text;
   problem @6 :Text;           # for `cairn status`
+  freeBytes @7 :UInt64;       # on the file system of its data directory
   struct File { name @0 :Text; bytes @1 :UInt64; tailBytes @2 :UInt32; tailHash @3 :UInt64; }  # XXH3
 }

@@ -50,6 +50,9 @@ void Follower::stop() {
 }
 
 std::string Follower::problem() const {
+  if (replica_.freeBytes() < options_.lowSpaceBytes())
+    return options_.mds.directory + " has " + std::to_string(replica_.freeBytes() / kMiB) +
+           " MiB left; free space there";
   return problem_.empty() ? replica_.dumpProblem() : problem_;
 }
 
@@ -215,6 +218,7 @@ Task<Result<OutMessage>> Follower::obey(schema::LeaderOrder::Reader order, Buffe
   reply.setHost(options_.mds.server.host);
   reply.setPid(options_.mds.server.pid);
   reply.setVersion(std::string(versionText()));
+  reply.setFreeBytes(replica_.freeBytes());
   reply.setProblem(problem());
   co_return out;
 }

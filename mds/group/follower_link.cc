@@ -157,6 +157,7 @@ Task<Result<void>> FollowerLink::sendBatch() {
   reported_.host = reply.getHost().cStr();
   reported_.pid = reply.getPid();
   reported_.version = reply.getVersion().cStr();
+  freeBytes_ = reply.getFreeBytes();
   problem_ = reply.getProblem().cStr();
   matched_ = reply.getMatched();
   caughtUp_ = matched_ && all;

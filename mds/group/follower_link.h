@@ -45,6 +45,7 @@ class FollowerLink {
   [[nodiscard]] uint64_t needsFrom() const;
 
   [[nodiscard]] const MemberStatus& reported() const { return reported_; }
+  [[nodiscard]] uint64_t freeBytes() const { return freeBytes_; }
   // A problem that does not keep the follower from being in sync.
   [[nodiscard]] std::string problem() const;
 
@@ -73,6 +74,7 @@ class FollowerLink {
   std::array<std::string, kFileAreas> fileFailure_, unreadable_;
   std::set<std::string> skipped_;  // old files that the leader cannot read
   MemberStatus reported_;
+  uint64_t freeBytes_ = 0;
   Event closed_;
   TaskScope scope_;
 };

@@ -148,15 +148,17 @@ Task<Result<void>> Leader::shareFiles(FileArea area) {
   co_return deposed();
 }
 
-// Heartbeats go on while a write hangs, so the followers would never take over by themselves.
+// Heartbeats go on while a disk hangs or fills, so the followers would not take over by themselves.
 Task<void> Leader::watchDisk() {
-  const Duration timeout = term_.options.timeout;
-  while (!co_await term_.ended.waitFor(timeout)) {
-    if (!writingSince_ || term_.env.reactor.now() < *writingSince_ + kSlowDiskTimeouts * timeout)
-      continue;
-    for (const FollowerLink& link : roster_.links())
-      if (term_.record.isInSync(link.member.token) && link.has(log_.last()) && !link.down())
-        term_.end("the disk of " + link.member.label() + " is much faster");
+  const Duration slow = kSlowDiskTimeouts * term_.options.timeout;
+  const uint64_t low = term_.options.lowSpaceBytes();
+  while (!co_await term_.ended.waitFor(term_.record.timing.heartbeat())) {
+    const FollowerLink* next = roster_.successor();
+    if (next == nullptr) continue;
+    if (writingSince_ && term_.env.reactor.now() >= *writingSince_ + slow && next->has(log_.last()))
+      term_.end("the disk of " + next->member.label() + " is much faster");
+    if (term_.replica.freeBytes() < low && next->freeBytes() >= 2 * low)
+      term_.end(next->member.label() + " has more free space");
   }
 }
 

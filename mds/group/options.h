@@ -14,6 +14,8 @@ struct MemberOptions {
   // of the database.
   uint64_t catchUpBytes = 32 * kMiB;
 
+  // With less free space, a leader hands over before it would have to refuse changes.
+  [[nodiscard]] uint64_t lowSpaceBytes() const { return 2 * mds.server.reserve; }
   [[nodiscard]] GroupTiming timing() const {
     // The record has whole milliseconds.
     const auto whole = [](Duration d) { return std::chrono::ceil<std::chrono::milliseconds>(d); };

@@ -16,8 +16,10 @@ Replica::Replica(Env& env, const MemberOptions& options)
       options_(options),
       updating_(env.reactor),
       failed_(env.reactor),
+      closed_(env.reactor),
       checkpointing_(env.reactor),
-      dumping_(env.reactor) {}
+      dumping_(env.reactor),
+      measuring_(env.reactor) {}
 
 std::string Replica::databasePath(uint64_t generation) const {
   return options_.mds.directory + "/" + MemberFile::databaseName(generation);
@@ -35,6 +37,7 @@ Task<Result<void>> Replica::open() {
   file_ = std::move(*file);
   // A process that was killed may have left a rename that is not durable.
   CO_TRY(audit::syncDirectory(env_.kv.files(), options_.mds.directory));
+  measuring_.spawn(measureSpace());
   if (file_.generation != 0) CO_TRY(co_await openData());
   co_return Result<void>{};
 }
@@ -78,7 +81,14 @@ Task<void> Replica::closeData() {
   state_.reset();
 }
 
+Task<void> Replica::measureSpace() {
+  do freeBytes_ = (co_await env_.disk.freeBytes(options_.mds.directory)).value_or(0);
+  while (!co_await closed_.waitFor(options_.timing().heartbeat()));
+}
+
 Task<void> Replica::close() {
+  closed_.set();
+  co_await measuring_.join();
   // Spares the next start the replay; the log has it all anyway.
   if (log_) static_cast<void>(co_await checkpointer_->checkpoint());
   co_await closeData();

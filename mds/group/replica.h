@@ -48,6 +48,8 @@ class Replica {
   // so detects damage in its own database.
   void setDumping(bool on);
   [[nodiscard]] std::string dumpProblem() const;
+  // The free space on the data directory's file system. It is measured once for each heartbeat.
+  [[nodiscard]] uint64_t freeBytes() const { return freeBytes_; }
 
   // Sets failed(), and returns `error`.
   std::unexpected<Error> fatal(Error error);
@@ -59,6 +61,7 @@ class Replica {
   Task<Result<void>> openData();
   Task<void> closeData();
   Task<void> takeCheckpoints();
+  Task<void> measureSpace();
   [[nodiscard]] std::string databasePath(uint64_t generation) const;
 
   Env& env_;
@@ -72,9 +75,10 @@ class Replica {
   bool dumpsOn_ = false;
   std::unique_ptr<Kv> copy_;  // the database that is arriving
   uint64_t nextPart_ = 0;
-  Event failed_;
+  uint64_t freeBytes_ = UINT64_MAX;
+  Event failed_, closed_;
   Error failure_;
-  TaskScope checkpointing_, dumping_;
+  TaskScope checkpointing_, dumping_, measuring_;
 };
 
 // For CommandLog::OnCommitted where no request waits for the results.

@@ -18,12 +18,18 @@ Roster::Roster(Term& term, Arbiter& arbiter)
   scope_.spawn(run());
 }
 
+FollowerLink* Roster::successor() {
+  if (!arbiterProblem_.empty()) return nullptr;
+  FollowerLink* best = nullptr;
+  for (FollowerLink& link : links_)
+    if (term_.record.isInSync(link.member.token) && link.failure().empty() &&
+        (best == nullptr || link.freeBytes() > best->freeBytes()))
+      best = &link;
+  return best;
+}
+
 Task<void> Roster::close() {
-  for (FollowerLink& link : links_) {
-    if (!term_.record.isInSync(link.member.token) || !link.failure().empty()) continue;
-    co_await link.handOver();
-    break;
-  }
+  if (FollowerLink* next = successor()) co_await next->handOver();
   co_await scope_.join();
   for (FollowerLink& link : links_) scope_.spawn(link.close());
   co_await scope_.join();

@@ -27,6 +27,8 @@ class Roster {
   // True if `test` holds for each follower that commits wait for.
   [[nodiscard]] bool allNeeded(const std::function<bool(const FollowerLink&)>& test) const;
   [[nodiscard]] const std::list<FollowerLink>& links() const { return links_; }
+  // The in-sync follower with the most free space. Null if no follower could take over.
+  [[nodiscard]] FollowerLink* successor();
   [[nodiscard]] GroupStatus status() const;
 
   // Notes a new member, or a member's new address, for the next change of the record.

@@ -205,6 +205,15 @@ TEST_CASE("group: a failure stalls changes only briefly, also beside an idle mou
         }) < 3000);
 }
 
+TEST_CASE("group: a leader whose disk fills hands over") {
+  SimCluster c(1, groupOf(3));
+  c.mount(0);
+  c.world.machine(SimGroup::host(0)).disk.faults.capacityBytes = 64 * kMiB;
+  pass(c.group(), 5s);
+  timeMkdir(c);
+  CHECK(c.group().record().epoch == 2);
+}
+
 TEST_CASE("group: a member that is not in sync does not lead") {
   SimCluster c(1, groupOf(2));
   c.mount(0);
