@@ -208,10 +208,20 @@ TEST_CASE("group: a failure stalls changes only briefly, also beside an idle mou
 TEST_CASE("group: a leader whose disk fills hands over") {
   SimCluster c(1, groupOf(3));
   c.mount(0);
-  c.world.machine(SimGroup::host(0)).disk.faults.capacityBytes = 64 * kMiB;
+  c.world.machine(SimGroup::host(0)).kv.faults.capacityBytes = 64 * kMiB;
   pass(c.group(), 5s);
   timeMkdir(c);
   CHECK(c.group().record().epoch == 2);
+}
+
+TEST_CASE("group: a leader that does not know of its successor answers nothing") {
+  SimCluster c(1, groupOf(3));
+  for (size_t m : {0u, 1u}) c.mount(m);
+  c.world.network().partition({SimGroup::host(0), SimCluster::clientHost(1)},
+                              {SimGroup::host(1), SimGroup::host(2), "etcd"});
+  REQUIRE(c.world.await(c.clientNode(0), c.fs(0).mkdir(kRootInode, "new", 0755, {}))->has_value());
+  c.world.after(5s, [&] { c.world.network().healAll(); });
+  CHECK(c.world.await(c.clientNode(1), c.fs(1).lookup(kRootInode, "new"))->has_value());
 }
 
 TEST_CASE("group: a member that is not in sync does not lead") {
@@ -231,13 +241,16 @@ TEST_CASE("group: sessions and OSDs outlast a long wait for followers") {
   SimCluster c(1, groupOf(3));
   for (size_t m : {0u, 1u}) c.mount(m);
   SimGroup& group = c.group();
-  const MapEpoch before = c.metadata().map().epoch;
+  const mds::StateMachine& state = c.metadata();
   for (size_t i : {1u, 2u}) group.end(i);
   pass(group, 90s);
   REQUIRE(!group.leader());
-  group.settle();
-  pass(group, 15s);
-  CHECK(c.metadata().map().epoch == before);  // a fence or a down OSD would change the map
+  for (size_t i : {1u, 2u}) group.start(i);
+  const auto anyDown = [&] {
+    return std::ranges::any_of(state.map().osds, [](const auto& osd) { return !osd.second.up; });
+  };
+  CHECK(!group.runUntil(anyDown, 15s));
+  CHECK(c.metadata().fenceEpoch() == MapEpoch{});  // no session has expired
 }
 
 TEST_CASE("group: mirrored files that end in their own CRC32C are told apart") {

@@ -117,12 +117,17 @@ void SimGroup::settle() {
 
 const char* SimGroup::observe() {
   size_t answering = 0;
+  if (!stored.empty() && stored != observed_.first) observed_ = {stored, record()};
   for (const Process& p : members_) {
     if (!p.daemon || !p.node->alive() || !p.daemon->replica().hasData()) continue;
     if (p.daemon->failed().isSet()) return p.daemon->failure().message.c_str();
     const mds::LogPosition at = p.daemon->replica().applied();
     if (epochs_.try_emplace(at.index, at.epoch).first->second != at.epoch)
       return "two members applied different commands";
+    if (const auto [index, epoch] = *epochs_.rbegin();
+        observed_.second.isInSync(p.daemon->replica().token()) &&
+        !p.daemon->replica().log().holds({index, epoch}))
+      return "a member in sync lacks an applied command";
     if (!p.daemon->answers()) continue;
     if (++answering > 1) return "two members answer";
     if (at.index < epochs_.rbegin()->first) return "the leader lacks an applied command";

@@ -38,7 +38,7 @@ class SimGroup {
   [[nodiscard]] mds::GroupRecord record() const;
 
   // Like SimWorld::runUntil(). After each event, checks that at most one member may answer, and
-  // that this member has applied every command that any member has ever applied.
+  // that this member and all members in sync have every command that was ever applied.
   bool runUntil(const std::function<bool()>& done, Duration limit);
   // Checks that the databases are equal, and that each member has the whole audit trail.
   void checkCopies();
@@ -66,6 +66,7 @@ class SimGroup {
   const NodeOptions nodeOptions_;
   std::deque<Process> members_;
   std::optional<mds::GroupRecord> founding_;
+  std::pair<std::string, mds::GroupRecord> observed_;  // `stored`, and what it decodes to
   std::map<uint64_t, uint64_t> epochs_;  // of the applied commands that were seen, by index
 };
 
