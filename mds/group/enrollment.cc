@@ -1,5 +1,7 @@
 #include "mds/group/enrollment.h"
 
+#include <filesystem>
+
 #include "common/kv/database_files.h"
 #include "common/logging/log.h"
 #include "mds/group/follower.h"
@@ -74,15 +76,16 @@ Task<Result<void>> checkMembersStopped(Env& env, GroupRecord record) {
 }
 
 // The last batch may be acknowledged although this member has not heard so. But if the recovery
-// fails, the group may go on without that batch. So it is applied only in memory.
-Task<Result<std::string>> dumpWholeLog(Env& env, const MemberOptions& options, MemberFile file) {
+// fails, the group may go on without that batch. So it is applied to a copy in `scratch`.
+Task<Result<std::string>> dumpWholeLog(Env& env, const MemberOptions& options, MemberFile file,
+                                       std::string scratch) {
   const std::string& path = options.mds.directory;
   if (file.generation == 0)
     co_return fail(Errc::kNotFound, path + ": this member never got the metadata; use another one");
-  auto kv = env.kv.open(env.reactor, path + "/" + MemberFile::databaseName(file.generation),
-                        {.createIfMissing = false, .readOnly = true});
-  CO_TRY(kv);
-  auto opened = StateMachine::open(std::move(*kv));
+  std::error_code ec;
+  std::filesystem::copy(path + "/" + MemberFile::databaseName(file.generation), scratch, ec);
+  if (ec) co_return fail(errnoError(ec.value(), "cannot copy the database to " + scratch));
+  auto opened = StateMachine::open(env, scratch, options.mds.cacheBytes, false);
   CO_TRY(opened);
   StateMachine& state = **opened;
   if (!file.newLog) {
@@ -162,15 +165,21 @@ Task<Result<std::string>> dumpMember(Env& env, const MemberOptions& options, Arb
     std::string names;
     for (const GroupMember& member : (known ? *record : file->record).members)
       if (member.inSync) names += (names.empty() ? "" : ", ") + member.label();
-    co_return fail(Errc::kInvalid,
-                   path +
-                       (known ? ": this member is not in sync, so it lacks the latest changes"
-                              : ": without the group's record it is unknown whether this member "
-                                "has the latest changes") +
-                       ". Last known to be in sync: " + names +
-                       ". To go on with this member's metadata, add --lose-data");
+    co_return fail(
+        Errc::kInvalid,
+        path +
+            (known ? ": this member is not in sync, so it lacks the latest changes"
+                   : ": without the group's record it is unknown whether this member "
+                     "has the latest changes") +
+            ". Last known to be in sync: " + names +
+            ". To go on with this member's metadata, see cairn-mds-group(7) and add --lose-data");
   }
-  co_return co_await dumpWholeLog(env, options, *file);
+  auto scratch = directory->prepareRestore();
+  CO_TRY(scratch);
+  auto dump = co_await dumpWholeLog(env, options, *file, *scratch);
+  std::error_code ec;
+  std::filesystem::remove_all(*scratch, ec);
+  co_return dump;
 }
 
 Task<Result<bool>> checkGroupStopped(Env& env, std::string directory, Arbiter* arbiter) {

@@ -36,7 +36,7 @@ with EtcdCluster("mds_etcd") as c:
     told = subprocess.run([*c.machines.on(first), *c.mds_command(first), "--recover"], capture_output=True, text=True,
                           check=False)
     check("stop all members first" in told.stderr, f"a running group is left alone: {told}")
-    c.stop(leader)
+    c.kill(leader)
     sh([*c.machines.on(leader), *c.mds_command(leader), "--recover"])
     c.start_mds(leader)
     c.start_mds(first)
