@@ -272,6 +272,7 @@ Task<Result<bool>> FollowerLink::sendDifference(uint8_t area) {
   Result<Mirror::Difference> difference;
   co_await offloaded(term_.env.reactor, [&] { difference = mirror.compare(held); });
   if (!difference) co_return unreadable(difference.error());
+  if (term_.env.reactor.now() >= skippedUntil_) skipped_.clear();
   std::erase_if(difference->missing,
                 [&](const auto& file) { return skipped_.contains(file.name); });
 
@@ -282,7 +283,10 @@ Task<Result<bool>> FollowerLink::sendDifference(uint8_t area) {
       const uint64_t bytes = std::min(Mirror::kPartBytes, file.to - offset);
       Result<std::string> part;
       co_await offloaded(term_.env.reactor, [&] { part = mirror.read(file.name, offset, bytes); });
-      if (!part && !file.recent && part.error().code != Errc::kNotFound) skipped_.insert(file.name);
+      if (!part && !file.recent && part.error().code != Errc::kNotFound) {
+        skipped_.insert(file.name);
+        skippedUntil_ = term_.env.reactor.now() + kBulkTimeout;
+      }
       if (!part) co_return unreadable(part.error());
       if (part->size() != bytes) co_return false;  // the file was cut meanwhile
       CO_TRY(co_await orderInArea(

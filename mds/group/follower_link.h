@@ -73,6 +73,7 @@ class FollowerLink {
   std::string logFailure_, problem_;
   std::array<std::string, kFileAreas> fileFailure_, unreadable_;
   std::set<std::string> skipped_;  // old files that the leader cannot read
+  TimePoint skippedUntil_;         // when to try them again
   MemberStatus reported_;
   uint64_t freeBytes_ = 0;
   Event closed_;

@@ -142,7 +142,7 @@ Task<Result<void>> Leader::shareFiles(FileArea area) {
     // A follower that has failed may be one that the group cannot take out.
     if (!roster_.allNeeded([&](const FollowerLink& link) { return !link.filesFail(i); }) &&
         term_.env.reactor.now() >= patientUntil)
-      co_return fail(Errc::kUnavailable, "the files cannot be copied to another metadata server");
+      co_return fail(Errc::kIo, "the files cannot be copied to another metadata server");
     co_await term_.progress.wait();
   }
   co_return deposed();
@@ -157,7 +157,7 @@ Task<void> Leader::watchDisk() {
     if (next == nullptr) continue;
     if (writingSince_ && term_.env.reactor.now() >= *writingSince_ + slow && next->has(log_.last()))
       term_.end("the disk of " + next->member.label() + " is much faster");
-    if (term_.replica.freeBytes() < low && next->freeBytes() >= 2 * low)
+    if (term_.replica.freeBytes() < low && next->freeBytes() >= 2 * low && next->problem().empty())
       term_.end(next->member.label() + " has more free space");
   }
 }

@@ -102,6 +102,7 @@ Task<void> Member::serve() {
   options.id = term.record.leader;
   options.advertise = options_.address;
   options.lastCommandNs = replica_.lastCommandTime();
+  options.backup.mayBeOld = [this] { return !answers(); };
   options.onFatal = [this](const Error& error) { replica_.fatal(error); };
   server_ = std::make_unique<Server>(env_, replica_.state(), std::move(options));
   leader_->attach([this](LogIndex first, std::span<const Bytes> commands) {

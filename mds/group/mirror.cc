@@ -21,6 +21,14 @@ Result<void> mirrorOutcome(const leveldb::Status& status) {
   return fail(Errc::kIo, status.ToString());
 }
 
+// An earlier copy may be the only intact one.
+std::string unusedPath(leveldb::Env& files, const std::string& path) {
+  std::string unused = path + kReplaced;
+  for (int n = 2; files.FileExists(unused); ++n)
+    unused = path + "." + std::to_string(n) + kReplaced;
+  return unused;
+}
+
 }  // namespace
 
 Mirror::Mirror(Env& env, const MemberOptions& options, FileArea area)
@@ -78,7 +86,10 @@ Result<Mirror::Difference> Mirror::compare(const std::vector<Held>& follower) co
   auto all = names();
   TRY(all);
   Difference difference;
-  for (size_t left = all->size(); const std::string& name : *all) {
+  // `key` and `forwarded` have no suffix, and sort after the files that hold records.
+  const auto newest = std::find_if(all->rbegin(), all->rend(),
+                                   [](const std::string& name) { return name.contains('.'); });
+  for (const std::string& name : *all) {
     auto bytes = audit::sizeOfFile(files_, at(name));
     TRY(bytes);
     uint64_t from = 0;
@@ -86,7 +97,7 @@ Result<Mirror::Difference> Mirror::compare(const std::vector<Held>& follower) co
     if (held != follower.end() && held->name == name && held->bytes <= *bytes &&
         tailHash(*held) == held->tailHash)
       from = held->bytes;
-    const bool recent = left-- <= kRecentFiles;
+    const bool recent = newest == all->rend() || name >= *newest;
     if (from < *bytes) difference.missing.push_back({name, from, *bytes, recent});
   }
   // The follower's own dumps may need days of the journal that the leader has dropped.
@@ -115,7 +126,7 @@ Result<void> Mirror::write(const std::string& name, uint64_t offset, std::string
 
 Result<void> Mirror::remove(const std::string& name) const {
   if (!covers(name)) return fail(Errc::kInvalid, name + ": is not a file that members share");
-  TRY(mirrorOutcome(files_.RenameFile(at(name), at(name + kReplaced))));
+  TRY(mirrorOutcome(files_.RenameFile(at(name), unusedPath(files_, at(name)))));
   return audit::syncDirectory(files_, directory_);
 }
 
@@ -125,7 +136,7 @@ Result<void> Mirror::keepCopy(const std::string& name) const {
   if (!hasRecords || !files_.FileExists(at(name))) return {};
   std::string bytes;
   TRY(mirrorOutcome(leveldb::ReadFileToString(&files_, at(name), &bytes)));
-  return audit::replaceFile(files_, at(name + kReplaced), bytes);
+  return audit::replaceFile(files_, unusedPath(files_, at(name)), bytes);
 }
 
 // After an error, the next call tries again.

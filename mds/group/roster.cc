@@ -20,10 +20,13 @@ Roster::Roster(Term& term, Arbiter& arbiter)
 
 FollowerLink* Roster::successor() {
   if (!arbiterProblem_.empty()) return nullptr;
+  const auto fitness = [](const FollowerLink& link) {
+    return std::pair(link.problem().empty(), link.freeBytes());
+  };
   FollowerLink* best = nullptr;
   for (FollowerLink& link : links_)
     if (term_.record.isInSync(link.member.token) && link.failure().empty() &&
-        (best == nullptr || link.freeBytes() > best->freeBytes()))
+        (best == nullptr || fitness(link) > fitness(*best)))
       best = &link;
   return best;
 }

@@ -72,7 +72,8 @@ class CommandLog : public LogSpace {
   //     determines whether the command was committed.
   virtual Task<Result<LogIndex>> append(Buffer command) = 0;
   // Copies the current contents of the area's files to all members in sync. Durable when it
-  // completes. Errors: kUnavailable.
+  // completes.
+  // Errors: kIo if a file cannot be copied; kUnavailable if this member has lost the lead.
   virtual Task<Result<void>> shareFiles(FileArea /*area*/) { co_return Result<void>{}; }
   // For how long this leader was not allowed to answer since the previous call.
   virtual Duration takeMutedTime() { return {}; }

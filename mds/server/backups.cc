@@ -98,6 +98,7 @@ Task<void> Backups::run() {
         backupName(env_.reactor.wallNow() - std::chrono::nanoseconds(options_.interval).count());
     auto recent = co_await list(due);
     if (recent && !recent->empty()) continue;
+    if (options_.mayBeOld && options_.mayBeOld()) continue;
     (void)co_await make();
   } while (!co_await stopped_.waitFor(std::min(kLookInterval, options_.interval)));
 }

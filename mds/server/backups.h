@@ -21,6 +21,8 @@ struct BackupOptions {
   uint64_t bytes = 10 * kGiB;  // size limit of all dumps together; the newest is always kept
   uint64_t reserve = 0;        // bytes that dumps must leave free on the file system
   std::string remedy = {};     // advice for damaged metadata; empty: restore a dump
+  // Optional. While it returns true, the metadata may be old, and no periodic dump is made.
+  std::function<bool()> mayBeOld = {};
 };
 
 struct Backup {
