@@ -14,9 +14,10 @@ EXAMPLE = pathlib.Path(__file__).parents[2] / "packaging/example/etcd.default"
 class EtcdCluster(Programs):
     """etcd has the example's settings. The mounts and the OSD are given only the first server's address."""
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, timeout: str = "500ms") -> None:
         need("etcd", "ip", "nsenter", "openssl")
         super().__init__(name, Machines([*SERVERS, "user"]), ["a", "b"], dict.fromkeys(["osd", "a", "b"], "user"))
+        self.timeout = timeout
         self.key, self.pem = f"{self.root}/key", f"{self.root}/etcd.pem"
 
     def start_etcd(self, name: str) -> None:
@@ -33,7 +34,8 @@ class EtcdCluster(Programs):
 
     def mds_command(self, name: str) -> list[str]:
         settings = {"data": f"{self.root}/{name}", "listen": self.machines.address(name) + ":7400", "key": self.key,
-                    "replicas": 1, "log_bytes": "16MiB", "group": "test", "etcd": "https://127.0.0.1:2379",
+                    "replicas": 1, "log_bytes": "16MiB", "group": "test", "group_timeout": self.timeout,
+                    "etcd": "https://127.0.0.1:2379",
                     "etcd_ca": self.pem, "etcd_cert": self.pem, "etcd_key": f"{self.root}/etcd.key"}
         return [CAIRN_MDS, *(f"--set=mds.{key}={value}" for key, value in settings.items())]
 

@@ -7,7 +7,8 @@ from etcd_cluster import SERVERS, EtcdCluster
 from group_load import Chain
 from harness import check, eventually, say, sh
 
-with EtcdCluster("mds_etcd") as c:
+# The test must know which member leads, so a busy machine must cause no takeover.
+with EtcdCluster("mds_etcd", timeout="2s") as c:
     load = Chain(*c.mounts.values())
     leader, *_ = c.settle()
     c.set_cut(leader, True)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A single metadata server grows into a group under load. Its members are killed, paused, emptied and put back."""
+import fcntl
 import glob
 import json
 import os
@@ -8,7 +9,7 @@ import signal
 import subprocess
 
 from group_load import Chain
-from harness import CAIRN, CAIRN_MDS, Cluster, alive, check, eventually, fingerprint, same, say, sh, write
+from harness import CAIRN, CAIRN_MDS, SETTINGS, Cluster, alive, check, eventually, fingerprint, same, say, sh, write
 
 NAMES = ["mds", "mds2", "mds3"]
 
@@ -20,6 +21,16 @@ def members() -> list[dict]:
 def leader() -> str:
     pid = c.status()["mds"][0]["pid"]
     return next(name for name in NAMES if c.pid(name) == pid)
+
+
+def send(name: str, how: signal.Signals) -> None:
+    if how != signal.SIGSTOP:
+        c.kill(name, how)
+        return
+    with open(f"{c.data}/members.lock", "rb") as lock:  # a member that is paused with this lock blocks the others
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        c.kill(name, how)
+        eventually(lambda: ") T " in sh(["cat", f"/proc/{c.pid(name)}/stat"]), f"{name} is paused")
 
 
 def heal() -> None:
@@ -45,7 +56,7 @@ def grow_and_fail() -> None:
     for how in (signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM):
         load.goes_on()
         name = leader()
-        c.kill(name, how)
+        send(name, how)
         say(f"{how.name} to the leader {name}: a stall of {load.goes_on():.2f} s")
         if how == signal.SIGSTOP:
             c.kill(name, signal.SIGCONT)
@@ -74,9 +85,10 @@ def lose_an_audit_file() -> None:
     say("the followers keep an audit file that the leader has lost")
     lost = min(glob.glob(f"{c.data}/{leader()}/audit/*.trail"))
     os.remove(lost)
+    os.mkdir(f"{c.mount}/unsealed")
     check(subprocess.run([CAIRN, "audit", "verify", "--data", c.data], capture_output=True, check=False).returncode == 1,
           "the loss is noticed")
-    shutil.copy(max(glob.glob(f"{c.data}/mds*/audit/{os.path.basename(lost)}.replaced"), key=os.path.getsize), lost)
+    shutil.copy(max(glob.glob(f"{c.data}/mds*/audit/{os.path.basename(lost)}*.replaced"), key=os.path.getsize), lost)
     c.admin("audit", "verify")
 
 
@@ -121,6 +133,8 @@ def recover_from_one() -> None:
 
 
 with Cluster("mds_group", osds=2, replicas=2, osd_size="512MiB") as c:
+    # The test must know which member leads, so a busy machine must cause no takeover.
+    write(f"{c.data}/cairn.conf", (SETTINGS or "[mds]").replace("[mds]", '[mds]\ngroup_timeout = "2s"').encode())
     grow_and_fail()
     move_a_file()
     lose_an_audit_file()
