@@ -1,5 +1,7 @@
 #include "mds/group/follower_link.h"
 
+#include <algorithm>
+
 #include "common/crc/crc32c.h"
 #include "common/logging/log.h"
 #include "mds/state/codec.h"

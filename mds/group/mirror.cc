@@ -2,6 +2,8 @@
 
 #include <xxhash.h>
 
+#include <algorithm>
+
 #include "common/audit/block.h"
 #include "common/audit/files.h"
 #include "leveldb/env.h"

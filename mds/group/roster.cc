@@ -1,5 +1,7 @@
 #include "mds/group/roster.h"
 
+#include <algorithm>
+
 #include "common/logging/log.h"
 
 namespace cairn::mds {

@@ -1,6 +1,8 @@
 // Clusters whose metadata servers are a group. SimGroup checks its invariants after every event.
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 #include "common/base/codec.h"
 #include "common/crc/crc32c.h"
 #include "test/sim/failures.h"

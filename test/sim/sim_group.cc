@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 #include "common/audit/seal.h"
 #include "leveldb/env.h"
 #include "mds/audit/archive.h"

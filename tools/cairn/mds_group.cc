@@ -1,6 +1,7 @@
 #include "tools/cairn/mds_group.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <iostream>
 
 #include "common/base/text.h"
