@@ -8,7 +8,7 @@ from harness import CAIRN, CAIRN_MDS, CAIRN_OSD, eventually, need, sh
 from namespaces import Machines, Programs
 
 SERVERS = ["mds", "mds2", "mds3"]
-EXAMPLE = pathlib.Path(__file__).parents[2] / "packaging/example/etcd.default"
+EXAMPLE = pathlib.Path(__file__).resolve().parents[2] / "packaging/example/etcd.default"
 
 
 class EtcdCluster(Programs):
