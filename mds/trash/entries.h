@@ -7,7 +7,7 @@
 namespace cairn::mds::ops {
 
 // Call when `victim` loses the name `name` in `dir`. Adds an entry if the trash must keep the name.
-// Requires: the command has touched both inodes.
+// Requires: OpContext::touch() was called for both inodes.
 Result<void> trashName(OpContext& ctx, Inode& dir, std::string_view name, Inode& victim);
 // *Retires* the inode: takes it off the list of orphans, and charges its size to its bin instead of
 // its quota. Call when only the trash keeps the inode: it has no name, no client has it open, and
@@ -19,8 +19,8 @@ Result<Inode*> inodeOfTrash(OpContext& ctx, InodeId ino);
 // Removes an entry of `inode`. The caller then links the inode, or calls release().
 Result<void> takeFromTrash(OpContext& ctx, const TrashEntry& entry, Inode& inode);
 // Removes an entry of `inode`, and frees the inode unless something else keeps it. Exception: a
-// directory *lingers* while the trash holds names that were removed from it. Its own entry then
-// leaves its bin, but stays in the trash.
+// directory *lingers* while the trash holds names that were removed from it. The directory's
+// entry is kept, and does not expire until those names are gone.
 Result<void> purgeFromTrash(OpContext& ctx, TrashEntry entry, Inode& inode);
 
 }  // namespace cairn::mds::ops

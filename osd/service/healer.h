@@ -13,7 +13,8 @@
 
 namespace cairn::osd {
 
-// Reads the range one block at a time, for damaged data whose blocks come from different OSDs.
+// Calls `read` for each block of the range, and joins the results. After damage, each block may
+// have to come from a different OSD.
 // Errors: those of `read`, which must outlive the call.
 Task<Result<ReadData>> readByBlock(Env& env, const BlockReader& read, BlockRange range);
 
