@@ -20,7 +20,7 @@ cairn_sources += files('cairn/snapshot_transfer.cc', 'cairn/transfer/applier.cc'
 cairn_sources += files('cairn/audit.cc', 'cairn/audit_query.cc', 'cairn/audit_search.cc', 'cairn/audit_verify.cc')
 
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.
-cairn_sources += files('cairn/mds_group.cc', 'cairn/sync.cc')
+cairn_sources += files('cairn/daemon_starts.cc', 'cairn/mds_group.cc', 'cairn/sync.cc')
 cairn = executable('cairn', cairn_sources, include_directories: root_inc,
   dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_nbd, dep_tierd, dep_cli11, dep_json, dep_xxhash], install: true,
   override_options: edge_options + ['unity_size=100'])

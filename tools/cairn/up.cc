@@ -20,6 +20,7 @@
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/daemon_starts.h"
 #include "tools/cairn/embedded.h"
 #include "tools/cairn/spawn.h"
 #include "tools/cairn/volume.h"
@@ -28,9 +29,8 @@ namespace cairn::tools {
 
 namespace {
 
-using Words = std::vector<std::string>;  // a command line
+using Words = std::vector<std::string>;
 
-constexpr int kStartSec = 60;  // creating a store zeroes its log
 constexpr int kServesSec = 60;
 constexpr int kSettledSec = 5;
 constexpr uint64_t kMaxDefaultOsdBytes = 16 * kGiB;
@@ -218,62 +218,6 @@ Result<void> makeKey(const Embedded& e, bool fresh, bool asked) {
   return {};
 }
 
-// The arguments that pass the key file and the user's settings to the daemon of `section`.
-Words commonArguments(const Embedded& e, const std::string& section) {
-  Words words;
-  if (!e.keyFile().empty()) words = {"--set", section + ".key=" + e.keyFile()};
-  if (const std::string file = e.configFile(); !file.empty())
-    words.insert(words.end(), {"--config", file});
-  return words;
-}
-
-Words operator+(Words words, const Words& more) {
-  words.insert(words.end(), more.begin(), more.end());
-  return words;
-}
-
-Result<void> startMds(const Embedded& e, const std::string& name, const Endpoint& at) {
-  DaemonProcess process(e, name);
-  const bool group = e.mdsPorts.size() > 1;
-  // A single server becomes a member when it starts.
-  if (group && ::access(e.path(name + "/log").c_str(), F_OK) == 0)
-    TRY(process.stop(SIGTERM, kStopSec));
-  if (process.running()) return {};
-  auto binary = siblingBinary("cairn-mds");
-  TRY(binary);
-  step("starting " + (group ? name : "the metadata server") + " on " + at.text());
-  return process.start(Words{*binary, "--set", "mds.listen=" + at.text(), "--set",
-                             "mds.replicas=" + std::to_string(e.replicas), "--set",
-                             "mds.metrics_listen=", "--set", "mds.advertise="} +
-                           e.mdsArguments(name) + commonArguments(e, "mds"),
-                       kStartSec);
-}
-
-// Returns the number of metadata servers that run. Those with metadata start first: without the
-// group's record, an empty one would make a new cluster.
-Result<unsigned> startAllMds(const Embedded& e, bool fresh) {
-  const Words names = e.mdsNames();
-  std::vector<size_t> order;
-  for (bool withData : {true, false})
-    for (size_t i = 0; i < names.size(); ++i)
-      if (e.hasMetadata(names[i]) == withData) order.push_back(i);
-  unsigned running = 0;
-  Result<void> failure;
-  for (size_t i : order) {
-    struct stat record{};
-    const bool founded = ::stat(e.path("members").c_str(), &record) == 0 && record.st_size != 0;
-    if (i != order[0] && !e.hasMetadata(names[i]) && !founded) break;
-    auto started = startMds(e, names[i], e.mdsEndpoints()[i]);
-    running += started ? 1 : 0;
-    if (started) continue;
-    failure = started;
-    if (fresh || names.size() == 1) break;
-    step(started.error().message);
-  }
-  if (fresh || running == 0) TRY(failure);
-  return running;
-}
-
 // Makes this user the owner of the root directory. In a new filesystem only root may write there.
 Task<Result<void>> takeRootDirectory(Env& env, std::vector<Endpoint> mds) {
   client::Options options;
@@ -289,37 +233,6 @@ Task<Result<void>> takeRootDirectory(Env& env, std::vector<Endpoint> mds) {
   auto ended = co_await (*fs)->unmount();
   CO_TRY(changed);
   co_return ended;
-}
-
-Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o) {
-  std::string name = "osd" + std::to_string(o.number);
-  DaemonProcess process(e, name);
-  if (process.running()) return {};
-  auto binary = siblingBinary("cairn-osd");
-  TRY(binary);
-  Endpoint at{"127.0.0.1", o.port};
-  step("starting " + name + " on " + at.text());
-  return process.start(
-      Words{*binary, "--set", "osd.data=" + e.path(name), "--set", "osd.listen=" + at.text(),
-            "--set", "osd.mds=" + endpointsText(e.mdsEndpoints()), "--set", "osd.replace=spared",
-            "--set", "osd.class=" + o.deviceClass, "--set",
-            "osd.size=" + std::to_string(e.osdBytes), "--set", "osd.metrics_listen=", "--set",
-            "osd.advertise=", "--set", "osd.device="} +
-          commonArguments(e, "osd"),
-      kStartSec);
-}
-
-Result<void> startTierd(const Embedded& e) {
-  DaemonProcess process(e, "tierd");
-  if (process.running()) return {};
-  auto binary = siblingBinary("cairn-tierd");
-  TRY(binary);
-  step("starting the tiering daemon");
-  return process.start(
-      Words{*binary, "--set", "tierd.mds=" + endpointsText(e.mdsEndpoints()), "--set",
-            "tierd.while_exists=" + e.path("embedded.json"), "--set", "tierd.metrics_listen="} +
-          commonArguments(e, "tierd"),
-      kStartSec);
 }
 
 std::string joined(const std::vector<std::string>& problems) {
@@ -389,10 +302,7 @@ Result<void> mountHere(const Embedded& e) {
     TRY(process.awaitEnd(kStopSec));
   if (process.running()) return {};
   client::clearDeadMount(resolved(e.mount));
-  step("mounting at " + quotedName(e.mount));
-  return process.start(Words{ownPath(), "mount", "--foreground"} + commonArguments(e, "client") +
-                           Words{endpointsText(e.mdsEndpoints()), e.mount},
-                       kStartSec);
+  return startMount(e);
 }
 
 // Starts the OSDs that are not running, and mounts. Returns the cluster's problems.

@@ -1,0 +1,17 @@
+// Starts the daemons of an embedded cluster. Each function returns when its daemons are ready.
+#pragma once
+
+#include "tools/cairn/embedded.h"
+
+namespace cairn::tools {
+
+// Returns the number of metadata servers that run. In a `fresh` cluster all of them must start;
+// otherwise one is enough.
+Result<unsigned> startAllMds(const Embedded& e, bool fresh);
+// These two do nothing if the daemon is running.
+Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o);
+Result<void> startTierd(const Embedded& e);
+// Requires: the mount's process is not running.
+Result<void> startMount(const Embedded& e);
+
+}  // namespace cairn::tools
