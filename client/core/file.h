@@ -306,7 +306,7 @@ class File : public std::enable_shared_from_this<File> {
 
   // file_read.cc
   Task<Result<std::vector<Buffer>>> readHeld(Handle& handle, uint64_t offset, uint32_t length,
-                                             SessionId session);
+                                             Reading how, SessionId session);
   Task<Result<std::vector<Buffer>>> collect(std::vector<Task<Result<Buffer>>> reads);
   void readAhead(uint64_t from, uint64_t to, SessionId session);
   std::shared_ptr<BlockCache::Fill> startFill(uint64_t index, uint64_t need, SessionId session);
@@ -357,10 +357,9 @@ class File : public std::enable_shared_from_this<File> {
   KernelState kernel_;
   std::vector<Caller> writers_;  // writers that no commit has reported to the audit trail yet
   RangeLock gate_;
-  // A lock on ranges of blocks. It keeps a read from seeing a block that a write has only partly
-  // changed. A write holds the lock exclusively. A read whose range has dirty bytes holds the lock
-  // shared, because it must combine those bytes with data from the OSDs. Other reads do not take
-  // the lock.
+  // A lock on ranges of blocks, which keeps a read from seeing half of a write. A write holds it
+  // exclusively. A read holds it shared if it combines several sources: dirty bytes and stored
+  // data, or two pieces.
   RangeLock mixing_;
   RangeLock onDisk_;
   AsyncMutex committing_;

@@ -27,7 +27,7 @@ Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, ui
     request.beginAnew();
     const SessionId session = core_.io.session();
     if (mayBeChanged) co_await kernel_.beforeMappedFill();
-    auto parts = co_await readHeld(handle, offset, length, session);
+    auto parts = co_await readHeld(handle, offset, length, how, session);
     if (!parts && leaseWent(parts.error())) continue;
     if (!parts || !request.lapsed()) co_return parts;
   }
@@ -35,9 +35,12 @@ Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, ui
 
 // Requires: a Use that began in `session`.
 Task<Result<std::vector<Buffer>>> File::readHeld(Handle& handle, uint64_t offset, uint32_t length,
-                                                 SessionId session) {
+                                                 Reading how, SessionId session) {
   RangeLock::Guard gate, mixing;
-  if (dirty_.touches(offset, offset + length)) {
+  // A write could land between the fetches of two pieces. Reads into the kernel's pages do not
+  // wait: their page locks hold off buffered writes, and the page cache promises no more.
+  const bool inParts = !how.intoPages && offset % kPieceSize + length > kPieceSize;
+  if (inParts || dirty_.touches(offset, offset + length)) {
     gate = co_await gate_.lock(0, 1, false);
     mixing = co_await mixing_.lock(offset / kBlockSize,
                                    roundUp(offset + length, kBlockSize) / kBlockSize, false);
