@@ -1,19 +1,13 @@
 #include "common/wire/cluster_key.h"
 
-#include <fcntl.h>
-#include <grp.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <cerrno>
-#include <cstring>
 #include <fstream>
 #include <utility>
 
-#include "common/base/assert.h"
+#include "common/crypto/key_file.h"
 #include "common/logging/log.h"
 #include "common/reactor/clock.h"
 
@@ -22,15 +16,7 @@ namespace cairn {
 namespace {
 
 constexpr std::string_view kMark = "cairn1:";
-constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";  // UTF-8
 constexpr size_t kMaxKeys = 2;
-constexpr size_t kMaxFileBytes = 4096;
-
-int digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return -1;
-}
 
 Result<std::vector<Secret>> parseKeys(const std::string& file, const std::string& text) {
   const auto bad = [&file](const char* why) {
@@ -39,23 +25,13 @@ Result<std::vector<Secret>> parseKeys(const std::string& file, const std::string
                                     "one for a new cluster: cairn key new FILE");
   };
   std::vector<Secret> keys;
-  for (size_t at = text.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0;
-       at < text.size();) {
-    const size_t end = std::min(text.find('\n', at), text.size());
-    std::string_view line = std::string_view(text).substr(at, end - at);
-    line = line.substr(0, line.find_last_not_of(" \t\r") + 1);
-    at = end + 1;
-    if (line.empty() || line[0] == '#') continue;
+  for (std::string_view line : keyLines(text)) {
+    if (line.starts_with("cairndisk")) return bad("holds a disk key, not a cluster's key");
     if (!line.starts_with(kMark) || line.size() != kMark.size() + 2 * kSecretBytes)
       return bad("not a Cairn key file");
-    Secret key;
-    for (size_t i = 0; i < key.size(); ++i) {
-      const int high = digit(line[kMark.size() + 2 * i]);
-      const int low = digit(line[kMark.size() + 2 * i + 1]);
-      if (high < 0 || low < 0) return bad("a key has a character that is not a hexadecimal digit");
-      key[i] = static_cast<uint8_t>(high << 4 | low);
-    }
-    keys.push_back(key);
+    const auto key = secretOfDigits(line.substr(kMark.size()));
+    if (!key) return bad("a key has a character that is not a hexadecimal digit");
+    keys.push_back(*key);
   }
   if (keys.empty()) return bad("the file contains no key");
   if (keys.size() > kMaxKeys) return bad("the file contains more than two keys");
@@ -76,16 +52,6 @@ void append(std::string& out, const Identity& identity) {
 
 std::string_view view(const Secret& s) {
   return {reinterpret_cast<const char*>(s.data()), s.size()};
-}
-
-Secret hmac(const Secret& key, std::string_view text) {
-  Secret out;
-  unsigned size = out.size();
-  const auto* done =
-      ::HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
-             reinterpret_cast<const uint8_t*>(text.data()), text.size(), out.data(), &size);
-  CAIRN_ASSERT(done != nullptr && size == out.size(), "SHA-256 is there and gives 32 bytes");
-  return out;
 }
 
 TlsSecret tlsSecretOf(const Secret& key) {
@@ -120,30 +86,14 @@ Result<void> ClusterKeys::adopt(const std::string& file) {
 Result<void> ClusterKeys::read(const std::string& file, bool namedByServer) {
   if (!file.starts_with('/'))
     return fail(Errc::kInvalid, "\"" + file + "\": the path of a key file begins with \"/\"");
-  // Do not block on a pipe, and do not acquire a controlling terminal.
-  const int fd = ::open(file.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-  if (fd < 0) return fail(errnoError(errno, file));
-  struct stat st{};
-  std::string text(kMaxFileBytes + 1, '\0');
-  ssize_t n = ::fstat(fd, &st);
-  if (n == 0 && S_ISREG(st.st_mode)) n = ::read(fd, text.data(), text.size());
-  const int err = errno;
-  ::close(fd);
-  if (n < 0) return fail(errnoError(err, file));
-  if (!S_ISREG(st.st_mode)) return fail(Errc::kInvalid, file + ": not a regular file");
-  if (static_cast<size_t>(n) > kMaxFileBytes)
-    return fail(Errc::kInvalid, file + ": too large for a key file");
-  if ((st.st_mode & (S_IWGRP | S_IRWXO)) != 0)
-    return fail(Errc::kPermission,
-                file + ": other users can read or change this key; run: chmod 640 " + file +
-                    ", and give it the group of the daemons (with the packages: chgrp cairn " +
-                    file + ")");
+  const auto stored = readKeyFile(file);
+  TRY(stored);
+  const struct stat& st = stored->status;
   if (namedByServer && st.st_uid != 0 && st.st_uid != ::geteuid())
     return fail(Errc::kPermission, file +
                                        ": this key belongs to another user, and its path came from "
                                        "a server, not from your settings");
-  text.resize(static_cast<size_t>(n));
-  auto keys = parseKeys(file, text);
+  auto keys = parseKeys(file, stored->text);
   TRY(keys);
   keys_ = std::move(*keys);
   file_ = file;
@@ -174,12 +124,7 @@ bool ClusterKeys::required() {
 }
 
 Secret ClusterKeys::random() const {
-  Secret out;
-  for (size_t at = 0; at < out.size(); at += sizeof(uint64_t)) {
-    const uint64_t word = options_.random();
-    std::memcpy(out.data() + at, &word, sizeof word);
-  }
-  return out;
+  return randomSecret(options_.random);
 }
 
 std::vector<uint8_t> ClusterKeys::prove(Side side, const Handshake& h) {
@@ -224,32 +169,11 @@ bool onOneMachine(const std::string& local, const std::string& peer) {
 }
 
 Result<void> makeKeyFile(const std::string& file) {
-  const int fd = ::open(file.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (fd < 0 && errno == EEXIST)
-    return fail(Errc::kExists,
-                file +
-                    ": exists already; a key that is in use must not be lost: choose another "
-                    "name, or remove the file if no cluster uses it");
-  if (fd < 0) return fail(errnoError(errno, file));
-  std::string text =
+  return createKeyFile(
+      file,
       "# Secret key of a Cairn cluster. Each machine of the cluster needs a copy of this file.\n"
       "# Any reader of it can read and change every file of the cluster.\n" +
-      std::string(kMark);
-  for (size_t i = 0; i < kSecretBytes / sizeof(uint64_t); ++i) {
-    uint64_t word = systemRandom64();
-    for (int n = 0; n < 16; ++n, word >>= 4) text += "0123456789abcdef"[word & 15];
-  }
-  text += "\n";
-  bool ok = ::write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
-  // The daemons of the packages run as user and group `cairn`.
-  if (const group* g = ::geteuid() == 0 ? ::getgrnam("cairn") : nullptr; ok && g != nullptr)
-    ok = ::fchown(fd, static_cast<uid_t>(-1), g->gr_gid) == 0 && ::fchmod(fd, 0640) == 0;
-  ok = ok && ::fsync(fd) == 0;
-  const int err = errno;
-  ::close(fd);
-  if (ok) return {};
-  ::unlink(file.c_str());
-  return fail(errnoError(err, file));
+          std::string(kMark) + keyDigits(randomSecret(&systemRandom64)) + "\n");
 }
 
 }  // namespace cairn

@@ -9,7 +9,6 @@
 // is read again when it has changed.
 #pragma once
 
-#include <array>
 #include <functional>
 #include <optional>
 #include <string>
@@ -17,13 +16,11 @@
 
 #include "common/base/buffer.h"
 #include "common/base/result.h"
+#include "common/crypto/ciphers.h"
 #include "common/net/tls_stream.h"
 #include "common/wire/rpc.h"
 
 namespace cairn {
-
-inline constexpr size_t kSecretBytes = 32;
-using Secret = std::array<uint8_t, kSecretBytes>;
 
 // One end of a connection proves that it has the cluster's key by sending a *proof*: an HMAC over
 // these fields, computed with the key.

@@ -1,0 +1,1 @@
+common_tests += files('disk_keys_test.cc')
