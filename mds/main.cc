@@ -13,6 +13,7 @@
 #include "mds/server/data_directory.h"
 #include "mds/server/inspect.h"
 #include "mds/server/mds.h"
+#include "mds/server/rekey.h"
 #include "mds/server/restore.h"
 
 namespace cairn::mds {
@@ -186,6 +187,7 @@ Task<Result<int>> runMember(Daemon& daemon) {
   auto directory = DataDirectory::open(options->mds.directory);
   CO_TRY(directory);
   CO_TRY(checkCanListen(daemon, options->mds.listen));
+  CO_TRY(co_await rekeyDirectory(daemon.env(), *directory, backupDirectory(daemon.config())));
   const char* remedy = directory->isMember() ? kReplaceMember : kRestore;
   auto enrolled = co_await enroll(daemon.env(), *options, **arbiter, *directory, daemon.stopping());
   if (!enrolled) {
@@ -207,6 +209,7 @@ Task<Result<int>> runSingle(Daemon& daemon) {
         Errc::kInvalid,
         options->directory +
             ": belongs to a member of a group; set mds.group, or end the group: cairn mds recover");
+  CO_TRY(co_await rekeyDirectory(daemon.env(), *directory, backupDirectory(daemon.config())));
   if (directory->fresh()) {
     CO_TRY(checkNoDumps(daemon.env().kv.files(), options->server.backup.directory,
                         options->directory));
@@ -218,7 +221,7 @@ Task<Result<int>> runSingle(Daemon& daemon) {
     options->create = true;
     options->onMade = [&directory] { return directory->commit(); };
   } else {
-    auto completed = directory->completeFiles();
+    auto completed = directory->completeFiles(daemon.env().diskKeys);
     if (!completed) co_return fail(withRemedy(completed.error()));
     if (*completed)
       daemon.env().log.warning("the database's file CURRENT was missing and was recreated",

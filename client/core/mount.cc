@@ -177,7 +177,7 @@ Task<Result<void>> Mount::unmount() {
 }
 
 Activity Mount::activity() const {
-  Activity a = Activity::mine(env_.reactor.now());
+  Activity a = Activity::mine(env_);
   const MetricsRegistry::Sum ops = env_.metrics.allOps();
   a.ops = ops.count;
   a.opsUs = static_cast<uint64_t>(ops.seconds * 1e6);

@@ -13,6 +13,7 @@ class BufferPool;
 class Log;
 class MetricsRegistry;
 class ClusterKeys;
+class DiskKeys;
 
 struct Env {
   Reactor& reactor;
@@ -26,6 +27,8 @@ struct Env {
   // If null, authentication is off: this process does not prove that it has the cluster key, and
   // does not ask its peers for such a proof.
   ClusterKeys* keys = nullptr;
+  // If null, this process stores its data without encryption. `kv` has the same keys.
+  const DiskKeys* diskKeys = nullptr;
 };
 
 }  // namespace cairn

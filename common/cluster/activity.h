@@ -6,19 +6,20 @@
 #include <cstdint>
 #include <string>
 
-#include "common/reactor/clock.h"
+#include "common/base/env.h"
 #include "common/schema/mds.capnp.h"
 
 namespace cairn {
 
 struct Activity {
   std::string version;   // empty: not reported
+  std::string diskKey;   // the id of its current disk key; empty: none
   uint64_t clockMs = 0;  // the sender's monotonic clock
   uint64_t ops = 0, opsUs = 0;
   uint64_t readBytes = 0, writtenBytes = 0;
 
-  // This program's version and clock, with all counters zero.
-  static Activity mine(TimePoint now);
+  // This program's version, disk key and clock, with all counters zero.
+  static Activity mine(const Env& env);
   static Activity read(schema::Activity::Reader r);
   void write(schema::Activity::Builder b) const;
 };

@@ -48,6 +48,15 @@ constexpr Setting kMds[] = {
      "Whether peers without the key are refused. Set it to false only while adding a key to a "
      "cluster that had none.",
      Unit::kBool, "true"},
+    {"mds.disk_key",
+     "File with the disk keys that encrypt the metadata, its dumps and the audit trail. "
+     "Existing files are converted at the next start. See cairn-encryption(7). Unset: no "
+     "encryption.",
+     Unit::kPath, ""},
+    {"mds.disk_key_command",
+     "Shell command that prints the disk keys, instead of mds.disk_key. It runs once, at the "
+     "start.",
+     Unit::kText, ""},
     {"mds.metrics_listen", "Address and port of /metrics and /healthz. Empty: none.",
      Unit::kEndpoint, "127.0.0.1:7701"},
     pollSetting("mds.poll"),
@@ -167,6 +176,14 @@ constexpr Setting kOsd[] = {
      "Whether peers without the key are refused. Set it to false only while adding a key to a "
      "cluster that had none.",
      Unit::kBool, "true"},
+    {"osd.disk_key",
+     "File with the disk keys that encrypt the store. "
+     "Set it before the store is created. See cairn-encryption(7). Unset: no encryption.",
+     Unit::kPath, ""},
+    {"osd.disk_key_command",
+     "Shell command that prints the disk keys, instead of osd.disk_key. It runs once, at the "
+     "start.",
+     Unit::kText, ""},
     {"osd.metrics_listen",
      "Address and port of /metrics and /healthz. Each OSD of a host needs its own port. "
      "Empty: none.",

@@ -12,6 +12,8 @@
 
 #include "common/base/buffer.h"
 #include "common/base/text.h"
+#include "common/crypto/disk_keys.h"
+#include "common/crypto/key_command.h"
 #include "common/daemon/command_line.h"
 #include "common/daemon/version.h"
 #include "common/disk/uring_disk.h"
@@ -32,6 +34,7 @@ namespace cairn {
 namespace {
 
 constexpr size_t kKeptBufferBytes = 256 * kMiB;
+constexpr Duration kKeyCommandLimit = 30s;
 
 // Under a service manager, errors that only an administrator can fix exit with EX_CONFIG
 // (sysexits.h), so that the daemon is not restarted. kNotFound is not one of them: a disk may
@@ -97,6 +100,24 @@ Task<Result<int>> supervise(UringReactor& reactor, Daemon& daemon, MetricsServer
   co_return result;
 }
 
+// Returns nullopt if the daemon stores no data, or stores it without encryption.
+Result<std::optional<DiskKeys>> loadDiskKeys(const DaemonSpec& spec, const Config& config) {
+  const std::string file = spec.section + ".disk_key", command = file + "_command";
+  if (std::ranges::count(spec.settings, file, &Setting::name) == 0) return std::nullopt;
+  const std::string& path = config.text(file);
+  if (!config.text(command).empty()) {
+    if (!path.empty()) return fail(Errc::kInvalid, file + " and " + command + ": set only one");
+    const auto text = runKeyCommand(config.text(command), kKeyCommandLimit);
+    if (!text) return fail(text.error().code, command + ": " + text.error().message);
+    return DiskKeys::parse(*text, "the output of " + command, &systemRandom64);
+  }
+  if (path.empty()) return std::nullopt;
+  TRY(checkKeyIsApart(path, config.text(spec.section + ".data")));
+  auto keys = DiskKeys::read(path);
+  if (!keys) return fail(keys.error().code, file + ": " + keys.error().message);
+  return keys;
+}
+
 Result<int> runIn(const DaemonSpec& spec, const CommandLine& line,
                   const std::function<Task<Result<int>>(Daemon&)>& main) {
   auto config = Config::load(spec.settings, line.configFile, line.settings);
@@ -120,7 +141,15 @@ Result<int> runIn(const DaemonSpec& spec, const CommandLine& line,
   SeededRandom random(systemRandom64());
   UringNetwork network(reactor);
   UringDisk disk(reactor);
-  auto kv = makeLevelKvFactory();
+  const auto ownKeys = loadDiskKeys(spec, *config);
+  TRY(ownKeys);
+  const DiskKeys* diskKeys = *ownKeys ? &**ownKeys : nullptr;
+  if (diskKeys != nullptr && !errand) {
+    log.info("encryption at rest", {{"disk_key", diskKeys->currentId()}});
+    // After a change of the key, the start copies all metadata.
+    notifyServiceManager("EXTEND_TIMEOUT_USEC=" + std::to_string(1h / 1us));
+  }
+  auto kv = makeLevelKvFactory(nullptr, diskKeys);
   ClusterKeys keys(ClusterKeys::ofProcess(config->text(spec.section + ".key"),
                                           config->boolean(spec.section + ".key_required")));
   if (auto loaded = errand ? Result<void>{} : keys.load(); !loaded) {
@@ -128,7 +157,7 @@ Result<int> runIn(const DaemonSpec& spec, const CommandLine& line,
     return fail(Errc::kInvalid, spec.section + ".key: " + loaded.error().message +
                                     "; copy the cluster's key there (cairn key new makes one)");
   }
-  Env env{reactor, random, network, disk, *kv, buffers, log, metrics, &keys};
+  Env env{reactor, random, network, disk, *kv, buffers, log, metrics, &keys, diskKeys};
   Daemon daemon(env, *config, spec.section, line.readyFd);
 
   std::unique_ptr<MetricsServer> server;

@@ -12,7 +12,10 @@
 #include <optional>
 #include <vector>
 
+#include "common/kv/host_env.h"
+#include "common/kv/log_order_env.h"
 #include "common/kv/manifest.h"
+#include "common/kv/rekey.h"
 
 namespace cairn {
 namespace {
@@ -29,6 +32,14 @@ std::optional<std::string> readFile(const std::string& path) {
   return bytes;
 }
 
+std::optional<std::string> decryptManifest(const std::string& path, const DiskKeys& keys) {
+  EncryptedEnv encrypted(nullptr, keys);
+  LogOrderEnv withoutTornTail(nullptr, &encrypted);
+  std::string bytes;
+  if (!leveldb::ReadFileToString(&withoutTornTail, path, &bytes).ok()) return std::nullopt;
+  return bytes;
+}
+
 std::string numbered(uint64_t number, const char* suffix) {
   char name[40];
   std::snprintf(name, sizeof name, "%06llu.%s", static_cast<unsigned long long>(number), suffix);
@@ -40,11 +51,12 @@ Error missing(const std::string& path) {
 }
 
 // Checks that all files listed in the MANIFEST exist.
-Result<void> checkListed(const std::string& path, const std::string& name) {
+Result<void> checkListed(const std::string& path, const std::string& name, const DiskKeys* keys) {
   const std::string file = path + "/" + name;
   std::error_code ec;
   if (!fs::exists(file, ec)) return fail(missing(file));
-  const auto bytes = readFile(file);
+  TRY(checkFileKey(hostEnv(), file, keys));
+  const auto bytes = keys != nullptr ? decryptManifest(file, *keys) : readFile(file);
   const auto manifest = bytes ? readManifest(*bytes) : std::nullopt;
   if (!manifest) return fail(Errc::kCorrupt, file + ": cannot be read; restore it from a copy");
   for (uint64_t table : manifest->tables)
@@ -78,7 +90,7 @@ Result<void> writeCurrent(const std::string& path, const std::string& manifest) 
 
 }  // namespace
 
-Result<bool> completeDatabaseFiles(const std::string& path) {
+Result<bool> completeDatabaseFiles(const std::string& path, const DiskKeys* keys) {
   std::error_code ec;
   if (!fs::is_directory(path, ec))
     return fail(Errc::kNotFound, path + ": is missing; put the directory back");
@@ -91,7 +103,7 @@ Result<bool> completeDatabaseFiles(const std::string& path) {
                   current +
                       ": names no MANIFEST; restore it from a copy, or remove it if the "
                       "directory holds exactly one MANIFEST");
-    TRY(checkListed(path, name));
+    TRY(checkListed(path, name, keys));
     return false;
   }
   std::vector<std::string> manifests;
@@ -103,7 +115,7 @@ Result<bool> completeDatabaseFiles(const std::string& path) {
     return fail(Errc::kNotFound,
                 current + ": is missing, and " + std::to_string(manifests.size()) +
                     " MANIFEST-* files exist instead of exactly one; put the file back");
-  TRY(checkListed(path, manifests.front()));
+  TRY(checkListed(path, manifests.front(), keys));
   TRY(writeCurrent(path, manifests.front()));
   return true;
 }

@@ -12,6 +12,8 @@
 
 namespace cairn {
 
+class DiskKeys;
+
 // Checks that these files exist: the MANIFEST named in CURRENT, and the tables and the log listed
 // in that MANIFEST. Requires: no process has the database open. The call blocks.
 //
@@ -21,7 +23,8 @@ namespace cairn {
 //   - every file that the MANIFEST lists exists.
 // The call changes no other file.
 //
-// Errors: kNotFound or kCorrupt, with the name of the missing or damaged file and the remedy.
-Result<bool> completeDatabaseFiles(const std::string& path);
+// Errors: kNotFound or kCorrupt, with the name of the missing or damaged file and the remedy;
+// kInvalid if the database needs a disk key that `keys` lacks.
+Result<bool> completeDatabaseFiles(const std::string& path, const DiskKeys* keys = nullptr);
 
 }  // namespace cairn

@@ -18,6 +18,8 @@ class Env;
 
 namespace cairn {
 
+class DiskKeys;
+
 // Changes that become visible together. If a key is changed twice, the later change wins.
 class KvBatch {
  public:
@@ -94,9 +96,14 @@ class KvFactory {
   // The file system that holds the databases. Use it for other files that are stored next to the
   // databases (record_file.h).
   virtual leveldb::Env& files() = 0;
+  // The same file system, for files that reveal names or contents. It encrypts them if the factory
+  // has disk keys.
+  virtual leveldb::Env& secretFiles() = 0;
 };
 
-// `env` is not owned. nullptr selects the host's file system.
-std::unique_ptr<KvFactory> makeLevelKvFactory(leveldb::Env* env = nullptr);
+// `env` is not owned. nullptr selects the host's file system. With `keys`, which must outlive the
+// factory, databases are encrypted. Opening one for writing brings it under the current key.
+std::unique_ptr<KvFactory> makeLevelKvFactory(leveldb::Env* env = nullptr,
+                                              const DiskKeys* keys = nullptr);
 
 }  // namespace cairn

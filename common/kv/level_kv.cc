@@ -10,11 +10,13 @@
 #include <cstring>
 
 #include "common/kv/database_files.h"
+#include "common/kv/encrypted_env.h"
 #include "common/kv/frozen_env.h"
 #include "common/kv/host_env.h"
 #include "common/kv/kv.h"
 #include "common/kv/level_iterator.h"
 #include "common/kv/log_order_env.h"
+#include "common/kv/rekey.h"
 #include "common/kv/remedy.h"
 #include "leveldb/cache.h"
 #include "leveldb/db.h"
@@ -45,6 +47,10 @@ Result<void> resultOf(const leveldb::Status& status, const std::string& path) {
 }
 
 namespace {
+
+std::unique_ptr<EncryptedEnv> encryptedEnv(leveldb::Env* base, const DiskKeys* keys) {
+  return keys != nullptr ? std::make_unique<EncryptedEnv>(base, *keys) : nullptr;
+}
 
 Error openError(const leveldb::Status& status, const std::string& path, const LogOrderEnv& env,
                 const KvOptions& options) {
@@ -104,8 +110,11 @@ size_t KvBatch::sizeBytes() const {
 class LevelKv final : public Kv {
  public:
   static Result<std::unique_ptr<Kv>> open(Reactor& reactor, leveldb::Env* base,
-                                          const std::string& path, const KvOptions& options) {
-    std::unique_ptr<LevelKv> kv(new LevelKv(reactor, base, path, options));
+                                          const DiskKeys* keys, const std::string& path,
+                                          const KvOptions& options) {
+    std::unique_ptr<LevelKv> kv(new LevelKv(reactor, base, keys, path, options));
+    if (keys != nullptr && !options.readOnly && !options.errorIfExists)
+      TRY(rekeyDatabase(*kv->encrypted_, path));
     leveldb::Options o;
     o.env = &kv->env_;
     o.create_if_missing = options.createIfMissing;
@@ -156,11 +165,13 @@ class LevelKv final : public Kv {
   }
 
  private:
-  LevelKv(Reactor& reactor, leveldb::Env* base, const std::string& path, const KvOptions& options)
+  LevelKv(Reactor& reactor, leveldb::Env* base, const DiskKeys* keys, const std::string& path,
+          const KvOptions& options)
       : reactor_(reactor),
         name_("database " + path),
         frozen_(options.readOnly ? std::make_unique<FrozenEnv>(base) : nullptr),
-        env_(frozen_ ? frozen_.get() : base),
+        encrypted_(encryptedEnv(frozen_ ? frozen_.get() : base, keys)),
+        env_(frozen_ ? frozen_.get() : base, encrypted_.get()),
         filter_(leveldb::NewBloomFilterPolicy(10)),
         cache_(leveldb::NewLRUCache(options.cacheBytes)) {}
   static leveldb::ReadOptions readOptions() {
@@ -170,8 +181,9 @@ class LevelKv final : public Kv {
   }
 
   Reactor& reactor_;
-  const std::string name_;                   // for messages
-  const std::unique_ptr<FrozenEnv> frozen_;  // for a read-only database
+  const std::string name_;                         // for messages
+  const std::unique_ptr<FrozenEnv> frozen_;        // for a read-only database
+  const std::unique_ptr<EncryptedEnv> encrypted_;  // null without disk keys
   LogOrderEnv env_;
   std::unique_ptr<const leveldb::FilterPolicy> filter_;
   std::unique_ptr<leveldb::Cache> cache_;
@@ -182,13 +194,20 @@ namespace {
 
 class LevelKvFactory final : public KvFactory {
  public:
-  explicit LevelKvFactory(leveldb::Env* env) : env_(env) {}
+  LevelKvFactory(leveldb::Env* env, const DiskKeys* keys)
+      : env_(env), keys_(keys), encrypted_(encryptedEnv(env, keys)) {}
   Result<std::unique_ptr<Kv>> open(Reactor& reactor, const std::string& path,
                                    KvOptions options) override {
     // LevelDB would start writing even if files are missing.
     if (env_ == nullptr && !options.createIfMissing && !options.readOnly)
-      TRY(completeDatabaseFiles(path));
-    return LevelKv::open(reactor, env_, path, options);
+      TRY(completeDatabaseFiles(path, keys_));
+    auto kv = LevelKv::open(reactor, env_, keys_, path, options);
+    // A missing key looks like damage to LevelDB.
+    if (std::vector<std::string> names; !kv && files().GetChildren(path, &names).ok())
+      for (const std::string& name : names)
+        if (name != "LOCK")  // closing it would drop this process's lock
+          TRY(checkFileKey(files(), path + "/" + name, keys_));
+    return kv;
   }
   Result<void> destroy(const std::string& path) override {
     LogOrderEnv env(env_);
@@ -199,15 +218,18 @@ class LevelKvFactory final : public KvFactory {
     return {};
   }
   leveldb::Env& files() override { return env_ != nullptr ? *env_ : hostEnv(); }
+  leveldb::Env& secretFiles() override { return encrypted_ ? *encrypted_ : files(); }
 
  private:
   leveldb::Env* env_;
+  const DiskKeys* keys_;
+  const std::unique_ptr<EncryptedEnv> encrypted_;
 };
 
 }  // namespace
 
-std::unique_ptr<KvFactory> makeLevelKvFactory(leveldb::Env* env) {
-  return std::make_unique<LevelKvFactory>(env);
+std::unique_ptr<KvFactory> makeLevelKvFactory(leveldb::Env* env, const DiskKeys* keys) {
+  return std::make_unique<LevelKvFactory>(env, keys);
 }
 
 }  // namespace cairn

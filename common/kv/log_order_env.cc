@@ -6,9 +6,11 @@
 #include <cerrno>
 #include <cstdint>
 #include <cstring>
+#include <optional>
 #include <string_view>
 #include <vector>
 
+#include "common/kv/encrypted_env.h"
 #include "common/kv/host_env.h"
 #include "common/kv/log_tail.h"
 #include "leveldb/slice.h"
@@ -32,6 +34,10 @@ bool isLog(std::string_view path) {
 }
 bool isManifest(std::string_view path) {
   return baseName(path).starts_with("MANIFEST-");
+}
+
+leveldb::Env& orHost(leveldb::Env* env) {
+  return env != nullptr ? *env : hostEnv();
 }
 
 Status ioError(const std::string& path, int err) {
@@ -169,18 +175,32 @@ bool endsInZero(leveldb::Env& env, const std::string& name) {
   return file->Read(size - 1, 1, &got, &byte).ok() && got.size() == 1 && got[0] == 0;
 }
 
+// Fails if records follow a damaged key header. LevelDB might take that for a truncated record.
+Status checkLogKeyHeader(leveldb::Env& stored, const std::string& name) {
+  std::string bytes;
+  if (Status s = readFileHead(stored, name, bytes); !s.ok()) return s;
+  if (const auto header = KeyHeader::decode(bytes); header || header.error().code != Errc::kCorrupt)
+    return Status::OK();
+  if (Status s = leveldb::ReadFileToString(&stored, name, &bytes); !s.ok()) return s;
+  if (bytes.size() - trailingZeros(bytes) <= KeyHeader::kBytes) return Status::OK();
+  return Status::Corruption(name, "the key header is damaged");
+}
+
 }  // namespace
 
 // The log file as LevelDB sees it. Checks invariant 3 in every call and enforces invariant 1 on
 // close. LevelDB 1.23 destroys a log without Close(), later versions close it first; both work.
 class LogOrderEnv::LogFile final : public leveldb::WritableFile {
  public:
-  LogFile(LogOrderEnv& env, std::shared_ptr<LogSink> sink) : env_(env), sink_(std::move(sink)) {}
+  LogFile(LogOrderEnv& env, std::shared_ptr<LogSink> sink) : env_(env), sink_(std::move(sink)) {
+    if (env.encrypted_ != nullptr) encrypter_.emplace(env.encrypted_->keys());
+  }
   ~LogFile() override { static_cast<void>(Close()); }
 
   Status Append(const Slice& data) override {
     if (Status s = env_.failure(); !s.ok()) return s;
-    return env_.remember(sink_->append(data));
+    if (!encrypter_) return env_.remember(sink_->append(data));
+    return env_.remember(sink_->append(encrypter_->encrypt({data.data(), data.size()})));
   }
   Status Flush() override {
     if (Status s = env_.failure(); !s.ok()) return s;
@@ -199,11 +219,15 @@ class LogOrderEnv::LogFile final : public leveldb::WritableFile {
  private:
   LogOrderEnv& env_;
   std::shared_ptr<LogSink> sink_;
+  std::optional<AppendEncrypter> encrypter_;
   bool closed_ = false;
 };
 
-LogOrderEnv::LogOrderEnv(leveldb::Env* base)
-    : EnvWrapper(base != nullptr ? base : &hostEnv()), onHost_(base == nullptr) {}
+LogOrderEnv::LogOrderEnv(leveldb::Env* base, EncryptedEnv* encrypted)
+    : EnvWrapper(encrypted != nullptr ? encrypted : &orHost(base)),
+      stored_(orHost(base)),
+      encrypted_(encrypted),
+      onHost_(base == nullptr) {}
 
 LogOrderEnv::~LogOrderEnv() = default;
 
@@ -244,7 +268,7 @@ Status LogOrderEnv::NewWritableFile(const std::string& name, leveldb::WritableFi
     sink = std::make_shared<HostLog>(name, fd);
   } else {
     leveldb::WritableFile* raw = nullptr;
-    if (Status s = target()->NewWritableFile(name, &raw); !s.ok()) return s;
+    if (Status s = stored_.NewWritableFile(name, &raw); !s.ok()) return s;
     sink = std::make_shared<EnvLog>(raw);
   }
   *file = new LogFile(*this, sink);
@@ -254,11 +278,16 @@ Status LogOrderEnv::NewWritableFile(const std::string& name, leveldb::WritableFi
 }
 
 Status LogOrderEnv::NewSequentialFile(const std::string& name, leveldb::SequentialFile** file) {
-  const bool mayBeTorn = isManifest(name) || (isLog(name) && isNewestWithRecords(*target(), name));
-  if (mayBeTorn && endsInZero(*target(), name)) {
+  if (encrypted_ != nullptr)
+    if (Status s = checkLogKeyHeader(stored_, name); !s.ok()) return s;
+  const bool mayBeTorn = isManifest(name) || (isLog(name) && isNewestWithRecords(stored_, name));
+  if (mayBeTorn && endsInZero(stored_, name)) {
     std::string bytes;
-    if (Status s = leveldb::ReadFileToString(target(), name, &bytes); !s.ok()) return s;
-    if (auto cut = tornLogTail(bytes)) {
+    if (Status s = leveldb::ReadFileToString(&stored_, name, &bytes); !s.ok()) return s;
+    const size_t zeros = trailingZeros(bytes);
+    if (encrypted_ != nullptr)
+      if (Status s = leveldb::ReadFileToString(encrypted_, name, &bytes); !s.ok()) return s;
+    if (auto cut = tornLogTail(bytes, zeros)) {
       bytes.resize(*cut);
       *file = new MemoryFile(std::move(bytes));
       return Status::OK();

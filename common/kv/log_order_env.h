@@ -40,6 +40,8 @@
 
 namespace cairn {
 
+class EncryptedEnv;
+
 // The current log file. One thread at a time may call append() and flush(). Any thread may call
 // sync() at any time. sync() makes all previously flushed data durable.
 class LogSink {
@@ -51,10 +53,10 @@ class LogSink {
 };
 
 // Each open database needs its own LogOrderEnv. `base` is not owned. If `base` is null, the host's
-// file system is used.
+// file system is used. `encrypted` is optional, and must lie directly above `base`.
 class LogOrderEnv final : public leveldb::EnvWrapper {
  public:
-  explicit LogOrderEnv(leveldb::Env* base);
+  explicit LogOrderEnv(leveldb::Env* base, EncryptedEnv* encrypted = nullptr);
   ~LogOrderEnv() override;
 
   // Returns the sink of the newest log. Call this on the writing thread; any thread may then sync
@@ -78,6 +80,8 @@ class LogOrderEnv final : public leveldb::EnvWrapper {
   leveldb::Status remember(leveldb::Status status);
   leveldb::Status replaceCurrent(const std::string& from, const std::string& to);
 
+  leveldb::Env& stored_;  // the files as they are on disk
+  EncryptedEnv* const encrypted_;
   const bool onHost_;
   bool lockRefused_ = false;
   std::atomic<bool> failed_{false};

@@ -39,9 +39,16 @@ std::optional<LogPart> nextLogPart(std::string_view log, size_t pos) {
   return part;
 }
 
+size_t trailingZeros(std::string_view bytes) {
+  return bytes.size() - (bytes.find_last_not_of('\0') + 1);  // npos + 1 is 0
+}
+
 std::optional<size_t> tornLogTail(std::string_view log) {
-  const auto lastByte = log.find_last_not_of('\0');
-  const size_t zerosFrom = lastByte == std::string_view::npos ? 0 : lastByte + 1;
+  return tornLogTail(log, trailingZeros(log));
+}
+
+std::optional<size_t> tornLogTail(std::string_view log, size_t zeros) {
+  const size_t zerosFrom = log.size() - std::min(zeros, log.size());
   if (zerosFrom == log.size()) return std::nullopt;
 
   size_t pos = 0;

@@ -1,5 +1,6 @@
 common_sources += files(
   'database_files.cc',
+  'encrypted_env.cc',
   'frozen_env.cc',
   'host_env.cc',
   'level_kv.cc',
@@ -7,4 +8,5 @@ common_sources += files(
   'log_tail.cc',
   'manifest.cc',
   'record_file.cc',
+  'rekey.cc',
 )

@@ -65,5 +65,6 @@ struct FollowerReply {
   version @5 :Text;
   problem @6 :Text;           # for `cairn status`
   freeBytes @7 :UInt64;       # on the file system of its data directory
+  diskKey @8 :Text;           # as in Activity
   struct File { name @0 :Text; bytes @1 :UInt64; tailBytes @2 :UInt32; tailHash @3 :UInt64; }  # XXH3
 }

@@ -201,6 +201,7 @@ struct Activity {
   opsUs @3 :UInt64;         # their total duration
   readBytes @4 :UInt64;     # of files
   writtenBytes @5 :UInt64;
+  diskKey @6 :Text;         # the id of its current disk key; empty: none
 }
 
 struct Heartbeat {

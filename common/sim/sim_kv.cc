@@ -106,7 +106,7 @@ class SimKv final : public Kv {
 }  // namespace
 
 SimKvFactory::SimKvFactory(SimNode& node)
-    : node_(node), level_(makeLevelKvFactory(&node.kvEnv())) {}
+    : node_(node), level_(makeLevelKvFactory(&node.kvEnv(), node.diskKeys())) {}
 
 Result<std::unique_ptr<Kv>> SimKvFactory::open(Reactor& reactor, const std::string& path,
                                                KvOptions options) {

@@ -20,6 +20,7 @@ class SimKvFactory final : public KvFactory {
                                    KvOptions options) override;
   Result<void> destroy(const std::string& path) override;
   leveldb::Env& files() override { return level_->files(); }
+  leveldb::Env& secretFiles() override { return level_->secretFiles(); }
 
  private:
   SimNode& node_;

@@ -1,5 +1,6 @@
 #include "common/sim/sim_node.h"
 
+#include "common/crypto/disk_keys.h"
 #include "common/disk/disk.h"
 #include "common/kv/kv.h"
 #include "common/net/network.h"
@@ -35,6 +36,14 @@ void SimOp::await_suspend(std::coroutine_handle<> h) {
 namespace {
 // A simulated process uses few buffers, so a small pool is enough.
 constexpr size_t kPoolBytes = 4u << 20;
+
+std::unique_ptr<DiskKeys> simulatedKeys(const std::string& names, Random& random) {
+  if (names.empty()) return nullptr;
+  std::string text;
+  for (char name : names) text += DiskKeys::lineOf({static_cast<uint8_t>(name)}) + "\n";
+  return std::make_unique<DiskKeys>(
+      *DiskKeys::parse(text, "the key file", [&random] { return random.next(); }));
+}
 }  // namespace
 
 SimNode::SimNode(SimWorld& world, SimMachine& machine, uint64_t id, NodeOptions options)
@@ -46,6 +55,7 @@ SimNode::SimNode(SimWorld& world, SimMachine& machine, uint64_t id, NodeOptions 
       reactor_(world, id, options_.wallOffset, options_.driftPpm),
       buffers_(kPoolBytes),
       log_(reactor_.clock(), world.logFd(), options_.name, options_.logLevel),
+      diskKeys_(simulatedKeys(options_.diskKeys, random_)),
       network_(std::make_unique<SimNetwork>(*this)),
       disk_(std::make_unique<SimDisk>(*this)),
       kvEnv_(std::make_unique<SimKvEnv>(*this, machine.kv)),
@@ -61,7 +71,8 @@ const std::string& SimNode::host() const {
 }
 
 Env SimNode::env() {
-  return Env{reactor_, random_, *network_, *disk_, *kv_, buffers_, log_, metrics_};
+  return Env{reactor_, random_, *network_, *disk_,  *kv_,
+             buffers_, log_,    metrics_,  nullptr, diskKeys()};
 }
 
 Task<Result<void>> SimNode::delay(Duration duration) {

@@ -46,6 +46,8 @@ struct NodeOptions {
   // The maximum delay of LevelDB's background work. If zero, that work runs at once.
   Duration kvBackgroundDelay = 5ms;
   LogLevel logLevel = LogLevel::kInfo;
+  // Each character stands for one disk key, the current one first: "ba" follows a rotation of "a".
+  std::string diskKeys = {};
 };
 
 // A running operation of a node. The SimOp lives in the frame of the coroutine that awaits it. A
@@ -95,6 +97,7 @@ class SimNode {
   [[nodiscard]] Network& network() { return *network_; }
   [[nodiscard]] Disk& disk() { return *disk_; }
   [[nodiscard]] KvFactory& kv() { return *kv_; }
+  [[nodiscard]] const DiskKeys* diskKeys() const { return diskKeys_.get(); }
   [[nodiscard]] SimKvEnv& kvEnv() { return *kvEnv_; }
   [[nodiscard]] BufferPool& buffers() { return buffers_; }
   [[nodiscard]] Log& log() { return log_; }
@@ -139,6 +142,7 @@ class SimNode {
   MetricsRegistry metrics_;
   std::map<uint64_t, SimOp*> ops_;  // operations in flight, by id (the order of their start)
   uint64_t nextOp_ = 1;
+  std::unique_ptr<DiskKeys> diskKeys_;
   std::unique_ptr<Network> network_;
   std::unique_ptr<Disk> disk_;
   std::unique_ptr<SimKvEnv> kvEnv_;

@@ -156,7 +156,9 @@ Result<void> AuditArchive::append(const audit::Digest& before, std::string_view 
   TrailFile& file = all_.at(current_);
   const std::string block = audit::encodeBlock(*contents, run);
   torn_ = true;
-  TRY(audit::appendDurably(files_, pathOf(current_), block));
+  const auto appended = audit::appendDurably(files_, pathOf(current_), block);
+  if (!appended && appended.error().code == Errc::kIo) next_ = 0;  // the retry begins a new file
+  TRY(appended);
   if (file.bytes == 0) TRY(audit::syncDirectory(files_, directory_));
   torn_ = false;
   file.bytes += block.size();

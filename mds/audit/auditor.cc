@@ -44,7 +44,7 @@ Auditor::Auditor(Env& env, StateMachine& state, Proposer& proposer, std::string 
       options_(std::move(options)),
       tending_(env.reactor),
       usingFiles_(env.reactor),
-      archive_(env.kv.files(), directory_, trailFileBytes(options_)),
+      archive_(env.kv.secretFiles(), directory_, trailFileBytes(options_)),
       steadySince_(env.reactor.now()),
       steadySinceWall_(env.reactor.wallNow()),
       stopped_(env.reactor),
@@ -80,7 +80,8 @@ Task<Result<void>> Auditor::start() {
 Task<Result<void>> Auditor::resume() {
   CO_TRY(co_await env_.disk.makeDirectory(directory_));
   auto newest = co_await onFiles([&, archived = trail_.archived(), last = trail_.last()] {
-    static_cast<void>(env_.kv.files().CreateDir(directory_));  // the simulator has two filesystems
+    static_cast<void>(
+        env_.kv.secretFiles().CreateDir(directory_));  // the simulator has two filesystems
     return archive_.open(archived, last);
   });
   CO_TRY(newest);
@@ -257,7 +258,7 @@ Task<Result<audit::Digest>> Auditor::sealingKey() {
     byte =
         static_cast<uint8_t>(options_.secretRandom ? options_.secretRandom() : env_.random.next());
   auto secret = co_await onFiles([&, previous = audit::Seal::decode(trail_.seal())] {
-    return advanceSealingKey(env_.kv.files(), directory_ + "/key", previous, fresh);
+    return advanceSealingKey(env_.kv.secretFiles(), directory_ + "/key", previous, fresh);
   });
   if (secret) CO_TRY(co_await proposer_.shareFiles(FileArea::kAudit));
   co_return secret;

@@ -32,7 +32,7 @@ void AuditForwarder::stop() {
 Task<void> AuditForwarder::run(uint64_t last) {
   std::string text;  // without a position the whole trail is sent
   co_await offloaded(env_.reactor, [&] {
-    text = audit::readPart(env_.kv.files(), positionFile_, 0, 32).value_or("");
+    text = audit::readPart(env_.kv.secretFiles(), positionFile_, 0, 32).value_or("");
   });
   std::from_chars(text.data(), text.data() + text.size(), arrived_);
   sent_ = arrived_ = std::min(arrived_, last);
@@ -75,7 +75,8 @@ Task<Result<void>> AuditForwarder::confirm(Duration age) {
   Result<void> stored;
   if (std::exchange(arrived_, number) != number)
     co_await offloaded(env_.reactor, [&] {
-      stored = audit::replaceFile(env_.kv.files(), positionFile_, std::to_string(number) + "\n");
+      stored =
+          audit::replaceFile(env_.kv.secretFiles(), positionFile_, std::to_string(number) + "\n");
     });
   co_return stored;
 }

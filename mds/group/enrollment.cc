@@ -59,7 +59,8 @@ Result<void> prepareToJoin(Env& env, DataDirectory& directory, const GroupRecord
 Result<MemberFile> checkMemberFiles(Env& env, const std::string& directory) {
   auto file = MemberFile::load(env.kv.files(), directory);
   if (file && file->generation != 0)
-    TRY(completeDatabaseFiles(directory + "/" + MemberFile::databaseName(file->generation)));
+    TRY(completeDatabaseFiles(directory + "/" + MemberFile::databaseName(file->generation),
+                              env.diskKeys));
   return file;
 }
 
@@ -129,7 +130,7 @@ Task<Result<void>> enroll(Env& env, const MemberOptions& options, Arbiter& arbit
     CO_TRY(checkNoDumps(env.kv.files(), options.mds.server.backup.directory, directory.path()));
     CO_TRY(directory.prepare());
   } else {
-    CO_TRY(directory.completeFiles());
+    CO_TRY(directory.completeFiles(env.diskKeys));
   }
   auto applied = co_await settleDatabase(env, directory);
   CO_TRY(applied);

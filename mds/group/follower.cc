@@ -2,6 +2,7 @@
 
 #include "common/audit/seal.h"
 #include "common/crc/crc32c.h"
+#include "common/crypto/disk_keys.h"
 #include "common/daemon/daemon.h"
 #include "common/logging/log.h"
 #include "mds/audit/trail.h"
@@ -216,6 +217,7 @@ Task<Result<OutMessage>> Follower::obey(schema::LeaderOrder::Reader order, Buffe
     reply.getApplied().setEpoch(replica_.applied().epoch);
   }
   reply.setHost(options_.mds.server.host);
+  if (env_.diskKeys != nullptr) reply.setDiskKey(env_.diskKeys->currentId());
   reply.setPid(options_.mds.server.pid);
   reply.setVersion(std::string(versionText()));
   reply.setFreeBytes(replica_.freeBytes());

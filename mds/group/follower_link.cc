@@ -157,6 +157,7 @@ Task<Result<void>> FollowerLink::sendBatch() {
   if (reply.hasApplied()) CO_TRY(checkHistory(applied));
   down_ = false;
   reported_.host = reply.getHost().cStr();
+  reported_.diskKey = reply.getDiskKey().cStr();
   reported_.pid = reply.getPid();
   reported_.version = reply.getVersion().cStr();
   freeBytes_ = reply.getFreeBytes();

@@ -1,5 +1,6 @@
 #include "mds/group/member_log.h"
 
+#include "mds/log/log_file.h"
 #include "mds/state/codec.h"
 
 namespace cairn::mds {
@@ -18,7 +19,7 @@ Task<Result<void>> MemberLog::make(Env& env, std::string path, uint64_t bytes, U
   if (auto gone = co_await env.disk.remove(path); !gone && gone.error().code != Errc::kNotFound)
     co_return gone;
   {
-    auto file = co_await env.disk.open(path, {.createBytes = bytes, .zeroBytes = bytes});
+    auto file = co_await createLogFile(env, path, bytes);
     CO_TRY(file);
     CO_TRY(co_await RingLog::format(env, **file, {0, bytes}, identity));
   }
@@ -40,7 +41,7 @@ Task<Result<std::unique_ptr<MemberLog>>> MemberLog::open(Env& env, std::string p
 }
 
 Task<Result<void>> MemberLog::load(std::string path, Uuid identity) {
-  auto file = co_await env_.disk.open(path, {});
+  auto file = co_await openLogFile(env_, path);
   CO_TRY(file);
   file_ = std::move(*file);
   auto ring =

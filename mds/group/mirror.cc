@@ -34,7 +34,7 @@ std::string unusedPath(leveldb::Env& files, const std::string& path) {
 }  // namespace
 
 Mirror::Mirror(Env& env, const MemberOptions& options, FileArea area)
-    : files_(env.kv.files()),
+    : files_(area == FileArea::kAudit ? env.kv.secretFiles() : env.kv.files()),
       area_(area),
       directory_(area == FileArea::kAudit ? options.mds.directory + "/audit"
                                           : options.mds.server.backup.directory) {}

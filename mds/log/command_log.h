@@ -36,7 +36,7 @@ inline constexpr size_t kFileAreas = 2;
 // For `cairn status`.
 struct MemberStatus {
   uint32_t id = 0, pid = 0;
-  std::string addr, host, version;
+  std::string addr, host, version, diskKey;
   bool down = false, inSync = false;
 };
 struct GroupStatus {

@@ -1,1 +1,1 @@
-mds_sources += files('single_log.cc')
+mds_sources += files('log_file.cc', 'single_log.cc')

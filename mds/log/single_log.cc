@@ -15,6 +15,7 @@
 #include "common/reactor/sync.h"
 #include "common/wal/ring_log.h"
 #include "mds/log/command_log.h"
+#include "mds/log/log_file.h"
 
 namespace cairn::mds {
 namespace {
@@ -223,10 +224,7 @@ Task<Result<bool>> isBlank(Env& env, File& file) {
 }
 
 Task<Result<std::unique_ptr<File>>> makeFile(Env& env, const SingleLogOptions& options) {
-  OpenOptions make;
-  make.createBytes = options.bytes;
-  make.zeroBytes = options.bytes;
-  auto file = co_await env.disk.open(options.path, make);
+  auto file = co_await createLogFile(env, options.path, options.bytes);
   CO_TRY(file);
   CO_TRY(co_await RingLog::format(env, **file, {0, options.bytes}, options.identity));
   co_return std::move(*file);
@@ -234,7 +232,7 @@ Task<Result<std::unique_ptr<File>>> makeFile(Env& env, const SingleLogOptions& o
 
 // Opens the file, or makes it. Afterwards it holds a ring.
 Task<Result<std::unique_ptr<File>>> openFile(Env& env, const SingleLogOptions& options) {
-  auto file = co_await env.disk.open(options.path, {});
+  auto file = co_await openLogFile(env, options.path);
   if (!file && file.error().code == Errc::kNotFound) {
     if (!options.create || options.applied)
       co_return fail(Errc::kNotFound,

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "common/disk/disk.h"
+#include "common/kv/rekey.h"
 #include "common/logging/log.h"
 #include "leveldb/env.h"
 
@@ -32,14 +33,13 @@ std::string_view dayOf(const Backup& backup) {
   return std::string_view(backup.name).substr(0, 10);
 }
 
-// True if `name` has the form of backupName().
+}  // namespace
+
 bool isBackupName(std::string_view name) {
   return std::ranges::equal(name, backupName(0), [](char c, char model) {
     return model >= '0' && model <= '9' ? c >= '0' && c <= '9' : c == model;
   });
 }
-
-}  // namespace
 
 std::vector<Backup> outdated(std::vector<Backup> all, uint64_t bytes) {
   std::vector<Backup> gone;
@@ -64,8 +64,10 @@ bool holdsDumps(leveldb::Env& files, const std::string& directory) {
   std::vector<std::string> names;
   static_cast<void>(files.GetChildren(directory, &names));  // fails if it is missing
   return std::ranges::any_of(names, [&](const std::string& name) {
-    return isBackupName(name) ||
-           (name.ends_with(kSuffix) && readDumpInfo(files, directory + "/" + name));
+    if (!name.ends_with(kSuffix)) return false;
+    const std::string path = directory + "/" + name;
+    const bool encrypted = !checkFileKey(files, path, nullptr);
+    return isBackupName(name) || encrypted || readDumpInfo(files, path);
   });
 }
 
@@ -136,7 +138,7 @@ void Backups::note(const Result<Backup>& made) {
 
 Task<Result<Backup>> Backups::makeAlone() {
   if (stop_) co_return fail(Errc::kCanceled);
-  leveldb::Env& files = env_.kv.files();
+  leveldb::Env& files = env_.kv.secretFiles();
   static_cast<void>(files.CreateDir(options_.directory));  // the dump reports any failure
   auto free = co_await env_.disk.freeBytes(options_.directory);
   CO_TRY(free);
@@ -160,7 +162,7 @@ Task<Result<Backup>> Backups::makeAlone() {
 }
 
 Task<Result<std::vector<Backup>>> Backups::list(std::string after) {
-  leveldb::Env& files = env_.kv.files();
+  leveldb::Env& files = env_.kv.secretFiles();
   const std::string now = backupName(env_.reactor.wallNow());
   const Uuid cluster = state_.map().cluster;
   std::vector<Backup> all;
@@ -183,7 +185,7 @@ Task<void> Backups::prune() {
   if (!all) co_return;
   const std::vector<Backup> gone = outdated(std::move(*all), options_.bytes);
   co_await offloaded(env_.reactor, [&] {
-    for (const Backup& b : gone) static_cast<void>(env_.kv.files().RemoveFile(at(b.name)));
+    for (const Backup& b : gone) static_cast<void>(env_.kv.secretFiles().RemoveFile(at(b.name)));
   });
 }
 
@@ -192,13 +194,13 @@ Task<Result<std::string>> Backups::read(std::string name, uint64_t offset) {
   Result<std::string> data;
   co_await offloaded(env_.reactor, [&] {
     leveldb::RandomAccessFile* raw = nullptr;
-    if (!env_.kv.files().NewRandomAccessFile(at(name), &raw).ok()) {
+    if (!env_.kv.secretFiles().NewRandomAccessFile(at(name), &raw).ok()) {
       data = fail(Errc::kNotFound, at(name) + ": there is no such dump any more; make a new one");
       return;
     }
     std::unique_ptr<leveldb::RandomAccessFile> file(raw);
     uint64_t size = 0;
-    auto status = env_.kv.files().GetFileSize(at(name), &size);
+    auto status = env_.kv.secretFiles().GetFileSize(at(name), &size);
     // LevelDB's files refuse to read beyond their end.
     std::string buffer(std::min<uint64_t>(kReadBytes, size - std::min(size, offset)), '\0');
     leveldb::Slice got;

@@ -30,6 +30,9 @@ struct Backup {
   uint64_t bytes = 0;
 };
 
+// True for the names that the server gives to its dumps.
+bool isBackupName(std::string_view name);
+
 // Returns the dumps to delete; `all` is sorted by name. Keeps the newest 24 dumps. Of the older
 // dumps, keeps the newest of each day, for up to 7 days. If the kept dumps total more than `bytes`,
 // the oldest of them are deleted too. The newest dump is always kept.

@@ -4,6 +4,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cinttypes>
 #include <cstdio>
@@ -20,7 +21,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr const char* kOurs[] = {"version", "cluster", "meta", "log", "audit", "member", "making"};
+constexpr const char* kOurs[] = {"version", "cluster", "meta",       "log",
+                                 "audit",   "member",  "MANIFEST-0", "making"};
 
 Error whatFailed(int err, const std::string& what) {
   Error e = errnoError(err, what);
@@ -90,6 +92,7 @@ DataDirectory::DataDirectory(DataDirectory&& o) noexcept
       fresh_(o.fresh_),
       madeDirectory_(o.madeDirectory_),
       prepared_(o.prepared_),
+      format_(o.format_),
       lockFd_(std::exchange(o.lockFd_, -1)) {}
 
 DataDirectory::~DataDirectory() {
@@ -167,11 +170,12 @@ Result<void> DataDirectory::readFormat() {
   if (fs::exists(at("making"), ec)) return {};  // it never served a request
   const auto version = readText(at("version"));
   if (!version) return fail(Errc::kCorrupt, at("version") + ": cannot be read; put the file back");
-  if (*version != std::to_string(kDirectoryFormat) && *version != std::to_string(kMemberFormat))
+  format_ = version->size() == 1 ? version->front() - '0' : 0;
+  if (format_ < kDirectoryFormat || format_ > kEncryptedFormat)
     return fail(Errc::kVersion, path_ + ": has format " + version->substr(0, 20) +
                                     ", this cairn-mds knows format " +
-                                    std::to_string(kDirectoryFormat) + " and " +
-                                    std::to_string(kMemberFormat) +
+                                    std::to_string(kDirectoryFormat) + " to " +
+                                    std::to_string(kEncryptedFormat) +
                                     "; run the release that wrote it, or a newer one");
   const auto text = readText(at("cluster"));
   const auto uuid = text ? parseUuid(*text) : std::nullopt;
@@ -184,14 +188,14 @@ Result<void> DataDirectory::readFormat() {
   return {};
 }
 
-Result<bool> DataDirectory::completeFiles() const {
+Result<bool> DataDirectory::completeFiles(const DiskKeys* keys) const {
   std::error_code ec;
   if (!fs::exists(at("log"), ec))
     return fail(Errc::kNotFound,
                 at("log") +
                     ": the command log is missing; put the file back: it holds the latest "
                     "changes");
-  return completeDatabaseFiles(at("meta"));
+  return completeDatabaseFiles(at("meta"), keys);
 }
 
 void DataDirectory::clear() {
@@ -222,7 +226,8 @@ Result<void> DataDirectory::prepare(Uuid cluster) {
 
 Result<void> DataDirectory::commit(int format) {
   TRY(writeText(at("cluster"), cluster_.text()));
-  TRY(writeText(at("version"), std::to_string(format)));
+  format_ = std::max(format_, format);
+  TRY(writeText(at("version"), std::to_string(format_)));
   TRY(syncPath(path_, O_RDONLY | O_DIRECTORY));
   std::error_code ec;
   fs::remove(at("making"), ec);
@@ -238,11 +243,23 @@ bool DataDirectory::isMember() const {
   return !fresh_ && fs::exists(at("member"), ec) && !fs::exists(at("log"), ec);
 }
 
-Result<void> DataDirectory::commitMember() {
-  if (fresh_) return commit(kMemberFormat);
-  TRY(writeText(at("version.new"), std::to_string(kMemberFormat)));
+Result<void> DataDirectory::raiseFormat(int format) {
+  if (format <= format_) return {};
+  format_ = format;
+  if (fresh_) return {};
+  TRY(writeText(at("version.new"), std::to_string(format)));
   if (::rename(at("version.new").c_str(), at("version").c_str()) != 0)
     return fail(whatFailed(errno, at("version")));
+  return syncPath(path_, O_RDONLY | O_DIRECTORY);
+}
+
+Result<void> DataDirectory::markEncrypted() {
+  return raiseFormat(kEncryptedFormat);
+}
+
+Result<void> DataDirectory::commitMember() {
+  if (fresh_) return commit(kMemberFormat);
+  TRY(raiseFormat(kMemberFormat));
   if (::unlink(at("log").c_str()) != 0) return fail(whatFailed(errno, at("log")));
   return syncPath(path_, O_RDONLY | O_DIRECTORY);
 }

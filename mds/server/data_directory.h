@@ -2,7 +2,7 @@
 // and the cluster that it belongs to. Only one daemon may use the directory at a time. The methods
 // block the thread, so call them before serving. A new directory is not durable until commit().
 //
-//   version   the number of the directory's format: kDirectoryFormat or kMemberFormat
+//   version   the number of the directory's format, one of the constants below
 //   cluster   the cluster's UUID
 //   lock      locked (flock) while a daemon uses the directory; holds its process id
 //   making    exists while the directory is being created: the other files are not valid yet
@@ -18,6 +18,7 @@
 #include <memory>
 #include <string>
 
+#include "common/base/env.h"
 #include "common/base/result.h"
 #include "common/base/uuid.h"
 #include "common/reactor/clock.h"
@@ -26,6 +27,7 @@ namespace cairn::mds {
 
 inline constexpr int kDirectoryFormat = 1;
 inline constexpr int kMemberFormat = 2;
+inline constexpr int kEncryptedFormat = 3;  // of a single server or a member
 
 class DataDirectory {
  public:
@@ -42,7 +44,7 @@ class DataDirectory {
   // log or the database is missing. Returns true if LevelDB's file CURRENT was missing and this
   // call recreated it (common/kv/database_files.h). Changes nothing else. Errors: kNotFound,
   // kCorrupt.
-  [[nodiscard]] Result<bool> completeFiles() const;
+  [[nodiscard]] Result<bool> completeFiles(const DiskKeys* keys) const;
 
   // True if the directory holds no cluster yet; prepare() and commit() create one.
   [[nodiscard]] bool fresh() const { return fresh_; }
@@ -70,6 +72,8 @@ class DataDirectory {
   // Durably makes isMember() true. Requires: the file `member` is durable, and so are the effects
   // of all commands in `log`.
   Result<void> commitMember();
+  // Makes older releases refuse the directory. A fresh() one gets the mark when it is committed.
+  Result<void> markEncrypted();
   // Undoes prepare() and clears the directory.
   void discard();
 
@@ -79,11 +83,13 @@ class DataDirectory {
   Result<void> lock();
   [[nodiscard]] Result<void> checkEmpty() const;
   Result<void> readFormat();
+  Result<void> raiseFormat(int format);
   void clear();
 
   std::string path_;
   Uuid cluster_;
   bool fresh_ = true, madeDirectory_ = false, prepared_ = false;
+  int format_ = kDirectoryFormat;
   int lockFd_ = -1;
 };
 

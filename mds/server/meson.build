@@ -27,6 +27,7 @@ mds_sources += files(
   'queries.cc',
   'reach.cc',
   'requests.cc',
+  'rekey.cc',
   'restore.cc',
   'retention.cc',
   'server.cc',

@@ -1,17 +1,24 @@
 #include "mds/server/restore.h"
 
+#include "common/kv/rekey.h"
 #include "mds/log/command_log.h"
 #include "mds/server/data_directory.h"
+#include "mds/server/rekey.h"
 #include "mds/tiering/journal.h"
 
 namespace cairn::mds {
 
 Task<Result<Restored>> restoreMetadata(Env& env, RestoreOptions options) {
-  leveldb::Env& files = env.kv.files();
+  CO_TRY(checkFileKey(env.kv.files(), options.dump, env.diskKeys));
+  leveldb::Env& files = env.kv.secretFiles();
   auto info = readDumpInfo(files, options.dump);
   CO_TRY(info);
   auto directory = DataDirectory::openToRestore(options.directory, info->cluster);
   CO_TRY(directory);
+  if (auto opens = checkDirectoryKeys(env, options.directory); !opens)
+    co_return fail(opens.error().code, opens.error().message + ". If that key is lost, move " +
+                                           options.directory + " away");
+  if (env.diskKeys != nullptr) CO_TRY(directory->markEncrypted());
   auto fresh = directory->prepareRestore();
   CO_TRY(fresh);
   {

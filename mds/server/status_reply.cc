@@ -20,12 +20,13 @@ void writeFollower(const MemberStatus& member, schema::StatusReply::Mds::Builder
   out.setHost(member.host);
   out.setOutOfSync(!member.inSync);
   out.initActivity().setVersion(member.version);
+  out.getActivity().setDiskKey(member.diskKey);
 }
 }  // namespace
 
 // Counts client requests only. Heartbeats and status queries do not indicate load.
 Activity Server::activity() const {
-  Activity a = Activity::mine(env_.reactor.now());
+  Activity a = Activity::mine(env_);
   for (const auto& [name, op] : metrics_) {
     if (name == "heartbeat" || name == "keepalive" || name == "status" || name == "map") continue;
     if (name == "tier" || name == "audit") continue;

@@ -79,7 +79,8 @@ Osd::Watched::Watched(Env& env)
           .buffers = env.buffers,
           .log = env.log,
           .metrics = env.metrics,
-          .keys = env.keys} {}
+          .keys = env.keys,
+          .diskKeys = env.diskKeys} {}
 
 Osd::Osd(std::unique_ptr<Watched> watched, OsdOptions options, std::unique_ptr<Store> store)
     : watched_(std::move(watched)),

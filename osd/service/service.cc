@@ -128,7 +128,7 @@ ScrubProgress Service::scrub() {
 }
 
 Activity Service::activity() const {
-  Activity a = Activity::mine(env_.reactor.now());
+  Activity a = Activity::mine(env_);
   for (const OpMetrics* op : {&probe_.read, &probe_.write, &probe_.zero, &probe_.clone}) {
     a.ops += op->latency.count();
     a.opsUs += static_cast<uint64_t>(op->latency.sumSeconds() * 1e6);

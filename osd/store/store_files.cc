@@ -1,4 +1,5 @@
 // Making a store and opening its files: superblock, metadata, lock.
+#include "common/disk/encrypted_file.h"
 #include "common/logging/log.h"
 #include "osd/store/chunk_store.h"
 
@@ -140,6 +141,35 @@ Task<Result<void>> prepareDevice(Env& env, const StoreOptions& options, StoreFil
   co_return co_await files.file->sync();
 }
 
+// From here on, only the superblocks are read and written without encryption.
+void encryptFiles(Env& env, StoreFiles& files, const Secret& secret) {
+  files.file = std::make_unique<EncryptedFile>(
+      std::move(files.file), env.buffers, BlockCipher(secret, "block"),
+      EncryptedFile::Margins{.plainHeadBytes = kSuperblockCopies * kBlockSize});
+  if (files.log)
+    files.log = std::make_unique<EncryptedFile>(
+        std::move(files.log), env.buffers, BlockCipher(secret, "log"), EncryptedFile::Margins{});
+}
+
+// Applies the disk keys to an existing store. If the current key is new, updates the superblock in
+// memory.
+Result<void> unlockFiles(Env& env, const StoreOptions& options, StoreFiles& files, bool writable) {
+  std::optional<KeyHeader>& key = files.superblock.key;
+  if (!key && env.diskKeys != nullptr && writable)
+    return fail(Errc::kInvalid,
+                options.directory +
+                    ": this store was created without encryption, and cannot use a disk key; start "
+                    "it without one. cairn-encryption(7) says how to replace it");
+  if (!key) return {};
+  const auto secret = DiskKeys::unwrap(env.diskKeys, *key, files.path);
+  TRY(secret);
+  encryptFiles(env, files, *secret);
+  if (env.diskKeys->isCurrent(*key)) return {};
+  key = env.diskKeys->wrap(*secret);
+  files.superblock.old = true;
+  return {};
+}
+
 Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster, Undo& undo) {
   auto made = co_await env.disk.makeDirectory(options.directory);
   CO_TRY(made);
@@ -152,6 +182,11 @@ Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster
   Superblock& layout = files.superblock;
   layout.store = {env.random.next(), env.random.next()};
   layout.cluster = cluster;
+  if (env.diskKeys != nullptr) {
+    const Secret secret = env.diskKeys->newSecret();
+    layout.key = env.diskKeys->wrap(secret);
+    encryptFiles(env, files, secret);
+  }
 
   OpenOptions ballast;
   ballast.createBytes = ballastBytes(layout);
@@ -265,6 +300,7 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
     CO_TRY(log);
     out.log = std::move(*log);
   }
+  CO_TRY(unlockFiles(env, options, out, writable));
 
   auto kv = env.kv.open(env.reactor, metaPath(options), kvOptions(writable));
   if (!kv && kv.error().code == Errc::kNotFound)
@@ -302,8 +338,11 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
   else if (osd.error().code != Errc::kNotFound)
     CO_TRY(osd);
   // Rewrite the damaged copy. If that fails, the good copy is still enough.
-  if (writable && out.damagedSuperblock)
-    (void)co_await writeSuperblock(env, *out.file, out.superblock, out.damagedSuperblock->copy);
+  if (writable && out.damagedSuperblock) {
+    auto mended =
+        co_await writeSuperblock(env, *out.file, out.superblock, out.damagedSuperblock->copy);
+    if (out.superblock.old) CO_TRY(mended);  // never overwrite the only good copy
+  }
   // Upgrade the version before writing anything that an older program would not understand.
   if (writable && out.superblock.old)
     CO_TRY(co_await writeSuperblocks(env, *out.file, out.superblock));

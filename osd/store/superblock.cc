@@ -16,7 +16,8 @@ constexpr uint32_t kVersion = 3;
 // Version 2 only lacks fills, so it is read without conversion.
 constexpr uint32_t kOldVersion = 2;
 constexpr uint32_t kDeviceVersion = 1;
-constexpr uint64_t kKnownIncompat = 0;  // bits this program understands
+constexpr uint64_t kEncrypted = 1;
+constexpr uint64_t kKnownIncompat = kEncrypted;  // bits this program understands
 constexpr size_t kMaxDevicePath = 1024;
 
 struct Layout {
@@ -32,11 +33,12 @@ struct Layout {
   uint64_t walBytes;
   uint64_t dataOffset;
   uint64_t dataBlocks;
-  uint8_t reserved[kBlockSize - 108];
+  char key[KeyHeader::kBytes];
+  uint8_t reserved[kBlockSize - 188];
   uint32_t crc;  // of all before it
 };
 static_assert(sizeof(Layout) == kBlockSize && offsetof(Layout, store) == 32 &&
-              offsetof(Layout, sizeBytes) == 64 && offsetof(Layout, reserved) == 104 &&
+              offsetof(Layout, sizeBytes) == 64 && offsetof(Layout, key) == 104 &&
               offsetof(Layout, crc) == kBlockSize - 4);
 
 struct DeviceRecord {
@@ -106,6 +108,10 @@ void encodeSuperblock(const Superblock& s, MutBytes block) {
   l.walBytes = s.walBytes;
   l.dataOffset = s.dataOffset;
   l.dataBlocks = s.dataBlocks;
+  if (s.key) {
+    l.incompat = kEncrypted;
+    s.key->encode().copy(l.key, sizeof l.key);
+  }
   seal(l, block);
 }
 
@@ -134,6 +140,10 @@ Result<Superblock> decodeSuperblock(Bytes block, const std::string& where) {
                l.walBytes, l.dataOffset, l.dataBlocks, l.version == kOldVersion};
   bool sane = l.blockBytes == kBlockSize && partsFollow(s);
   if (!sane) return fail(Errc::kCorrupt, where + " describes an impossible layout");
+  if ((l.incompat & kEncrypted) == 0) return s;
+  const auto key = KeyHeader::decode({l.key, sizeof l.key});
+  if (!key) return fail(Errc::kCorrupt, where + " has no valid key header");
+  s.key = *key;
   return s;
 }
 
@@ -162,6 +172,9 @@ Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string&
     auto s = read ? decodeSuperblock(block.bytes(), where)
                   : Result<Superblock>(fail(std::move(read).error()));
     if (s) old = std::exchange(s->old, false) || old;
+    // After an interrupted rotation, the copies wrap the same secret with different disk keys.
+    if (s && s->key && good && good->key)
+      old = std::exchange(s->key, good->key) != good->key || old;
     if (!s) {
       // Report a newer format even if the other copy is readable. Prefer "damaged" to "not found",
       // because it says more.

@@ -1,12 +1,14 @@
 // The superblock lies at the start of a store, and records the store's format, identity and layout.
 // Store::create() writes two copies of it. The copies change only when the store is upgraded to a
-// newer format version.
+// newer format version, or gets a new disk key.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "common/base/env.h"
 #include "common/base/uuid.h"
+#include "common/crypto/disk_keys.h"
 #include "common/disk/disk.h"
 #include "common/wal/ring_log.h"
 #include "osd/store/layout.h"
@@ -21,9 +23,10 @@ struct Superblock {
   uint64_t walBytes = 0;
   uint64_t dataOffset = 0;
   uint64_t dataBlocks = 0;
-  // True if at least one of the two copies on disk has the older format version 2. This field only
-  // reports what was read: a superblock is always written in the current version.
+  // True if the copies on disk need rewriting: one has format version 2, or their disk keys differ.
+  // This field is not stored.
   bool old = false;
+  std::optional<KeyHeader> key = {};  // set if the store is encrypted
 
   [[nodiscard]] bool ownLogFile() const { return walOffset == 0; }
   [[nodiscard]] RingLog::Region wal() const { return {walOffset, walBytes}; }

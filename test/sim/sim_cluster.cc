@@ -57,6 +57,8 @@ NodeOptions SimCluster::nodeOptions(std::string name, int64_t driftPpm) const {
   NodeOptions o;
   o.name = std::move(name);
   o.driftPpm = driftPpm;
+  // Some runs are encrypted at rest. About every second restart changes to the other disk key.
+  if (world.seed() % 4 == 3) o.diskKeys = world.nodes().size() % 2 == 0 ? "ab" : "ba";
   o.logLevel = verbose() ? LogLevel::kDebug : LogLevel::kError;
   return o;
 }
@@ -116,7 +118,7 @@ void SimCluster::startMds() {
 }
 
 void SimCluster::dumpMds(const std::string& path) {
-  leveldb::Env& files = mds_.env->kv.files();
+  leveldb::Env& files = mds_.env->kv.secretFiles();
   static_cast<void>(files.CreateDir("dumps"));
   auto records = metadata().records();
   auto made = mds::writeDump(files, path, **records, mds_.node->reactor().wallNow(), {});
@@ -129,7 +131,7 @@ void SimCluster::restoreNow() {
     auto kv = mds_.env->kv.open(mds_.env->reactor, mdsDirectory_ + "/meta", {});
     REQUIRE_MESSAGE(kv.has_value(), kv.error().text());
     auto read =
-        mds::readDump(mds_.env->kv.files(), restoreFrom_, **kv, mds_.env->reactor.wallNow());
+        mds::readDump(mds_.env->kv.secretFiles(), restoreFrom_, **kv, mds_.env->reactor.wallNow());
     REQUIRE_MESSAGE(read.has_value(), read.error().text());
   }
   mds::SingleLogOptions log;

@@ -165,7 +165,7 @@ void SimGroup::checkCopies() {
 
 void SimGroup::checkTrail(Process& p) {
   const uint64_t archived = p.daemon->replica().state().trail().archived();
-  mds::AuditArchive archive(p.env->kv.files(), p.directory + "/audit", kMiB);
+  mds::AuditArchive archive(p.env->kv.secretFiles(), p.directory + "/audit", kMiB);
   REQUIRE(archive.list().has_value());
   uint64_t last = 0;
   std::optional<audit::Seal> previous;

@@ -84,7 +84,7 @@ void Service::writeReport(schema::TierReport::Builder out) const {
   out.setId(id_);
   out.setHost(options_.host);
   out.setPid(options_.pid);
-  out.setRelease(Activity::mine(env_.reactor.now()).version);
+  out.setRelease(Activity::mine(env_).version);
   out.setPasses(passCount_);
   out.setPassNs(passNs_);
   out.setScanMs(static_cast<uint64_t>(fullWalkTook_ / 1ms));

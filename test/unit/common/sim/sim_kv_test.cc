@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <array>
 #include <optional>
 
 #include "common/kv/log_order_env.h"
@@ -113,7 +114,16 @@ TEST_CASE(
     uint64_t durable = 0;  // acknowledged by a sync
     uint64_t written = 0;
     for (int life = 0; life < 6; ++life) {
-      SimNode& node = world.addNode("host");
+      // Half of the runs begin to encrypt and later change the key, with crashes in each conversion.
+      const char* keys = seed % 2 == 0 ? "" : std::array{"", "a", "a", "ba", "b", "b"}[life];
+      if (*keys != '\0') {
+        SimNode& brief = world.addNode("host", {.diskKeys = keys});
+        world.crashDuringKv(brief, 1 + world.random().below(20), Crash::kPower);
+        const auto opened = brief.kv().open(brief.reactor(), "/db", kSmall);
+        REQUIRE((opened || !brief.alive()));
+        world.kill(brief);
+      }
+      SimNode& node = world.addNode("host", {.diskKeys = keys});
       auto kv = openKv(node);
       const uint64_t found = checkPrefix(*kv, written);
       REQUIRE(found >= durable);

@@ -1,1 +1,1 @@
-mds_state_tests += files('single_log_test.cc')
+mds_state_tests += files('log_file_test.cc', 'single_log_test.cc')

@@ -130,11 +130,11 @@ TEST_CASE("another format, something else, or no directory at all is refused wit
   TempDirectory t;
   make(t.at("mds"));
   SUBCASE("newer") {
-    write(t.at("mds/version"), "3\n");
+    write(t.at("mds/version"), "4\n");
     auto d = DataDirectory::open(t.at("mds"));
     REQUIRE_FALSE(d);
     CHECK(d.error().code == Errc::kVersion);
-    CHECK(d.error().message.find("format 3") != std::string::npos);
+    CHECK(d.error().message.find("format 4") != std::string::npos);
   }
   SUBCASE("cluster lost") {
     write(t.at("mds/cluster"), "what?\n");

@@ -153,6 +153,33 @@ TEST_CASE("store: one damaged superblock is reported by the checker, and mended 
   CHECK(host.open() == Errc::kCorrupt);
 }
 
+TEST_CASE("store: an encrypted one needs its key, also after half a rotation") {
+  StoreHost host(16);
+  const auto openWith = [&](const char* keys) {
+    host.stop();
+    host.diskKeys = keys;
+    host.restart();
+    return host.open();
+  };
+  REQUIRE(openWith("a") == Errc::kNotFound);
+  host.createAndOpen();
+  CHECK(host.write(1, 0, 5, 3, 1) == Errc::kOk);
+  CHECK(host.write(2, 0, 100, 40, 2) == Errc::kOk);
+  host.world.powerOff(kHost);
+  CHECK(openWith("") == Errc::kInvalid);
+  CHECK(openWith("b") == Errc::kInvalid);
+  std::vector<uint8_t> secondCopy(kBlockSize);
+  host.blockFile()->read(kBlockSize, secondCopy);
+  REQUIRE(openWith("ba") == Errc::kOk);
+  host.blockFile()->write(kBlockSize, secondCopy, true);
+  REQUIRE(openWith("ba") == Errc::kOk);
+  host.blockFile()->flipBit(150, 1);  // so the second copy must have the new key
+  CHECK(openWith("a") == Errc::kInvalid);
+  REQUIRE(openWith("b") == Errc::kOk);
+  CHECK(host.tags(1, 0, 3) == range(5, 3));
+  CHECK(host.tags(2, 0, 40) == range(100, 40));
+}
+
 TEST_CASE("store: one of the version before is opened, and has today's then") {
   constexpr uint64_t kVersionAt = 8;
   StoreHost host(15);

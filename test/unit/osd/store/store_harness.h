@@ -85,7 +85,7 @@ class StoreHost {
 
   // Starts a new process, but does not open the store. Requires: the old process has ended.
   void restart() {
-    node = &world.addNode(kHost);
+    node = &world.addNode(kHost, {.diskKeys = diskKeys});
     env_ = std::make_unique<Env>(node->env());
   }
   Errc create() {
@@ -199,6 +199,7 @@ class StoreHost {
 
   sim::SimWorld world;
   StoreOptions options;
+  std::string diskKeys;  // of the next process; see NodeOptions
   sim::SimNode* node = nullptr;
   std::unique_ptr<Store> store;
   Error error;  // the latest error from create(), open() or a mutation

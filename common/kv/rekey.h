@@ -1,0 +1,28 @@
+// Brings existing files under the current disk key. The calls block.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+#include "common/kv/encrypted_env.h"
+
+namespace cairn {
+
+// Fails if the file is encrypted with a key that `keys` lacks. `keys` may be null. An unreadable
+// file passes, because its reader reports that better.
+Result<void> checkFileKey(leveldb::Env& stored, const std::string& path, const DiskKeys* keys);
+
+// Lists the paths in `directory`, after removing the copies that interrupted rewrites left there.
+Result<std::vector<std::string>> listForRekey(leveldb::Env& files, const std::string& directory);
+
+// True if the file is plain or has an older key. False if its key header is damaged.
+Result<bool> needsRekey(EncryptedEnv& files, const std::string& path);
+// Calls EncryptedEnv::rewrite() if needsRekey().
+Result<void> rekeyFile(EncryptedEnv& files, const std::string& path, leveldb::Env& reader);
+
+// Rekeys all files of a closed database. After a crash, each file has its old or its new form.
+// A table with an unreadable sector keeps its old form, so that the rest stays usable.
+Result<void> rekeyDatabase(EncryptedEnv& files, const std::string& path);
+
+}  // namespace cairn

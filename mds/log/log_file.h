@@ -1,0 +1,23 @@
+// The file of a command log. If Env::diskKeys is set, the file is encrypted, and ends in two copies
+// of its key header (common/crypto/FORMAT.md). The returned File hides both facts.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "common/base/env.h"
+#include "common/disk/disk.h"
+
+namespace cairn::mds {
+
+// The new file reads as `bytes` zeros. Durable when it completes. Errors: as Disk::open.
+Task<Result<std::unique_ptr<File>>> createLogFile(Env& env, std::string path, uint64_t bytes);
+
+// Brings the key headers under the current key. A plain log stays plain.
+Task<Result<std::unique_ptr<File>>> openLogFile(Env& env, std::string path);
+
+// Atomically replaces a plain log by an encrypted copy. For an encrypted log, only checks that its
+// key is present. A missing or damaged file is left for openLogFile() to report.
+Task<Result<void>> encryptLogFile(Env& env, std::string path);
+
+}  // namespace cairn::mds
