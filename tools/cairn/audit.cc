@@ -167,6 +167,9 @@ void addAuditCommand(CLI::App& app, int& exitCode) {
       ->type_name("WHEN");
   c->add_option("--dir", a->directory, "Check a copy of the files, without a cluster")
       ->type_name("DIR");
+  c->add_option("--disk-key", a->diskKey, "The disk key, if that copy is encrypted")
+      ->needs("--dir")
+      ->type_name("FILE");
   c->add_flag("--json", a->json, "Print JSON");
 
   c = add("status", "Show the size and the settings of the trail", [a] {

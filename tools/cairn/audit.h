@@ -12,7 +12,7 @@ void addAuditCommand(CLI::App& app, int& exitCode);
 // The command-line arguments, unparsed.
 struct AuditArguments {
   Target target;
-  std::string path, user, host, since, until, to, directory, restoredAt;
+  std::string path, user, host, since, until, to, directory, diskKey, restoredAt;
   std::vector<std::string> ops, seals;
   uint64_t inode = 0, from = 0, limit = 0;
   bool json = false, follow = false;

@@ -11,6 +11,7 @@
 #include "common/audit/verifier.h"
 #include "common/base/text.h"
 #include "common/kv/kv.h"
+#include "common/kv/rekey.h"
 #include "tools/cairn/audit_query.h"
 #include "tools/cairn/osd_calls.h"
 #include "tools/cairn/output.h"
@@ -80,13 +81,18 @@ class AuditCheck {
       return fail(Errc::kNotFound,
                   arguments_.directory +
                       " has no files *.trail; they are in the directory audit of mds.data");
-    const auto host = makeLevelKvFactory();
+    Result<std::optional<DiskKeys>> given;
+    if (!arguments_.diskKey.empty()) given = DiskKeys::read(arguments_.diskKey);
+    TRY(given);
+    const DiskKeys* keys = *given ? &**given : nullptr;
+    const auto host = makeLevelKvFactory(nullptr, keys);
     for (auto file = firsts.begin(); file != firsts.end(); ++file) {
       if (std::next(file) != firsts.end() && *std::next(file) <= arguments_.from) continue;
       const std::string path = arguments_.directory + "/" + audit::fileName(*file);
+      TRY(checkFileKey(host->files(), path, keys));
       const uint64_t bytes =
-          std::min(audit::sizeOfFile(host->files(), path).value_or(0), kMostBytes);
-      add(*file, audit::readPart(host->files(), path, 0, bytes));
+          std::min(audit::sizeOfFile(host->secretFiles(), path).value_or(0), kMostBytes);
+      add(*file, audit::readPart(host->secretFiles(), path, 0, bytes));
     }
     if (arguments_.seals.empty())
       notes_.emplace_back("without --seal, a copy that lacks its newest blocks looks whole");

@@ -106,8 +106,8 @@ nlohmann::json ClusterView::json() const {
   auto pidHere = [&](const std::string& where, uint32_t pid) -> json {
     return where == host ? json(pid) : json(nullptr);
   };
-  auto release = [](const std::string& version) -> json {
-    return version.empty() ? json(nullptr) : json(version);
+  auto textOrNull = [](const std::string& value) -> json {
+    return value.empty() ? json(nullptr) : json(value);
   };
   j["mds"] = json::array();
   for (const auto& m : mds)
@@ -115,30 +115,33 @@ nlohmann::json ClusterView::json() const {
                         {"addr", m.addr},
                         {"role", m.role},
                         {"in_sync", m.inSync},
+                        {"disk_key", textOrNull(m.activity.diskKey)},
                         {"pid", pidHere(m.host, m.pid)},
-                        {"version", release(m.activity.version)}});
+                        {"version", textOrNull(m.activity.version)}});
   j["osds"] = json::array();
   for (const auto& [id, o] : map.osds) {
     const auto disk = disks.find(id);
     const Disk bad = disk == disks.end() ? Disk{} : disk->second;
-    j["osds"].push_back({{"id", id.value},
-                         {"addr", o.addr},
-                         {"pid", pidHere(o.host, o.pid)},
-                         {"class", className(o.deviceClass)},
-                         {"host", o.host},
-                         {"version", release(versionOf(id))},
-                         {"up", o.up},
-                         {"in", o.in},
-                         {"weight", o.weight / 65536.0},
-                         {"bytes_used", o.bytesUsed},
-                         {"bytes_total", o.bytesTotal},
-                         {"bad_blocks", bad.badBlocks},
-                         {"last_bad_block", timeOrNull(bad.lastBadNs)}});
+    j["osds"].push_back(
+        {{"id", id.value},
+         {"addr", o.addr},
+         {"pid", pidHere(o.host, o.pid)},
+         {"class", className(o.deviceClass)},
+         {"host", o.host},
+         {"version", textOrNull(versionOf(id))},
+         {"disk_key", textOrNull(osdActivity.contains(id) ? osdActivity.at(id).diskKey : "")},
+         {"up", o.up},
+         {"in", o.in},
+         {"weight", o.weight / 65536.0},
+         {"bytes_used", o.bytesUsed},
+         {"bytes_total", o.bytesTotal},
+         {"bad_blocks", bad.badBlocks},
+         {"last_bad_block", timeOrNull(bad.lastBadNs)}});
   }
   j["tierds"] = json::array();
   for (const auto& t : tierds)
     j["tierds"].push_back(
-        {{"host", t.host}, {"pid", pidHere(t.host, t.pid)}, {"version", release(t.version)}});
+        {{"host", t.host}, {"pid", pidHere(t.host, t.pid)}, {"version", textOrNull(t.version)}});
   j["pools"] = json::array();
   for (const auto& p : pools)
     j["pools"].push_back({{"name", p.name},
@@ -159,7 +162,7 @@ nlohmann::json ClusterView::json() const {
                             {"addr", c.addr},
                             {"pid", pidHere(c.host, c.pid)},
                             {"leases", c.leases},
-                            {"version", release(c.activity.version)}});
+                            {"version", textOrNull(c.activity.version)}});
     setName(j["clients"].back(), "mount", c.mount);
   }
   j["recovery"] = {{"chunks_left", recovery.chunksLeft},

@@ -13,10 +13,17 @@ using Words = std::vector<std::string>;  // a command line
 
 constexpr int kStartSec = 60;  // creating a store zeroes its log
 
+// After a change of the disk key, the start of a server copies all its metadata.
+int serverStartSec(const Embedded& e) {
+  return e.diskKey.empty() ? kStartSec : 3600;
+}
+
 // The arguments that pass the key file and the user's settings to the daemon of `section`.
 Words commonArguments(const Embedded& e, const std::string& section) {
   Words words;
   if (!e.keyFile().empty()) words = {"--set", section + ".key=" + e.keyFile()};
+  if (section == "osd" && !e.diskKey.empty())
+    words.insert(words.end(), {"--set", "osd.disk_key=" + e.diskKey});
   if (const std::string file = e.configFile(); !file.empty())
     words.insert(words.end(), {"--config", file});
   return words;
@@ -41,7 +48,7 @@ Result<void> startMds(const Embedded& e, const std::string& name, const Endpoint
                              "mds.replicas=" + std::to_string(e.replicas), "--set",
                              "mds.metrics_listen=", "--set", "mds.advertise="} +
                            e.mdsArguments(name) + commonArguments(e, "mds"),
-                       kStartSec);
+                       serverStartSec(e));
 }
 
 }  // namespace
@@ -85,7 +92,7 @@ Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o) {
             "osd.size=" + std::to_string(e.osdBytes), "--set", "osd.metrics_listen=", "--set",
             "osd.advertise=", "--set", "osd.device="} +
           commonArguments(e, "osd"),
-      kStartSec);
+      serverStartSec(e));
 }
 
 Result<void> startTierd(const Embedded& e) {

@@ -26,6 +26,7 @@ namespace {
 
 constexpr int kFormat = 1;
 constexpr int kGroupFormat = 2;  // has `mds_ports`
+constexpr int kEncryptedFormat = 3;
 
 Error noCluster(const std::string& directory) {
   return Error(Errc::kNotFound, quotedName(directory) +
@@ -60,10 +61,10 @@ Result<Embedded> Embedded::load(const std::string& directory) {
         quotedName(file) +
             ": not readable as JSON; restore it from a copy, the data beside it is untouched");
   int format = j.value("format", 0);
-  if (format != kFormat && format != kGroupFormat)
+  if (format < kFormat || format > kEncryptedFormat)
     return fail(Errc::kVersion, quotedName(file) + ": format " + std::to_string(format) +
-                                    ", this release knows " + std::to_string(kFormat) + " and " +
-                                    std::to_string(kGroupFormat) +
+                                    ", this release knows " + std::to_string(kFormat) + " to " +
+                                    std::to_string(kEncryptedFormat) +
                                     "; use the release that made it");
   Embedded e;
   e.directory = directory;
@@ -72,6 +73,7 @@ Result<Embedded> Embedded::load(const std::string& directory) {
     if (e.mdsPorts.empty()) e.mdsPorts.push_back(j.at("mds_port"));
     e.replicas = j.at("replicas");
     e.mount = nameIn(j, "mount");
+    if (format == kEncryptedFormat) e.diskKey = nameIn(j, "disk_key");
     e.cluster = j.value("cluster", "");
     e.osdBytes = j.value("osd_bytes", uint64_t{0});
     for (const auto& o : j.at("osds"))
@@ -98,6 +100,10 @@ Result<void> Embedded::save() const {
                       {"replicas", replicas},
                       {"osd_bytes", osdBytes}};
   if (mdsPorts.size() > 1) j.update({{"format", kGroupFormat}, {"mds_ports", mdsPorts}});
+  if (!diskKey.empty()) {
+    j["format"] = kEncryptedFormat;
+    setName(j, "disk_key", diskKey);
+  }
   setName(j, "mount", mount);
   if (!cluster.empty()) j["cluster"] = cluster;
   j["osds"] = nlohmann::json::array();
@@ -135,9 +141,12 @@ std::vector<std::string> Embedded::mdsNames() const {
 }
 
 std::vector<std::string> Embedded::mdsArguments(const std::string& name) const {
-  return {"--set", "mds.data=" + path(name),
-          "--set", "mds.backup=" + dumpDirectory(name),
-          "--set", "mds.group=" + (mdsPorts.size() > 1 ? normalPath(path("members")) : "")};
+  std::vector<std::string> words{
+      "--set", "mds.data=" + path(name),
+      "--set", "mds.backup=" + dumpDirectory(name),
+      "--set", "mds.group=" + (mdsPorts.size() > 1 ? normalPath(path("members")) : "")};
+  if (!diskKey.empty()) words.insert(words.end(), {"--set", "mds.disk_key=" + diskKey});
+  return words;
 }
 
 bool Embedded::hasMetadata(const std::string& name) const {

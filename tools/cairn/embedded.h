@@ -44,6 +44,7 @@ class Embedded {
   std::vector<EmbeddedOsd> osds;
   std::string mount;      // the mount point; "" if `up` does not mount the cluster
   std::string cluster;    // the cluster's UUID; "" until the MDS has started once
+  std::string diskKey;    // the file of disk keys; "" if the cluster is not encrypted
   uint64_t osdBytes = 0;  // size of each OSD's store
 
   // The cluster UUID that is stored in the MDS's data; "" if there is none.

@@ -72,6 +72,25 @@ std::vector<std::vector<std::string>> poolTable(const ClusterView& v) {
   return rows;
 }
 
+// One line for each disk key of the daemons that are up. Prints nothing if none of them encrypts.
+void printDiskKeys(const ClusterView& v) {
+  constexpr size_t kMostNames = 8;
+  std::map<std::string, std::vector<std::string>> users;
+  for (const auto& m : v.mds)
+    if (!m.host.empty()) users[m.activity.diskKey].push_back("mds." + std::to_string(m.id));
+  for (const auto& [id, osd] : v.osdActivity)
+    users[osd.diskKey].push_back("osd." + std::to_string(id.value));
+  if (users.size() == 1 && users.contains("")) return;
+  for (const auto& [key, names] : users) {
+    std::cout << "disks    "
+              << (key.empty() ? "not encrypted" : "encrypted with key " + printable(key));
+    for (size_t i = 0; i < std::min(names.size(), kMostNames); ++i)
+      std::cout << (i == 0 ? ": " : ", ") << names[i];
+    if (names.size() > kMostNames) std::cout << " and " << names.size() - kMostNames << " more";
+    std::cout << "\n";
+  }
+}
+
 // Describes the state of the cluster's key, and the remaining steps to secure the cluster.
 std::string keyText(const ClusterView::Connections& c) {
   if (c.keyFile.empty())
@@ -108,6 +127,7 @@ Result<void> showStatus(const ClusterView& v) {
   for (const auto& p : v.problems) std::cout << "         - " << printable(p) << "\n";
   for (const auto& n : v.notices) std::cout << "notice   " << printable(n) << "\n";
   if (v.connections) std::cout << "key      " << keyText(*v.connections) << "\n";
+  printDiskKeys(v);
   std::cout << "inodes   " << v.inodes;
   if (v.garbageChunks != 0) std::cout << ", " << v.garbageChunks << " deleted chunks being freed";
   std::cout << "\n";

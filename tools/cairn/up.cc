@@ -16,6 +16,7 @@
 #include "client/fuse/mount_table.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
+#include "common/crypto/disk_keys.h"
 #include "common/daemon/daemon.h"
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/cluster_view.h"
@@ -37,7 +38,7 @@ constexpr uint64_t kMaxDefaultOsdBytes = 16 * kGiB;
 constexpr uint64_t kMinOsdBytes = 512 * kMiB;
 
 struct UpOptions {
-  std::string data, mount, osdSize;
+  std::string data, mount, osdSize, diskKey;
   unsigned osds = 0, replicas = 0, mds = 0;
   bool secure = false;  // give a key to a cluster that has none
   Words classes;        // one per OSD, in order; repeated if there are more OSDs
@@ -218,6 +219,24 @@ Result<void> makeKey(const Embedded& e, bool fresh, bool asked) {
   return {};
 }
 
+// Records the file of `--disk-key`, and checks the cluster's disk key before any daemon starts.
+Result<void> planDiskKey(Embedded& e, bool fresh, const std::string& asked) {
+  if (!asked.empty() && !fresh && e.diskKey.empty())
+    return fail(Errc::kInvalid, quotedName(e.directory) +
+                                    ": this cluster was made without --disk-key; make a new one "
+                                    "with --data, and copy the files (cairn-encryption(7))");
+  const std::string path = asked.empty() ? e.diskKey : normalPath(asked);
+  if (path.empty()) return {};
+  // Only a daemon that starts finds out whether the file has the right key.
+  if (path != e.diskKey && e.anyMdsRuns())
+    return fail(Errc::kBusy, "the cluster runs with the disk key " + quotedName(e.diskKey) +
+                                 "; stop it first: cairn down --data " + quotedName(e.directory));
+  TRY(DiskKeys::read(path));
+  for (const std::string& directory : {e.directory, e.mount}) TRY(checkKeyIsApart(path, directory));
+  e.diskKey = path;
+  return {};
+}
+
 // Makes this user the owner of the root directory. In a new filesystem only root may write there.
 Task<Result<void>> takeRootDirectory(Env& env, std::vector<Endpoint> mds) {
   client::Options options;
@@ -384,6 +403,8 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
   if (!e.mount.empty()) TRY(checkHidesNothing(e.mount, directory));  // it may be the stored one
   const bool fresh = !Embedded::exists(directory);
   if (!fresh) TRY(e.checkMetadata());
+  const std::string knownKey = e.diskKey;
+  TRY(planDiskKey(e, fresh, o.diskKey));
   auto mounted = isMounted(e);
   TRY(mounted);
   if (!e.mount.empty() && !*mounted) {
@@ -409,6 +430,7 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
     TRY(makeKey(e, fresh, o.secure));
     TRY(e.save());
     auto members = startAllMds(e, fresh);
+    if (!members && !fresh && std::exchange(e.diskKey, knownKey) != knownKey) TRY(e.save());
     TRY(members);
     const auto takeRoot = [&](Env& env, UringReactor&) {
       return takeRootDirectory(env, e.mdsEndpoints());
@@ -516,6 +538,10 @@ void addUpCommand(CLI::App& app, int& exitCode) {
       ->delimiter(',')
       ->check(CLI::IsMember({"ssd", "hdd"}))
       ->type_name("CLASS[,CLASS...]");
+  c->add_option("--disk-key", o->diskKey,
+                "Encrypt a new cluster with this key, which `cairn key new --disk FILE` makes")
+      ->check([](const std::string& file) { return file.empty() ? "the name is empty" : ""; })
+      ->type_name("FILE");
   c->add_flag("--secure", o->secure,
               "Add a key to a stopped cluster of an older release; new clusters always have one");
   c->callback([o, &exitCode] { exitCode = reported(up(*o)); });
