@@ -1,5 +1,7 @@
 #include "tools/gateway/http_server.h"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
 
 #include "common/logging/log.h"
@@ -59,6 +61,12 @@ Task<void> serveWhole(HttpConnection& http, const WholeBodyHooks& hooks, Semapho
 }
 
 }  // namespace
+
+bool isLoopback(const std::string& host) {
+  in_addr four{};
+  return host == "localhost" || host == "::1" ||
+         (::inet_pton(AF_INET, host.c_str(), &four) == 1 && (ntohl(four.s_addr) >> 24) == 127);
+}
 
 HttpServer::Handler wholeBodies(Reactor& reactor, WholeBodyHooks hooks) {
   return [hooks = std::move(hooks), memory = std::make_shared<Semaphore>(reactor, kMaxBodiesBytes)](

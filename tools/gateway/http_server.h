@@ -17,6 +17,9 @@ namespace cairn::gateway {
 
 class Https;
 
+// True if `host` is "localhost" or a loopback address. Other names are not looked up.
+bool isLoopback(const std::string& host);
+
 class HttpServer {
  public:
   // Replies to the connection's current request.

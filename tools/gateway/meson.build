@@ -1,10 +1,14 @@
+# The HTTP server, which `cairn web` uses too.
+http_lib = static_library('cairn_http',
+  files('http_connection.cc', 'http_input.cc', 'http_server.cc', 'https.cc', 'secret_file.cc', 'token.cc'),
+  override_options: edge_options, include_directories: root_inc, dependencies: [dep_common, dep_openssl])
+dep_http = declare_dependency(link_with: http_lib, dependencies: [dep_common, dep_openssl])
 gateway_lib = static_library('cairn_gateway',
-  files('http_connection.cc', 'http_input.cc', 'http_server.cc', 'https.cc', 'last_session.cc', 'remote_read.cc',
-    'remote_write.cc', 'secret_file.cc', 'service.cc', 'token.cc'),
+  files('last_session.cc', 'remote_read.cc', 'remote_write.cc', 'service.cc'),
   override_options: edge_options,
   cpp_pch: '../../common/pch/common_pch.h', include_directories: root_inc,
-  dependencies: [dep_client_views, dep_snappy, dep_re2, dep_openssl])
-dep_gateway = declare_dependency(link_with: gateway_lib, dependencies: [dep_client_views, dep_snappy, dep_re2, dep_openssl])
+  dependencies: [dep_client_views, dep_snappy, dep_re2, dep_http])
+dep_gateway = declare_dependency(link_with: gateway_lib, dependencies: [dep_client_views, dep_snappy, dep_re2, dep_http])
 redis_lib = static_library('cairn_redis',
   files('redis_commands.cc', 'redis_server.cc', 'redis_session.cc', 'redis_views.cc', 'resp.cc'),
   override_options: edge_options,

@@ -1,7 +1,5 @@
 #include "tools/gateway/service.h"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 
 #include "client/views/state_directory.h"
@@ -110,11 +108,7 @@ Result<std::map<std::string, std::string>> parseViews(const std::string& text) {
 Result<Endpoint> parseLoopback(const std::string& text) {
   auto at = parseEndpoint(text);
   TRY(at);
-  in_addr four{};
-  const bool local =
-      at->host == "localhost" || at->host == "::1" ||
-      (::inet_pton(AF_INET, at->host.c_str(), &four) == 1 && (ntohl(four.s_addr) >> 24) == 127);
-  if (!local)
+  if (!isLoopback(at->host))
     return fail(Errc::kInvalid, "gateway.listen: other machines can connect to " + text +
                                     "; use 127.0.0.1, and an encrypting proxy in front for them");
   return at;

@@ -4,9 +4,9 @@
 
 namespace cairn::gateway {
 
-Result<std::string> loadToken(const std::string& path) {
+Result<std::string> loadToken(const std::string& path, std::string_view setting) {
   constexpr size_t kMinTokenBytes = 16, kMaxTokenBytes = 1023;
-  TRY(ensureSecretFile(path, "gateway.token", randomHex(64) + "\n"));
+  TRY(ensureSecretFile(path, setting, randomHex(64) + "\n"));
   auto content = readSecretFile(path);
   TRY(content);
   std::string token = std::move(*content);
