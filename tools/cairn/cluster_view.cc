@@ -181,15 +181,24 @@ nlohmann::json ClusterView::json() const {
   return j;
 }
 
+Task<Result<ClusterView>> fetchView(MdsConnection& mds) {
+  auto reply = co_await mds.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
+  CO_TRY(reply);
+  try {
+    co_return ClusterView::read(reply->body<schema::MdsReply>().getStatus());
+  } catch (const kj::Exception&) {
+    co_return fail(unreadableAnswer());
+  }
+}
+
 namespace {
 
 Task<Result<void>> askStatus(Env& env, std::vector<Endpoint> to,
                              std::function<Result<void>(Result<ClusterView>)> use) {
   MdsConnection connection(env, std::move(to));
-  auto reply = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
+  auto view = co_await fetchView(connection);
   co_await connection.close();
-  if (!reply) co_return use(fail(reply.error()));
-  co_return use(ClusterView::read(reply->body<schema::MdsReply>().getStatus()));
+  co_return use(std::move(view));
 }
 
 int withStatus(const Target& target, const std::function<Result<void>(Result<ClusterView>)>& use) {

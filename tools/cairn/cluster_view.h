@@ -92,6 +92,9 @@ struct ClusterView {
   [[nodiscard]] std::string versionOf(OsdId id) const;
 };
 
+// Asks for the status once, and leaves the connection open.
+Task<Result<ClusterView>> fetchView(MdsConnection& mds);
+
 // Asks the MDS of `target` for its status, and passes the ClusterView to `use`. If `use` returns an
 // error, the command fails.
 int withClusterView(const Target& target,

@@ -31,6 +31,11 @@ void printError(const Error& error) {
   std::fprintf(stderr, "cairn: %s\n", quotedWords(text).c_str());
 }
 
+Error unreadableAnswer() {
+  return Error(Errc::kBadMessage,
+               "the server's answer cannot be read; check that it runs the same release");
+}
+
 std::string defaultDataDirectory() {
   const char* home = std::getenv("HOME");
   return std::string(home != nullptr && *home != '\0' ? home : "/root") + "/.local/share/cairn";
@@ -101,8 +106,7 @@ int runInWorld(const std::function<Task<Result<void>>(Env&, UringReactor&)>& bod
   UringDisk disk(**reactor);
   auto kv = makeLevelKvFactory();
   Env env{**reactor, random, network, disk, *kv, buffers, log, metrics, &keys};
-  Result<void> result = fail(
-      Errc::kBadMessage, "the server's answer cannot be read; check that it runs the same release");
+  Result<void> result = fail(unreadableAnswer());
   try {
     result = (*reactor)->run(body(env, **reactor));
   } catch (const kj::Exception&) {  // `result` already holds the error

@@ -54,6 +54,8 @@ std::string timeText(int64_t ns);
 
 // Prints one line, in the same format for all commands.
 void printError(const Error& error);
+// The error for a reply that cannot be decoded.
+Error unreadableAnswer();
 
 // Identifies this process as the caller of a request, for the audit trail.
 void nameThisProcess(schema::Caller::Builder caller);
@@ -105,6 +107,7 @@ void addMountCommand(CLI::App& app, int& exitCode);
 void addSyncCommand(CLI::App& app, int& exitCode);
 void addStatusCommand(CLI::App& app, int& exitCode);
 void addTopCommand(CLI::App& app, int& exitCode);
+void addWebCommand(CLI::App& app, int& exitCode);
 void addDfCommand(CLI::App& app, int& exitCode);
 void addOsdCommand(CLI::App& app, int& exitCode);
 void addPoolCommand(CLI::App& app, int& exitCode);

@@ -1,4 +1,6 @@
 // `cairn status`, `cairn df`, `cairn osd ls`, `cairn pool ls`: the current state of the cluster.
+#include "tools/cairn/status.h"
+
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -42,10 +44,7 @@ std::vector<std::vector<std::string>> osdTable(const ClusterView& v) {
   for (const auto& [id, o] : v.map.osds) {
     const auto disk = v.disks.find(id);
     rows.push_back({std::to_string(id.value), o.addr, o.host,
-                    o.deviceClass == schema::DeviceClass::HDD ? "hdd" : "ssd",
-                    std::string(o.up ? "up" : "down") + (o.in        ? ", in"
-                                                         : o.autoOut ? ", lost"
-                                                                     : ", out"),
+                    o.deviceClass == schema::DeviceClass::HDD ? "hdd" : "ssd", osdStateText(o),
                     weightText(o), formatBytes(o.bytesUsed), formatBytes(o.bytesTotal),
                     percent(o.bytesUsed, o.bytesTotal),
                     std::to_string(disk == v.disks.end() ? 0 : disk->second.badBlocks),
@@ -118,7 +117,8 @@ std::string mixedReleases(const ClusterView& v) {
   std::string text;
   for (const auto& release : releases)
     if (!release.empty()) text += (text.empty() ? "" : ", ") + release;
-  return printable(text) + (releases.contains("") ? " and older ones" : "");
+  return printable(text) + (releases.contains("") ? " and older ones" : "") +
+         " run together: restart the older daemons and mounts";
 }
 
 Result<void> showStatus(const ClusterView& v) {
@@ -135,7 +135,7 @@ Result<void> showStatus(const ClusterView& v) {
     std::cout << "recovery " << r.chunksLeft << " chunks (" << formatBytes(r.bytesLeft)
               << ") left, at " << formatBytes(r.bytesPerSec) << "/s\n";
   if (const std::string mixed = mixedReleases(v); !mixed.empty())
-    std::cout << "releases " << mixed << " run together: restart the older daemons and mounts\n";
+    std::cout << "releases " << mixed << "\n";
   if (v.map.rebalancePaused)
     std::cout << "moves    paused; continue with: cairn osd rebalance resume\n";
   std::cout << "\n";
@@ -178,21 +178,12 @@ nlohmann::json poolSpace(const ClusterView& v, const PoolView& p) {
 }
 
 Result<void> showDf(const ClusterView& v, bool asJson) {
-  uint64_t total = 0, used = 0;
-  for (const auto& [id, o] : v.map.osds)
-    if (o.in) {
-      total += o.bytesTotal;
-      used += o.bytesUsed;
-    }
-  nlohmann::json j = {{"raw_bytes_total", total},
-                      {"raw_bytes_used", used},
-                      {"inodes", v.inodes},
-                      {"pools", nlohmann::json::array()}};
-  for (const auto& p : v.pools) j["pools"].push_back(poolSpace(v, p));
+  const nlohmann::json j = dfJson(v);
   if (asJson) {
     printJson(j);
     return {};
   }
+  const uint64_t total = j["raw_bytes_total"], used = j["raw_bytes_used"];
   std::cout << "raw space  " << formatBytes(used) << " of " << formatBytes(total) << " used ("
             << percent(used, total) << ")\n\n";
   std::vector<std::vector<std::string>> rows = {{"POOL", "REDUNDANCY", "SIZE", "FREE", "CHUNKS"}};
@@ -275,6 +266,38 @@ std::shared_ptr<ShowOptions> addShowOptions(CLI::App& c) {
 
 }  // namespace
 
+bool needsAttention(const ClusterView& v) {
+  return v.health != "ok" || !v.problems.empty();
+}
+
+std::vector<std::string> adviceLines(const ClusterView& v) {
+  std::vector<std::string> lines;
+  if (v.connections && (v.connections->keyFile.empty() || !v.connections->keyRequired))
+    lines.push_back("key: " + keyText(*v.connections));
+  if (const std::string mixed = mixedReleases(v); !mixed.empty())
+    lines.push_back("releases " + mixed);
+  return lines;
+}
+
+std::string osdStateText(const OsdEntry& o) {
+  return std::string(o.up ? "up" : "down") + (o.in ? ", in" : o.autoOut ? ", lost" : ", out");
+}
+
+nlohmann::json dfJson(const ClusterView& v) {
+  uint64_t total = 0, used = 0;
+  for (const auto& [id, o] : v.map.osds)
+    if (o.in) {
+      total += o.bytesTotal;
+      used += o.bytesUsed;
+    }
+  nlohmann::json j = {{"raw_bytes_total", total},
+                      {"raw_bytes_used", used},
+                      {"inodes", v.inodes},
+                      {"pools", nlohmann::json::array()}};
+  for (const auto& p : v.pools) j["pools"].push_back(poolSpace(v, p));
+  return j;
+}
+
 void addStatusCommand(CLI::App& app, int& exitCode) {
   auto* c = app.add_subcommand("status", "Show the health of the cluster");
   auto o = addShowOptions(*c);
@@ -289,7 +312,7 @@ void addStatusCommand(CLI::App& app, int& exitCode) {
     }
     bool wrong = false;
     exitCode = withClusterView(o->target, [&](const ClusterView& v) -> Result<void> {
-      wrong = v.health != "ok" || !v.problems.empty();
+      wrong = needsAttention(v);
       if (o->json)
         printJson(v.json());
       else if (o->check)

@@ -1,5 +1,7 @@
 // `cairn top`: the current load of daemons and mounts. They report counters with every heartbeat,
 // and this command computes rates from two samples.
+#include "tools/cairn/top.h"
+
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -26,9 +28,6 @@ struct TopOptions {
   unsigned interval = 2, count = 0;
 };
 
-// By kind and id.
-using AllLooks = std::map<std::pair<char, uint64_t>, Looks>;
-
 nlohmann::json loadJson(const Load& l) {
   if (!l.known) return nullptr;
   return {{"ops_per_sec", l.ops},
@@ -53,30 +52,6 @@ std::vector<std::string> row(std::vector<std::string> names, const Load& l, bool
     names.push_back(bytes(l.writtenBytes));
   }
   return names;
-}
-
-void noteAll(const ClusterView& v, Duration waited, AllLooks& looks) {
-  for (const auto& m : v.mds) looks[{'m', m.id}].note(m.activity, waited);
-  for (const auto& [id, a] : v.osdActivity) looks[{'o', id.value}].note(a, waited);
-  for (const auto& c : v.clients) looks[{'c', c.id}].note(c.activity, waited);
-}
-
-void printLoadJson(const ClusterView& v, const AllLooks& looks) {
-  nlohmann::json j = {{"health", v.health},
-                      {"mds", nlohmann::json::array()},
-                      {"osds", nlohmann::json::array()},
-                      {"mounts", nlohmann::json::array()}};
-  for (const auto& m : v.mds)
-    j["mds"].push_back(
-        {{"id", m.id}, {"addr", m.addr}, {"load", loadJson(looks.at({'m', m.id}).load())}});
-  for (const auto& [id, a] : v.osdActivity)
-    j["osds"].push_back({{"id", id.value}, {"load", loadJson(looks.at({'o', id.value}).load())}});
-  for (const auto& c : v.clients) {
-    j["mounts"].push_back(
-        {{"id", c.id}, {"host", c.host}, {"load", loadJson(looks.at({'c', c.id}).load())}});
-    setName(j["mounts"].back(), "mount", c.mount);
-  }
-  printJson(j);
 }
 
 void printLoad(const ClusterView& v, const AllLooks& looks, size_t mostMounts) {
@@ -118,7 +93,7 @@ int top(const TopOptions& o) {
       if (update == 0) return {};
       if (terminal) std::cout << "\033[H\033[2J";
       if (o.json)
-        printLoadJson(v, looks);
+        printJson(topJson(v, looks));
       else
         printLoad(v, looks, terminal ? kMostMounts : v.clients.size());
       std::cout << std::flush;
@@ -131,6 +106,38 @@ int top(const TopOptions& o) {
 }
 
 }  // namespace
+
+void noteAll(const ClusterView& v, Duration waited, AllLooks& looks) {
+  for (const auto& m : v.mds) looks[{'m', m.id}].note(m.activity, waited);
+  for (const auto& [id, a] : v.osdActivity) looks[{'o', id.value}].note(a, waited);
+  for (const auto& c : v.clients) looks[{'c', c.id}].note(c.activity, waited);
+}
+
+nlohmann::json topJson(const ClusterView& v, const AllLooks& looks) {
+  nlohmann::json j = {{"health", v.health},
+                      {"mds", nlohmann::json::array()},
+                      {"osds", nlohmann::json::array()},
+                      {"mounts", nlohmann::json::array()}};
+  for (const auto& m : v.mds)
+    j["mds"].push_back(
+        {{"id", m.id}, {"addr", m.addr}, {"load", loadJson(looks.at({'m', m.id}).load())}});
+  for (const auto& [id, a] : v.osdActivity)
+    j["osds"].push_back({{"id", id.value}, {"load", loadJson(looks.at({'o', id.value}).load())}});
+  for (const auto& c : v.clients) {
+    j["mounts"].push_back(
+        {{"id", c.id}, {"host", c.host}, {"load", loadJson(looks.at({'c', c.id}).load())}});
+    setName(j["mounts"].back(), "mount", c.mount);
+  }
+  return j;
+}
+
+void forgetAbsent(const ClusterView& v, AllLooks& looks) {
+  AllLooks present;
+  for (const auto& m : v.mds) present.insert(looks.extract({'m', m.id}));
+  for (const auto& [id, a] : v.osdActivity) present.insert(looks.extract({'o', id.value}));
+  for (const auto& c : v.clients) present.insert(looks.extract({'c', c.id}));
+  looks = std::move(present);
+}
 
 void addTopCommand(CLI::App& app, int& exitCode) {
   auto* c = app.add_subcommand("top", "Live load of daemons and mounts");

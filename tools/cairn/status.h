@@ -1,0 +1,21 @@
+// The parts of `cairn status` and `cairn df` that `cairn web` shows too. Pure functions.
+#pragma once
+
+#include <nlohmann/json_fwd.hpp>
+#include <string>
+#include <vector>
+
+#include "tools/cairn/cluster_view.h"
+
+namespace cairn::tools {
+
+// True if `cairn status --check` fails.
+bool needsAttention(const ClusterView& v);
+// The lines of `cairn status` about the key and the releases, if they ask for an action.
+std::vector<std::string> adviceLines(const ClusterView& v);
+// For example "up, in" or "down, lost".
+std::string osdStateText(const OsdEntry& o);
+// The output of `cairn df --json`.
+nlohmann::json dfJson(const ClusterView& v);
+
+}  // namespace cairn::tools
