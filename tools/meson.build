@@ -19,8 +19,17 @@ cairn_sources += files('cairn/snapshot_transfer.cc', 'cairn/transfer/applier.cc'
 
 cairn_sources += files('cairn/audit.cc', 'cairn/audit_query.cc', 'cairn/audit_search.cc', 'cairn/audit_verify.cc')
 
+cairn_sources += files('cairn/web.cc', 'cairn/web/monitor.cc', 'cairn/web/routes.cc')
+# A library of its own, so that a change of the page does not recompile the commands.
+web_page = custom_target('web_page', output: 'web_page.cc',
+  input: files('cairn/web/page/index.html', 'cairn/web/page/style.css', 'cairn/web/page/icon.svg',
+    'cairn/web/page/charts.js', 'cairn/web/page/dom.js', 'cairn/web/page/format.js', 'cairn/web/page/main.js',
+    'cairn/web/page/placement.js', 'cairn/web/page/sections.js'),
+  command: [find_program('python3'), files('cairn/web/embed.py'), '@INPUT@'], capture: true)
+web_page_lib = static_library('cairn_web_page', web_page, include_directories: root_inc, override_options: ['unity=off'])
+
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.
 cairn_sources += files('cairn/daemon_starts.cc', 'cairn/mds_group.cc', 'cairn/sync.cc')
-cairn = executable('cairn', cairn_sources, include_directories: root_inc,
-  dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_nbd, dep_tierd, dep_cli11, dep_json, dep_xxhash], install: true,
+cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: web_page_lib,
+  dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_tierd, dep_cli11, dep_json, dep_xxhash], install: true,
   override_options: edge_options + ['unity_size=100'])

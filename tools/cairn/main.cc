@@ -29,6 +29,7 @@ int main(int argc, char** argv) {
   addSyncCommand(app, exitCode);
   addStatusCommand(app, exitCode);
   addTopCommand(app, exitCode);
+  addWebCommand(app, exitCode);
   addDfCommand(app, exitCode);
   addOsdCommand(app, exitCode);
   addPoolCommand(app, exitCode);
