@@ -51,8 +51,7 @@ Result<Quota*> QuotaLedger::ensure(Inode& dir) {
 void QuotaLedger::remove(const Inode& dir) {
   Quota& quota = change(dir.ino);
   quota.removed = true;
-  quota.graceSec = Quota().graceSec;
-  for (QuotaMeter* meter : {&quota.bytes, &quota.inodes}) *meter = {.used = meter->used};
+  quota.takeLimits({});
   enqueue(dir);
 }
 
@@ -119,9 +118,9 @@ void QuotaLedger::assign(Inode& inode, InodeId quota) {
 }
 
 void QuotaLedger::nest(Quota& quota, InodeId outer) {
-  const Charge before = Charge::of(quota);
+  const Charge before = quota.usage(quota.outer);
   quota.outer = outer;
-  transfer(before, Charge::of(quota));
+  transfer(before, quota.usage(outer));
 }
 
 void QuotaLedger::enqueue(const Inode& dir) {
@@ -176,15 +175,10 @@ Result<void> QuotaLedger::recount() {
 
 void QuotaLedger::transfer(const Charge& before, const Charge& after) {
   if (before == after) return;
-  const Charge refund{before.quota, -before.bytes, -before.inodes, -before.members,
-                      -before.unlinkedBytes};
-  for (const Charge& charge : {refund, after}) {
+  for (const Charge& charge : {before.refund(), after}) {
     for (InodeId at = charge.quota; at;) {
       Quota& quota = change(at);
-      quota.bytes.used += charge.bytes;
-      quota.inodes.used += charge.inodes;
-      quota.members += charge.members;
-      quota.unlinkedBytes += charge.unlinkedBytes;
+      quota.add(charge);
       at = quota.outer;
     }
   }
@@ -192,22 +186,10 @@ void QuotaLedger::transfer(const Charge& before, const Charge& after) {
 
 Result<void> QuotaLedger::judge() {
   const int64_t now = ctx_.timeNs();
-  for (auto& [dir, quota] : changed_) {
-    for (QuotaMeter* meter : {&quota.bytes, &quota.inodes}) {
-      if (meter->soft == 0 || meter->used <= meter->soft)
-        meter->graceEndsNs = 0;
-      else if (meter->graceEndsNs == 0)
-        meter->graceEndsNs = now + int64_t{quota.graceSec} * 1'000'000'000;
-    }
-  }
-  // Clients report a close in the background, so a removed or replaced file may only seem open.
-  auto namedBytes = [](const Quota& q) { return q.bytes.used - q.unlinkedBytes; };
+  for (auto& [dir, quota] : changed_) quota.updateGrace(now);
   for (const Inode* dir : enforced_) {
     for (const Quota* quota = find(inside(*dir)); quota != nullptr; quota = find(quota->outer)) {
-      const Quota& before = table_.all().at(quota->dir);
-      const bool grew = quota->bytes.used > before.bytes.used;
-      if ((grew && namedBytes(*quota) > std::max(namedBytes(before), quota->bytes.limit(now))) ||
-          quota->inodes.used > std::max(before.inodes.used, quota->inodes.limit(now)))
+      if (quota->grewPastLimit(table_.all().at(quota->dir), now))
         return fail(Errc::kQuota, "the directory's quota is used up; see: cairn quota ls");
     }
   }

@@ -1,1 +1,1 @@
-mds_sources += files('ledger.cc', 'reservations.cc', 'service.cc', 'table.cc', 'verify.cc')
+mds_sources += files('account.cc', 'ledger.cc', 'reservations.cc', 'service.cc', 'table.cc', 'verify.cc')

@@ -1,8 +1,7 @@
 #include "mds/quota/table.h"
 
-#include <algorithm>
+#include <utility>
 
-#include "common/base/units.h"
 #include "mds/state/record_version.h"
 #include "mds/state/records.h"
 #include "mds/state/txn.h"
@@ -13,9 +12,8 @@ namespace {
 std::string encodeQuota(const Quota& q) {
   Encoder out;
   out.u8(kRecordVersion).u8(q.removed ? 1 : 0);
-  out.varint(q.outer.value).varint(q.graceSec).varint(q.members).varint(q.unlinkedBytes);
-  for (const QuotaMeter& m : {q.bytes, q.inodes})
-    out.varint(m.soft).varint(m.hard).varint(m.used).delta(m.graceEndsNs, 0);
+  out.varint(q.outer.value);
+  q.encode(out);
   return out.take();
 }
 
@@ -29,33 +27,9 @@ Result<Quota> decodeQuota(std::string_view key, std::string_view value) {
   const uint8_t flags = in.u8();
   q.removed = flags == 1;
   q.outer = InodeId(in.varint());
-  q.graceSec = in.varint32();
-  q.members = in.varint();
-  q.unlinkedBytes = in.varint();
-  for (QuotaMeter* m : {&q.bytes, &q.inodes})
-    *m = {in.varint(), in.varint(), in.varint(), in.delta(0)};
+  q.decode(in);
   if (version != kRecordVersion || flags > 1 || !in.done()) return fail(damaged(key, version));
   return q;
-}
-
-uint64_t QuotaMeter::limit(int64_t nowNs) const {
-  if (graceEndsNs != 0 && nowNs >= graceEndsNs) return soft;
-  return hard != 0 ? hard : kUnlimited;
-}
-
-uint64_t QuotaMeter::left(int64_t nowNs) const {
-  return std::max(limit(nowNs), used) - used;
-}
-
-Charge Charge::of(const Inode& inode) {
-  const uint64_t bytes =
-      inode.isRegular() ? roundUp(std::max(inode.size, inode.allocatedEnd), kBlockSize) : 0;
-  const bool named = inode.nlink != 0;
-  return {inode.quota, bytes, named ? 1u : 0u, 1, named ? 0 : bytes};
-}
-
-Charge Charge::of(const Quota& quota) {
-  return {quota.outer, quota.bytes.used, quota.inodes.used, quota.members, quota.unlinkedBytes};
 }
 
 Result<void> QuotaTable::load() {

@@ -9,47 +9,18 @@
 #include <vector>
 
 #include "common/base/result.h"
+#include "mds/quota/account.h"
 #include "mds/state/inode.h"
 
 namespace cairn::mds {
 
 class Txn;
 
-// The limits and the usage of one resource: bytes or inodes.
-struct QuotaMeter {
-  static constexpr uint64_t kUnlimited = UINT64_MAX;
-
-  uint64_t soft = 0, hard = 0;  // 0: no limit
-  uint64_t used = 0;            // includes the usage of nested quotas
-  int64_t graceEndsNs = 0;      // 0 unless `used` is above the soft limit
-
-  // The limit in force: the soft limit after the grace period, and otherwise the hard limit.
-  [[nodiscard]] uint64_t limit(int64_t nowNs) const;
-  [[nodiscard]] uint64_t left(int64_t nowNs) const;
-  bool operator==(const QuotaMeter&) const = default;
-};
-
-struct Quota {
-  InodeId dir;    // identifies the quota
-  InodeId outer;  // the quota that this one is nested in; 0: none
-  QuotaMeter bytes, inodes;
-  uint32_t graceSec = 7 * 24 * 3600;
-  uint64_t members = 0;        // like inodes.used, but includes unlinked inodes
-  uint64_t unlinkedBytes = 0;  // the part of bytes.used that belongs to files without a name
-  bool removed = false;        // a removed quota has no limits, and stays until `members` is 0
+struct Quota : QuotaAccount {
+  InodeId dir;           // identifies the quota
+  InodeId outer;         // the quota that this one is nested in; 0: none
+  bool removed = false;  // a removed quota has no limits, and stays until `members` is 0
   bool operator==(const Quota&) const = default;
-};
-
-// An amount that is added to a quota's usage.
-struct Charge {
-  InodeId quota;
-  uint64_t bytes = 0, inodes = 0, members = 0, unlinkedBytes = 0;
-
-  // The amount that the inode adds to its quota, as cairn-quota(7) defines it.
-  static Charge of(const Inode& inode);
-  // The whole usage of a quota, as it counts for the outer quota.
-  static Charge of(const Quota& quota);
-  bool operator==(const Charge&) const = default;
 };
 
 class QuotaTable {

@@ -12,22 +12,19 @@ std::unexpected<Error> quotaFault(InodeId ino, const char* what) {
 }
 
 Result<void> verifyUsage(const QuotaTable& table, const InodesByNumber& inodes) {
-  std::map<InodeId, Charge> sums;
+  std::map<InodeId, QuotaAccount> sums;
   for (const auto& [ino, inode] : inodes) {
     const Charge charge = Charge::of(inode);
     size_t depth = 0;
     for (InodeId at = inode.quota; at; at = table.find(at)->outer) {
       if (table.find(at) == nullptr) return quotaFault(ino, "is charged to a missing quota");
       if (++depth > table.all().size()) return quotaFault(at, "has a quota that contains itself");
-      sums[at].bytes += charge.bytes;
-      sums[at].inodes += charge.inodes;
-      sums[at].members += charge.members;
-      sums[at].unlinkedBytes += charge.unlinkedBytes;
+      sums[at].add(charge);
     }
   }
   for (const auto& [dir, quota] : table.all()) {
-    sums[dir].quota = quota.outer;
-    if (sums[dir] != Charge::of(quota)) return quotaFault(dir, "has a quota with a wrong usage");
+    if (sums[dir].usage() != quota.usage())
+      return quotaFault(dir, "has a quota with a wrong usage");
     if (!quota.removed && (!inodes.contains(dir) || inodes.at(dir).quota != quota.outer))
       return quotaFault(dir, "has a quota that is nested in the wrong one");
   }

@@ -1,0 +1,60 @@
+// The rules for counting and limiting that the quotas of directories, users and groups share
+// (README.md). Pure.
+#pragma once
+
+#include <cstdint>
+
+#include "mds/state/codec.h"
+#include "mds/state/inode.h"
+
+namespace cairn::mds {
+
+// The limits and the usage of one resource: bytes or inodes.
+struct QuotaMeter {
+  static constexpr uint64_t kUnlimited = UINT64_MAX;
+
+  uint64_t soft = 0, hard = 0;  // 0: no limit
+  uint64_t used = 0;            // includes the usage of nested quotas
+  int64_t graceEndsNs = 0;      // 0 unless `used` is above the soft limit
+
+  // The limit in force: the soft limit after the grace period, and otherwise the hard limit.
+  [[nodiscard]] uint64_t limit(int64_t nowNs) const;
+  [[nodiscard]] uint64_t left(int64_t nowNs) const;
+  bool operator==(const QuotaMeter&) const = default;
+};
+
+// An amount that is added to a quota's usage.
+struct Charge {
+  InodeId quota;
+  uint64_t bytes = 0, inodes = 0, members = 0, unlinkedBytes = 0;
+
+  // The amount that the inode adds to its quota, as cairn-quota(7) defines it.
+  static Charge of(const Inode& inode);
+  [[nodiscard]] Charge refund() const { return {quota, -bytes, -inodes, -members, -unlinkedBytes}; }
+  bool operator==(const Charge&) const = default;
+};
+
+struct QuotaAccount {
+  QuotaMeter bytes, inodes;
+  uint32_t graceSec = 7 * 24 * 3600;
+  uint64_t members = 0;        // like inodes.used, but includes unlinked inodes
+  uint64_t unlinkedBytes = 0;  // the part of bytes.used that belongs to files without a name
+
+  // The whole usage, as a charge to `quota`.
+  [[nodiscard]] Charge usage(InodeId quota = {}) const;
+  void add(const Charge& charge);
+  // Copies the limits and the length of the grace period.
+  void takeLimits(const QuotaAccount& from);
+  // Starts and ends grace periods. Call after a change of the usage or the limits.
+  void updateGrace(int64_t nowNs);
+  // True if the usage has grown since `before`, and is above the limit in force.
+  [[nodiscard]] bool grewPastLimit(const QuotaAccount& before, int64_t nowNs) const;
+  // True if the usage is above a soft limit, or has reached a hard limit.
+  [[nodiscard]] bool exceeded() const;
+
+  void encode(Encoder& out) const;
+  void decode(Decoder& in);
+  bool operator==(const QuotaAccount&) const = default;
+};
+
+}  // namespace cairn::mds
