@@ -56,6 +56,7 @@ struct MdsRequest {
     trashBins @47 :UInt64;          # from administrators: the last `dir` of the previous page -> trashBins
     snapshotChanges @48 :SnapshotChanges;  # from administrators -> changedDirectories
     group @49 :AnyPointer;          # GroupRequest (group.capnp); the reply is not an MdsReply
+    ownerQuotas @50 :OwnerQuotaList;  # -> quotas
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -795,6 +796,15 @@ struct StatusReply {
 
 # ---- quotas: mds/quota/README.md ----
 
+struct QuotaOwner {
+  union {
+    user @0 :UInt32;
+    group @1 :UInt32;
+    defaultUser @2 :Void;     # the limits of each user who has none of their own
+    defaultGroup @3 :Void;
+  }
+}
+
 struct QuotaSet {
   const keep :UInt64 = 0xffffffffffffffff;  # leaves a limit as it is; 0 removes the limit
   dir @0 :UInt64;
@@ -803,10 +813,12 @@ struct QuotaSet {
   softInodes @3 :UInt64 = .QuotaSet.keep;
   hardInodes @4 :UInt64 = .QuotaSet.keep;
   graceSec @5 :UInt32;        # 0: leaves it as it is
+  owner @6 :QuotaOwner;       # instead of `dir`
 }
 
 struct QuotaRemove {
   dir @0 :UInt64;
+  owner @1 :QuotaOwner;       # instead of `dir`
 }
 
 struct QuotaReserve {
@@ -821,13 +833,27 @@ struct QuotaList {
   after @1 :UInt64;           # the last `dir` of the previous page
 }
 
+struct OwnerQuotaList {
+  only @0 :QuotaOwner;        # absent: all owners, for administrators
+  after @1 :QuotaOwner;       # the last owner of the previous page
+}
+
 struct QuotaReport {
   struct Meter { used @0 :UInt64; soft @1 :UInt64; hard @2 :UInt64; graceEndsNs @3 :Int64; }  # 0: none
-  struct Entry { dir @0 :UInt64; path @1 :Data; graceSec @2 :UInt32; bytes @3 :Meter; inodes @4 :Meter; }
+  struct Entry {
+    dir @0 :UInt64;
+    path @1 :Data;
+    graceSec @2 :UInt32;
+    bytes @3 :Meter;
+    inodes @4 :Meter;
+    owner @5 :QuotaOwner;     # instead of `dir` and `path`
+    ownLimits @6 :Bool;       # false if the owner has the default limits
+  }
   entries @0 :List(Entry);
   more @1 :Bool;              # another page follows
   counting @2 :Bool;          # a recount is in progress, so the usage may be out of date
   clockNs @3 :Int64;          # the time of day at the MDS
+  ownerQuotas @4 :Bool;       # users or groups have quotas; otherwise their usage is not counted
 }
 
 # ---- the trash: mds/trash/README.md. The MDS checks the rights of MdsRequest.caller. ----

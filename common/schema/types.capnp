@@ -39,6 +39,7 @@ struct Attr {
   view @22 :Bool;             # directories: they have the extended attribute user.cairn.kind, and are shown by an engine of the client
   watched @23 :Bool;          # each open for reading is reported to the audit trail first (AuditChange.read)
   underQuota @24 :Bool;       # a client reserves a new size before it extends the file (MdsRequest.quotaReserve)
+  ownerQuotas @25 :Bool;      # users or groups have quotas, so the MDS may refuse a change of the owner or the group
 }
 
 enum Lease {

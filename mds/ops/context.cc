@@ -18,6 +18,7 @@ Result<Inode*> OpContext::storedInode(InodeId ino) {
   if (!*inode) return nullptr;
   auto [it, isNew] = inodes_.try_emplace(ino);
   it->second.charged = Charge::of(**inode);
+  it->second.owners = ownersOf(**inode);
   it->second.inode = std::move(**inode);
   return &it->second.inode;
 }
@@ -184,8 +185,19 @@ uint64_t OpContext::snapshotOf(InodeId ino) {
   return it->second;
 }
 
+Result<void> OpContext::chargeOwners() {
+  for (const auto& [ino, entry] : inodes_) {
+    if (!entry.gone && !entry.dirty) continue;
+    const Charge now = entry.gone ? Charge() : Charge::of(entry.inode);
+    owners_.transfer(ino, {entry.owners, entry.charged, state_.orphans.contains(ino)},
+                     {ownersOf(entry.inode), now, orphan(ino) != nullptr});
+  }
+  return owners_.judge();
+}
+
 Result<void> OpContext::chargeQuotas() {
   if (failure_) return fail(*failure_);
+  if (counters_.ownerQuotas) TRY(chargeOwners());
   if (!quotas_.active()) return {};
   TRY(quotas_.recount());
   for (const auto& [ino, entry] : inodes_)
@@ -296,6 +308,7 @@ void OpContext::finish() {
   }
   versions_.finish();
   quotas_.finish();
+  owners_.finish();
   for (const auto& [dir, bin] : newBins_) state_.trash.set(bin);
   if (newCluster_) state_.setCluster(std::move(*newCluster_));
   state_.counters = counters_;

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "mds/quota/ledger.h"
+#include "mds/quota/owner_ledger.h"
 #include "mds/state/kept_versions.h"
 #include "mds/state/state.h"
 
@@ -33,6 +34,7 @@ class OpContext {
   [[nodiscard]] State& state() { return state_; }
   [[nodiscard]] Counters& counters() { return counters_; }
   [[nodiscard]] QuotaLedger& quotas() { return quotas_; }
+  [[nodiscard]] OwnerLedger& owners() { return owners_; }
   [[nodiscard]] schema::Command::Reader command() const { return command_; }
   [[nodiscard]] SessionId session() const { return SessionId(command_.getSession()); }
   [[nodiscard]] int64_t timeNs() const { return command_.getTimeNs(); }
@@ -145,13 +147,15 @@ class OpContext {
  private:
   struct Loaded {
     Inode inode;
-    Charge charged;  // before this command
+    Charge charged;      // before this command
+    InodeOwners owners;  // before this command
     bool dirty = false, gone = false;
     bool changed = false;  // true for a new inode and after touch(); store() does not set it
     bool dated = false;    // true if this command has set the inode's ctime
   };
   Inode& add(InodeId ino, uint32_t mode);
   Loaded& loaded(const Inode& inode);
+  Result<void> chargeOwners();
 
   State& state_;
   schema::Command::Reader command_;
@@ -169,6 +173,7 @@ class OpContext {
   std::map<InodeId, uint64_t> snapshotOf_;
   KeptVersions versions_{state_};
   QuotaLedger quotas_{*this, state_.quotas};
+  OwnerLedger owners_{*this, state_.owners};
   std::optional<Error> failure_;  // set if a read for snapshots, quotas or the audit trail failed
   kj::ArrayPtr<capnp::word> scratch_;
   std::optional<capnp::MallocMessageBuilder> message_;

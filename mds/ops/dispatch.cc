@@ -97,7 +97,7 @@ Result<void> dispatch(OpContext& ctx) {
       return quotaRemove(ctx, m.getQuotaRemove());
     case Kind::QUOTA_RECOUNT:
       ctx.quotas().resume();
-      return {};
+      return ctx.owners().countMore();
     case Kind::TRASH_SET:
       return trashSet(ctx, m.getTrashSet());
     case Kind::TRASH_RESTORE:

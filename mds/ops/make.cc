@@ -71,6 +71,7 @@ Result<void> make(OpContext& ctx, schema::Make::Reader args) {
   Inode& made = ctx.newInode(mode, args.getUid(), gid, dir.pool);
   made.quota = ctx.quotas().inside(dir);
   ctx.quotas().enforce(dir);
+  ctx.owners().enforce();
   if (S_ISCHR(mode) || S_ISBLK(mode)) made.rdev = args.getRdev();
   if (S_ISLNK(mode)) {
     made.target = nameOf(args.getTarget());

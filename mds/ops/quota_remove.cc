@@ -1,11 +1,13 @@
-// Removes a directory's quota. Its files still count for the quotas above the directory.
+// Removes the quota of a directory, a user or a group. A directory's files still count for the
+// quotas above it.
 //
-// Errors: kStale, kNotDirectory, kNotFound (the directory has no quota).
+// Errors: kStale, kNotDirectory, kNotFound (there is no such quota).
 #include "mds/ops/ops.h"
 
 namespace cairn::mds::ops {
 
 Result<void> quotaRemove(OpContext& ctx, schema::QuotaRemove::Reader args) {
+  if (args.hasOwner()) return ctx.owners().remove(QuotaOwner::read(args.getOwner()));
   auto dir = ctx.directory(InodeId(args.getDir()));
   TRY(dir);
   if (!ctx.quotas().hasQuota((*dir)->ino))

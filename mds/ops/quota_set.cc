@@ -1,6 +1,8 @@
-// Creates a directory's quota, or changes its limits. A limit may be below the current usage.
+// Creates the quota of a directory, a user or a group, or changes its limits. A limit may be below
+// the current usage.
 //
-// Errors: kStale, kNotFound, kNotDirectory, kInvalid (a soft limit above the hard one), kBusy.
+// Errors: kStale, kNotFound, kNotDirectory, kBusy, kInvalid (a soft limit above the hard one, or
+// user or group 0).
 #include "mds/ops/ops.h"
 
 namespace cairn::mds::ops {
@@ -15,9 +17,32 @@ Result<void> setLimits(QuotaMeter& meter, uint64_t soft, uint64_t hard, const st
                                   "; give both limits, with the soft one lower");
 }
 
+Result<void> setAllLimits(QuotaAccount& quota, schema::QuotaSet::Reader args) {
+  if (args.getGraceSec() != 0) {
+    quota.graceSec = args.getGraceSec();
+    quota.bytes.graceEndsNs = quota.inodes.graceEndsNs = 0;  // running periods start again
+  }
+  TRY(setLimits(quota.bytes, args.getSoftBytes(), args.getHardBytes(), "bytes"));
+  return setLimits(quota.inodes, args.getSoftInodes(), args.getHardInodes(), "inodes");
+}
+
+Result<void> setOwnerQuota(OpContext& ctx, schema::QuotaSet::Reader args) {
+  const auto owner = QuotaOwner::read(args.getOwner());
+  if (!owner.known()) return fail(Errc::kNotSupported);
+  if (owner.isRoot())
+    return fail(Errc::kInvalid, owner.text() +
+                                    " is root, which is never limited; to limit root's files, give "
+                                    "their directory a quota");
+  auto accounts = ctx.owners().ensure(owner);
+  TRY(accounts);
+  for (QuotaAccount* account : *accounts) TRY(setAllLimits(*account, args));
+  return {};
+}
+
 }  // namespace
 
 Result<void> quotaSet(OpContext& ctx, schema::QuotaSet::Reader args) {
+  if (args.hasOwner()) return setOwnerQuota(ctx, args);
   // fillParents() does not maintain the link index.
   if (!ctx.state().parentsFilled)
     return fail(Errc::kBusy,
@@ -26,13 +51,7 @@ Result<void> quotaSet(OpContext& ctx, schema::QuotaSet::Reader args) {
   TRY(dir);
   auto found = ctx.quotas().ensure(**dir);
   TRY(found);
-  Quota& quota = **found;
-  if (args.getGraceSec() != 0) {
-    quota.graceSec = args.getGraceSec();
-    quota.bytes.graceEndsNs = quota.inodes.graceEndsNs = 0;  // running periods start again
-  }
-  TRY(setLimits(quota.bytes, args.getSoftBytes(), args.getHardBytes(), "bytes"));
-  return setLimits(quota.inodes, args.getSoftInodes(), args.getHardInodes(), "inodes");
+  return setAllLimits(**found, args);
 }
 
 }  // namespace cairn::mds::ops

@@ -103,6 +103,7 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
     Inode& whiteout = ctx.newInode(S_IFCHR, rootIfUnknown(caller.getUid()), gid, from.pool);
     TRY(inheritAcl(ctx, from, whiteout, 0));
     ctx.attach(from, name, whiteout);
+    ctx.owners().enforce();
   }
   if (ctx.quotas().inside(from) != ctx.quotas().inside(to) || (flags & kWhiteout) != 0) {
     ctx.quotas().enforce(from);

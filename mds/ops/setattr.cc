@@ -1,7 +1,7 @@
 // chmod, chown, utimensat and truncate.
 //
 // Errors: kStale; for a size kIsDirectory, kInvalid (not a file), kTooBig, kBusyTryLater (too many
-// large truncations are still being freed).
+// large truncations are still being freed); for an owner or a group kQuota.
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -55,6 +55,7 @@ Result<void> setattr(OpContext& ctx, schema::Setattr::Reader args) {
   if (args.getSetMode()) TRY(setMode(ctx, inode, args.getMode()));
   if (args.getSetUid()) inode.uid = args.getUid();
   if (args.getSetGid()) inode.gid = args.getGid();
+  if (isLimitedChown(args, ctx.command().getCaller())) ctx.owners().enforce();
   const bool any = args.getSetSize() || args.getClearSuid() || args.getSetMode() ||
                    args.getSetUid() || args.getSetGid() || args.getSetAtime() || args.getSetMtime();
   if (args.getHeldNs() != 0) {

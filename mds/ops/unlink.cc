@@ -48,6 +48,7 @@ void addName(OpContext& ctx, Inode& dir, std::string_view name, Inode& inode) {
   inode.nlink += inode.isDirectory() ? 2 : 1;
   ctx.attach(dir, name, inode);
   ctx.quotas().enforce(dir);
+  ctx.owners().enforce();
 }
 
 Result<void> dropName(OpContext& ctx, Inode& dir, std::string_view name, Inode& victim, bool keep) {

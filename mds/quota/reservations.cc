@@ -17,25 +17,35 @@ uint64_t excess(uint64_t value, uint64_t bound) {
 
 }  // namespace
 
+// The quotas of the directories above the file, and those of its owners that limit bytes.
+std::vector<std::pair<Reservations::QuotaId, QuotaAccount>> Reservations::quotasOf(
+    const Inode& file) const {
+  std::vector<std::pair<QuotaId, QuotaAccount>> out;
+  for (const Quota* quota : state_.quotas().chain(file.quota)) out.emplace_back(quota->dir, *quota);
+  for (QuotaOwner owner : ownersOf(file))
+    if (state_.owners().limitsBytes(owner)) out.emplace_back(owner, state_.owners().of(owner));
+  return out;
+}
+
 // The free bytes of the file's tightest quota, after the reservations of other files.
 uint64_t Reservations::left(const Inode& file, Outlook outlook) const {
   const bool soon = outlook == Outlook::kSoon;
-  std::map<InodeId, uint64_t> promised;  // by quota
+  std::map<QuotaId, uint64_t> promised;
   for (const auto& [ino, reservation] : all_) {
     auto other = state_.inode(ino);
     if (!other || ino == file.ino || (soon && other->nlink == 0)) continue;
     const uint64_t size = soon ? reservation.needed : reservation.granted;
-    for (const Quota* quota : state_.quotas().chain(other->quota))
-      promised[quota->dir] += excess(size, Charge::of(*other).bytes);
+    for (const auto& [id, quota] : quotasOf(*other))
+      promised[id] += excess(size, Charge::of(*other).bytes);
   }
   uint64_t least = QuotaMeter::kUnlimited;
-  for (const Quota* quota : state_.quotas().chain(file.quota)) {
-    QuotaMeter meter = quota->bytes;
-    meter.used += promised[quota->dir];
+  for (const auto& [id, quota] : quotasOf(file)) {
+    QuotaMeter meter = quota.bytes;
+    meter.used += promised[id];
     // Clients report a close in the background, so a file can count for a moment after rm(1).
-    const auto tight = tight_.find(quota->dir);
-    if (soon && (tight == tight_.end() || tight->second.heldOpen != quota->unlinkedBytes))
-      meter.used -= quota->unlinkedBytes - Charge::of(file).unlinkedBytes;
+    const auto tight = tight_.find(id);
+    if (soon && (tight == tight_.end() || tight->second.heldOpen != quota.unlinkedBytes))
+      meter.used -= excess(quota.unlinkedBytes, Charge::of(file).unlinkedBytes);
     if (meter.used <= meter.soft) meter.graceEndsNs = 0;
     least = std::min(least, meter.left(reactor_.wallNow()));
   }
@@ -51,15 +61,15 @@ Result<uint64_t> Reservations::reserve(SessionId session, schema::QuotaReserve::
   const uint64_t charged = Charge::of(*file).bytes;
   const uint64_t needed = std::max(charged, roundUp(request.getSize(), kBlockSize));
   const uint64_t gain = needed - charged;
-  const auto chain = state_.quotas().chain(file->quota);
+  const auto quotas = quotasOf(*file);
   const bool tight =
-      std::ranges::any_of(chain, [&](const Quota* q) { return tight_.contains(q->dir); });
+      std::ranges::any_of(quotas, [&](const auto& q) { return tight_.contains(q.first); });
   uint64_t slack = tight ? 0 : std::min(request.getSlack(), kMaxSlack);
 
   // Far from the limit, assume that all reservations are in this quota, instead of reading them.
   uint64_t free = QuotaMeter::kUnlimited;
-  for (const Quota* quota : chain)
-    free = std::min(free, excess(quota->bytes.left(reactor_.wallNow()), growth_));
+  for (const auto& [id, quota] : quotas)
+    free = std::min(free, excess(quota.bytes.left(reactor_.wallNow()), growth_));
   if (free < gain + slack * kSlackShare) {
     sweep();
     free = left(*file, Outlook::kNow);
@@ -67,11 +77,12 @@ Result<uint64_t> Reservations::reserve(SessionId session, schema::QuotaReserve::
   if (gain > free) {
     if (gain <= left(*file, Outlook::kSoon)) {
       const bool waits = request.getPatient();
-      for (const Quota* quota : chain)
-        tight_[quota->dir] = {reactor_.now() + kTightFor, waits ? 0 : quota->unlinkedBytes};
+      for (const auto& [id, quota] : quotas)
+        tight_[id] = {reactor_.now() + kTightFor, waits ? 0 : quota.unlinkedBytes};
       if (waits) return fail(Errc::kBusyTryLater, "other files may give back a part of the quota");
     }
-    return fail(Errc::kQuota, "the directory's quota is used up; see: cairn quota ls");
+    return fail(Errc::kQuota,
+                "the quota of the file's directory, user or group is used up; see: cairn quota ls");
   }
   slack = roundDown(std::min(slack, (free - gain) / kSlackShare), kBlockSize);
   Reservation& reservation = all_[ino];

@@ -3,7 +3,11 @@
 #pragma once
 
 #include <map>
+#include <utility>
+#include <variant>
+#include <vector>
 
+#include "mds/quota/owner_table.h"
 #include "mds/quota/table.h"
 #include "mds/server/leases.h"
 
@@ -24,6 +28,8 @@ class Reservations {
   void lower(SessionId session, InodeId ino, uint64_t size);
   // Ends the reservations that are used up, or whose write lease has ended. Call periodically.
   void sweep();
+  // An upper bound on the bytes that are reserved, but not committed, in all quotas together.
+  [[nodiscard]] uint64_t growth() const { return growth_; }
 
  private:
   struct Reservation {
@@ -40,6 +46,9 @@ class Reservations {
     uint64_t heldOpen = 0;  // Quota::unlinkedBytes when a writer last gave up waiting
   };
 
+  using QuotaId = std::variant<InodeId, QuotaOwner>;
+
+  [[nodiscard]] std::vector<std::pair<QuotaId, QuotaAccount>> quotasOf(const Inode& file) const;
   [[nodiscard]] uint64_t left(const Inode& file, Outlook outlook) const;
 
   Reactor& reactor_;
@@ -47,7 +56,7 @@ class Reservations {
   const Leases& leases_;
   std::map<InodeId, Reservation> all_;
   uint64_t growth_ = 0;  // the sum over all_
-  std::map<InodeId, Tight> tight_;
+  std::map<QuotaId, Tight> tight_;
 };
 
 }  // namespace cairn::mds

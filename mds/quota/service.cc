@@ -18,6 +18,17 @@ void writeMeter(const QuotaMeter& meter, schema::QuotaReport::Meter::Builder out
   out.setGraceEndsNs(meter.graceEndsNs);
 }
 
+void writeAccount(const QuotaAccount& account, schema::QuotaReport::Entry::Builder out) {
+  out.setGraceSec(account.graceSec);
+  writeMeter(account.bytes, out.initBytes());
+  writeMeter(account.inodes, out.initInodes());
+}
+
+size_t countExceeded(const auto& quotas) {
+  return static_cast<size_t>(
+      std::ranges::count_if(quotas, [](const auto& entry) { return entry.second.exceeded(); }));
+}
+
 // The figures of one resource for statfs(2).
 struct DfFigures {
   uint64_t used, free;
@@ -41,10 +52,17 @@ QuotaService::QuotaService(Env& env, StateMachine& state, Proposer& proposer, Le
       reservations_(env.reactor, state, leases) {
   // The file's writer learns of the quota with its next write lease.
   state_.quotas().onCovered = [this](InodeId file) { leases_.recallWriter(file); };
+  leases_.addQuotas = [&owners = state.owners()](const Inode& inode, schema::Attr::Builder attr) {
+    if (!owners.active()) return;
+    attr.setOwnerQuotas(true);
+    for (QuotaOwner owner : ownersOf(inode))
+      if (owners.limitsBytes(owner)) attr.setUnderQuota(true);
+  };
 }
 
 QuotaService::~QuotaService() {
   state_.quotas().onCovered = {};
+  leases_.addQuotas = {};
 }
 
 Task<void> QuotaService::run(Event& stopped) {
@@ -52,7 +70,7 @@ Task<void> QuotaService::run(Event& stopped) {
   for (Duration pause = kIdle; !co_await stopped.waitFor(pause);) {
     reservations_.sweep();
     pause = kIdle;
-    if (state_.quotas().queue().empty()) continue;
+    if (state_.quotas().queue().empty() && state_.owners().uncounted().empty()) continue;
     const TimePoint start = env_.reactor.now();
     Draft draft;
     draft.mutation().setQuotaRecount();
@@ -73,7 +91,7 @@ std::vector<Inode> QuotaService::entering(schema::Mutation::Reader m) {
   auto add = [&out](const Result<Inode>& inode, InodeId quota) {
     if (inode && quota && inode->quota != quota) out.push_back(*inode);
   };
-  if (m.isQuotaSet()) {
+  if (m.isQuotaSet() && !m.getQuotaSet().hasOwner()) {
     const InodeId dir(m.getQuotaSet().getDir());
     add(state_.inode(dir), dir);
   }
@@ -90,8 +108,46 @@ std::vector<Inode> QuotaService::entering(schema::Mutation::Reader m) {
   return out;
 }
 
-Task<Result<void>> QuotaService::prepare(schema::Mutation::Reader mutation, Caller& caller) {
-  for (const Inode& top : entering(mutation)) {
+// The owners that would receive a file, if their buffered writes may decide whether it fits.
+std::vector<QuotaOwner> QuotaService::tightReceivers(schema::MdsRequest::Reader request) {
+  if (!state_.owners().active() || !request.getMutate().isSetattr()) return {};
+  const auto change = request.getMutate().getSetattr();
+  // A change of the size runs under the write lease, so it must not wait for other clients.
+  if (change.getSetSize() || !isLimitedChown(change, request.getCaller())) return {};
+  const auto file = state_.inode(InodeId(change.getIno()));
+  if (!file || !file->isRegular()) return {};
+  std::vector<QuotaOwner> out;
+  if (change.getSetUid() && change.getUid() != file->uid)
+    out.push_back(QuotaOwner::user(change.getUid()));
+  if (change.getSetGid() && change.getGid() != file->gid)
+    out.push_back(QuotaOwner::group(change.getGid()));
+  const uint64_t atMost = Charge::of(*file).bytes + reservations_.growth();
+  std::erase_if(out, [&](QuotaOwner owner) {
+    return state_.owners().of(owner).bytes.left(env_.reactor.wallNow()) >= atMost;
+  });
+  return out;
+}
+
+// A default stands for all files.
+Task<Result<void>> QuotaService::flushFilesOf(QuotaOwner owner, Caller& caller) {
+  Leases::Freeze writers(leases_, caller, [&](InodeId file) {
+    if (owner.isDefault()) return true;
+    const auto inode = state_.inode(file);
+    return inode && std::ranges::count(ownersOf(*inode), owner) != 0;
+  });
+  co_return co_await writers.flush();
+}
+
+Task<Result<void>> QuotaService::announce(QuotaOwner owner, Caller& caller) {
+  CO_TRY(co_await flushFilesOf(announced_ ? owner : owner.defaults(), caller));
+  announced_ = true;
+  co_return Result<void>{};
+}
+
+Task<Result<void>> QuotaService::prepare(schema::MdsRequest::Reader request, Caller& caller) {
+  if (!state_.owners().active()) announced_ = false;
+  for (QuotaOwner owner : tightReceivers(request)) CO_TRY(co_await flushFilesOf(owner, caller));
+  for (const Inode& top : entering(request.getMutate())) {
     Leases::Freeze writers(leases_, caller, [&](InodeId file) {
       if (!top.isDirectory()) return file == top.ino;
       // A file with several names could be anywhere. Do not wait for the writers of all of them.
@@ -125,15 +181,42 @@ Result<OutMessage> QuotaService::list(schema::QuotaList::Reader request) {
   auto report = out.body<schema::MdsReply>().initQuotas();
   report.setMore(next != table.all().end());
   report.setCounting(!table.queue().empty());
+  report.setOwnerQuotas(state_.owners().active());
   report.setClockNs(env_.reactor.wallNow());
   auto entries = report.initEntries(static_cast<uint32_t>(page.size()));
   for (uint32_t i = 0; i < entries.size(); ++i) {
     const auto& [quota, path] = page[i];
     entries[i].setDir(quota->dir.value);
     entries[i].setPath(kj::arrayPtr(path.data(), path.size()).asBytes());
-    entries[i].setGraceSec(quota->graceSec);
-    writeMeter(quota->bytes, entries[i].initBytes());
-    writeMeter(quota->inodes, entries[i].initInodes());
+    writeAccount(*quota, entries[i]);
+  }
+  return out;
+}
+
+OutMessage QuotaService::list(schema::OwnerQuotaList::Reader request) {
+  constexpr size_t kOwnersListed = 1024;
+  const OwnerTable& table = state_.owners();
+  OutMessage out;
+  auto report = out.body<schema::MdsReply>().initQuotas();
+  report.setOwnerQuotas(table.active());
+  report.setCounting(!table.uncounted().empty());
+  report.setClockNs(env_.reactor.wallNow());
+  if (!table.active()) return out;
+  std::vector<OwnerQuota> page;
+  if (request.hasOnly()) {
+    page.push_back(table.of(QuotaOwner::read(request.getOnly())));
+  } else {
+    auto next = request.hasAfter() ? table.all().upper_bound(QuotaOwner::read(request.getAfter()))
+                                   : table.all().begin();
+    for (; next != table.all().end() && page.size() < kOwnersListed; ++next)
+      page.push_back(next->second);
+    report.setMore(next != table.all().end());
+  }
+  auto entries = report.initEntries(static_cast<uint32_t>(page.size()));
+  for (uint32_t i = 0; i < entries.size(); ++i) {
+    page[i].owner.write(entries[i].initOwner());
+    entries[i].setOwnLimits(page[i].ownLimits);
+    writeAccount(page[i], entries[i]);
   }
   return out;
 }
@@ -153,12 +236,11 @@ void QuotaService::limit(InodeId ino, schema::StatfsReply::Builder reply) {
 }
 
 size_t QuotaService::exceeded() const {
-  auto over = [](const QuotaMeter& m) {
-    return m.graceEndsNs != 0 || (m.hard != 0 && m.used >= m.hard);
-  };
-  return static_cast<size_t>(std::ranges::count_if(state_.quotas().all(), [&](const auto& entry) {
-    return over(entry.second.bytes) || over(entry.second.inodes);
-  }));
+  return countExceeded(state_.quotas().all());
+}
+
+size_t QuotaService::exceededOwners() const {
+  return countExceeded(state_.owners().all());
 }
 
 }  // namespace cairn::mds

@@ -21,24 +21,32 @@ class QuotaService {
 
   // If the mutation brings files under a quota, waits until their buffered writes are committed.
   // Requires: the request holds no name lock and no Claim (mds/server/leases.h).
-  Task<Result<void>> prepare(schema::Mutation::Reader mutation, Caller& caller);
+  Task<Result<void>> prepare(schema::MdsRequest::Reader request, Caller& caller);
+  // Call after the owner's limits were set. Waits until all writers know of them, and their
+  // earlier writes are committed. Requires: as for prepare().
+  Task<Result<void>> announce(QuotaOwner owner, Caller& caller);
   Reservations& reservations() { return reservations_; }
 
   Result<OutMessage> list(schema::QuotaList::Reader request);
+  OutMessage list(schema::OwnerQuotaList::Reader request);
   // Caps the total and free amounts in `reply` according to the quotas that apply to the inode.
   void limit(InodeId ino, schema::StatfsReply::Builder reply);
-  // The number of quotas that are above a soft limit, or have reached a hard limit.
+  // The number of directories, and of owners, that are above a soft limit or at a hard limit.
   [[nodiscard]] size_t exceeded() const;
+  [[nodiscard]] size_t exceededOwners() const;
 
  private:
   InodeId quotaInside(uint64_t ino);
   std::vector<Inode> entering(schema::Mutation::Reader mutation);
+  std::vector<QuotaOwner> tightReceivers(schema::MdsRequest::Reader request);
+  Task<Result<void>> flushFilesOf(QuotaOwner owner, Caller& caller);
 
   Env& env_;
   StateMachine& state_;
   Proposer& proposer_;
   Leases& leases_;
   Reservations reservations_;
+  bool announced_ = false;  // true if all writers have seen Attr.ownerQuotas set
 };
 
 }  // namespace cairn::mds

@@ -1,5 +1,6 @@
 #include "mds/quota/verify.h"
 
+#include "mds/quota/owner_ledger.h"
 #include "mds/state/keys.h"
 
 namespace cairn::mds {
@@ -53,6 +54,34 @@ Result<void> verifyPlaces(State& state, InodesByNumber& inodes) {
   return {};
 }
 
+Result<void> verifyOwners(State& state, const InodesByNumber& inodes) {
+  OwnerTable stored(state.txn);
+  TRY(stored.load());
+  if (stored.all() != state.owners.all() || stored.uncounted() != state.owners.uncounted())
+    return fail(Errc::kCorrupt,
+                "the stored quotas of users and groups differ from those in memory");
+  if (stored.active() != state.counters.ownerQuotas)
+    return fail(Errc::kCorrupt, "the flag for quotas of users and groups contradicts the records");
+  if (!stored.active()) return {};
+  std::map<QuotaOwner, QuotaAccount> sums;
+  for (const auto& [owner, quota] : stored.all()) sums[owner] = {};
+  for (const auto& [ino, inode] : inodes) {
+    if (stored.uncounted().contains(ino)) continue;
+    const OwnerCharge charge(ownersOf(inode), Charge::of(inode), state.orphans.contains(ino));
+    for (QuotaOwner owner : charge.owners) sums[owner].add(charge.amount);
+  }
+  for (const auto& [owner, sum] : sums) {
+    const OwnerQuota quota = stored.of(owner);
+    if (sum.usage() != quota.usage())
+      return fail(Errc::kCorrupt, owner.text() + " has a quota with a wrong usage");
+    OwnerQuota following = quota;
+    following.takeLimits(owner.isRoot() ? OwnerQuota() : stored.of(owner.defaults()));
+    if (!quota.ownLimits && quota != following)
+      return fail(Errc::kCorrupt, owner.text() + " has limits that differ from the default");
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<void> verifyQuotas(State& state) {
@@ -69,6 +98,7 @@ Result<void> verifyQuotas(State& state) {
                    return {};
                  }));
   TRY(verifyUsage(stored, inodes));
+  TRY(verifyOwners(state, inodes));
   return stored.queue().empty() ? verifyPlaces(state, inodes) : Result<void>{};
 }
 

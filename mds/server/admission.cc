@@ -263,7 +263,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::QUOTA_SET:
     case Mutation::QUOTA_REMOVE:
       TRY(only(role, Role::ADMIN, "administrators"));
-      (void)(m.isQuotaSet() ? m.getQuotaSet().getDir() : m.getQuotaRemove().getDir());
+      (void)(m.isQuotaSet() ? m.getQuotaSet().getOwner() : m.getQuotaRemove().getOwner());
       needsSession = false;
       break;
     case Mutation::POOL_CREATE:
@@ -428,6 +428,9 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
     case MdsRequest::REACH:
       TRY(checkLabel("an OSD's address", request.getReach().getAddr()));
       return only(role, Role::OSD, "OSDs");
+    case MdsRequest::OWNER_QUOTAS:
+      if (request.getOwnerQuotas().hasOnly()) return {};  // a mount asks for one of its users
+      [[fallthrough]];
     case MdsRequest::TIER:
     case MdsRequest::QUOTAS:
     case MdsRequest::TRASH_BINS:
@@ -529,6 +532,7 @@ std::string_view operationName(MdsRequest::Reader request) {
     case MdsRequest::AUDIT:
       return "audit";
     case MdsRequest::QUOTAS:
+    case MdsRequest::OWNER_QUOTAS:
       return "quotas";
     case MdsRequest::QUOTA_RESERVE:
       return "quota_reserve";

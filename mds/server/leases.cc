@@ -237,6 +237,7 @@ void Leases::Grants::attr(const Inode& inode, schema::Attr::Builder attr, LeaseM
   if (!inode.isRegular()) wanted = std::min(wanted, LeaseMode::kRead);
   inode.write(attr);
   attr.setWatched(leases_.watched && leases_.watched(inode));
+  if (leases_.addQuotas) leases_.addQuotas(inode, attr);
   if (!leases_.sessions_.takesLeases(session_)) return;
   attr.setLease(wireMode(grant(inode.ino, wanted, claim)));
   if (leases_.table_.held(session_, inode.ino) == LeaseMode::kWrite)

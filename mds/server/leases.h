@@ -181,6 +181,8 @@ class Leases {
   // A hook that computes Attr.watched: whether the audit trail records each open of the inode for
   // reading. If the hook is not set, no inode is watched.
   std::function<bool(const Inode&)> watched;
+  // A hook that adds the flags for the quotas of users and groups to an Attr. May be empty.
+  std::function<void(const Inode&, schema::Attr::Builder)> addQuotas;
 
   // Sets the function that is called whenever a write lease is granted.
   void onWriter(std::function<void(InodeId)> told) { table_.onWriter = std::move(told); }

@@ -361,7 +361,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (!repeated) CO_TRY(checkNotInView(m));
   if (!repeated && m.isMake() && m.getMake().getOpen()) CO_TRY(sessions_.mayOpen(session, {}));
   if (takesLeases) CO_TRY(checkWriteLease(request, repeated));
-  if (!repeated) CO_TRY(co_await quotas_.prepare(m, callerOf(peer)));
+  if (!repeated) CO_TRY(co_await quotas_.prepare(request, callerOf(peer)));
   Names names = namesOf(m);
   for (std::string& key : names.keys) {
     auto lock = co_await names_.lock(std::move(key), callerOf(peer));
@@ -453,6 +453,8 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   }
   if (m.isOsdRegister()) peerAt_.at(&peer)->osd = OsdId{static_cast<uint32_t>(idOf(*reply))};
   if (victim) forgetIfGone(victim);
+  if (m.isQuotaSet() && m.getQuotaSet().hasOwner())
+    CO_TRY(co_await quotas_.announce(QuotaOwner::read(m.getQuotaSet().getOwner()), callerOf(peer)));
   if (m.isAudit() && m.getAudit().isWatch() && m.getAudit().getWatch())
     CO_TRY(co_await announceWatch(callerOf(peer)));
   if (m.isRename() && isWatched(changed.otherDirectory) && !isWatched(changed.directory)) {

@@ -117,6 +117,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return listTrashBins(state_, InodeId{request.getTrashBins()});
     case MdsRequest::QUOTAS:
       co_return quotas_.list(request.getQuotas());
+    case MdsRequest::OWNER_QUOTAS:
+      co_return quotas_.list(request.getOwnerQuotas());
     case MdsRequest::QUOTA_RESERVE: {
       auto size = quotas_.reservations().reserve(session, request.getQuotaReserve());
       CO_TRY(size);

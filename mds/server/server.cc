@@ -433,7 +433,7 @@ void Server::addGauges() {
   add("mds_garbage_chunks", "Deleted chunks whose space has not been freed yet",
       [](S s) { return static_cast<double>(s.state_.counts().garbage); });
   add("mds_quotas_exceeded", "Quotas that are above a soft limit or have reached a hard limit",
-      [](S s) { return static_cast<double>(s.quotas_.exceeded()); });
+      [](S s) { return static_cast<double>(s.quotas_.exceeded() + s.quotas_.exceededOwners()); });
   add("mds_trash_entries", "Removed names that the trash keeps",
       [](S s) { return static_cast<double>(s.trash_.total(&TrashBin::entries)); });
   add("mds_trash_bytes", "Size of the files that the trash keeps",

@@ -106,6 +106,9 @@ Result<OutMessage> Server::status() {
   if (const size_t n = quotas_.exceeded(); n != 0)
     told.push_back(std::to_string(n) + (n == 1 ? " quota is" : " quotas are") +
                    " at or over a limit; see: cairn quota ls");
+  if (const size_t n = quotas_.exceededOwners(); n != 0)
+    told.push_back(std::to_string(n) + (n == 1 ? " user or group is" : " users or groups are") +
+                   " at or over a limit; see: cairn quota ls --users --groups");
   const auto followers = log_->group().followers;
   if (!followers.empty() && hasFirstReleasePeers())
     told.emplace_back(

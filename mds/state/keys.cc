@@ -148,6 +148,15 @@ std::string quotaLinks(InodeId file) {
 std::string quotaLinks() {
   return Key(kQuota).sub('l').take();
 }
+std::string ownerQuota(uint32_t kind, uint32_t id) {
+  return Key(kQuota).sub('o').u32(kind).u32(id).take();
+}
+std::string ownerQuotas() {
+  return Key(kQuota).sub('o').take();
+}
+std::string uncountedInodes() {
+  return Key(kQuota).sub('u').take();
+}
 
 std::string trashBin(InodeId dir) {
   return Key(kTrash).sub('b').u64(dir.value).take();

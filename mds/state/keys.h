@@ -61,6 +61,9 @@ std::string quotaQueue();  // prefix
 std::string quotaLink(InodeId file, InodeId dir, std::string_view name);
 std::string quotaLinks(InodeId file);  // prefix
 std::string quotaLinks();              // prefix
+std::string ownerQuota(uint32_t kind, uint32_t id);
+std::string ownerQuotas();  // prefix
+std::string uncountedInodes();
 
 std::string trashBin(InodeId dir);
 std::string trashBins();  // prefix

@@ -55,6 +55,7 @@ class Machine final : public StateMachine {
   TierRecords tiering() override;
   AuditTrail& trail() override { return state_.trail; }
   QuotaTable& quotas() override { return state_.quotas; }
+  const OwnerTable& owners() const override { return state_.owners; }
   TrashTable& trash() override { return state_.trash; }
   std::vector<std::string> verify() override;
   Result<std::vector<FileChunk>> fileChunks(InodeId ino, uint32_t index, size_t limit) override;

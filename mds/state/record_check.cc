@@ -1,5 +1,6 @@
 #include "mds/state/record_check.h"
 
+#include "mds/quota/owner_table.h"
 #include "mds/quota/table.h"
 #include "mds/state/keys.h"
 #include "mds/state/records.h"
@@ -68,6 +69,8 @@ Result<void> checkRecord(std::string_view key, std::string_view value) {
       return key == keys::counters() ? outcome(decodeCounters(key, value)) : Result<void>{};
     case keys::kQuota:
       if (key.starts_with(keys::quotas())) return outcome(decodeQuota(key, value));
+      if (key.starts_with(keys::ownerQuotas())) return outcome(decodeOwnerQuota(key, value));
+      if (key == keys::uncountedInodes()) return outcome(decodeUncounted(key, value));
       return key.starts_with(keys::quotaQueue()) ? outcome(decodeNumber(key, value))
                                                  : Result<void>{};
     case keys::kTrash:

@@ -3,6 +3,7 @@
 #include <iomanip>
 #include <sstream>
 
+#include "mds/quota/owner_table.h"
 #include "mds/quota/table.h"
 #include "mds/state/keys.h"
 #include "mds/state/record_check.h"
@@ -78,11 +79,24 @@ void show(std::ostream& out, std::string_view, const Counters& c) {
       << " next_inode=" << c.nextInode << " next_chunk=" << c.nextChunk;
 }
 
-void show(std::ostream& out, std::string_view, const Quota& q) {
-  out << "quota " << q.dir.value << " outer=" << q.outer.value << " removed=" << q.removed;
+void showMeters(std::ostream& out, const QuotaAccount& q) {
   for (const auto& [name, m] : {std::pair{"bytes", q.bytes}, {"inodes", q.inodes}})
     out << " " << name << "=" << m.used << " soft_" << name << "=" << m.soft << " hard_" << name
         << "=" << m.hard;
+}
+
+void show(std::ostream& out, std::string_view, const Quota& q) {
+  out << "quota " << q.dir.value << " outer=" << q.outer.value << " removed=" << q.removed;
+  showMeters(out, q);
+}
+
+void show(std::ostream& out, std::string_view, const OwnerQuota& q) {
+  out << "owner " << q.owner.text() << " own_limits=" << q.ownLimits;
+  showMeters(out, q);
+}
+
+void show(std::ostream& out, std::string_view, const UncountedInodes& range) {
+  out << "uncounted from=" << range.from << " to=" << range.to;
 }
 
 void show(std::ostream& out, std::string_view, const TrashBin& b) {
@@ -119,6 +133,8 @@ Result<std::string> recordText(std::string_view key, std::string_view value) {
   if (key == keys::counters()) return lineOf(key, decodeCounters(key, value));
   if (key.starts_with(keys::snapshots())) return lineOf(key, decodeSnapshot(key, value));
   if (key.starts_with(keys::quotas())) return lineOf(key, decodeQuota(key, value));
+  if (key.starts_with(keys::ownerQuotas())) return lineOf(key, decodeOwnerQuota(key, value));
+  if (key == keys::uncountedInodes()) return lineOf(key, decodeUncounted(key, value));
   if (key.starts_with(keys::trashBins())) return lineOf(key, decodeTrashBin(key, value));
   if (key.starts_with(keys::trashEntries())) return lineOf(key, decodeTrashEntry(key, value));
   switch (key.empty() ? '\0' : key[0]) {

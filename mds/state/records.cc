@@ -24,7 +24,9 @@ enum Incompat : uint64_t {
   kFences = 1,
   // Snapshots, and files that know their directory.
   kVersions = 4,
-  kKnownIncompat = 5,
+  // Quotas of users or groups: a program that does not know them would not update their usage.
+  kOwnerQuotas = 8,
+  kKnownIncompat = kFences | kVersions | kOwnerQuotas,
   // Only with kOldFormat: some records are already converted (StateMachine::upgrade).
   kUpgrading = 2,
 };
@@ -306,7 +308,7 @@ Result<ReplyRecord> decodeReply(std::string_view key, std::string_view value) {
 std::string encodeCounters(const Counters& c) {
   Encoder out;
   out.u8(c.old ? kOldFormat : kFormatVersion);
-  out.varint(kFences | (c.old ? kUpgrading : kVersions));
+  out.varint(kFences | (c.old ? kUpgrading : kVersions) | (c.ownerQuotas ? kOwnerQuotas : 0));
   out.varint(c.stored || c.nextChunk == Counters().nextChunk ? 0 : kNothingStored);
   out.varint(c.applied.value).varint(c.nextInode).varint(c.nextChunk).varint(c.nextSession);
   out.varint(c.nextGarbage).varint(c.nextOsd).varint(c.nextPool);
@@ -336,6 +338,7 @@ Result<Counters> decodeCounters(std::string_view key, std::string_view value) {
   const uint64_t compat = in.varint();
   Counters c;
   c.old = old;
+  c.ownerQuotas = (incompat & kOwnerQuotas) != 0;
   c.applied = LogIndex(in.varint());
   c.nextInode = in.varint();
   c.nextChunk = in.varint();

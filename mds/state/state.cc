@@ -24,6 +24,7 @@ Result<void> State::load() {
   TRY(loadSessions());
   TRY(trail.load());
   TRY(quotas.load());
+  TRY(owners.load());
   TRY(trash.load());
   TRY(loadMap());
   if (counters.old) placeOld();

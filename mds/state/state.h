@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "mds/audit/trail.h"
+#include "mds/quota/owner_table.h"
 #include "mds/quota/table.h"
 #include "mds/state/records.h"
 #include "mds/state/txn.h"
@@ -99,6 +100,7 @@ struct State {
   std::set<InodeId> condemned;
   AuditTrail trail{*this};
   QuotaTable quotas{txn};
+  OwnerTable owners{txn};
   TrashTable trash{*this};
   Snapshots snapshots;
   bool parentsFilled = false;             // see StateMachine::parentsFilled()

@@ -49,7 +49,7 @@ class AuditTrail;
 // The version of the set of commands. Members of a group that differ in it refuse each other.
 // Increase it with each new kind or field of a command. An existing command must keep its result,
 // because a member that catches up applies commands that others applied under an older release.
-inline constexpr uint32_t kCommandRules = 1;
+inline constexpr uint32_t kCommandRules = 2;
 
 struct Dentry {
   std::string name;
@@ -162,6 +162,7 @@ struct StateOptions {
   uint64_t (*cookieOf)(std::string_view name) = nullptr;
 };
 
+class OwnerTable;
 class QuotaTable;
 class TierRecords;
 class TrashTable;
@@ -264,6 +265,7 @@ class StateMachine {
   virtual AuditTrail& trail() = 0;
   // For queries only (mds/quota/table.h).
   virtual QuotaTable& quotas() = 0;
+  [[nodiscard]] virtual const OwnerTable& owners() const = 0;
   // For queries only (mds/trash/table.h).
   virtual TrashTable& trash() = 0;
 

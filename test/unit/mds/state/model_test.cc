@@ -20,6 +20,9 @@ TEST_CASE("model: random operations in groups behave as on a reference namespace
     Model model(mds.inode(kRootInode).ctimeNs, mds->map().epoch);
     uint64_t succeeded = 0, failed = 0;
     for (int round = 0; round < 1500; ++round) {
+      // From here on, verify() also checks the usage of users and groups.
+      if (round == 300 && seed > 2)
+        REQUIRE(mds.run([](auto m) { m.initQuotaSet().initOwner().setDefaultUser(); }).ok());
       std::vector<Command> group;
       std::vector<schema::Command::Reader> readers;
       std::vector<Errc> expected;

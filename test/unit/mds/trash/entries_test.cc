@@ -166,6 +166,10 @@ TEST_CASE("trash: counts stay exact under random changes, with quotas and snapsh
     } else {
       mds.remove(dir, name, inode->isDirectory(), by);
     }
+    if (i % 700 == 0)
+      REQUIRE(mds.run([](auto m) { m.initQuotaRemove().initOwner().setDefaultUser(); }).ok());
+    if (i % 700 == 50)
+      REQUIRE(mds.run([](auto m) { m.initQuotaSet().initOwner().setDefaultUser(); }).ok());
     if (i % 100 != 0) continue;
     mds.sound();
     snapshots[std::to_string(i)] = tree(kRootInode);
