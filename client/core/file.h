@@ -300,6 +300,8 @@ class File : public std::enable_shared_from_this<File> {
   // file_quota.cc
   // True if the file may not grow to `end` without reserveQuota().
   [[nodiscard]] bool needsQuota(uint64_t end) const;
+  // True if the quota of a user or a group may refuse the change.
+  [[nodiscard]] bool needsQuota(const AttrChange& change) const;
   // Requires: the caller uses the write lease, and holds gate_ until the file has grown.
   Task<Result<void>> reserveQuota(uint64_t end, SessionId session);
   static Task<void> returnQuota(std::shared_ptr<File> self);

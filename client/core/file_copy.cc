@@ -95,6 +95,8 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
   auto use = co_await enter(LeaseMode::kWrite);
   CO_TRY(use);
   const SessionId session = core_.io.session();
+  // A held chown decides whose quota the copy must fit.
+  if (state_.server().ownerQuotas && holds()) CO_TRY(co_await sync(false));
   kernel_.show(length);
   // Exclusive, because a chunk may be replaced and must have no writes in progress.
   auto gate = co_await gate_.lock(0, 1, true);

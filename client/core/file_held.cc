@@ -5,7 +5,7 @@ namespace cairn::client {
 
 bool File::hold(const AttrChange& change, int64_t nowNs) {
   if (core_.options.closeWaits || nowNs == 0 || !pending() || state_.held().full()) return false;
-  if (change.size) return false;
+  if (change.size || needsQuota(change)) return false;
   if (!change.mode && !change.uid && !change.gid && !change.atime && !change.mtime) return false;
   // make(1) compares these with times that the MDS has given to other files.
   if ((change.atime && change.atime->now) || (change.mtime && change.mtime->now)) return false;
@@ -22,6 +22,7 @@ Task<Result<void>> File::sendHeld(uint64_t upTo) {
   auto lock = co_await committing_.lock();
   while (const HeldChanges::Held* held = state_.held().next(upTo)) {
     const uint64_t number = held->number;
+    const bool chown = held->change.uid || held->change.gid;
     const SessionId session = core_.io.session();
     auto attr = co_await core_.mds.setattr(ino_, held->change, session, held->atNs);
     CO_TRY(stillIn(session));  // loseUnflushed() has told the handles
@@ -30,6 +31,7 @@ Task<Result<void>> File::sendHeld(uint64_t upTo) {
     if (!attr) errors_.record(attr.error());
     CO_TRY(attr);
     state_.learn(*attr);
+    if (chown) reservedSize_ = 0;  // other quotas apply now
   }
   wasPending_ = pending();
   co_return Result<void>{};

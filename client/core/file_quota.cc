@@ -43,6 +43,12 @@ bool File::needsQuota(uint64_t end) const {
   return state_.server().underQuota && end > std::max(reservedSize_, roundUp(size(), kBlockSize));
 }
 
+bool File::needsQuota(const AttrChange& change) const {
+  if (!state_.server().ownerQuotas || change.caller.uid == 0) return false;
+  const Attr now = state_.merged(0);
+  return change.uid.value_or(now.uid) != now.uid || change.gid.value_or(now.gid) != now.gid;
+}
+
 Task<Result<void>> File::reserveQuota(uint64_t end, SessionId session) {
   auto lock = co_await reserving_.lock();
   if (!needsQuota(end)) co_return Result<void>{};

@@ -45,6 +45,7 @@ Task<Result<Attr>> File::mutateAttr(AttrChange change, SessionId session) {
     reservedSize_ = 0;
   } else {
     learn(*attr);
+    if (change.uid || change.gid) reservedSize_ = 0;  // other quotas apply now
   }
   co_return state_.merged(dirty_.end());
 }

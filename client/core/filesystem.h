@@ -100,6 +100,7 @@ class Handle;
 Attr lastKnownAttr(const Handle& handle);
 
 class KernelCache;
+struct QuotaUsage;
 class Trash;
 
 // The changes for setattr(). An attribute whose field is unset keeps its value.
@@ -251,6 +252,8 @@ class Filesystem {
   virtual Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) = 0;
   // The capacity of the filesystem, or of the quota that applies to `ino`.
   virtual Task<Result<Capacity>> statfs(InodeId ino) = 0;
+  // Fills in `usage` for usage.owner. Errors: kNotFound if no user or group has a quota.
+  virtual Task<Result<void>> ownerUsage(QuotaUsage& usage) = 0;
   // The removed names that can be restored (trash.h).
   virtual Trash& trash() = 0;
   // Fails if there is no session, or the MDS has not answered for a lease period. Sends no request.

@@ -60,6 +60,7 @@ ServerAttr readAttr(schema::Attr::Reader a) {
   out.lease = static_cast<LeaseMode>(std::min<uint16_t>(static_cast<uint16_t>(a.getLease()), 2));
   out.bare = a.getBare();
   out.underQuota = a.getUnderQuota();
+  out.ownerQuotas = a.getOwnerQuotas();
   out.sparse = a.getSparse();
   if (a.getBlocks() != 0) out.blocks = a.getBlocks() - 1;
   out.blocks512 = blocksOf(out);

@@ -29,6 +29,7 @@ client_sources += files(
   'mount_names.cc',
   'name_cache.cc',
   'osd_links.cc', 'own_snapshots.cc',
+  'quota_usage.cc',
   'read_pattern.cc',
   'retry.cc',
   'session.cc',

@@ -52,6 +52,7 @@ class Mount final : public Filesystem {
                               bool dropSgid, Caller caller = {}) override;
   Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) override;
   Task<Result<Capacity>> statfs(InodeId ino) override;
+  Task<Result<void>> ownerUsage(QuotaUsage& usage) override;
   Trash& trash() override { return trash_; }
   Task<Result<void>> sync() override;
   Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) override;

@@ -15,8 +15,9 @@ struct ServerAttr : Attr {
   uint64_t changeVersion = 0;          // grows with every change of the inode
   LeaseMode lease = LeaseMode::kNone;  // the lease that the session holds from this reply on
   uint64_t leaseSerial = 0;
-  bool bare = false;        // no extended attributes, no access control list
-  bool underQuota = false;  // true if a new size must be reserved first (file_quota.cc)
+  bool bare = false;         // no extended attributes, no access control list
+  bool underQuota = false;   // true if a new size must be reserved first (file_quota.cc)
+  bool ownerQuotas = false;  // true if a quota may refuse a new owner or group
   // True if the file may have holes inside its chunks, or space reserved past its end.
   bool sparse = false;
   // For a sparse file, the number of stored 4 KiB blocks. Empty if the blocks have not been counted

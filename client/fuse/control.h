@@ -3,6 +3,7 @@
 
 #include <sys/ioctl.h>
 
+#include "client/core/quota_usage.h"
 #include "client/core/trash.h"
 
 namespace cairn::client {
@@ -13,6 +14,10 @@ constexpr unsigned kSyncMount = _IO(0xCA, 1);
 
 // An ioctl(2) on a directory: Trash::list(). Errors: ENOTTY as above.
 constexpr unsigned kListTrash = _IOWR(0xCA, 2, TrashPage);
+
+// An ioctl(2) on any file or directory: Filesystem::ownerUsage(). Errors: EPERM unless the caller
+// is that user, a member of that group, or root; ENOTTY as above.
+constexpr unsigned kOwnerUsage = _IOWR(0xCA, 3, QuotaUsage);
 
 // Names for setxattr(2) on a directory: Trash::restore() and Trash::purge(). The value is the
 // request, and no attribute is stored. These commands are not ioctls, because a read-only bind

@@ -49,6 +49,18 @@ Task<Result<void>> purgeFromTrash(fuse_req_t request, InodeId dir, Result<TrashP
   co_return co_await replyDone(request, e.fs.trash().purge(dir, *what, e.callerOf(request)));
 }
 
+Task<Result<void>> tellOwnerUsage(fuse_req_t request, Result<QuotaUsage> usage) {
+  CO_TRY(usage);
+  const QuotaOwner owner = usage->owner;
+  if (owner.isDefault() || !owner.known()) co_return fail(Errc::kInvalid);
+  const Asker asker(request);
+  const bool own = owner.isUser() ? asker.is(owner.id) : asker.inGroup(owner.id);
+  if (!own && !asker.isRoot()) co_return fail(Errc::kPermission);
+  CO_TRY(co_await FuseEdge::of(request).fs.ownerUsage(*usage));
+  fuse_reply_ioctl(request, 0, &*usage, sizeof *usage);
+  co_return Result<void>{};
+}
+
 void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info*, unsigned,
            const void* in, size_t size, size_t) {
   auto& e = FuseEdge::of(r);
@@ -56,6 +68,8 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
   const std::string_view bytes(static_cast<const char*>(in), size);
   if (command == kListTrash)
     return e.run(r, "trash_list", listTrash(r, InodeId(ino), argumentOf<TrashPage>(bytes)));
+  if (command == kOwnerUsage)
+    return e.run(r, "quota", tellOwnerUsage(r, argumentOf<QuotaUsage>(bytes)));
   fuse_reply_err(r, ENOTTY);
 }
 
