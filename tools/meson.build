@@ -9,7 +9,8 @@ cairn_sources = files(
   'cairn/chunk_findings.cc', 'cairn/stored_chunks.cc', 'cairn/erasure_code.cc', 'cairn/fsck_repair.cc',
   'cairn/snapshot_diff.cc', 'cairn/tree_diff.cc',
   'cairn/second_look.cc', 'cairn/snapshot_list.cc', 'cairn/fsck.cc', 'cairn/key.cc', 'cairn/mds.cc', 'cairn/view.cc')
-cairn_sources += files('cairn/quota.cc', 'cairn/volume.cc', 'cairn/volume_export.cc')
+cairn_sources += files('cairn/quota.cc', 'cairn/quota_owners.cc', 'cairn/quota_report.cc')
+cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc')
 cairn_sources += files('cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')
 cairn_sources += files('cairn/trash.cc', 'cairn/trash_files.cc', 'cairn/trash_tree.cc')
 cairn_sources += files('cairn/snapshot_transfer.cc', 'cairn/transfer/applier.cc', 'cairn/transfer/commands.cc',

@@ -1,16 +1,22 @@
 #!/usr/bin/env python3
 """Quotas on two mounts: the call that would pass a limit gets EDQUOT, and no accepted byte is lost."""
+import contextlib
 import errno
+import fcntl
 import json
 import os
+import shutil
+import struct
 import subprocess
-from collections.abc import Callable
+import tempfile
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import CAIRN, Cluster, check, eventually, say, sh, write
+from harness import CAIRN, CAIRN_MDS, Cluster, check, eventually, say, sh, write
 
 MIB = 1 << 20
 PIECE = os.urandom(1 << 16)
+ANN, BOB, EVE, TEAM = 61001, 61002, 61003, 61100
 
 
 def refused(call: Callable[..., object], *arguments: object) -> bool:
@@ -154,13 +160,108 @@ def recount_survives_a_kill() -> None:
     check(usage(source) == (0, 0), "the source is empty")
 
 
+@contextlib.contextmanager
+def acting_as(uid: int) -> Iterator[None]:
+    """Paths are relative to the cluster's directory, because the user may be unable to reach it."""
+    groups = os.getgroups()
+    with contextlib.chdir(c.root):
+        os.setgroups([TEAM])
+        os.setegid(uid)
+        os.seteuid(uid)
+        try:
+            yield
+        finally:
+            os.seteuid(0)
+            os.setegid(0)
+            os.setgroups(groups)
+
+
+def owned(uid: int) -> tuple[int, int]:
+    for mount in (c.mount, other):
+        c.cairn("sync", mount)
+    quota, = json.loads(c.admin("quota", "ls", "--user", str(uid), "--json"))
+    return quota["bytes"]["used"], quota["inodes"]["used"]
+
+
+def a_user_is_limited_on_all_mounts() -> None:
+    sh(f"chmod 755 {c.root} && mkdir -m 777 {c.mount}/home")
+    with acting_as(ANN):
+        early = open("other/home/early", "wb", buffering=0)
+    with early:
+        early.write(PIECE * 16)
+        c.admin("quota", "set", "--user", str(ANN), "--size", "2MiB", "--inodes", "5")
+        check(append_until_refused(early.fileno()) == MIB, "a file that was open before the quota")
+    c.cairn("quota", "set", c.mount, "--user", str(ANN), "--size", "8MiB")
+    with acting_as(ANN), ThreadPoolExecutor(4) as pool:
+        accepted = sum(pool.map(fill, [f"{('mnt', 'other')[i % 2]}/home/{i}" for i in range(4)]))
+    check(accepted == 6 * MIB, f"four writers stored {accepted} bytes")
+    c.set_mds()
+    check(owned(ANN) == (8 * MIB, 5), "the usage survives a kill")
+    check("1 user or group is at or over" in c.admin("status"), "status reports the user")
+    with acting_as(ANN):
+        check(refused(os.mkdir, "mnt/home/sixth"), "mkdir")
+        with open("mnt/home/early", "ab") as f:
+            check(refused(os.ftruncate, f.fileno(), 3 * MIB), "truncate")
+            check(refused(os.posix_fallocate, f.fileno(), 0, 3 * MIB), "fallocate")
+        os.remove("mnt/home/early")
+        check(fill("other/home/again") == 2 * MIB, "a removal makes room")
+    with open(f"{c.mount}/home/gift", "wb", buffering=0) as f:
+        f.write(PIECE * 16)
+        os.chown(f.fileno(), ANN, ANN)
+        check(refused(f.write, PIECE), "a write after root has given the file away")
+    check(owned(ANN) == (9 * MIB, 6), "root's chown passes the limits")
+
+
+def a_group_and_a_default() -> None:
+    c.admin("quota", "set", "--group", str(TEAM), "--size", "1MiB")
+    c.admin("quota", "set", "--default-user", "--size", "3MiB")
+    with acting_as(BOB), open("mnt/home/a", "wb", buffering=0) as a, open("other/home/b", "wb", buffering=0) as b:
+        os.chown(b.fileno(), -1, TEAM)
+        for f in (a, b):
+            f.write(PIECE * 9)
+        check(refused(os.chown, a.fileno(), -1, TEAM), "chgrp while both files have buffered data")
+        check(append_until_refused(b.fileno()) == 7 * len(PIECE), "the group's limit")
+        check(append_until_refused(a.fileno()) == 23 * len(PIECE), "the default limit")
+    with acting_as(EVE):
+        check(fill("mnt/home/eve") == 3 * MIB, "each user gets the whole default")
+    c.cairn("trash", "set", f"{c.mount}/home", "--keep", "1h")
+    with acting_as(EVE):
+        os.remove("mnt/home/eve")
+        check(fill("mnt/home/next") == 3 * MIB, "the trash does not count")
+    sh(f"{CAIRN} trash restore {c.mount}/home/eve 2>&1 | grep -i quota")
+    users = {q["id"]: q["limits"] for q in json.loads(c.admin("quota", "ls", "--users", "--json"))}
+    check(users == {0: "none", ANN: "own", BOB: "default", EVE: "default", None: "own"}, f"ls shows {users}")
+
+
+def users_see_only_their_own_usage() -> None:
+    with tempfile.TemporaryDirectory() as public:
+        sh(f"chmod 755 . && mkdir mnt && mount --bind {c.mount} mnt", cwd=public)
+        try:
+            mine = sh([shutil.copy(CAIRN, public), "quota", "ls", "--mine", "--json"], cwd=f"{public}/mnt",
+                      user=ANN, group=ANN, extra_groups=[TEAM])
+        finally:
+            sh(["umount", f"{public}/mnt"])
+    check([(q["type"], q["id"], q["bytes"]["used"]) for q in json.loads(mine)] ==
+          [("user", ANN, 9 * MIB), ("group", ANN, 9 * MIB), ("group", TEAM, MIB)], mine)
+    owner_usage = 0xC058CA03  # client/fuse/control.h
+    for kind in (0, 1):
+        with acting_as(BOB), open("mnt/home/a", "rb") as f, contextlib.suppress(PermissionError):
+            fcntl.ioctl(f, owner_usage, struct.pack("II80x", kind, ANN))
+            check(False, "a user sees the usage of another")
+    check(f"user={ANN}" in c.admin("audit", "search", "--op", "quota-set"), "the audit trail")
+
+
 def bad_input() -> None:
     q = limited("bad", "--size", "1MiB")
     write(f"{q}/f", b"")
     for words, code, text in [
             (["set", q], 2, "--size"), (["set", q, "--size", "0"], 2, "none"), (["set", q, "--inodes", "1k"], 2, "1k"),
             (["set", q, "--soft-size", "2MiB"], 1, "above the hard limit"), (["rm", c.mount], 1, "has no quota"),
-            (["rm", f"{q}/f"], 1, "not a directory"), (["rm", f"{q}/.snap"], 1, "snapshot")]:
+            (["rm", f"{q}/f"], 1, "not a directory"), (["rm", f"{q}/.snap"], 1, "snapshot"),
+            (["rm"], 2, "--user"), (["rm", "--user", "no-such"], 2, "no-such"),
+            (["rm", "--user", "1", "--group", "1"], 2, "excludes"), (["rm", q, "--user", "1"], 1, "whole filesystem"),
+            (["rm", c.mount, "--group", "1"], 1, "no quota is set for group 1"),
+            (["set", c.mount, "--user", "root", "--size", "1GiB"], 1, "never limited")]:
         run = subprocess.run([CAIRN, "quota", *words], capture_output=True, text=True, check=False)
         check(run.returncode == code and text in run.stderr, f"{words}: exit {run.returncode}, {run.stderr}")
     check("hard-bytes=1048576" in c.admin("audit", "search", "--op", "quota-set", "--path", "/bad"), "the audit trail")
@@ -170,8 +271,12 @@ with Cluster("quota", replicas=2) as c:
     other = f"{c.root}/other"
     os.mkdir(other)
     c.cairn("mount", c.status()["mds"][0]["addr"], other)
+    as_others = (a_user_is_limited_on_all_mounts, a_group_and_a_default,
+                 users_see_only_their_own_usage) if os.geteuid() == 0 else ()
     for part in (writers_share_the_limit, every_way_to_grow, open_files_learn_of_a_quota, grace_period,
-                 preallocated_space_is_kept, slack_returns_after_a_recall, recount_survives_a_kill, bad_input):
+                 preallocated_space_is_kept, slack_returns_after_a_recall, recount_survives_a_kill, *as_others, bad_input):
         say(part.__name__.replace("_", " "))
         part()
     sh(["umount", other])
+    c.down()
+    sh([CAIRN_MDS, "--inspect", f"{c.data}/mds"])

@@ -1,22 +1,20 @@
-// `cairn quota`: limits on the bytes and inodes below a directory. See cairn-quota(7).
+// `cairn quota`: limits for directories, users and groups. See cairn-quota(7).
 #include <CLI/CLI.hpp>
 #include <charconv>
 #include <iostream>
-#include <nlohmann/json.hpp>
 
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
-#include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
-#include "tools/cairn/output.h"
+#include "tools/cairn/quota_owners.h"
+#include "tools/cairn/quota_report.h"
 #include "tools/tierd/rule_text.h"
 
 namespace cairn::tools {
 namespace quota {
 namespace {
 
-using Meter = schema::QuotaReport::Meter::Reader;
 constexpr uint64_t kKeep = schema::QuotaSet::KEEP;
 // Allows time for clients to write back their buffered data, and for a silent client to expire.
 constexpr Duration kAnswerWithin = 90s;
@@ -28,6 +26,10 @@ struct Arguments {
   uint64_t softBytes = kKeep, hardBytes = kKeep, softInodes = kKeep, hardInodes = kKeep;
   uint64_t graceSec = 0;
   bool json = false;
+  std::optional<QuotaOwner> owner;
+  bool users = false, groups = false, mine = false;
+
+  [[nodiscard]] bool ofOwners() const { return owner || users || groups; }
 };
 
 Result<uint64_t> parseCount(std::string_view text) {
@@ -53,84 +55,76 @@ Result<uint64_t> parseGrace(std::string_view text) {
   return fail(Errc::kInvalid, "give a time from a second to a year, like 12h or 7d");
 }
 
-Task<Result<InMessage>> fetchPage(MdsConnection& mds, InodeId ino, uint64_t after) {
+// The last entry of the previous page.
+struct After {
+  uint64_t dir = 0;
+  std::optional<QuotaOwner> owner = {};
+};
+
+// `a` must outlive the task.
+Task<Result<InMessage>> fetchPage(MdsConnection& mds, const Arguments& a, After after) {
   return mds.ask(
-      [=](schema::MdsRequest::Builder b) {
-        b.initQuotas().setIno(ino.value);
-        b.getQuotas().setAfter(after);
+      [&a, after](schema::MdsRequest::Builder b) {
+        if (a.ofOwners()) {
+          auto request = b.initOwnerQuotas();
+          if (a.owner) a.owner->write(request.initOnly());
+          if (after.owner) after.owner->write(request.initAfter());
+        } else {
+          b.initQuotas().setIno(a.ino.value);
+          b.getQuotas().setAfter(after.dir);
+        }
       },
       kAnswerWithin);
 }
 
-bool isOver(Meter m) {
-  return m.getGraceEndsNs() != 0 || (m.getHard() != 0 && m.getUsed() >= m.getHard());
-}
-
-nlohmann::json meterJson(Meter m) {
-  nlohmann::json j{{"used", m.getUsed()}, {"exceeded", isOver(m)}};
-  j["soft"] = j["hard"] = j["grace_ends"] = nullptr;
-  if (m.getSoft() != 0) j["soft"] = m.getSoft();
-  if (m.getHard() != 0) j["hard"] = m.getHard();
-  if (m.getGraceEndsNs() != 0) j["grace_ends"] = timeText(m.getGraceEndsNs());
-  return j;
-}
-
-std::string graceLeft(Meter m, int64_t nowNs) {
-  if (m.getGraceEndsNs() == 0) return "-";
-  const Duration left(m.getGraceEndsNs() - nowNs);
-  if (left <= 0s) return "ended";
-  const Duration unit = left > 48h ? 24h : left > 2h ? 1h : left > 2min ? 1min : Duration(1s);
-  return tiering::ageText((left + unit - 1ns) / unit * unit);
-}
-
-void addColumns(std::vector<std::string>& row, Meter m, std::string (*text)(uint64_t),
-                int64_t nowNs) {
-  row.push_back(text(m.getUsed()) + (isOver(m) ? "*" : ""));
-  for (uint64_t limit : {m.getSoft(), m.getHard()}) row.push_back(limit != 0 ? text(limit) : "-");
-  row.push_back(graceLeft(m, nowNs));
-}
-
 Task<Result<void>> list(Env&, MdsConnection& mds, const Arguments& a) {
-  nlohmann::json all = nlohmann::json::array();
-  std::vector<std::vector<std::string>> rows{
-      {"SIZE", "SOFT", "HARD", "GRACE", "INODES", "SOFT", "HARD", "GRACE", "DIRECTORY"}};
-  bool counting = false;
-  uint64_t after = 0;
+  std::vector<Line> lines;
+  bool ownerQuotas = false;
+  After after;
   for (bool more = true; more;) {
-    auto page = co_await fetchPage(mds, a.ino, after);
+    auto page = co_await fetchPage(mds, a, after);
     CO_TRY(page);
     const auto report = page->body<schema::MdsReply>().getQuotas();
     more = report.getMore();
-    counting = report.getCounting();
+    ownerQuotas = report.getOwnerQuotas();
     for (auto q : report.getEntries()) {
-      after = q.getDir();
-      const std::string path(q.getPath().asChars().begin(), q.getPath().size());
-      all.push_back({{"bytes", meterJson(q.getBytes())},
-                     {"inodes", meterJson(q.getInodes())},
-                     {"grace_seconds", q.getGraceSec()},
-                     {"counting", counting}});
-      setName(all.back(), "dir", path);
-      auto& row = rows.emplace_back();
-      addColumns(row, q.getBytes(), formatBytes, report.getClockNs());
-      addColumns(row, q.getInodes(), std::to_string, report.getClockNs());
-      row.push_back(shownName(path));
+      const auto usage = client::QuotaUsage::read(report, q);
+      after = {q.getDir(), usage.owner};
+      const bool unwanted = a.users != a.groups && usage.owner.isUser() != a.users;
+      if (!unwanted) lines.push_back({usage, nameText(q.getPath())});
     }
   }
-  if (a.json) {
-    printJson(all);
-  } else if (rows.size() > 1) {
-    std::ranges::sort(rows.begin() + 1, rows.end(), {}, [](const auto& row) { return row.back(); });
-    printTable(rows);
-    if (counting) std::cout << "Files are still being counted, so the usage may be out of date.\n";
-  }
+  printReport(std::move(lines), a.json);
+  if (a.ofOwners() && !ownerQuotas)
+    std::cerr << "cairn: no user or group has a quota, so their usage is not counted; to count "
+                 "without limits: cairn quota set --default-user --size none\n";
+  if (!a.ofOwners() && !a.path && !a.json && ownerQuotas)
+    std::cerr << "cairn: for the quotas of users and groups, add --users or --groups\n";
+  co_return Result<void>{};
+}
+
+Result<void> listMine(const Arguments& a) {
+  auto lines = ownUsage(a.path.value_or("."));
+  TRY(lines);
+  if (lines->empty())
+    std::cerr << "cairn: no user or group has a quota, so their usage is not counted\n";
+  printReport(std::move(*lines), a.json);
+  return {};
+}
+
+// An older MDS would ignore the owner in a change, but it refuses this query.
+Task<Result<void>> checkSupported(MdsConnection& mds, const Arguments& a) {
+  if (a.owner) CO_TRY(co_await fetchPage(mds, a, {}));
   co_return Result<void>{};
 }
 
 Task<Result<void>> set(Env& env, MdsConnection& mds, const Arguments& a) {
+  CO_TRY(co_await checkSupported(mds, a));
   CO_TRY(co_await mds.ask(
       [&](schema::MdsRequest::Builder b) {
         auto q = b.initMutate().initQuotaSet();
         q.setDir(a.ino.value);
+        if (a.owner) a.owner->write(q.initOwner());
         q.setSoftBytes(a.softBytes);
         q.setHardBytes(a.hardBytes);
         q.setSoftInodes(a.softInodes);
@@ -139,7 +133,7 @@ Task<Result<void>> set(Env& env, MdsConnection& mds, const Arguments& a) {
       },
       kAnswerWithin));
   for (int polls = 0;; ++polls) {
-    auto page = co_await fetchPage(mds, a.ino, UINT64_MAX);
+    auto page = co_await fetchPage(mds, a, {UINT64_MAX});
     CO_TRY(page);
     if (!page->body<schema::MdsReply>().getQuotas().getCounting()) break;
     if (polls == 10)
@@ -150,8 +144,11 @@ Task<Result<void>> set(Env& env, MdsConnection& mds, const Arguments& a) {
 }
 
 Task<Result<void>> remove(Env&, MdsConnection& mds, const Arguments& a) {
+  CO_TRY(co_await checkSupported(mds, a));
   CO_TRY(co_await mds.ask([&](schema::MdsRequest::Builder b) {
-    b.initMutate().initQuotaRemove().setDir(a.ino.value);
+    auto q = b.initMutate().initQuotaRemove();
+    q.setDir(a.ino.value);
+    if (a.owner) a.owner->write(q.initOwner());
   }));
   co_return Result<void>{};
 }
@@ -159,14 +156,20 @@ Task<Result<void>> remove(Env&, MdsConnection& mds, const Arguments& a) {
 using Action = Task<Result<void>> (*)(Env&, MdsConnection&, const Arguments&);
 
 // Sets `a.ino`. An inode number means nothing in another cluster, so a path decides the cluster.
-Result<std::vector<Endpoint>> locate(Arguments& a, bool needsDirectory) {
+Result<std::vector<Endpoint>> locate(Arguments& a, bool changes) {
   if (!a.path) return a.target.endpoints();
   auto at = mountedPath(*a.path);
   TRY(at);
+  if (a.owner && changes && resolved(*a.path) != at->mount)
+    return fail(Errc::kInvalid, quotedName(*a.path) + " is not a mount point, and a " +
+                                    a.owner->type() +
+                                    "'s quota covers the whole filesystem; name " +
+                                    quotedName(at->mount) + ", or no path");
+  if (a.ofOwners()) return at->servers;
   if (viewOf(at->ino) != 0)
     return fail(Errc::kInvalid, quotedName(*a.path) +
                                     " is inside a snapshot or a view; name an ordinary directory");
-  if (needsDirectory && !at->isDirectory)
+  if (changes && !at->isDirectory)
     return fail(Errc::kNotDirectory,
                 quotedName(*a.path) + " is not a directory; only directories have quotas");
   a.ino = at->ino;
@@ -174,13 +177,14 @@ Result<std::vector<Endpoint>> locate(Arguments& a, bool needsDirectory) {
 }
 
 Task<Result<void>> perform(Env& env, Arguments& a, Action action) {
+  if (a.mine) co_return listMine(a);
   auto servers = locate(a, action != list);
   CO_TRY(servers);
   MdsConnection mds(env, std::move(*servers));
   auto done = co_await action(env, mds, a);
   co_await mds.close();
   if (!done && done.error().code == Errc::kNotSupported)
-    done.error().message = "the metadata server does not support quotas: update cairn-mds";
+    done.error().message = "the metadata server does not support such quotas: update cairn-mds";
   if (!done && a.path) done.error().message.insert(0, quotedName(*a.path) + ": ");
   co_return done;
 }
@@ -209,35 +213,70 @@ void addLimitOptions(CLI::App& command, Arguments& a) {
   add("--grace", "TIME", a.graceSec, parseGrace, "The grace period (at first 7d)");
 }
 
+void addOwnerOptions(CLI::App& command, Arguments& a, bool lists) {
+  using Kind = QuotaOwner::Kind;
+  std::vector<CLI::Option*> choices;
+  auto exclusive = [&](CLI::Option* option) {
+    for (CLI::Option* other : choices) option->excludes(other);
+    return option;
+  };
+  auto addNamed = [&](const char* name, const char* type, Kind kind, const char* help) {
+    auto store = [=, &a](const std::string& text) {
+      auto owner = parseOwner(kind, text);
+      if (!owner) throw CLI::ValidationError(name, owner.error().message);
+      a.owner = *owner;
+    };
+    choices.push_back(
+        exclusive(command.add_option_function<std::string>(name, store, help)->type_name(type)));
+  };
+  auto addDefault = [&](const char* name, Kind kind, const char* help) {
+    auto store = [kind, &a] { a.owner = QuotaOwner{kind}; };
+    choices.push_back(exclusive(command.add_flag_callback(name, store, help)));
+  };
+  addNamed("--user", "NAME|UID", Kind::kUser, "The quota of this user, in the whole filesystem");
+  addNamed("--group", "NAME|GID", Kind::kGroup, "The quota of this group, in the whole filesystem");
+  if (lists) {
+    choices.push_back(
+        exclusive(command.add_flag("--mine", a.mine, "Your own user and groups; needs no key")));
+    exclusive(command.add_flag("--users", a.users, "All users that have files or limits"));
+    exclusive(command.add_flag("--groups", a.groups, "All groups that have files or limits"));
+  } else {
+    addDefault("--default-user", Kind::kDefaultUser, "The limits of each user without a quota");
+    addDefault("--default-group", Kind::kDefaultGroup, "The limits of each group without a quota");
+  }
+}
+
 }  // namespace
 }  // namespace quota
 
 void addQuotaCommand(CLI::App& app, int& exitCode) {
-  auto* group =
-      app.add_subcommand("quota", "Limit the size and the number of files below a directory");
+  auto* group = app.add_subcommand(
+      "quota", "Limit the size and the number of files of a directory, user or group");
   group->require_subcommand(1);
   auto a = std::make_shared<quota::Arguments>();
   auto add = [&](const char* name, const char* help, quota::Action action) {
     auto* command = group->add_subcommand(name, help);
     addTargetOptions(*command, a->target);
     const bool lists = action == quota::list;
-    command
-        ->add_option_function<std::string>(
-            lists ? "PATH" : "DIR", [a](const std::string& path) { a->path = path; },
-            lists ? "Directory or file on a mount" : "Directory on a mount")
-        ->required(!lists);
+    command->add_option_function<std::string>(
+        lists ? "PATH" : "DIR", [a](const std::string& path) { a->path = path; },
+        lists ? "Directory or file on a mount" : "Directory on a mount");
+    quota::addOwnerOptions(*command, *a, lists);
     if (action != quota::remove) command->add_flag("--json", a->json, "Print JSON");
-    command->callback([a, action, &exitCode] {
+    command->callback([a, action, lists, &exitCode] {
+      if (!lists && !a->path && !a->owner)
+        throw CLI::RequiredError("DIR, --user, --group, --default-user or --default-group");
       exitCode =
           runInWorld([&](Env& env, UringReactor&) { return quota::perform(env, *a, action); },
                      a->target.keyFile());
     });
     return command;
   };
-  quota::addLimitOptions(*add("set", "Give a directory a quota, or change its limits", quota::set),
-                         *a);
-  add("ls", "List the quotas that apply to a path, or all", quota::list);
-  add("rm", "Remove a directory's quota; its files stay", quota::remove);
+  quota::addLimitOptions(
+      *add("set", "Give a directory, user or group a quota, or change its limits", quota::set), *a);
+  add("ls", "List the quotas that apply to a path, or those of all directories, users or groups",
+      quota::list);
+  add("rm", "Remove a quota; its files stay", quota::remove);
 }
 
 }  // namespace cairn::tools

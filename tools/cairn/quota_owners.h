@@ -1,0 +1,21 @@
+// Users and groups as this machine knows them, for `cairn quota`.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+#include "tools/cairn/quota_report.h"
+
+namespace cairn::tools::quota {
+
+// `text` is a number or a name. Requires: `kind` is no default.
+Result<QuotaOwner> parseOwner(QuotaOwner::Kind kind, const std::string& text);
+std::optional<std::string> ownerName(QuotaOwner owner);
+
+// The usage of this process's user and groups; empty if no user or group has a quota. Asks the
+// mount of `path`, so it needs no key.
+Result<std::vector<Line>> ownUsage(const std::string& path);
+
+}  // namespace cairn::tools::quota

@@ -1,0 +1,19 @@
+// Prints quotas as a table or as JSON, for `cairn quota`.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "client/core/quota_usage.h"
+
+namespace cairn::tools::quota {
+
+struct Line {
+  client::QuotaUsage usage;
+  std::string dir = {};  // empty for a user or a group
+};
+
+// Requires: the lines are all of directories, or all of users and groups.
+void printReport(std::vector<Line> lines, bool json);
+
+}  // namespace cairn::tools::quota
