@@ -226,6 +226,20 @@ TEST_CASE("group: a leader that does not know of its successor answers nothing")
   CHECK(c.world.await(c.clientNode(1), c.fs(1).lookup(kRootInode, "new"))->has_value());
 }
 
+TEST_CASE("group: followers that restart wait until the leader's lease has ended") {
+  SimCluster c(1, groupOf(3));
+  SimGroup& group = c.group();
+  c.world.network().partition({SimGroup::host(0)}, {SimGroup::host(1), SimGroup::host(2), "etcd"});
+  for (size_t i : {1u, 2u}) {
+    c.world.kill(group.node(i));
+    group.end(i);
+    group.start(i);
+  }
+  REQUIRE(group.leader() == 0u);
+  REQUIRE(group.runUntil([&] { return group.record().epoch == 2; }, 5s));
+  CHECK(group.leader() != 0u);
+}
+
 TEST_CASE("group: a member that is not in sync does not lead") {
   SimCluster c(1, groupOf(2));
   c.mount(0);

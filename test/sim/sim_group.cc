@@ -65,6 +65,7 @@ void SimGroup::start(size_t i) {
   NodeOptions node = nodeOptions_;
   node.name = host(i);
   if (i % 2 == 0) node.driftPpm = -node.driftPpm;
+  if (world_.nodes().size() % 2 == 0) std::ranges::reverse(node.diskKeys);
   p.node = &world_.addNode(host(i), node);
   p.env.emplace(p.node->env());
   p.arbiter = std::make_unique<Link>(*this, *p.node);

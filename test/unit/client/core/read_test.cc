@@ -131,6 +131,24 @@ TEST_CASE("read: a write that is flushed while a read is on its way does not dis
   CHECK((c.read(h, 0, kMiB) == data));  // nor is the stale reply cached
 }
 
+TEST_CASE("read: one that spans two pieces does not see half of a write") {
+  FakeCluster c;
+  auto h = coldFile(c, std::string(2 * kMiB, 'o'), O_RDWR | O_DIRECT);
+  REQUIRE(c.write(h, 0, "o"));  // takes the write lease
+  int requests = 0;
+  c.eachOsd([&](FakeOsd& o) {
+    o.refuse = [&](schema::OsdRequest::Reader r) {
+      return r.isRead() && ++requests > 1 ? Errc::kUnavailable : Errc::kOk;
+    };
+  });
+  auto got = started(c, c.fs->read(h, kMiB - 2, 4));
+  auto written = started(c, c.fs->write(h, kMiB - 2, c.bytes("nnnn")));
+  c.eachOsd([](FakeOsd& o) { o.refuse = {}; });
+  REQUIRE(c.world.runUntil([&] { return *got && *written; }, 1min));
+  CHECK(join(got->value().value()) == "oooo");
+  CHECK(c.read(h, kMiB - 2, 4) == "nnnn");
+}
+
 TEST_CASE("read: an aligned read hands on what was received, without a copy") {
   FakeCluster c;
   auto h = coldFile(c, pattern(4 * kMiB, 1));
