@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "mds/ops/context.h"
 #include "mds/state/keys.h"
@@ -95,10 +96,12 @@ Result<void> OwnerLedger::judge() {
   for (auto& [owner, quota] : changed_) {
     quota.updateGrace(ctx_.timeNs());
     if (!enforced_) continue;
-    const OwnerQuota before = table_.of(owner);
-    // A file without a name that changes its owner must fit too, because it may be linked later.
-    QuotaAccount after = quota;
-    after.unlinkedBytes = std::min(after.unlinkedBytes, before.unlinkedBytes);
+    QuotaAccount before = table_.of(owner), after = quota;
+    // If the owner receives a file without a name, all such files must fit: they may be linked.
+    if (after.unlinkedBytes > before.unlinkedBytes) before.unlinkedBytes = after.unlinkedBytes = 0;
+    // Earlier checks have ignored a removed file that is still open, so its restore is growth.
+    if (ctx_.command().getMutation().isTrashRestore())
+      before.bytes.used -= std::exchange(before.unlinkedBytes, 0);
     if (after.grewPastLimit(before, ctx_.timeNs()))
       return fail(Errc::kQuota, "the quota of " + owner.text() +
                                     " is used up; see: cairn quota ls --" + owner.text());

@@ -3,6 +3,7 @@
 #include "common/base/units.h"
 #include "common/reactor/clock.h"
 #include "mds/state/keys.h"
+#include "mds/trash/table.h"
 #include "test/unit/mds/state/fixture.h"
 
 namespace cairn::mds::statetest {
@@ -93,6 +94,17 @@ TEST_CASE("owner quota: a chgrp must fit, unless root makes it or a mount has ac
   CHECK(mds.chgrp(f, kTeam.id, kAnn.id, mds.now) == Errc::kOk);
 }
 
+TEST_CASE("owner quota: files without a name must fit their new group together") {
+  OwnerMds mds;
+  REQUIRE(mds.limit(kTeam, 2 * kMiB, 0) == Errc::kOk);
+  for (Errc expected : {Errc::kOk, Errc::kOk, Errc::kQuota}) {
+    const auto f = mds.file("f");
+    REQUIRE(mds.commit(f, kMiB).ok());
+    REQUIRE(mds.unlink("f", {.openBy = {mds.session()}}).ok());
+    CHECK(mds.chgrp(f, kTeam.id, kAnn.id) == expected);
+  }
+}
+
 TEST_CASE("owner quota: a file counts once, and until it is closed") {
   OwnerMds mds;
   REQUIRE(mds.limit(kAnn, 1, 1) == Errc::kOk);
@@ -105,6 +117,34 @@ TEST_CASE("owner quota: a file counts once, and until it is closed") {
   CHECK(mds.room(kAnn.id) == 1);
   CHECK(mds.releaseOrphan(f, session).ok());
   CHECK(mds.of(kAnn).bytes.used == 0);
+}
+
+TEST_CASE("owner quota: a restore must fit, even if the file is still open") {
+  OwnerMds mds;
+  REQUIRE(mds.limit(kAnn, kMiB, 0) == Errc::kOk);
+  REQUIRE(mds.run([](auto m) {
+               m.initTrashSet().setDir(kRootInode.value);
+               m.getTrashSet().setKeepSec(60);
+             })
+              .ok());
+  auto restoreOldest = [&] {
+    const TrashEntry entry = mds->trash().removedFrom(kRootInode, 0, 1)->at(0);
+    auto restore = [&](auto m) {
+      auto r = m.initTrashRestore();
+      r.setDir(kRootInode.value);
+      r.setId(entry.ref.id);
+      r.setName(asData(entry.name));
+    };
+    return mds.run(restore, {.uid = 0}).code();
+  };
+  REQUIRE(mds.commit(mds.file("closed"), kMiB).ok());
+  REQUIRE(mds.unlink("closed").ok());
+  REQUIRE(mds.commit(mds.file("open"), kMiB).ok());
+  REQUIRE(mds.unlink("open", {.openBy = {mds.session()}}).ok());
+  CHECK(restoreOldest() == Errc::kOk);
+  CHECK(restoreOldest() == Errc::kQuota);
+  REQUIRE(mds.unlink("closed").ok());
+  CHECK(restoreOldest() == Errc::kOk);
 }
 
 TEST_CASE("owner quota: each user has their own grace period") {
