@@ -138,7 +138,12 @@ Task<Result<void>> QuotaService::flushFilesOf(QuotaOwner owner, Caller& caller) 
   co_return co_await writers.flush();
 }
 
-Task<Result<void>> QuotaService::announce(QuotaOwner owner, Caller& caller) {
+Task<Result<void>> QuotaService::announce(schema::Mutation::Reader m, Caller& caller) {
+  // A removal can tighten the limits too, because the default applies again.
+  const bool ofOwner = m.isQuotaSet() ? m.getQuotaSet().hasOwner() : m.getQuotaRemove().hasOwner();
+  if (!ofOwner || !state_.owners().active()) co_return Result<void>{};
+  const auto owner =
+      QuotaOwner::read(m.isQuotaSet() ? m.getQuotaSet().getOwner() : m.getQuotaRemove().getOwner());
   CO_TRY(co_await flushFilesOf(announced_ ? owner : owner.defaults(), caller));
   announced_ = true;
   co_return Result<void>{};

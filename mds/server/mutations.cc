@@ -453,8 +453,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   }
   if (m.isOsdRegister()) peerAt_.at(&peer)->osd = OsdId{static_cast<uint32_t>(idOf(*reply))};
   if (victim) forgetIfGone(victim);
-  if (m.isQuotaSet() && m.getQuotaSet().hasOwner())
-    CO_TRY(co_await quotas_.announce(QuotaOwner::read(m.getQuotaSet().getOwner()), callerOf(peer)));
+  if (m.isQuotaSet() || m.isQuotaRemove()) CO_TRY(co_await quotas_.announce(m, callerOf(peer)));
   if (m.isAudit() && m.getAudit().isWatch() && m.getAudit().getWatch())
     CO_TRY(co_await announceWatch(callerOf(peer)));
   if (m.isRename() && isWatched(changed.otherDirectory) && !isWatched(changed.directory)) {

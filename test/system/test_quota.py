@@ -222,6 +222,12 @@ def a_group_and_a_default() -> None:
         check(refused(os.chown, a.fileno(), -1, TEAM), "chgrp while both files have buffered data")
         check(append_until_refused(b.fileno()) == 7 * len(PIECE), "the group's limit")
         check(append_until_refused(a.fileno()) == 23 * len(PIECE), "the default limit")
+    c.admin("quota", "set", "--user", str(EVE), "--size", "none")
+    with acting_as(EVE):
+        exempt = open("mnt/home/eve", "wb", buffering=0)
+    with exempt:
+        c.admin("quota", "rm", "--user", str(EVE))
+        check(refused(exempt.truncate, 4 * MIB), "a file that was open when its user returned to the default")
     with acting_as(EVE):
         check(fill("mnt/home/eve") == 3 * MIB, "each user gets the whole default")
     c.cairn("trash", "set", f"{c.mount}/home", "--keep", "1h")

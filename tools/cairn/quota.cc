@@ -145,11 +145,13 @@ Task<Result<void>> set(Env& env, MdsConnection& mds, const Arguments& a) {
 
 Task<Result<void>> remove(Env&, MdsConnection& mds, const Arguments& a) {
   CO_TRY(co_await checkSupported(mds, a));
-  CO_TRY(co_await mds.ask([&](schema::MdsRequest::Builder b) {
-    auto q = b.initMutate().initQuotaRemove();
-    q.setDir(a.ino.value);
-    if (a.owner) a.owner->write(q.initOwner());
-  }));
+  CO_TRY(co_await mds.ask(
+      [&](schema::MdsRequest::Builder b) {
+        auto q = b.initMutate().initQuotaRemove();
+        q.setDir(a.ino.value);
+        if (a.owner) a.owner->write(q.initOwner());
+      },
+      kAnswerWithin));
   co_return Result<void>{};
 }
 
