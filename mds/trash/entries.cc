@@ -120,6 +120,9 @@ Result<void> purgeFromTrash(OpContext& ctx, TrashEntry entry, Inode& inode) {
   }
   TRY(takeFromTrash(ctx, entry, inode));
   if (inode.nlink != 0 || ctx.orphan(inode.ino) != nullptr) return {};
+  // A large file is freed as an orphan, and the size of an orphan counts for its owners.
+  if (ctx.counters().ownerQuotas && inode.isRegular() && inode.trashNames == 0)
+    inode.size = inode.allocatedEnd = 0;
   return release(ctx, inode);
 }
 

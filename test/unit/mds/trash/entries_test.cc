@@ -85,6 +85,22 @@ TEST_CASE("trash: an unfinished truncation frees only the chunks that it cut off
   CHECK(mds.inode(f).chunkCount == 1);
 }
 
+TEST_CASE("trash: a large file does not count for its owner again while it is freed") {
+  TrashMds mds;
+  mds.keep(kRootInode);
+  REQUIRE(mds.run([](auto m) { m.initQuotaSet().initOwner().setDefaultUser(); }).ok());
+  const auto f = mds.file("f");
+  constexpr uint32_t kChunks = ops::kMaxFreedAtOnce + 1;
+  REQUIRE(mds.alloc(f, 0, kChunks).ok());
+  REQUIRE(mds.commit(f, kChunks * kChunkSize).ok());
+  REQUIRE(mds.unlink("f").ok());
+  mds.drain();
+  CHECK(mds->owners().of(QuotaOwner::user(mds.inode(f).uid)).bytes.used == 0);
+  mds.sound();
+  REQUIRE(mds.purge(f).ok());
+  CHECK(mds.garbage().size() == kChunks);
+}
+
 TEST_CASE("trash: a directory without a setting stays as long as a kept file needs it") {
   TrashMds mds;
   const auto outer = mds.dir("outer"), inner = mds.dir("inner", outer), f = mds.file("f", inner);
