@@ -5,8 +5,8 @@ from harness import eventually
 from view_tools import equal, fails, lines, load, read, save
 
 
-def limit(cluster, path, size="1GiB", inodes=1000):
-    cluster.cairn("quota", "set", path, "--size", size, "--inodes", str(inodes))
+def limit(cluster, quota, size="1GiB", inodes=1000):
+    cluster.admin("quota", "set", quota, "--size", size, "--inodes", str(inodes))
 
 
 def a_view_that_does_not_fit_is_not_made(cluster, a, b):
@@ -55,21 +55,30 @@ def views_outlast_a_full_quota(cluster, a, b):
     cluster.cairn("view", "rm", "--delete", f"{a}/timeseries")
 
 
-def retention_without_room_leaves_samples_readable(cluster, a, b):
+def retention_without_room_leaves_samples_readable(cluster, a, b, quota=None):
     cluster.cairn("view", "create", "timeseries", f"{a}/v")
     save(f"{a}/v/input.prom", b"m 1 1000000000000\n", "ab")
     save(f"{a}/v/.compact", b"1")
     save(f"{a}/v/input.prom", b"m 2\n", "ab")
-    limit(cluster, a, "1MiB")
+    limit(cluster, quota or a, "1MiB")
     save(f"{a}/v/settings.json", b'{"retention": "2d"}'.ljust(1000), "r+b")
     fails("EDQUOT", save, f"{a}/v/.compact", b"1")
     day = f"{b}/v/m/{{}}/2001-09-09"
     equal(read(day).split(), [b"1000000000000", b"1"])
-    limit(cluster, a)
+    limit(cluster, quota or a)
     save(f"{a}/v/.compact", b"1")
     fails("ENOENT", read, day)
     cluster.cairn("view", "rm", "--delete", f"{a}/v")
 
 
+def retention_heeds_the_quota_of_a_user(cluster, a, b):
+    uid = os.geteuid() or 61001  # root has no limits
+    os.mkdir(f"{a}/v")
+    os.chown(f"{a}/v", uid, -1)
+    retention_without_room_leaves_samples_readable(cluster, a, b, f"--user={uid}")
+    cluster.admin("quota", "rm", f"--user={uid}")
+
+
 CASES = [a_view_that_does_not_fit_is_not_made, a_refused_first_save_leaves_the_collection_readable,
-         views_outlast_a_full_quota, retention_without_room_leaves_samples_readable]
+         views_outlast_a_full_quota, retention_without_room_leaves_samples_readable,
+         retention_heeds_the_quota_of_a_user]
