@@ -5,6 +5,7 @@ client_sources += files(
   'chunk_io.cc',
   'chunk_map.cc',
   'dirty_map.cc',
+  'errno_map.cc',
   'file.cc',
   'file_ahead.cc',
   'file_copy.cc',

@@ -13,7 +13,7 @@
 #include <cstdio>
 #include <cstring>
 
-#include "client/fuse/errno_map.h"
+#include "client/core/errno_map.h"
 #include "client/fuse/newer_ops.h"
 #include "client/fuse/privileges.h"
 #include "common/logging/log.h"

@@ -1,4 +1,4 @@
-// The one table from Errc to errno(3), at the FUSE edge.
+// The one table from Errc to errno(3), for the FUSE edge and the C library.
 #pragma once
 
 #include "common/base/result.h"

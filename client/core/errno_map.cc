@@ -1,4 +1,4 @@
-#include "client/fuse/errno_map.h"
+#include "client/core/errno_map.h"
 
 #include <cerrno>
 
