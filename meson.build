@@ -68,4 +68,4 @@ subdir('man')
 subdir('packaging')
 
 # What it takes to run Cairn, without tests: `ninja programs`.
-alias_target('programs', cairn, cairn_mds, cairn_osd, cairn_nbd, cairn_gateway, cairn_tierd, conf_page)
+alias_target('programs', cairn, cairn_mds, cairn_osd, cairn_nbd, cairn_gateway, cairn_tierd, libcairn, conf_page)

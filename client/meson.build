@@ -4,3 +4,4 @@ client_lib = static_library('cairn_client', client_sources, cpp_pch: '../common/
 dep_client = declare_dependency(link_with: client_lib, dependencies: dep_common)
 subdir('fuse')
 subdir('views')
+subdir('api')

@@ -12,6 +12,7 @@ MAY_INCLUDE = {
     "common": (),
     "mds": ("common",),
     "osd": ("common",),
+    "client/api": ("client/core", "client/views/views.h", "common"),
     "client/core": ("common",),
     "client/fuse": ("client/core", "common"),
     "client/views": ("client/core", "common"),
@@ -24,7 +25,7 @@ MAY_INCLUDE = {
 # The kernel's cache concerns the FUSE edge and MountedViews, the layer behind it. Tools and the
 # engines of views must not include its interface, not even through another header.
 KERNEL_CACHE = "client/core/kernel_cache.h"
-WITHOUT_KERNEL = ("tools", "client/views")
+WITHOUT_KERNEL = ("tools", "client/api", "client/views")
 MOUNTED_VIEWS = re.compile(r"client/views/(mounted_views|view_lifecycle|\w+_operations)\.(h|cc)")
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]', re.M)

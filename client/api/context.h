@@ -1,0 +1,50 @@
+// The state of one connection, on which all calls work. Only the connection's thread uses it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+
+#include "client/api/outcome.h"
+#include "client/core/filesystem.h"
+#include "common/base/env.h"
+#include "common/base/ids.h"
+#include "common/reactor/sync.h"
+
+namespace cairn::api {
+
+// An open file or directory.
+struct Descriptor {
+  explicit Descriptor(Reactor& reactor) : inUse(reactor) {}
+  void interruptLocks() {
+    for (const auto& wait : lockWaits) wait->interrupt();
+  }
+
+  InodeId ino;
+  int flags = 0;
+  std::shared_ptr<client::Handle> handle;  // null for a directory
+  // Calls on a file share this lock. A close takes it exclusively, and so waits for them.
+  RangeLock inUse;
+  std::set<std::shared_ptr<client::LockWait>> lockWaits;
+  uint64_t cookie = 0;  // position of the listing
+  bool listed = false;
+};
+
+struct Context {
+  // Linux keeps set-id bits if the writer has CAP_FSETID.
+  [[nodiscard]] bool clearsSuid() const { return maker.uid != 0; }
+
+  Env& env;
+  std::unique_ptr<client::Filesystem> fs = {};  // set by openSession()
+  client::Maker maker = {};
+  std::map<int, std::shared_ptr<Descriptor>> descriptors = {};
+  int lastFd = 0;
+};
+
+Call openSession(Context& c, const char* mds, const char* keyFile, uint32_t timeoutMs);
+// Waits for running operations. Later ones fail with ENOTCONN.
+Call closeSession(Context& c);
+Call setUmask(Context& c, uint32_t mask);
+
+}  // namespace cairn::api
