@@ -9,3 +9,5 @@ install_headers('cairn.h')
 # Flags instead of the target: Meson would make users install the headers of the library's own dependencies.
 import('pkgconfig').generate(name: 'cairn', description: 'The files of a Cairn cluster, without a mount',
   version: meson.project_version(), libraries: ['-L${libdir}', '-lcairn'])
+
+subdir('python')

@@ -1,0 +1,127 @@
+"""An fsspec filesystem for cairn://HOST:PORT/PATH. Only this module needs fsspec."""
+import contextlib
+import datetime
+import os
+import shutil
+import stat
+from typing import IO, Any
+
+import fsspec  # type: ignore
+
+from ._filesystem import Filesystem
+
+_SCHEME = "cairn://"
+
+
+class CairnFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
+    """Takes the arguments of cairn.Filesystem. `mds` defaults to $CAIRN_CLUSTER."""
+
+    protocol = "cairn"
+    root_marker = "/"
+
+    def __init__(self, mds: str | None = None, key_file: str | None = None, timeout: float | None = None,
+                 **options: Any) -> None:
+        super().__init__(**options)
+        mds = mds or os.environ.get("CAIRN_CLUSTER")
+        if not mds:
+            raise ValueError("no cluster is named: use cairn://HOST:PORT/PATH, or set CAIRN_CLUSTER")
+        self.client = Filesystem(mds, key_file, timeout)
+
+    @classmethod
+    def _strip_protocol(cls, path: Any) -> Any:
+        if isinstance(path, list):
+            return [cls._strip_protocol(one) for one in path]
+        text = os.fsdecode(path)
+        if text.startswith(_SCHEME):
+            text = text.removeprefix(_SCHEME).partition("/")[2]
+        return "/" + text.strip("/")
+
+    @staticmethod
+    def _get_kwargs_from_urls(path: str) -> dict[str, str]:
+        mds = path.removeprefix(_SCHEME).partition("/")[0]
+        return {"mds": mds} if mds and path.startswith(_SCHEME) else {}
+
+    def _describe(self, path: str, st: os.stat_result) -> dict[str, Any]:
+        # A link to a directory stays "other", so that a walk neither loops nor leaves its tree.
+        link = stat.S_ISLNK(st.st_mode)
+        if link and self.client.isfile(path):
+            st = self.client.stat(path)
+        kind = "directory" if stat.S_ISDIR(st.st_mode) else "file" if stat.S_ISREG(st.st_mode) else "other"
+        return {"name": path, "type": kind, "size": st.st_size, "islink": link, "mtime": st.st_mtime,
+                "mode": st.st_mode, "uid": st.st_uid, "gid": st.st_gid, "ino": st.st_ino}
+
+    def info(self, path: str, **options: Any) -> dict[str, Any]:
+        path = self._strip_protocol(path)
+        st = self.client.lstat(path)
+        if stat.S_ISLNK(st.st_mode) and self.client.isdir(path):
+            return self._describe(path, self.client.stat(path)) | {"islink": True}
+        return self._describe(path, st)
+
+    def ls(self, path: str, detail: bool = True, **options: Any) -> list[Any]:
+        path = self._strip_protocol(path)
+        if self.client.isdir(path):
+            found = [self._describe(entry.path, entry.lstat) for entry in self.client.scandir(path)]
+        else:
+            found = [self.info(path)]
+        found.sort(key=lambda entry: str(entry["name"]))
+        return found if detail else [entry["name"] for entry in found]
+
+    def modified(self, path: str) -> datetime.datetime:
+        return datetime.datetime.fromtimestamp(self.info(path)["mtime"], datetime.timezone.utc)
+
+    def _open(self, path: str, mode: str = "rb", autocommit: bool = True, **options: Any) -> IO[bytes]:
+        if not autocommit and mode != "rb":
+            raise NotImplementedError("transactions are not supported")
+        file = self.client.open(self._strip_protocol(path), mode)
+        setattr(file, "size", self.client.fstat(file).st_size)  # the base class reads it
+        return file
+
+    def mkdir(self, path: str, create_parents: bool = True, **options: Any) -> None:
+        if create_parents:
+            self.makedirs(path)
+        else:
+            self.client.mkdir(self._strip_protocol(path))
+
+    def makedirs(self, path: str, exist_ok: bool = False) -> None:
+        self.client.makedirs(self._strip_protocol(path), exist_ok=exist_ok)
+
+    def rmdir(self, path: str) -> None:
+        self.client.rmdir(self._strip_protocol(path))
+
+    def rm_file(self, path: str) -> None:
+        self.client.unlink(self._strip_protocol(path))
+
+    def rm(self, path: str | list[str], recursive: bool = False, maxdepth: int | None = None) -> None:
+        """Unlike the base class, removes a link to a directory without emptying that directory."""
+        if maxdepth is not None:
+            raise NotImplementedError("maxdepth is not supported")
+        for one in reversed(self.expand_path(path)):
+            self._remove(one, recursive)
+
+    def _remove(self, path: str, recursive: bool) -> None:
+        if not recursive or not stat.S_ISDIR(self.client.lstat(path).st_mode):
+            return self.client.unlink(path)
+        for entry in self.client.scandir(path):
+            self._remove(entry.path, recursive)
+        self.client.rmdir(path)
+
+    def cp_file(self, path1: str, path2: str, **options: Any) -> None:
+        source = self.info(path1)
+        if source["type"] == "directory":
+            return self.makedirs(path2, exist_ok=True)
+        with contextlib.suppress(FileNotFoundError):
+            if self.info(path2)["ino"] == source["ino"]:
+                raise shutil.SameFileError(f"{path1} and {path2} are the same file")
+        self.makedirs(self._parent(path2), exist_ok=True)
+        with self._open(path1) as reader, self._open(path2, "wb") as writer:
+            shutil.copyfileobj(reader, writer, 1 << 20)
+
+    def mv(self, path1: str, path2: str, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> None:
+        """Moves one file or directory atomically, like mv(1)."""
+        source, target = self._strip_protocol([path1, path2])
+        if source != target and self.client.isdir(target):
+            target = os.path.join(target, os.path.basename(source))
+        self.client.rename(source, target)
+
+
+fsspec.register_implementation("cairn", CairnFileSystem, clobber=True)
