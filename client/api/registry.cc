@@ -1,5 +1,6 @@
 #include "client/api/registry.h"
 
+#include <openssl/crypto.h>
 #include <pthread.h>
 
 #include <cerrno>
@@ -48,6 +49,7 @@ const int kAtForkError = ::pthread_atfork(beforeFork, afterForkInParent, afterFo
 
 Outcome<cairn_fs*> addConnection() {
   if (kAtForkError != 0) return refuse(kAtForkError);
+  ::OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);  // our threads run during exit(3)
   auto connection = std::make_shared<Connection>();
   const std::lock_guard lock(registry.mutex);
   TRY(connection->start());

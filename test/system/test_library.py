@@ -25,6 +25,27 @@ from library_tools import LIBRARY_DIR, PYTHON_DIR, ROOT, cairn, libcairn
 
 ENVIRONMENT = {**os.environ, "LD_LIBRARY_PATH": LIBRARY_DIR, "PYTHONPATH": PYTHON_DIR}
 SMALL_LOGS = '[mds]\nlog_bytes = "32MiB"\n[osd]\nwal_bytes = "32MiB"\n'  # quick to create and to scan
+CARELESS_USE = """
+import concurrent.futures, contextlib, gc, multiprocessing, fsspec, cairn.fsspec
+spec = fsspec.filesystem("cairn", mds="storage1:7700")
+def work():
+    global kept, pool
+    pool = concurrent.futures.ThreadPoolExecutor()
+    kept = spec.client.open("worker", "w")
+    pool.submit(kept.write, "worker")
+worker = multiprocessing.Process(target=work)
+worker.start()
+worker.join()
+cycle = [spec.client.open("cycle", "w")]
+cycle[0].write("cycle")
+cycle.append(cycle)
+del cycle
+gc.collect()
+wrapped = spec.open("wrapped", "w")
+wrapped.write("wrapped")
+with contextlib.suppress(ValueError):
+    spec.rm("cairn://worker", recursive=True)
+"""
 FSSPEC_USE = """
 import fsspec, cairn.fsspec
 with fsspec.open("cairn://storage1:7700/spec/in/a.gz", "wt", compression="gzip") as f:
@@ -105,6 +126,8 @@ def file_objects() -> None:
     equal(get("unclosed"), b"collected")
     equal(python(FSSPEC_USE), "['/spec/in/a.gz', '/spec/in/c'] b'789' text\n")
     equal(fs.exists("spec"), False)
+    python(CARELESS_USE)
+    equal([get(name) for name in ("worker", "cycle", "wrapped")], [b"worker", b"cycle", b"wrapped"])
 
 
 def views_and_snapshots() -> None:

@@ -59,7 +59,23 @@ def _close_all() -> None:
             stack.callback(connection.close)
 
 
+class _Closer(threading.Thread):
+    """Closes all connections when the program's threads have ended."""
+
+    def run(self) -> None:
+        while threads := _other_threads():
+            threads[0].join()
+        _close_all()
+
+
+def _other_threads() -> list[threading.Thread]:
+    return [t for t in threading.enumerate() if t.is_alive() and not t.daemon and t is not threading.current_thread()]
+
+
 def _close_in_worker() -> None:
     # The worker waits for its threads only after this, and they may still use a connection.
-    if all(thread.daemon or thread is threading.current_thread() for thread in threading.enumerate()):
+    threads = _other_threads()
+    if not threads:
         _close_all()
+    elif not any(isinstance(thread, _Closer) for thread in threads):
+        _Closer(daemon=False).start()

@@ -7,6 +7,7 @@ import errno
 import io
 import math
 import os
+import weakref
 from collections.abc import Iterator
 from dataclasses import dataclass
 from stat import S_ISDIR, S_ISREG
@@ -116,6 +117,8 @@ class Filesystem:
                 setattr(file, "mode", mode)
             elif buffering != 0:
                 file = buffered(raw, buffering)
+            if file is not raw:  # in a reference cycle, the collector must not close the lower layer first
+                weakref.finalize(file, id, getattr(file, "buffer", raw))
             self._connection().files[id(raw)] = file
             on_failure.pop_all()
         return file

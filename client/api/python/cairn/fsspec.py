@@ -57,6 +57,14 @@ class CairnFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             return self._describe(path, self.client.stat(path)) | {"islink": True}
         return self._describe(path, st)
 
+    def exists(self, path: str, **options: Any) -> bool:
+        """Unlike the base class, does not take a timeout for a missing file."""
+        try:
+            self.client.lstat(self._strip_protocol(path))
+        except (FileNotFoundError, NotADirectoryError):
+            return False
+        return True
+
     def ls(self, path: str, detail: bool = True, **options: Any) -> list[Any]:
         path = self._strip_protocol(path)
         if self.client.isdir(path):
@@ -68,6 +76,11 @@ class CairnFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
 
     def modified(self, path: str) -> datetime.datetime:
         return datetime.datetime.fromtimestamp(self.info(path)["mtime"], datetime.timezone.utc)
+
+    def open(self, *arguments: Any, **options: Any) -> Any:
+        file = super().open(*arguments, **options)
+        self.client._connection().files[id(file)] = file  # a wrapper for text has its own buffer to flush at exit
+        return file
 
     def _open(self, path: str, mode: str = "rb", autocommit: bool = True, **options: Any) -> IO[bytes]:
         if not autocommit and mode != "rb":
@@ -95,7 +108,11 @@ class CairnFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         """Unlike the base class, removes a link to a directory without emptying that directory."""
         if maxdepth is not None:
             raise NotImplementedError("maxdepth is not supported")
-        for one in reversed(self.expand_path(path)):
+        paths = self.expand_path(path)
+        # In "cairn://runs", "runs" is the server and the path is "/".
+        if any(os.path.basename(one) in ("", ".", "..") for one in paths):
+            raise ValueError(f'{path}: "/", "." and ".." cannot be removed; write cairn://HOST:PORT/PATH')
+        for one in reversed(paths):
             self._remove(one, recursive)
 
     def _remove(self, path: str, recursive: bool) -> None:
