@@ -1,5 +1,6 @@
 """A load for tests of a group of metadata servers: it notices lost, repeated and stale changes."""
 import fcntl
+import multiprocessing
 import os
 import threading
 import time
@@ -19,12 +20,16 @@ class Chain:
         self.stopped = False
         os.mkdir(self.directories[0])
         write(f"{first}/chain/0", b"0")
+        # The steps run in another process. A command that the test starts would otherwise inherit a file with unsaved
+        # data, and closing that file waits for the cluster, which may be waiting for that command.
+        self.worker = multiprocessing.get_context("fork").Pool(1)
         self.lock = os.open(f"{first}/chain.lock", os.O_CREAT | os.O_RDWR)
         fcntl.flock(self.lock, fcntl.LOCK_EX)
         self.thread = threading.Thread(target=self.run, daemon=True)
         self.thread.start()
 
-    def step(self, directory: str, n: int) -> None:
+    @staticmethod
+    def step(directory: str, n: int) -> None:
         check(os.listdir(directory) == [str(n)], f"step {n} is visible")
         os.rename(f"{directory}/{n}", f"{directory}/{n + 1}")
         with open(f"{directory}/{n + 1}", "rb") as f:
@@ -35,7 +40,7 @@ class Chain:
         try:
             while not self.stopped:
                 begun = time.monotonic()
-                self.step(self.directories[self.steps % 2], self.steps)
+                self.worker.apply(self.step, (self.directories[self.steps % 2], self.steps))
                 self.longest = max(self.longest, time.monotonic() - begun)
                 self.steps += 1
         except (OSError, AssertionError) as error:
@@ -53,6 +58,8 @@ class Chain:
         self.goes_on()
         self.stopped = True
         self.thread.join()
+        self.worker.close()
+        self.worker.join()
         check(self.error is None, f"the load failed: {self.error}")
         with open(self.directories[1] + ".lock", "rb") as f:
             try:
