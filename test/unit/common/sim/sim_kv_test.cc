@@ -114,7 +114,7 @@ TEST_CASE(
     uint64_t durable = 0;  // acknowledged by a sync
     uint64_t written = 0;
     for (int life = 0; life < 6; ++life) {
-      // Half of the runs begin to encrypt and later change the key, with crashes in each conversion.
+      // Half of the runs begin to encrypt and later change the key. Each conversion may crash.
       const char* keys = seed % 2 == 0 ? "" : std::array{"", "a", "a", "ba", "b", "b"}[life];
       if (*keys != '\0') {
         SimNode& brief = world.addNode("host", {.diskKeys = keys});
