@@ -102,7 +102,8 @@ Task<Result<int>> supervise(UringReactor& reactor, Daemon& daemon, MetricsServer
 
 // Returns nullopt if the daemon stores no data, or stores it without encryption.
 Result<std::optional<DiskKeys>> loadDiskKeys(const DaemonSpec& spec, const Config& config) {
-  const std::string file = spec.section + ".disk_key", command = file + "_command";
+  const std::string file = spec.section + ".disk_key";
+  const std::string command = spec.section + ".disk_key_command";
   if (std::ranges::count(spec.settings, file, &Setting::name) == 0) return std::nullopt;
   const std::string& path = config.text(file);
   if (!config.text(command).empty()) {
