@@ -1,5 +1,5 @@
-// A mounted Cairn filesystem as a library. client/fuse and client/views are built on it (a C API is
-// planned). One reactor thread; every operation is a coroutine and many run at once. Metadata goes
+// A mounted Cairn filesystem as a library. client/fuse, client/views and client/api are built on
+// it. One reactor thread; every operation is a coroutine and many run at once. Metadata goes
 // to the MDS, data to the placement group's primary OSD. After a transient failure of a daemon, the
 // request is retried. The application sees such a failure only if Options::requestTimeout is set
 // and runs out.

@@ -12,7 +12,7 @@
 namespace cairn {
 
 // The numbers are sent in `RpcHeader.status`, so an existing code must never be renumbered. New
-// codes may be added. The FUSE layer (client/fuse/errno_map.cc) maps each code from kNotFound to
+// codes may be added. The client (client/core/errno_map.cc) maps each code from kNotFound to
 // kTooManyFiles to one errno. The other codes control Cairn's own error handling.
 enum class Errc : uint16_t {
   kOk = 0,

@@ -80,10 +80,9 @@ class OpContext {
   bool isFrozen(const Inode& file, ChunkId chunk) {
     return chunk.value < state_.snapshots.bound(snapshotOf(file.ino));
   }
-  // Keeps old versions of records for snapshots. A record's `since` is the number of the newest
-  // snapshot that existed when the record was written. Only snapshots with a higher number can see
-  // the record. Before changing or deleting a directory entry or xattr of inode `ino`, check
-  // whether snapshotOf(ino) > since. If so, save the record in versions().
+  // Keeps old versions of records for snapshots. Call it before changing or deleting a directory
+  // entry or an xattr that a snapshot contains. Example: a record was written after snapshot 3, so
+  // its `since` is 3. If snapshotOf(ino) is 4 or more, save the record here.
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
   void setParentsFilled() { parentsFilled_ = true; }

@@ -52,7 +52,7 @@ class DamageList {
   [[nodiscard]] const std::map<ChunkId, Lost>& lost() const { return lost_; }
   // Up to `limit` groups that may have lost blocks:
   //   - The groups that this OSD leads and that have suspects.
-  //   - The groups with saved suspects in which this OSD is in sync or `complete`. A new primary
+  //   - The groups with saved suspects, if this OSD is in sync or `complete` there. A new primary
   //     does not know these suspects yet. Until this OSD has a map, all saved suspects count.
   [[nodiscard]] std::set<GroupId> damagedGroups(size_t limit) const;
   // The group's suspects whose ids are greater than `after`, ascending. This OSD need not lead the
