@@ -19,6 +19,7 @@ class Env;
 namespace cairn {
 
 class DiskKeys;
+class Log;
 
 // Changes that become visible together. If a key is changed twice, the later change wins.
 class KvBatch {
@@ -81,6 +82,7 @@ struct KvOptions {
   // and are lost when the Kv is destroyed. The caller must ensure that no other process has the
   // database open.
   bool readOnly = false;
+  Log* log = nullptr;  // for warnings while the database is opened
 };
 
 // Opens databases. Errors: kBusy if another process has the database open; kCorrupt if it is

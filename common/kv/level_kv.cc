@@ -114,7 +114,7 @@ class LevelKv final : public Kv {
                                           const KvOptions& options) {
     std::unique_ptr<LevelKv> kv(new LevelKv(reactor, base, keys, path, options));
     if (keys != nullptr && !options.readOnly && !options.errorIfExists)
-      TRY(rekeyDatabase(*kv->encrypted_, path));
+      TRY(rekeyDatabase(*kv->encrypted_, path, options.log));
     leveldb::Options o;
     o.env = &kv->env_;
     o.create_if_missing = options.createIfMissing;

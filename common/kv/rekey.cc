@@ -4,11 +4,12 @@
 
 #include "common/kv/level_iterator.h"
 #include "common/kv/log_order_env.h"
+#include "common/logging/log.h"
 
 namespace cairn {
 namespace {
 
-Result<void> rekeyLockedDatabase(EncryptedEnv& files, const std::string& path) {
+Result<void> rekeyLockedDatabase(EncryptedEnv& files, const std::string& path, Log* log) {
   auto all = listForRekey(files, path);
   TRY(all);
   std::erase_if(*all, [&](const std::string& file) {
@@ -22,7 +23,10 @@ Result<void> rekeyLockedDatabase(EncryptedEnv& files, const std::string& path) {
   LogOrderEnv reader(files.target(), &files);
   for (const std::string& file : *all) {
     auto done = rekeyFile(files, file, reader);
-    if (!done && (done.error().code != Errc::kIo || !file.ends_with(".ldb"))) return done;
+    if (done) continue;
+    if (done.error().code != Errc::kIo || !file.ends_with(".ldb")) return done;
+    if (log != nullptr)
+      log->warning("a file is not under the current disk key", {{"reason", done.error().message}});
   }
   return {};
 }
@@ -67,12 +71,12 @@ Result<void> rekeyFile(EncryptedEnv& files, const std::string& path, leveldb::En
   return done;
 }
 
-Result<void> rekeyDatabase(EncryptedEnv& files, const std::string& path) {
+Result<void> rekeyDatabase(EncryptedEnv& files, const std::string& path, Log* log) {
   leveldb::FileLock* lock = nullptr;
   // The open that follows reports a database that is missing or in use.
   if (!files.FileExists(path + "/CURRENT") || !files.LockFile(path + "/LOCK", &lock).ok())
     return {};
-  auto done = rekeyLockedDatabase(files, path);
+  auto done = rekeyLockedDatabase(files, path, log);
   static_cast<void>(files.UnlockFile(lock));
   return done;
 }

@@ -9,6 +9,8 @@
 
 namespace cairn {
 
+class Log;
+
 // Fails if the file is encrypted with a key that `keys` lacks. `keys` may be null. An unreadable
 // file passes, because its reader reports that better.
 Result<void> checkFileKey(leveldb::Env& stored, const std::string& path, const DiskKeys* keys);
@@ -22,7 +24,8 @@ Result<bool> needsRekey(EncryptedEnv& files, const std::string& path);
 Result<void> rekeyFile(EncryptedEnv& files, const std::string& path, leveldb::Env& reader);
 
 // Rekeys all files of a closed database. After a crash, each file has its old or its new form.
-// A table with an unreadable sector keeps its old form, so that the rest stays usable.
-Result<void> rekeyDatabase(EncryptedEnv& files, const std::string& path);
+// A table with an unreadable sector keeps its old form, so that the rest stays usable. Such a
+// table is reported to `log`, which may be null.
+Result<void> rekeyDatabase(EncryptedEnv& files, const std::string& path, Log* log);
 
 }  // namespace cairn

@@ -90,6 +90,7 @@ Result<std::unique_ptr<StateMachine>> StateMachine::open(Env& env, const std::st
                                                          size_t cacheBytes, bool create) {
   KvOptions kvOptions;
   kvOptions.createIfMissing = create;
+  kvOptions.log = &env.log;
   kvOptions.cacheBytes = cacheBytes / 2;
   auto kv = env.kv.open(env.reactor, path, kvOptions);
   TRY(kv);

@@ -20,8 +20,9 @@ uint64_t ballastBytes(const Superblock& layout) {
                  kBlockSize);
 }
 
-KvOptions kvOptions(bool writable) {
+KvOptions kvOptions(Env& env, bool writable) {
   KvOptions o;
+  o.log = &env.log;
   o.createIfMissing = false;
   o.readOnly = !writable;
   return o;
@@ -47,7 +48,7 @@ Task<bool> holdsRemains(Env& env, const StoreOptions& options) {
     auto file = co_await env.disk.open(path, OpenOptions{.writable = false, .exclusive = false});
     if (file || file.error().code != Errc::kNotFound) co_return true;
   }
-  auto kv = env.kv.open(env.reactor, metaPath(options), kvOptions(false));
+  auto kv = env.kv.open(env.reactor, metaPath(options), kvOptions(env, false));
   co_return kv || kv.error().code != Errc::kNotFound;
 }
 
@@ -302,7 +303,7 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
   }
   CO_TRY(unlockFiles(env, options, out, writable));
 
-  auto kv = env.kv.open(env.reactor, metaPath(options), kvOptions(writable));
+  auto kv = env.kv.open(env.reactor, metaPath(options), kvOptions(env, writable));
   if (!kv && kv.error().code == Errc::kNotFound)
     co_return fail(Errc::kCorrupt, "the metadata of the store is gone: " + kv.error().message +
                                        rebuild(options.directory));
