@@ -9,7 +9,7 @@
 //    returns kCorrupt rather than wrong bytes.
 //  - An operation that fails with kNoSpace has changed nothing.
 //  - remove(), zero(), clone() and overwrites work on a full store. As an exception, an overwrite
-//    of blocks that are shared with a clone needs free space. See also Store::Charge.
+//    needs free space if the blocks are compressed or shared with a clone. See also Store::Charge.
 //  - A mutation must not run concurrently with an overlapping read or mutation of the same chunk.
 //    The caller must ensure this with locks (see osd/service). All other operations may run
 //    concurrently.
@@ -30,6 +30,7 @@
 #include "common/base/result.h"
 #include "common/base/units.h"
 #include "common/base/uuid.h"
+#include "common/cluster/compression.h"
 #include "common/crc/crc32c.h"
 #include "common/disk/disk.h"
 #include "common/reactor/task.h"
@@ -140,6 +141,14 @@ struct PlacedRun {
   uint32_t first = 0, count = 0;
   uint64_t place = 0;   // the physical block that holds block `first`
   bool shared = false;  // true if other blocks reference the same physical blocks
+  // If true, `place` is not a physical block. It still identifies the stored data.
+  bool compressed = false;
+};
+
+// Asks a write to compress its data. The store leaves data uncompressed if the gain is too small.
+struct Packing {
+  Compression method = Compression::kNone;
+  uint32_t skippedBlocks = 0;  // this many blocks at the start of the write stay uncompressed
 };
 
 struct ListedChunk {
@@ -191,13 +200,14 @@ class Store {
   // chunk must name the same group; kInvalid otherwise.
   virtual Task<Result<void>> write(ChunkId chunk, uint32_t offset, Buffer data,
                                    std::vector<uint32_t> crcs, Stamp stamp,
-                                   Charge charge = Charge::kByBlock) = 0;
+                                   Charge charge = Charge::kByBlock, Packing packing = {}) = 0;
   // Like write(), but only into holes: if any block holds data, returns kExists and changes
   // nothing. The fill is listed in GroupState::fills until GroupState::committed reaches the fill's
   // number. While the fill is listed, unfill() can roll it back. The caller must keep that list
   // short, because the store rewrites the whole list with each change of the group.
   virtual Task<Result<void>> fill(ChunkId chunk, uint32_t offset, Buffer data,
-                                  std::vector<uint32_t> crcs, Stamp stamp) = 0;
+                                  std::vector<uint32_t> crcs, Stamp stamp,
+                                  Packing packing = {}) = 0;
   // Rolls back the fill with number `stamp.version`: its blocks become holes again. Does nothing if
   // there is no such fill.
   virtual Task<Result<void>> unfill(ChunkId chunk, uint32_t offset, uint32_t length,
@@ -241,8 +251,7 @@ class Store {
                                                                           uint32_t offset,
                                                                           uint32_t length) = 0;
   virtual Result<std::optional<ChunkInfo>> stat(ChunkId chunk) = 0;
-  // Counts the chunk's blocks whose places are not shared. Removing the chunk would free these
-  // places.
+  // Counts the chunk's blocks whose places are not shared. A compressed block counts in full.
   virtual Result<uint32_t> ownBlocks(ChunkId chunk) = 0;
   // The places of the written blocks in [first, first + count), in block order. A block keeps its
   // place until it is changed.
@@ -271,6 +280,8 @@ class Store {
   virtual Task<Result<void>> dropGroup(GroupId group) = 0;
 
   [[nodiscard]] virtual Space space() const = 0;
+  // Lists the pools that have compressed data here.
+  [[nodiscard]] virtual CompressedSizes compressed() const = 0;
   [[nodiscard]] virtual DiskDamage damage() const = 0;
   // The number of durable log records since the store was created. It grows with each mutation. A
   // crash does not lower it, and opening the store does not raise it.

@@ -23,6 +23,8 @@ Activity Activity::read(schema::Activity::Reader r) {
   a.opsUs = r.getOpsUs();
   a.readBytes = r.getReadBytes();
   a.writtenBytes = r.getWrittenBytes();
+  for (auto c : r.getCompressed())
+    a.compressed[PoolId(c.getPool())] = {c.getOriginalBytes(), c.getStoredBytes()};
   return a;
 }
 
@@ -34,6 +36,14 @@ void Activity::write(schema::Activity::Builder b) const {
   b.setOpsUs(opsUs);
   b.setReadBytes(readBytes);
   b.setWrittenBytes(writtenBytes);
+  if (compressed.empty()) return;
+  auto list = b.initCompressed(static_cast<uint32_t>(compressed.size()));
+  for (uint32_t i = 0; const auto& [pool, size] : compressed) {
+    auto entry = list[i++];
+    entry.setPool(pool.value);
+    entry.setOriginalBytes(size.originalBytes);
+    entry.setStoredBytes(size.storedBytes);
+  }
 }
 
 }  // namespace cairn

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "common/base/env.h"
+#include "common/cluster/compression.h"
 #include "common/schema/mds.capnp.h"
 
 namespace cairn {
@@ -17,6 +18,7 @@ struct Activity {
   uint64_t clockMs = 0;  // the sender's monotonic clock
   uint64_t ops = 0, opsUs = 0;
   uint64_t readBytes = 0, writtenBytes = 0;
+  CompressedSizes compressed;  // of an OSD's whole store
 
   // This program's version, disk key and clock, with all counters zero.
   static Activity mine(const Env& env);

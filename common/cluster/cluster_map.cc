@@ -107,6 +107,7 @@ ClusterMap ClusterMap::read(schema::ClusterMap::Reader reader) {
     p.failureDomain = r.getFailureDomain();
     p.stripeUnit = r.getStripeUnit();
     p.minSize = r.getMinSize();
+    p.compression = compressionOf(r.getCompression()).value_or(Compression::kNone);
     p.pgs.reserve(r.getPgs().size());
     for (auto g : r.getPgs()) {
       PlacementGroup& pg = p.pgs.emplace_back();
@@ -174,6 +175,7 @@ void ClusterMap::write(schema::ClusterMap::Builder builder) const {
     r.setFailureDomain(p.failureDomain);
     r.setStripeUnit(p.stripeUnit);
     r.setMinSize(p.minSize);
+    r.setCompression(static_cast<uint8_t>(p.compression));
     auto pgList = r.initPgs(static_cast<uint32_t>(p.pgs.size()));
     for (uint32_t g = 0; g < p.pgs.size(); ++g) {
       pgList[g].setEpoch(p.pgs[g].epoch.value);

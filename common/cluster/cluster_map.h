@@ -12,6 +12,7 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/base/uuid.h"
+#include "common/cluster/compression.h"
 #include "common/schema/kj_fix.h"
 // clang-format off
 #include "common/schema/types.capnp.h"
@@ -75,6 +76,7 @@ struct Pool {
   schema::FailureDomain failureDomain = schema::FailureDomain::OSD;
   uint32_t stripeUnit = 0;
   uint16_t minSize = 1;  // a group with fewer in-sync members accepts no mutations
+  Compression compression = Compression::kNone;  // of new data
   std::vector<PlacementGroup> pgs;
 
   // The number of copies (or shards) that each placement group should have.

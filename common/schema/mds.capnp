@@ -203,6 +203,8 @@ struct Activity {
   readBytes @4 :UInt64;     # of files
   writtenBytes @5 :UInt64;
   diskKey @6 :Text;         # the id of its current disk key; empty: none
+  compressed @7 :List(Compressed);  # of an OSD: all compressed data in its store, by pool
+  struct Compressed { pool @0 :UInt32; originalBytes @1 :UInt64; storedBytes @2 :UInt64; }
 }
 
 struct Heartbeat {
@@ -561,6 +563,7 @@ struct PoolCreate {
   pgCount @8 :UInt32;       # 0 = automatic
   minSize @9 :UInt16;       # 0 = Pool::usualMinSize
   stripeUnit @10 :UInt32;   # of an erasure-coded pool, bytes: a power of two from 4 KiB to 1 MiB; 0 = 64 KiB
+  compression @11 :UInt8;   # as in PoolInfo. An older MDS ignores it, so the sender checks the map afterwards.
 }
 
 struct PoolSet {
@@ -574,6 +577,8 @@ struct PoolSet {
   anyClass @7 :Bool;
   setFailureDomain @8 :Bool;  # an older MDS ignores this field, so the sender checks the map afterwards
   failureDomain @9 :Types.FailureDomain;
+  setCompression @10 :Bool;   # an older MDS ignores this field too
+  compression @11 :UInt8;     # as in PoolInfo
 }
 
 struct StoredChunk {

@@ -113,6 +113,7 @@ struct PoolInfo {
   anyClass @9 :Bool;          # do not restrict to deviceClass
   minSize @10 :UInt16;        # with fewer members in sync, a group accepts no mutations and acknowledges none in flight
   emptied @11 :List(Emptied); # groups whose data was given up for lost (OsdRemove.loseData), by PgIndex
+  compression @12 :UInt8;     # of new data: 0 none, 1 lz4, 2 zstd. An unknown value counts as none.
 
   struct Emptied {
     pg @0 :UInt32;

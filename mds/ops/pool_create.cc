@@ -72,6 +72,7 @@ Result<void> poolCreate(OpContext& ctx, schema::PoolCreate::Reader args) {
   TRY(checkRedundancy(pool));
   TRY(setMinSize(pool, args.getMinSize()));
   TRY(setStripeUnit(pool, args.getStripeUnit()));
+  TRY(setCompression(pool, args.getCompression()));
   pool.deviceClass = args.getDeviceClass();
   pool.anyClass = args.getAnyClass();
   pool.failureDomain = args.getFailureDomain();

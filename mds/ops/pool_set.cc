@@ -1,6 +1,6 @@
 // Changes the number of copies, minSize, class or failure domain of a pool in use. The data
 // follows: new members join, and surplus members leave once the whole target is in sync. Starts one
-// new epoch if anything changed.
+// new epoch if anything changed. Also sets the compression, which moves no data.
 //
 // Errors: kNotFound, kInvalid (invalid for this pool, or groups would stop accepting writes),
 // kNoSpace (not enough failure domains).
@@ -28,6 +28,7 @@ Result<void> change(Pool& pool, schema::PoolSet::Reader args) {
   }
   if (args.getSetReplicas() || args.getSetMinSize())
     TRY(setMinSize(pool, args.getSetMinSize() ? args.getMinSize() : 0));
+  if (args.getSetCompression()) TRY(setCompression(pool, args.getCompression()));
   if (args.getSetClass()) {
     if (args.getDeviceClass() > schema::DeviceClass::HDD)
       return fail(Errc::kInvalid, "unknown device class");
@@ -57,8 +58,11 @@ Result<void> poolSet(OpContext& ctx, schema::PoolSet::Reader args) {
   auto encoded = [](const Pool& p) { return encodePool({p, false, 0}); };
   if (!fixed && encoded(pool) == encoded(before)) return {};
 
+  const bool onlyCompression = !args.getSetReplicas() && !args.getSetMinSize() &&
+                               !args.getSetClass() && !args.getSetFailureDomain();
   const bool placed = std::ranges::any_of(pool.pgs, [](const auto& g) { return !g.osds.empty(); });
-  if (const size_t domains = usableDomains(cluster.map, pool); placed && domains < pool.width())
+  if (const size_t domains = usableDomains(cluster.map, pool);
+      placed && !onlyCompression && domains < pool.width())
     return fail(Errc::kNoSpace, "the changed pool needs " + std::to_string(pool.width()) +
                                     " failure domains, and there are " + std::to_string(domains) +
                                     ": start more cairn-osd first");

@@ -18,6 +18,14 @@ inline Result<void> setMinSize(Pool& pool, uint16_t minSize) {
   return {};
 }
 
+// Errors: kInvalid if this release does not know the method.
+inline Result<void> setCompression(Pool& pool, uint8_t value) {
+  const std::optional<Compression> method = compressionOf(value);
+  if (!method) return fail(Errc::kInvalid, "unknown compression: use none, lz4 or zstd");
+  pool.compression = *method;
+  return {};
+}
+
 // Adds `pool` with `pgCount` groups, in a new epoch. With `autoDomain`, the MDS chooses the pool's
 // failure domain to suit the OSDs. Requires: `pool` is validated, and has no id or groups yet.
 inline PoolId addPool(OpContext& ctx, Pool pool, bool autoDomain, uint32_t pgCount) {

@@ -514,7 +514,8 @@ std::string encodePool(const PoolRecord& r) {
   Encoder out;
   out.u8(kRecordVersion).bytes(p.name).varint(p.replicas).varint(p.ecData).varint(p.ecParity);
   out.u8(static_cast<uint8_t>(p.deviceClass)).u8(static_cast<uint8_t>(p.failureDomain));
-  out.u8(static_cast<uint8_t>((p.anyClass ? 1 : 0) | (r.autoDomain ? 2 : 0)));
+  out.u8(static_cast<uint8_t>((p.anyClass ? 1 : 0) | (r.autoDomain ? 2 : 0) |
+                              static_cast<uint8_t>(p.compression) << 2));
   out.varint(p.stripeUnit).varint(p.minSize).varint(r.pgCount);
   return out.take();
 }
@@ -534,6 +535,7 @@ Result<PoolRecord> decodePool(std::string_view key, std::string_view value) {
   uint8_t flags = in.u8();
   p.anyClass = (flags & 1) != 0;
   r.autoDomain = (flags & 2) != 0;
+  p.compression = compressionOf(flags >> 2).value_or(Compression::kNone);
   p.stripeUnit = in.varint32();
   p.minSize = static_cast<uint16_t>(in.varint32());
   r.pgCount = in.varint32();

@@ -49,7 +49,7 @@ class AuditTrail;
 // The version of the set of commands. Members of a group that differ in it refuse each other.
 // Increase it with each new kind or field of a command. An existing command must keep its result,
 // because a member that catches up applies commands that others applied under an older release.
-inline constexpr uint32_t kCommandRules = 2;
+inline constexpr uint32_t kCommandRules = 3;
 
 struct Dentry {
   std::string name;

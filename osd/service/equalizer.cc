@@ -296,7 +296,8 @@ Task<Result<uint64_t>> Equalizer::takeStretch(const GroupRef& group, ChunkId chu
     CO_TRY(co_await store_.zero(chunk, offset, kLength, unchanged));
   else
     CO_TRY(co_await store_.write(chunk, offset, std::move(theirs->data), std::move(theirs->crcs),
-                                 unchanged));
+                                 unchanged, Store::Charge::kByBlock,
+                                 {map_.compression(group->id.pool)}));
   co_return uint64_t{kLength};
 }
 

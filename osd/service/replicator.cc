@@ -110,14 +110,15 @@ Task<Result<void>> Replicator::apply(Mutation m, Stamp stamp, uint8_t shard) {
   m.chunk = inStore(m.chunk, shard);
   m.source = inStore(m.source, shard);
   for (ChunkId& id : m.removed) id = inStore(id, shard);
+  const Compression method = map_.compression(group.pool);
   Result<void> done;
   switch (m.kind) {
     case Mutation::Kind::kWrite:
       if (isStaged(m.chunk))
-        done = co_await writeSlot(store_, std::move(m), stamp);
+        done = co_await writeSlot(store_, std::move(m), stamp, method);
       else
-        done =
-            co_await store_.write(m.chunk, m.offset, std::move(m.data), std::move(m.crcs), stamp);
+        done = co_await store_.write(m.chunk, m.offset, std::move(m.data), std::move(m.crcs), stamp,
+                                     Store::Charge::kByBlock, {method});
       break;
     case Mutation::Kind::kZero:
       done = co_await store_.zero(m.chunk, m.offset, m.length, stamp);
@@ -139,7 +140,8 @@ Task<Result<void>> Replicator::apply(Mutation m, Stamp stamp, uint8_t shard) {
       done = co_await store_.remove(std::move(m.removed), stamp);
       break;
     case Mutation::Kind::kFill:
-      done = co_await store_.fill(m.chunk, m.offset, joined(m.parts), std::move(m.crcs), stamp);
+      done = co_await store_.fill(m.chunk, m.offset, joined(m.parts), std::move(m.crcs), stamp,
+                                  {method});
       break;
     case Mutation::Kind::kUnfill:
       done = co_await store_.unfill(m.chunk, m.offset, m.length, stamp);

@@ -84,11 +84,20 @@ Service::~Service() {
 }
 
 std::vector<Service::Gauge> Service::gauges() {
+  const auto compressed = [this] {
+    CompressedSize sum;
+    for (const auto& [pool, size] : store_.compressed()) sum += size;
+    return sum;
+  };
   return {
       {"osd_bytes_capacity", "Capacity of the store for data.",
        [this] { return static_cast<double>(store_.space().totalBytes); }},
       {"osd_bytes_used", "Data in the store.",
        [this] { return static_cast<double>(store_.space().usedBytes); }},
+      {"osd_compressed_original_bytes", "Size of the compressed data before compression.",
+       [=] { return static_cast<double>(compressed().originalBytes); }},
+      {"osd_compressed_stored_bytes", "Size of the compressed data on disk.",
+       [=] { return static_cast<double>(compressed().storedBytes); }},
       {"osd_bad_blocks",
        "Blocks that the disk did not return as they were written, since the store was created.",
        [this] { return static_cast<double>(store_.damage().badBlocks); }},
@@ -135,6 +144,7 @@ Activity Service::activity() const {
   }
   a.readBytes = probe_.bytesRead;
   a.writtenBytes = probe_.bytesWritten;
+  a.compressed = store_.compressed();
   return a;
 }
 

@@ -66,6 +66,16 @@ Allocator::Map::iterator Allocator::findNext(uint64_t count) {
   return byStart_.find(bySize_.lower_bound({count, 0})->second);
 }
 
+std::optional<PhysBlock> Allocator::findRun(uint64_t count, PhysBlock hint) {
+  if (auto it = byStart_.upper_bound(hint); it != byStart_.begin()) {
+    --it;
+    if (hint + count <= it->first + it->second) return hint;
+  }
+  const auto it = findNext(count);
+  if (it == byStart_.end()) return std::nullopt;
+  return it->first;
+}
+
 void Allocator::take(uint64_t count, PhysBlock hint, std::vector<PhysRun>& out) {
   CAIRN_ASSERT(count <= freeBlocks_, "only free blocks are taken");
   if (count == 0) return;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -24,6 +25,8 @@ class Allocator {
   // Any blocks that are still needed come from one free run, preferably near the last allocation.
   // If no run is large enough, they come from as few runs as possible.
   void take(uint64_t count, PhysBlock hint, std::vector<PhysRun>& out);
+  // Returns the first of `count` consecutive free blocks, preferably `hint`. Allocates nothing.
+  std::optional<PhysBlock> findRun(uint64_t count, PhysBlock hint);
   [[nodiscard]] uint64_t freeBlocks() const { return freeBlocks_; }
   [[nodiscard]] size_t fragments() const { return byStart_.size(); }
 

@@ -3,6 +3,7 @@
 
 #include "common/crc/crc32c.h"
 #include "common/wal/ring_reader.h"
+#include "osd/store/blob_codec.h"
 #include "osd/store/chunk_store.h"
 #include "osd/store/history_check.h"
 
@@ -98,9 +99,37 @@ class Checker {
     co_return {};
   }
 
+  void countBlock() {
+    if (++result_.blocks % kProgressBlocks == 0)
+      report_("checked " + std::to_string(result_.blocks * kBlockSize / kGiB) + " GiB");
+  }
+
+  Task<void> checkBlob(const GroupToCheck& group, ExtentGroup::Run run) {
+    const Blob blob = Blob::of(run.phys);
+    Buffer stored = env_.buffers.get(blob.places * kBlockSize);
+    Buffer data = env_.buffers.get(blob.blocks * kBlockSize);
+    auto read = co_await files_.file->read(stored, files_.superblock.offsetOf(blob.start));
+    if (read && !decodeBlob(stored.bytes(), data.bytes()))
+      read = fail(Errc::kCorrupt, "its compressed data is damaged");
+    for (uint32_t i = 0; i < run.count; ++i) {
+      const uint32_t at = run.first + i;
+      const Bytes block =
+          data.bytes().subspan(Blob::indexOf(run.phys + i) * kBlockSize, kBlockSize);
+      if (!read)
+        badBlock(group, at, blob.start, read.error().message);
+      else if (crc32c(block) != group.map.crc(at))
+        badBlock(group, at, blob.start, "does not match its checksum");
+      countBlock();
+    }
+  }
+
   Task<void> checkGroup(const GroupToCheck& group) {
     for (const auto& run : group.map.runs()) {
       if (!run.written) continue;
+      if (inBlob(run.phys)) {
+        co_await checkBlob(group, run);
+        continue;
+      }
       Buffer data = env_.buffers.get(run.count * kBlockSize);
       const uint64_t offset = files_.superblock.offsetOf(run.phys);
       const bool whole = (co_await files_.file->read(data, offset)).has_value();
@@ -118,8 +147,7 @@ class Checker {
           badBlock(group, at, run.phys + i, read.error().message);
         else if (crc32c(block.bytes()) != group.map.crc(at))
           badBlock(group, at, run.phys + i, "does not match its checksum");
-        if (++result_.blocks % kProgressBlocks == 0)
-          report_("checked " + std::to_string(result_.blocks * kBlockSize / kGiB) + " GiB");
+        countBlock();
       }
     }
   }

@@ -10,6 +10,8 @@ namespace {
 constexpr uint64_t kDeferredBytes = 8 * kMiB;
 // Limit on concurrent data writes that bypass the log.
 constexpr uint64_t kDataWrites = 64;
+// Pool threads that compress at once. One of the four stays free for reads and for LevelDB.
+constexpr uint64_t kCompressors = 3;
 // Limits the reserve to this fraction of a small store.
 constexpr uint64_t kReserveShare = 8;
 // Headroom for data that clients buffer before they learn that the store is nearly full.
@@ -29,6 +31,8 @@ ChunkStore::ChunkStore(Env& env, StoreOptions options, StoreFiles files)
       deferred_(env, *files_.file, files_.superblock, guard_),
       dataSync_(env.reactor, *files_.file),
       dataWrites_(env.reactor, kDataWrites),
+      compressors_(env.reactor, kCompressors),
+      flagging_(env.reactor),
       applied_(files_.applied),
       reserveBlocks_(std::min(options_.reserveBytes / kBlockSize,
                               files_.superblock.dataBlocks / kReserveShare)),
@@ -110,9 +114,9 @@ Result<std::vector<PlacedRun>> ChunkStore::places(ChunkId chunk, uint32_t first,
       out.push_back(run);
   };
   (*opened)->forRuns(first, count, [&](const ExtentGroup::Run& run, uint32_t block, const auto&) {
-    if (run.written && !run.shared) add({block, run.count, run.phys, false});
+    if (run.written && !run.shared) add({block, run.count, run.phys, false, inBlob(run.phys)});
     for (uint32_t i = 0; run.shared && i < run.count; ++i)
-      add({block + i, 1, run.phys + i, shared_.contains(run.phys + i)});
+      add({block + i, 1, run.phys + i, isShared(run, i), inBlob(run.phys)});
   });
   return out;
 }
@@ -120,9 +124,12 @@ Result<std::vector<PlacedRun>> ChunkStore::places(ChunkId chunk, uint32_t first,
 Result<uint32_t> ChunkStore::ownBlocks(ChunkId chunk) {
   auto opened = maps_.open(chunk, 0, kChunkBlocks);
   TRY(opened);
-  const std::vector<bool> shared = sharedBlocks(**opened, 0, kChunkBlocks);
-  const auto others = std::ranges::count(shared, true);
-  return (*opened)->header().blocks - static_cast<uint32_t>(others);
+  uint32_t own = (*opened)->header().blocks;
+  (*opened)->forRuns(0, kChunkBlocks, [&](const ExtentGroup::Run& run, uint32_t, const auto&) {
+    for (uint32_t i = 0; run.shared && i < run.count; ++i)
+      if (isShared(run, i)) --own;
+  });
+  return own;
 }
 
 Result<std::vector<std::pair<uint32_t, uint32_t>>> ChunkStore::extents(ChunkId chunk,

@@ -5,6 +5,7 @@
 //  - Allocator: the free blocks.
 //  - BlockGuard: decides when a freed block may be reused.
 //  - SharedPlaces: the reference counts of shared blocks.
+//  - BlobTable: the reference counts of compressed blocks.
 //  - RingLog: makes changes durable.
 //  - DeferredWrites: data that is so far durable only in the log.
 //
@@ -26,6 +27,7 @@
 #include "osd/store.h"
 #include "osd/store/allocator.h"
 #include "osd/store/bad_blocks.h"
+#include "osd/store/blob_table.h"
 #include "osd/store/block_guard.h"
 #include "osd/store/chunk_maps.h"
 #include "osd/store/deferred.h"
@@ -85,9 +87,9 @@ class ChunkStore final : public Store {
   Task<Result<void>> recordOsdId(OsdId id) override;
 
   Task<Result<void>> write(ChunkId chunk, uint32_t offset, Buffer data, std::vector<uint32_t> crcs,
-                           Stamp stamp, Charge charge) override;
+                           Stamp stamp, Charge charge, Packing packing) override;
   Task<Result<void>> fill(ChunkId chunk, uint32_t offset, Buffer data, std::vector<uint32_t> crcs,
-                          Stamp stamp) override;
+                          Stamp stamp, Packing packing) override;
   Task<Result<void>> unfill(ChunkId chunk, uint32_t offset, uint32_t length, Stamp stamp) override;
   Task<Result<void>> noteCommitted(GroupId group, ChunkVersion committed) override;
   Task<Result<void>> zero(ChunkId chunk, uint32_t offset, uint32_t length, Stamp stamp) override;
@@ -115,6 +117,7 @@ class ChunkStore final : public Store {
   Result<void> trimRemovals(GroupId group, ChunkVersion upTo) override;
   Task<Result<void>> dropGroup(GroupId group) override;
   Space space() const override;
+  CompressedSizes compressed() const override { return blobs_.sizes(); }
   DiskDamage damage() const override { return {bad_.count(), bad_.lastNs()}; }
   uint64_t logged() const override { return applied_; }
   Result<void> putNote(std::string_view name, std::string value) override;
@@ -129,21 +132,32 @@ class ChunkStore final : public Store {
     uint64_t written = 0;
   };
   static Occupancy occupancy(const ChunkMap& chunk, uint32_t first, uint32_t count);
-  // Returns one flag for each block of the range: true if the block's place is shared. Returns an
-  // empty vector if no block is shared. While the caller holds the range's lock, no clone can read
-  // the range, so no further block of the range can become shared.
-  [[nodiscard]] std::vector<bool> sharedBlocks(const ChunkMap& chunk, uint32_t first,
-                                               uint32_t count) const;
+  // True if block `i` of the run has several references.
+  [[nodiscard]] bool isShared(const ExtentGroup::Run& run, uint32_t i) const {
+    if (!run.shared) return false;
+    return inBlob(run.phys) ? blobs_.isShared(run.phys + i) : shared_.contains(run.phys + i);
+  }
+  // True if block `i` of the run cannot be overwritten in place.
+  [[nodiscard]] bool isImmutable(const ExtentGroup::Run& run, uint32_t i) const {
+    return inBlob(run.phys) || isShared(run, i);
+  }
+  // Returns isImmutable() for each block of the range, or an empty vector if it is false for all.
+  // No further block can become shared while the caller holds the range's lock.
+  [[nodiscard]] std::vector<bool> immutableBlocks(const ChunkMap& chunk, uint32_t first,
+                                                  uint32_t count) const;
 
   // ---- Mutations (chunk_store_write.cc) ----
   // Opens the chunk and loads its map for [first, first+count). kInvalid if it is not in `group`.
   Result<ChunkRef> openToChange(ChunkId chunk, uint32_t first, uint32_t count, GroupId group);
   // Makes the store refuse all further mutations. Returns the error for the caller to pass on.
   std::unexpected<Error> stop(const Error& error, const std::string& what);
+  // `data` has the bytes for the disk, in the order of the record's pieces.
   Task<Result<void>> writeDirect(Record record, Buffer data, std::vector<PhysRun> fresh);
   Task<Result<void>> writeInline(Record record, Buffer data);
   // Returns kNoSpace if takeBlocks() would.
   Result<void> checkRoom(uint64_t blocks, uint64_t overwriting, Charge charge) const;
+  // The place that follows the data of block `first - 1`; kMaxPhysBlocks if that is unknown.
+  static PhysBlock placeAfter(const ChunkMap& chunk, uint32_t first);
   // Allocates `blocks` places, preferably right after the place of block `first - 1`. `overwriting`
   // says how many of the new places replace written blocks. At most `overwriting` places may come
   // from the space kept for overwrites (StoreOptions::reserveBytes). Errors: kNoSpace.
@@ -154,8 +168,23 @@ class ChunkStore final : public Store {
   Task<Result<void>> writePiece(Buffer data, uint64_t offset);
   // Appends the record to the log, and applies it once it is durable.
   Task<Result<void>> commit(Record record, Buffer data);
-  void forgetNames(const std::vector<PhysRun>& lost);
+  void countReferences(const Record& record, const ChunkMaps::Renamed& renamed);
   void applyData(const Record& record, Lsn lsn, Buffer data);
+
+  // ---- Compression (chunk_store_compress.cc) ----
+  struct PackedWrite {
+    Buffer image;  // the bytes for `places`
+    std::vector<Piece> pieces = {};
+    std::vector<PhysRun> places = {};
+  };
+  // One flag for each block of the range. Empty if the write is not worth compressing.
+  [[nodiscard]] std::vector<bool> blocksToCompress(const ChunkMap& chunk, uint32_t first,
+                                                   uint32_t count, Packing packing) const;
+  // Compresses a write and allocates its places. Up to `growth` places must come from outside the
+  // reserve. Returns nullopt if the caller must store the data uncompressed.
+  Task<std::optional<PackedWrite>> pack(const ChunkMap& chunk, uint32_t first, Buffer data,
+                                        Packing packing, uint64_t growth, Charge charge);
+  Task<bool> allowBlobs();
 
   // ---- Reading (chunk_store_read.cc) ----
   struct DiskRun {
@@ -164,6 +193,9 @@ class ChunkStore final : public Store {
     PhysBlock phys;
   };
   Task<Result<void>> readRun(const ReadData& out, DiskRun run, ChunkId chunk, uint32_t first);
+  // Reads runs of blob addresses with one disk operation. Their blobs must be adjacent.
+  Task<Result<void>> readBlobs(const ReadData& out, std::vector<DiskRun> runs, ChunkId chunk,
+                               uint32_t first);
   [[nodiscard]] std::unexpected<Error> mismatch(ChunkId chunk, uint32_t block, PhysBlock at) const;
   void foundBad(ChunkId chunk, uint32_t block, PhysBlock at);
   Task<void> recordBad();
@@ -188,9 +220,13 @@ class ChunkStore final : public Store {
   Allocator allocator_;
   BlockGuard guard_;
   SharedPlaces shared_;
+  BlobTable blobs_;
   DeferredWrites deferred_;
   GroupSync dataSync_;
   Semaphore dataWrites_;
+  Semaphore compressors_;
+  AsyncMutex flagging_;  // held while allowBlobs() writes the superblocks
+  bool flaggingFailed_ = false;
   std::unique_ptr<RingLog> log_;
   Lsn applied_ = 0;
   uint64_t reserveBlocks_ = 0;
@@ -247,9 +283,14 @@ class MapScanner {
   void addFree(Allocator& allocator) const;
   // The places with several references. Call after the scan.
   SharedPlaces takeShared();
+  BlobTable takeBlobs();
 
  private:
   bool entry(std::string_view key, std::string_view value, const Visit& visit);
+  // Both return false if the run conflicts with a run that was scanned before.
+  bool usePlaces(PhysRun run, bool shared);
+  bool useBlob(const ExtentGroup::Run& run);
+  [[nodiscard]] bool isUsed(PhysBlock place) const { return used_[place / 64] >> place % 64 & 1; }
   void finishChunk();
   void report(const std::string& what);
 
@@ -259,11 +300,13 @@ class MapScanner {
   VisitHeader visitHeader_;
   std::string from_;
   std::optional<ChunkId> chunk_;  // the chunk whose extent groups are being scanned
+  PoolId pool_;                   // of `chunk_`
   uint32_t expected_ = 0, counted_ = 0;
   uint64_t chunks_ = 0;
   uint64_t usedBlocks_ = 0;
   std::vector<uint64_t> used_;  // one bit per data block
   SharedPlaces shared_;         // places flagged as shared, counting all their references
+  BlobTable blobs_;
   std::optional<std::string> fatal_;
 };
 

@@ -5,9 +5,30 @@
 
 #include "common/crc/crc32c.h"
 #include "common/logging/log.h"
+#include "osd/store/blob_codec.h"
 #include "osd/store/chunk_store.h"
 
 namespace cairn::osd {
+
+namespace {
+
+// A read of up to this many blocks is decompressed on the reactor, because waking a pool thread
+// would take about as long.
+constexpr uint32_t kDecodedOnReactor = 2 * kBlobBlocks;
+
+// An unreadable sector counts as damaged data. The disk remaps it when it is rewritten.
+std::unexpected<Error> cannotRead(ChunkId chunk, uint32_t first, uint32_t count, const Error& why) {
+  return fail(Errc::kCorrupt, "blocks " + std::to_string(first) + " to " +
+                                  std::to_string(first + count - 1) + " of chunk " +
+                                  std::to_string(chunk.value) + " cannot be read: " + why.message);
+}
+
+// True if both addresses are in one blob, or if the second blob follows the first on disk.
+bool continuesOnDisk(PhysBlock address, PhysBlock next) {
+  return Blob::of(next) == Blob::of(address) || Blob::of(next).start == Blob::of(address).end();
+}
+
+}  // namespace
 
 std::unexpected<Error> ChunkStore::mismatch(ChunkId chunk, uint32_t block, PhysBlock at) const {
   return fail(Errc::kCorrupt, "block " + std::to_string(block) + " of chunk " +
@@ -21,14 +42,10 @@ Task<Result<void>> ChunkStore::readRun(const ReadData& out, DiskRun run, ChunkId
   Buffer into = out.data.slice(run.at * kBlockSize, run.count * kBlockSize);
   const uint64_t offset = files_.superblock.offsetOf(run.phys);
   if (auto done = co_await files_.file->read(into, offset); !done) {
-    // An unreadable sector counts as damaged data. The disk remaps it when it is rewritten.
     if (done.error().code != Errc::kIo) co_return fail(done.error());
     // After a longer run fails, the caller reads each block to find the bad ones.
     if (run.count == 1) foundBad(chunk, first + run.at, run.phys);
-    co_return fail(Errc::kCorrupt, "blocks " + std::to_string(first + run.at) + " to " +
-                                       std::to_string(first + run.at + run.count - 1) +
-                                       " of chunk " + std::to_string(chunk.value) +
-                                       " cannot be read: " + done.error().message);
+    co_return cannotRead(chunk, first + run.at, run.count, done.error());
   }
   std::optional<uint32_t> bad;
   for (uint32_t i = 0; i < run.count; ++i) {
@@ -42,6 +59,51 @@ Task<Result<void>> ChunkStore::readRun(const ReadData& out, DiskRun run, ChunkId
   }
   if (bad) co_return mismatch(chunk, first + run.at + *bad, run.phys + *bad);
   co_return {};
+}
+
+Task<Result<void>> ChunkStore::readBlobs(const ReadData& out, std::vector<DiskRun> runs,
+                                         ChunkId chunk, uint32_t first) {
+  const Blob front = Blob::of(runs.front().phys), back = Blob::of(runs.back().phys);
+  const uint32_t blocks = runs.back().at + runs.back().count - runs.front().at;
+  Buffer stored = env_.buffers.get((back.end() - front.start) * kBlockSize);
+  if (auto done = co_await files_.file->read(stored, files_.superblock.offsetOf(front.start));
+      !done) {
+    if (done.error().code != Errc::kIo) co_return fail(done.error());
+    if (front == back) foundBad(chunk, first + runs.front().at, front.start);
+    co_return cannotRead(chunk, first + runs.front().at, blocks, done.error());
+  }
+
+  Buffer result = out.data, scratch = env_.buffers.get(kBlobBlocks * kBlockSize);
+  Blob inScratch;
+  const auto decode = [&](const DiskRun& run) {
+    const Blob blob = Blob::of(run.phys);
+    const Bytes bytes =
+        stored.bytes().subspan((blob.start - front.start) * kBlockSize, blob.places * kBlockSize);
+    const MutBytes into = result.bytes().subspan(run.at * kBlockSize, run.count * kBlockSize);
+    if (run.count == blob.blocks) {
+      if (!decodeBlob(bytes, into)) return false;
+    } else {
+      if (std::exchange(inScratch, blob) != blob &&
+          !decodeBlob(bytes, scratch.bytes().first(blob.blocks * kBlockSize)))
+        return false;
+      std::memcpy(into.data(), scratch.data() + Blob::indexOf(run.phys) * kBlockSize, into.size());
+    }
+    // After a write that the disk has lost, the places can hold an intact older blob.
+    for (uint32_t i = 0; i < run.count; ++i)
+      if (crc32c(into.subspan(i * kBlockSize, kBlockSize)) != out.crcs[run.at + i]) return false;
+    return true;
+  };
+  auto bad = runs.end();
+  const auto decodeAll = [&] { bad = std::ranges::find_if_not(runs, decode); };
+  if (blocks <= kDecodedOnReactor)
+    decodeAll();
+  else
+    co_await offloaded(env_.reactor, decodeAll);
+
+  for (auto run = runs.begin(); run != bad; ++run) bad_.good(Blob::of(run->phys).start);
+  if (bad == runs.end()) co_return {};
+  foundBad(chunk, first + bad->at, Blob::of(bad->phys).start);
+  co_return mismatch(chunk, first + bad->at, Blob::of(bad->phys).start);
 }
 
 void ChunkStore::foundBad(ChunkId chunk, uint32_t block, PhysBlock at) {
@@ -76,6 +138,7 @@ Task<Result<ReadData>> ChunkStore::read(ChunkId chunk, uint32_t offset, uint32_t
   const auto count = static_cast<uint32_t>(length / kBlockSize);
   ReadData out;
   std::vector<DiskRun> runs;
+  std::vector<std::vector<DiskRun>> blobReads;
   std::optional<std::pair<uint32_t, PhysBlock>> bad;
   {
     auto opened = maps_.open(chunk, first, count);
@@ -90,43 +153,49 @@ Task<Result<ReadData>> ChunkStore::read(ChunkId chunk, uint32_t offset, uint32_t
     auto zeroTo = [&](uint32_t to) {
       if (to > next) std::memset(out.data.data() + next * kBlockSize, 0, (to - next) * kBlockSize);
     };
-    map.forRuns(first, count,
-                [&](const ExtentGroup::Run& run, uint32_t block, const ExtentGroup& group) {
-                  if (!run.written) return;
-                  uint32_t at = block - first;
-                  zeroTo(at);
-                  next = at + run.count;
-                  for (uint32_t i = 0; i < run.count; ++i)
-                    out.crcs[at + i] = group.crc(run.first + i);
-                  // Deferred blocks come from memory, the rest from the disk.
-                  auto deferred = deferred_.entries().lower_bound(run.phys);
-                  for (uint32_t i = 0; i < run.count; ++i) {
-                    PhysBlock phys = run.phys + i;
-                    if (deferred != deferred_.entries().end() && deferred->first == phys) {
-                      // A lost block is deliberately stored with a wrong checksum.
-                      const Bytes data = deferred->second.data.bytes();
-                      if (crc32c(data) != out.crcs[at + i] && !bad) bad.emplace(block + i, phys);
-                      std::memcpy(out.data.data() + (at + i) * kBlockSize, data.data(), kBlockSize);
-                      ++deferred;
-                    } else if (!runs.empty() && runs.back().at + runs.back().count == at + i &&
-                               runs.back().phys + runs.back().count == phys) {
-                      ++runs.back().count;
-                    } else {
-                      runs.push_back({at + i, 1, phys});
-                    }
-                  }
-                });
+    map.forRuns(
+        first, count, [&](const ExtentGroup::Run& run, uint32_t block, const ExtentGroup& group) {
+          if (!run.written) return;
+          uint32_t at = block - first;
+          zeroTo(at);
+          next = at + run.count;
+          for (uint32_t i = 0; i < run.count; ++i) out.crcs[at + i] = group.crc(run.first + i);
+          if (inBlob(run.phys)) {
+            if (blobReads.empty() || !continuesOnDisk(blobReads.back().back().phys, run.phys))
+              blobReads.emplace_back();
+            blobReads.back().push_back({at, run.count, run.phys});
+            return;
+          }
+          // Deferred blocks come from memory, the rest from the disk.
+          auto deferred = deferred_.entries().lower_bound(run.phys);
+          for (uint32_t i = 0; i < run.count; ++i) {
+            PhysBlock phys = run.phys + i;
+            if (deferred != deferred_.entries().end() && deferred->first == phys) {
+              // A lost block is deliberately stored with a wrong checksum.
+              const Bytes data = deferred->second.data.bytes();
+              if (crc32c(data) != out.crcs[at + i] && !bad) bad.emplace(block + i, phys);
+              std::memcpy(out.data.data() + (at + i) * kBlockSize, data.data(), kBlockSize);
+              ++deferred;
+            } else if (!runs.empty() && runs.back().at + runs.back().count == at + i &&
+                       runs.back().phys + runs.back().count == phys) {
+              ++runs.back().count;
+            } else {
+              runs.push_back({at + i, 1, phys});
+            }
+          }
+        });
     zeroTo(count);
   }
   if (bad) co_return mismatch(chunk, bad->first, bad->second);
-  if (runs.empty()) co_return out;
+  if (runs.empty() && blobReads.empty()) co_return out;
   auto ticket = guard_.enter();
-  if (runs.size() == 1) {
+  if (runs.size() == 1 && blobReads.empty()) {
     CO_TRY(co_await readRun(out, runs[0], chunk, first));
     co_return out;
   }
   std::vector<Task<Result<void>>> reads;
   for (const DiskRun& run : runs) reads.push_back(readRun(out, run, chunk, first));
+  for (auto& some : blobReads) reads.push_back(readBlobs(out, std::move(some), chunk, first));
   for (auto& r : co_await whenAll(env_.reactor, std::move(reads))) CO_TRY(r);
   co_return out;
 }

@@ -62,9 +62,10 @@ class Fresh {
 enum class Keep { kReserved, kMapped };
 
 // Assigns a place to each block of the range. A block keeps its place if `keep` covers it and it is
-// not in `shared`; otherwise it gets a fresh one.
+// not `immutable`; otherwise it gets a fresh one.
 std::vector<Piece> planPieces(const ChunkMap& chunk, uint32_t first, uint32_t count, Keep keep,
-                              const std::vector<bool>& shared, const std::vector<PhysRun>& runs) {
+                              const std::vector<bool>& immutable,
+                              const std::vector<PhysRun>& runs) {
   std::vector<Piece> pieces;
   Fresh fresh(runs);
   uint32_t next = first;
@@ -74,7 +75,7 @@ std::vector<Piece> planPieces(const ChunkMap& chunk, uint32_t first, uint32_t co
   chunk.forRuns(first, count, [&](const ExtentGroup::Run& run, uint32_t block, const ExtentGroup&) {
     if (run.written && keep == Keep::kReserved) return;
     for (uint32_t i = 0; i < run.count; ++i) {
-      if (!shared.empty() && shared[block + i - first]) continue;
+      if (!immutable.empty() && immutable[block + i - first]) continue;
       fillTo(block + i);
       appendPiece(pieces, {block + i, 1, run.phys + i});
       next = block + i + 1;
@@ -126,19 +127,25 @@ ChunkStore::Occupancy ChunkStore::occupancy(const ChunkMap& chunk, uint32_t firs
   return o;
 }
 
-std::vector<bool> ChunkStore::sharedBlocks(const ChunkMap& chunk, uint32_t first,
-                                           uint32_t count) const {
-  std::vector<bool> shared;
-  if (shared_.empty()) return shared;
+std::vector<bool> ChunkStore::immutableBlocks(const ChunkMap& chunk, uint32_t first,
+                                              uint32_t count) const {
+  std::vector<bool> immutable;
   chunk.forRuns(first, count, [&](const ExtentGroup::Run& run, uint32_t block, const ExtentGroup&) {
-    if (!run.shared) return;
     for (uint32_t i = 0; i < run.count; ++i) {
-      if (!shared_.contains(run.phys + i)) continue;  // the other references are gone
-      if (shared.empty()) shared.resize(count);
-      shared[block + i - first] = true;
+      if (!isImmutable(run, i)) continue;
+      immutable.resize(count);
+      immutable[block + i - first] = true;
     }
   });
-  return shared;
+  return immutable;
+}
+
+PhysBlock ChunkStore::placeAfter(const ChunkMap& chunk, uint32_t first) {
+  if (first == 0 || !chunk.loaded((first - 1) / kGroupBlocks)) return kMaxPhysBlocks;
+  const ChunkMap::Place before = chunk.place(first - 1);
+  if (!before.mapped) return kMaxPhysBlocks;
+  const PhysRun stored = onDisk({before.phys, 1});
+  return stored.start + stored.count;
 }
 
 Result<void> ChunkStore::checkRoom(uint64_t blocks, uint64_t overwriting, Charge charge) const {
@@ -160,17 +167,15 @@ Task<Result<std::vector<PhysRun>>> ChunkStore::takeBlocks(const ChunkMap& chunk,
     if (allocator_.freeBlocks() >= blocks) break;
     co_await guard_.someReleased();
   }
-  PhysBlock hint = kMaxPhysBlocks;
-  if (first > 0 && chunk.loaded((first - 1) / kGroupBlocks))
-    if (auto before = chunk.place(first - 1); before.mapped) hint = before.phys + 1;
-  allocator_.take(blocks, hint, runs);
+  allocator_.take(blocks, placeAfter(chunk, first), runs);
   co_return runs;
 }
 
 // ---- Writing ----
 
 Task<Result<void>> ChunkStore::write(ChunkId chunk, uint32_t offset, Buffer data,
-                                     std::vector<uint32_t> crcs, Stamp stamp, Charge charge) {
+                                     std::vector<uint32_t> crcs, Stamp stamp, Charge charge,
+                                     Packing packing) {
   CO_TRY(checkData(offset, data.size(), crcs.size()));
   const uint32_t first = blockOf(offset), count = blockOf(data.size());
   CO_TRY(alive());
@@ -188,6 +193,12 @@ Task<Result<void>> ChunkStore::write(ChunkId chunk, uint32_t offset, Buffer data
     if (charge == Charge::kGrowth) return 0;
     return charge == Charge::kReplacement ? there.holes + written : written;
   };
+  if (auto packed =
+          co_await pack(*map, first, data, packing, count - fromReserve(there.written), charge)) {
+    record.kind = RecordKind::kDirect;
+    record.pieces = std::move(packed->pieces);
+    co_return co_await writeDirect(std::move(record), packed->image, std::move(packed->places));
+  }
   if (data.size() >= kDirectBytes) {
     auto fresh = co_await takeBlocks(*map, first, there.holes + there.written,
                                      fromReserve(there.written), charge);
@@ -200,18 +211,18 @@ Task<Result<void>> ChunkStore::write(ChunkId chunk, uint32_t offset, Buffer data
     if (there.written == 0 || (count > kInlineBlocks && charge != Charge::kByBlock))
       co_return fail(std::move(fresh).error());
   }
-  // Copy on write: shared blocks get new places, from the reserve if necessary.
-  const std::vector<bool> shared = sharedBlocks(*map, first, count);
-  const auto copies = static_cast<uint64_t>(std::count(shared.begin(), shared.end(), true));
+  // Copy on write: shared and compressed blocks get new places, from the reserve if necessary.
+  const std::vector<bool> immutable = immutableBlocks(*map, first, count);
+  const auto copies = static_cast<uint64_t>(std::ranges::count(immutable, true));
   auto fresh = co_await takeBlocks(*map, first, there.holes + copies, fromReserve(copies), charge);
   CO_TRY(fresh);
   record.kind = RecordKind::kInline;
-  record.pieces = planPieces(*map, first, count, Keep::kMapped, shared, *fresh);
+  record.pieces = planPieces(*map, first, count, Keep::kMapped, immutable, *fresh);
   co_return co_await writeInline(std::move(record), std::move(data));
 }
 
 Task<Result<void>> ChunkStore::fill(ChunkId chunk, uint32_t offset, Buffer data,
-                                    std::vector<uint32_t> crcs, Stamp stamp) {
+                                    std::vector<uint32_t> crcs, Stamp stamp, Packing packing) {
   CO_TRY(checkData(offset, data.size(), crcs.size()));
   const uint32_t first = blockOf(offset), count = blockOf(data.size());
   CO_TRY(alive());
@@ -222,13 +233,17 @@ Task<Result<void>> ChunkStore::fill(ChunkId chunk, uint32_t offset, Buffer data,
   if (there.written != 0)
     co_return fail(Errc::kExists, "chunk " + std::to_string(chunk.value) +
                                       " has data where holes were to be filled");
-  auto fresh = co_await takeBlocks(*map, first, there.holes, 0);
-  CO_TRY(fresh);
   Record record;
   record.kind = RecordKind::kFill;
   record.chunk = chunk;
   record.stamp = stamp;
   record.crcs = std::move(crcs);
+  if (auto packed = co_await pack(*map, first, data, packing, count, Charge::kByBlock)) {
+    record.pieces = std::move(packed->pieces);
+    co_return co_await writeDirect(std::move(record), packed->image, std::move(packed->places));
+  }
+  auto fresh = co_await takeBlocks(*map, first, there.holes, 0);
+  CO_TRY(fresh);
   record.pieces = planPieces(*map, first, count, Keep::kReserved, {}, *fresh);
   co_return co_await writeDirect(std::move(record), std::move(data), std::move(*fresh));
 }
@@ -243,11 +258,16 @@ Task<Result<void>> ChunkStore::writePiece(Buffer data, uint64_t offset) {
 }
 
 Task<Result<void>> ChunkStore::writeData(const std::vector<Piece>& pieces, Buffer data) {
+  std::vector<PhysRun> runs;
+  for (const Piece& piece : pieces) {
+    const PhysRun stored = onDisk({piece.phys, piece.count});
+    appendRun(runs, stored.start, stored.count);
+  }
   std::vector<Task<Result<void>>> writes;
   size_t at = 0;
-  for (const Piece& piece : pieces) {
-    size_t bytes = piece.count * kBlockSize;
-    writes.push_back(writePiece(data.slice(at, bytes), files_.superblock.offsetOf(piece.phys)));
+  for (const PhysRun& run : runs) {
+    size_t bytes = run.count * kBlockSize;
+    writes.push_back(writePiece(data.slice(at, bytes), files_.superblock.offsetOf(run.start)));
     at += bytes;
   }
   if (writes.size() == 1) co_return co_await std::move(writes[0]);
@@ -488,8 +508,7 @@ Task<Result<void>> ChunkStore::commit(Record record, Buffer data) {
   if (auto applied = maps_.apply(record, renamed); !applied)
     co_return stop(applied.error(), "metadata");
   applied_ = *lsn;
-  for (const PhysRun& run : renamed.gained) shared_.add(run);
-  forgetNames(renamed.lost);
+  countReferences(record, renamed);
   if (record.kind == RecordKind::kInline) applyData(record, *lsn, std::move(data));
   if (metadata_.bufferedBytes() >= kMetadataBytes)
     if (auto flushed = maps_.flush(applied_); !flushed) co_return stop(flushed.error(), "metadata");
@@ -498,10 +517,24 @@ Task<Result<void>> ChunkStore::commit(Record record, Buffer data) {
   co_return {};
 }
 
-// Drops one reference to each place, and frees the places that have none left.
-void ChunkStore::forgetNames(const std::vector<PhysRun>& lost) {
+// Updates the reference counts after a record was applied, and frees the places that have none left.
+void ChunkStore::countReferences(const Record& record, const ChunkMaps::Renamed& renamed) {
+  const PoolId pool = record.stamp.group.pool;
+  for (const Piece& piece : record.pieces)
+    if (record.isDirect() && inBlob(piece.phys)) blobs_.create(Blob::of(piece.phys), pool);
+  for (const PhysRun& run : renamed.gained) {
+    if (inBlob(run.start))
+      blobs_.share(run);
+    else
+      shared_.add(run);
+  }
   std::vector<PhysRun> freed;
-  for (const PhysRun& run : lost) shared_.release(run, freed);
+  for (const PhysRun& run : renamed.lost) {
+    if (inBlob(run.start))
+      blobs_.release(run, pool, freed);
+    else
+      shared_.release(run, freed);
+  }
   for (const PhysRun& run : freed) deferred_.drop(run);
   guard_.retire(freed);
 }

@@ -3,18 +3,22 @@
 #include <algorithm>
 
 #include "common/crc/crc32c.h"
+#include "osd/store/blob.h"
 
 namespace cairn::osd {
 
 namespace {
 
-// A stored run is one word: place (48 bits), first (6), count-1 (6), flags (4).
+// A stored run is one word: place (48 bits), first (6), count-1 (6), flags (4). A run in a blob
+// has 0 as its place, and its blob address follows in a second word.
 constexpr uint64_t kFlagReserved = 1;
 constexpr uint64_t kFlagShared = 2;
-constexpr uint64_t kKnownFlags = kFlagReserved | kFlagShared;
+constexpr uint64_t kFlagBlob = 4;
+constexpr uint64_t kKnownFlags = kFlagReserved | kFlagShared | kFlagBlob;
 
 uint64_t packRun(const ExtentGroup::Run& run) {
-  return run.phys | uint64_t{run.first} << 48 | uint64_t(run.count - 1) << 54 |
+  return (inBlob(run.phys) ? kFlagBlob << 60 : run.phys) | uint64_t{run.first} << 48 |
+         uint64_t(run.count - 1) << 54 |
          ((run.written ? 0 : kFlagReserved) | (run.shared ? kFlagShared : 0)) << 60;
 }
 
@@ -68,8 +72,9 @@ void ExtentGroup::compress(const Places& places) {
 
 void ExtentGroup::assign(uint32_t first, uint32_t count, PhysBlock phys, const uint32_t* crcs,
                          std::vector<PhysRun>& freed) {
-  CAIRN_ASSERT(count > 0 && first + count <= kGroupBlocks && phys + count <= kMaxPhysBlocks,
-               "a run lies inside its group");
+  CAIRN_ASSERT(
+      count > 0 && first + count <= kGroupBlocks && isPossible({phys, count}, kMaxPhysBlocks),
+      "a run lies inside its group");
   Places places = expand();
   for (uint32_t i = 0; i < count; ++i) {
     Place& p = places[first + i];
@@ -118,7 +123,10 @@ std::string ExtentGroup::encode(std::string_view key) const {
   Encoder e;
   e.out().reserve(5 + 8 * runs_.size() + 4 * size_t{blocks()});
   e.put(static_cast<uint8_t>(runs_.size() - 1));
-  for (const Run& run : runs_) e.put(packRun(run));
+  for (const Run& run : runs_) {
+    e.put(packRun(run));
+    if (inBlob(run.phys)) e.put(run.phys);
+  }
   for (const Run& run : runs_)
     if (run.written) e.putBytes(&crcs_[run.first], run.count * sizeof(uint32_t));
   e.put(sealOf(key, e.out()));
@@ -139,9 +147,13 @@ std::optional<ExtentGroup> ExtentGroup::decode(std::string_view key, std::string
     Run run{word & (kMaxPhysBlocks - 1), static_cast<uint8_t>(word >> 48 & 63),
             static_cast<uint8_t>((word >> 54 & 63) + 1), (word >> 60 & kFlagReserved) == 0,
             (word >> 60 & kFlagShared) != 0};
+    if ((word >> 60 & kFlagBlob) != 0) {
+      run.phys = d.get<uint64_t>();
+      if (!inBlob(run.phys) || !run.written) return std::nullopt;
+    }
     if (!d.ok() || (run.shared && !run.written) || (word >> 60 & ~kKnownFlags) != 0 ||
         run.first < next || run.first + run.count > kGroupBlocks ||
-        run.phys + run.count > dataBlocks)
+        !isPossible({run.phys, run.count}, dataBlocks))
       return std::nullopt;
     next = run.first + run.count;
     group.runs_.push_back(run);

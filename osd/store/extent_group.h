@@ -16,7 +16,7 @@ namespace cairn::osd {
 
 class ExtentGroup {
  public:
-  // Blocks that are contiguous on disk; `first` counts from the group's start.
+  // Blocks that are contiguous on disk or in one blob; `first` counts from the group's start.
   struct Run {
     PhysBlock phys = 0;
     uint8_t first = 0;

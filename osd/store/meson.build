@@ -1,9 +1,12 @@
 osd_sources += files(
   'allocator.cc',
   'bad_blocks.cc',
+  'blob_codec.cc',
+  'blob_table.cc',
   'check.cc',
   'chunk_maps.cc',
   'chunk_store.cc',
+  'chunk_store_compress.cc',
   'chunk_store_read.cc',
   'chunk_store_write.cc',
   'deferred.cc',

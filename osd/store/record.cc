@@ -1,5 +1,7 @@
 #include "osd/store/record.h"
 
+#include "osd/store/blob.h"
+
 namespace cairn::osd {
 
 namespace {
@@ -99,10 +101,11 @@ std::optional<Record> Record::decode(Bytes bytes, uint64_t dataBlocks, Bytes& da
   for (uint32_t i = 0; i < count && d.ok(); ++i) {
     Piece piece{d.get<uint32_t>(), d.get<uint32_t>(), d.get<uint64_t>()};
     if (piece.count == 0 || piece.first < next || piece.first >= kChunkBlocks ||
-        piece.count > kChunkBlocks - piece.first || piece.phys >= kMaxPhysBlocks)
+        piece.count > kChunkBlocks - piece.first)
       return std::nullopt;
-    if (r.clears() ? piece.phys != 0 : piece.phys + piece.count > dataBlocks)
+    if (r.clears() ? piece.phys != 0 : !isPossible({piece.phys, piece.count}, dataBlocks))
       return std::nullopt;
+    if (inBlob(piece.phys) && !r.isDirect() && r.kind != RecordKind::kClone) return std::nullopt;
     next = piece.first + piece.count;
     r.pieces.push_back(piece);
   }

@@ -60,6 +60,10 @@ struct Record {
   CloneRange clone = {};        // kClone: target blocks that no piece covers become holes
 
   [[nodiscard]] uint32_t blocks() const;
+  // True if the record's data was written to its places before the record.
+  [[nodiscard]] bool isDirect() const {
+    return kind == RecordKind::kDirect || kind == RecordKind::kFill;
+  }
   // True if the record turns its blocks into holes.
   [[nodiscard]] bool clears() const {
     return kind == RecordKind::kZero || kind == RecordKind::kUnfill;

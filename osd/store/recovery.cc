@@ -34,9 +34,8 @@ Result<void> Replayer::replay(Lsn lsn, Bytes bytes) {
   // Older logged data for these places is obsolete, whichever chunk it belonged to. A place that
   // only lost a reference keeps its data: it may have other references, and any new write to it has
   // its own record.
-  if (record->kind == RecordKind::kDirect || record->kind == RecordKind::kReserve ||
-      record->kind == RecordKind::kFill)
-    for (const Piece& piece : record->pieces) drop({piece.phys, piece.count});
+  if (record->isDirect() || record->kind == RecordKind::kReserve)
+    for (const Piece& piece : record->pieces) drop(onDisk({piece.phys, piece.count}));
   if (record->kind == RecordKind::kInline)
     for (const Piece& piece : record->pieces)
       for (uint32_t i = 0; i < piece.count; ++i) {
@@ -70,6 +69,27 @@ void MapScanner::finishChunk() {
   chunk_.reset();
 }
 
+bool MapScanner::usePlaces(PhysRun run, bool shared) {
+  bool allowed = true;
+  for (PhysBlock b = run.start; b < run.start + run.count; ++b) {
+    if (!isUsed(b))
+      ++usedBlocks_;
+    else if (!shared || !shared_.contains(b))
+      allowed = false;
+    used_[b / 64] |= uint64_t{1} << b % 64;
+  }
+  if (shared) shared_.add(run);
+  return allowed;
+}
+
+bool MapScanner::useBlob(const ExtentGroup::Run& run) {
+  if (const Blob blob = Blob::of(run.phys); !isUsed(blob.start)) {
+    if (!usePlaces({blob.start, blob.places}, false)) return false;
+    blobs_.foundBlob(blob, pool_);
+  }
+  return blobs_.foundRun({run.phys, run.count}, run.shared, pool_);
+}
+
 bool MapScanner::entry(std::string_view key, std::string_view value, const Visit& visit) {
   auto k = keys::parse(key);
   if (!k) {
@@ -91,6 +111,7 @@ bool MapScanner::entry(std::string_view key, std::string_view value, const Visit
       return !fatal_;
     }
     expected_ = header->blocks;
+    pool_ = header->group.pool;
     if (visitHeader_) visitHeader_(k->chunk, *header);
     return !fatal_;
   }
@@ -102,15 +123,11 @@ bool MapScanner::entry(std::string_view key, std::string_view value, const Visit
   }
   counted_ += group->blocks();
   for (const auto& run : group->runs()) {
-    for (PhysBlock b = run.phys; b < run.phys + run.count; ++b) {
-      uint64_t bit = uint64_t{1} << b % 64;
-      if ((used_[b / 64] & bit) == 0)
-        ++usedBlocks_;
-      else if (!run.shared || !shared_.contains(b))
-        report(name + " uses block " + std::to_string(b) + " of the store, which is used already");
-      used_[b / 64] |= bit;
-    }
-    if (run.shared) shared_.add({run.phys, run.count});
+    if (inBlob(run.phys) ? useBlob(run) : usePlaces({run.phys, run.count}, run.shared)) continue;
+    const PhysRun stored = onDisk({run.phys, run.count});
+    report(name + " uses blocks " + std::to_string(stored.start) + " to " +
+           std::to_string(stored.start + stored.count - 1) +
+           " of the store, and one of them is used already");
   }
   if (visit) visit(k->chunk, *k->group, *group);
   return !fatal_;
@@ -137,6 +154,11 @@ Result<bool> MapScanner::next(size_t groups, const Visit& visit) {
 SharedPlaces MapScanner::takeShared() {
   shared_.discountFirst();
   return std::move(shared_);
+}
+
+BlobTable MapScanner::takeBlobs() {
+  blobs_.finishScan();
+  return std::move(blobs_);
 }
 
 void MapScanner::addFree(Allocator& allocator) const {
@@ -232,6 +254,7 @@ Result<void> ChunkStore::scanMaps() {
   kept = std::move(current);
   scanner.addFree(allocator_);
   shared_ = scanner.takeShared();
+  blobs_ = scanner.takeBlobs();
   maps_.setChunks(scanner.chunks());
   CAIRN_ASSERT(allocator_.freeBlocks() + scanner.usedBlocks() == files_.superblock.dataBlocks,
                "a block is either used or free");

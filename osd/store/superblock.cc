@@ -17,7 +17,8 @@ constexpr uint32_t kVersion = 3;
 constexpr uint32_t kOldVersion = 2;
 constexpr uint32_t kDeviceVersion = 1;
 constexpr uint64_t kEncrypted = 1;
-constexpr uint64_t kKnownIncompat = kEncrypted;  // bits this program understands
+constexpr uint64_t kHasBlobs = 2;
+constexpr uint64_t kKnownIncompat = kEncrypted | kHasBlobs;  // bits this program understands
 constexpr size_t kMaxDevicePath = 1024;
 
 struct Layout {
@@ -108,8 +109,9 @@ void encodeSuperblock(const Superblock& s, MutBytes block) {
   l.walBytes = s.walBytes;
   l.dataOffset = s.dataOffset;
   l.dataBlocks = s.dataBlocks;
+  if (s.hasBlobs) l.incompat |= kHasBlobs;
   if (s.key) {
-    l.incompat = kEncrypted;
+    l.incompat |= kEncrypted;
     s.key->encode().copy(l.key, sizeof l.key);
   }
   seal(l, block);
@@ -140,6 +142,7 @@ Result<Superblock> decodeSuperblock(Bytes block, const std::string& where) {
                l.walBytes, l.dataOffset, l.dataBlocks, l.version == kOldVersion};
   bool sane = l.blockBytes == kBlockSize && partsFollow(s);
   if (!sane) return fail(Errc::kCorrupt, where + " describes an impossible layout");
+  s.hasBlobs = (l.incompat & kHasBlobs) != 0;
   if ((l.incompat & kEncrypted) == 0) return s;
   const auto key = KeyHeader::decode({l.key, sizeof l.key});
   if (!key) return fail(Errc::kCorrupt, where + " has no valid key header");
@@ -175,6 +178,8 @@ Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string&
     // After an interrupted rotation, the copies wrap the same secret with different disk keys.
     if (s && s->key && good && good->key)
       old = std::exchange(s->key, good->key) != good->key || old;
+    // A crash can leave the flag in only one copy.
+    if (s && good && s->hasBlobs != good->hasBlobs) old = s->hasBlobs = good->hasBlobs = true;
     if (!s) {
       // Report a newer format even if the other copy is readable. Prefer "damaged" to "not found",
       // because it says more.

@@ -1,6 +1,6 @@
 // The superblock lies at the start of a store, and records the store's format, identity and layout.
 // Store::create() writes two copies of it. The copies change only when the store is upgraded to a
-// newer format version, or gets a new disk key.
+// newer format version, gets a new disk key, or stores its first compressed data.
 #pragma once
 
 #include <optional>
@@ -23,10 +23,11 @@ struct Superblock {
   uint64_t walBytes = 0;
   uint64_t dataOffset = 0;
   uint64_t dataBlocks = 0;
-  // True if the copies on disk need rewriting: one has format version 2, or their disk keys differ.
-  // This field is not stored.
+  // True if the copies on disk need rewriting: one has format version 2, or they differ in the disk
+  // key or in `hasBlobs`. This field is not stored.
   bool old = false;
   std::optional<KeyHeader> key = {};  // set if the store is encrypted
+  bool hasBlobs = false;              // true if the store may hold compressed data
 
   [[nodiscard]] bool ownLogFile() const { return walOffset == 0; }
   [[nodiscard]] RingLog::Region wal() const { return {walOffset, walBytes}; }

@@ -39,6 +39,14 @@ SimCluster::SimCluster(uint64_t seed, ClusterOptions options) : SimCluster(seed,
   if (options_.striped) makeStripedPool(*options_.striped);
   // Some runs have a quota without limits, so that its counting and reservations meet all faults.
   if (seed % 3 == 2) administer([](auto m) { m.initQuotaSet().setDir(kRootInode.value); });
+  if (options_.compresses && seed % 2 == 1)
+    administer([&](schema::Mutation::Builder m) {
+      auto set = m.initPoolSet();
+      set.setName(options_.striped ? kStripedPool : "default");
+      set.setSetCompression(true);
+      set.setCompression(
+          static_cast<uint8_t>(seed % 8 == 1 ? Compression::kZstd : Compression::kLz4));
+    });
   // In some runs, removed files pass through the trash.
   if (seed % 4 == 2)
     administer([](auto m) {

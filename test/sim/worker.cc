@@ -75,8 +75,10 @@ uint32_t Worker::links(const Object& o) const {
 std::string Worker::bytes(uint64_t n) {
   SeededRandom r(random_.next());
   std::string out(n, '\0');
+  const size_t period = r.chance(1, 2) ? 8 : 64;  // repeated words can be compressed
+  uint64_t word = 0;
   for (size_t i = 0; i < n; i += 8) {
-    const uint64_t word = r.next();
+    if (i % period == 0) word = r.next();
     for (size_t k = 0; k < 8 && i + k < n; ++k) out[i + k] = static_cast<char>(word >> (8 * k));
   }
   return out;

@@ -77,7 +77,11 @@ ClusterView ClusterView::read(schema::StatusReply::Reader r) {
                pool.width(),
                countPgs(v.map, pool),
                pool.minSize,
-               domainName(pool.failureDomain)};
+               domainName(pool.failureDomain),
+               pool.compression};
+    for (const auto& [osd, activity] : v.osdActivity)
+      if (auto size = activity.compressed.find(id); size != activity.compressed.end())
+        p.compressed += size->second;
     for (auto use : r.getPools())
       if (use.getId() == id.value) {
         p.chunks = use.getChunks();
@@ -86,6 +90,12 @@ ClusterView ClusterView::read(schema::StatusReply::Reader r) {
     v.pools.push_back(std::move(p));
   }
   return v;
+}
+
+nlohmann::json PoolView::compressionJson() const {
+  return {{"method", compressionName(compression)},
+          {"original_bytes", compressed.originalBytes},
+          {"stored_bytes", compressed.storedBytes}};
 }
 
 std::string ClusterView::versionOf(OsdId id) const {
@@ -149,6 +159,7 @@ nlohmann::json ClusterView::json() const {
                           {"class", p.deviceClass},
                           {"min_size", p.minSize},
                           {"failure_domain", p.failureDomain},
+                          {"compression", p.compressionJson()},
                           {"chunks", p.chunks},
                           {"bytes", p.bytes},
                           {"pgs",

@@ -24,6 +24,10 @@ struct PoolView {
   PgCounts pgs;
   uint16_t minSize = 0;
   std::string failureDomain;
+  Compression compression = Compression::kNone;
+  CompressedSize compressed = {};  // the sum over all OSDs that are up
+
+  [[nodiscard]] nlohmann::json compressionJson() const;
 };
 
 // The value of a `--failure-domain` or `failure-domain=` argument; osd for any other text.

@@ -227,18 +227,25 @@ int removeOsd(const OsdOptions& o) {
   return saved ? 0 : 1;
 }
 
-// An MDS of an older release ignores the failure domain without an error, so this checks it.
+// An MDS of an older release ignores the failure domain and the compression without an error, so
+// this checks them.
 Result<void> printPoolSet(const ClusterView& v, const std::string& name,
-                          std::optional<schema::FailureDomain> domain) {
+                          std::optional<schema::FailureDomain> domain,
+                          std::optional<Compression> method) {
   const Pool* pool = v.map.poolByName(name);
-  if (domain && pool == nullptr)
-    return fail(Errc::kUnavailable, "cannot confirm the failure domain of pool " + name +
+  if ((domain || method) && pool == nullptr)
+    return fail(Errc::kUnavailable, "cannot confirm the change of pool " + name +
                                         ": check it with `cairn pool ls`, or run this again");
-  if (domain && pool->failureDomain != *domain)
+  const auto tooOld = [&](const std::string& setting) {
     return fail(Errc::kNotSupported,
-                "the metadata server is too old to change the failure domain of pool " + name +
+                "the metadata server is too old to change the " + setting + " of pool " + name +
                     ", and has applied only the other settings: upgrade it, then run this again");
-  printMoves(v, "pool " + name + " is changed", "; if data has to move: cairn status --watch");
+  };
+  if (domain && pool->failureDomain != *domain) return tooOld("failure domain");
+  if (method && pool->compression != *method) return tooOld("compression");
+  printMoves(v, "pool " + name + " is changed",
+             method ? "; the compression applies to new data"
+                    : "; if data has to move: cairn status --watch");
   return {};
 }
 
@@ -303,9 +310,9 @@ void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
   auto s = std::make_shared<Options>();
   addTargetOptions(*set, s->target);
   set->add_option("NAME", s->name, "Name of the pool")->required();
-  set->add_option(
-         "SETTING", s->settings,
-         "replicas=N, min-size=N (or auto), class=ssd|hdd|any, failure-domain=osd|host|rack")
+  set->add_option("SETTING", s->settings,
+                  "replicas=N, min-size=N (or auto), class=ssd|hdd|any, "
+                  "failure-domain=osd|host|rack, compression=none|lz4|zstd")
       ->required()
       ->check([](const std::string& text) -> std::string {
         const auto at = text.find('=');
@@ -319,11 +326,14 @@ void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
         if (key == "class" && (value == "ssd" || value == "hdd" || value == "any")) return "";
         if (key == "failure-domain" && (value == "osd" || value == "host" || value == "rack"))
           return "";
-        return "replicas=N, min-size=N, class=ssd|hdd|any or failure-domain=osd|host|rack, not '" +
+        if (key == "compression" && compressionNamed(value)) return "";
+        return "replicas=N, min-size=N, class=ssd|hdd|any, failure-domain=osd|host|rack or "
+               "compression=none|lz4|zstd, not '" +
                text + "'";
       });
   set->callback([s, &exitCode] {
     std::optional<schema::FailureDomain> domain;
+    std::optional<Compression> method;
     exitCode = changeAndReport(
         s->target,
         [&](schema::Mutation::Builder m) {
@@ -343,6 +353,10 @@ void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
               domain = failureDomainNamed(value);
               p.setSetFailureDomain(true);
               p.setFailureDomain(*domain);
+            } else if (key == "compression") {
+              method = compressionNamed(value);
+              p.setSetCompression(true);
+              p.setCompression(static_cast<uint8_t>(*method));
             } else {
               p.setSetClass(true);
               p.setAnyClass(value == "any");
@@ -351,7 +365,7 @@ void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
             }
           }
         },
-        [&](const ClusterView& v) { return printPoolSet(v, s->name, domain); });
+        [&](const ClusterView& v) { return printPoolSet(v, s->name, domain, method); });
   });
   auto* rm = pool.add_subcommand("rm", "Remove a pool that no file and no directory uses");
   auto r = std::make_shared<Options>();

@@ -25,7 +25,7 @@ namespace {
 
 struct PoolOptions {
   Target target;
-  std::string name, deviceClass = "any", failureDomain = "auto";
+  std::string name, deviceClass = "any", failureDomain = "auto", compression = "none";
   std::optional<std::string> ec, stripeUnit;
   unsigned replicas = 3, minSize = 0;
 };
@@ -62,10 +62,15 @@ Result<Redundancy> redundancyOf(const PoolOptions& o) {
 }
 
 // Prints why a new pool cannot store data yet. The MDS judges that (mds/server/status.cc).
-Task<void> warnIfNotPlaced(MdsConnection& connection, std::string pool) {
+// Also warns if the MDS is too old to know compression.
+Task<void> warnAboutPool(MdsConnection& connection, std::string pool, Compression method) {
   auto status = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
   if (!status) co_return;
   const ClusterView view = ClusterView::read(status->body<schema::MdsReply>().getStatus());
+  if (const Pool* made = view.map.poolByName(pool); made != nullptr && made->compression != method)
+    std::cerr << "warning: the metadata server is too old for compression. Upgrade it, then run: "
+                 "cairn pool set "
+              << pool << " compression=" << compressionName(method) << "\n";
   for (const std::string& problem : view.problems)
     if (problem.starts_with("pool " + pool + " needs "))
       std::cerr << "warning: " << printable(problem)
@@ -76,6 +81,7 @@ Task<void> warnIfNotPlaced(MdsConnection& connection, std::string pool) {
 
 Task<Result<void>> createPool(Env& env, std::vector<Endpoint> servers, const PoolOptions& o,
                               Redundancy redundancy) {
+  const Compression method = compressionNamed(o.compression).value();
   MdsConnection connection(env, std::move(servers));
   auto reply = co_await connection.ask([&](schema::MdsRequest::Builder b) {
     auto p = b.initMutate().initPoolCreate();
@@ -85,12 +91,13 @@ Task<Result<void>> createPool(Env& env, std::vector<Endpoint> servers, const Poo
     p.setEcParity(redundancy.code.parity);
     p.setStripeUnit(redundancy.stripeUnit);
     p.setMinSize(static_cast<uint16_t>(o.minSize));
+    p.setCompression(static_cast<uint8_t>(method));
     p.setAnyClass(o.deviceClass == "any");
     p.setDeviceClass(o.deviceClass == "hdd" ? schema::DeviceClass::HDD : schema::DeviceClass::SSD);
     p.setAutoDomain(o.failureDomain == "auto");
     p.setFailureDomain(failureDomainNamed(o.failureDomain));
   });
-  if (reply) co_await warnIfNotPlaced(connection, o.name);
+  if (reply) co_await warnAboutPool(connection, o.name, method);
   co_await connection.close();
   CO_TRY(reply);
   std::cout << "pool " << o.name << " keeps " << redundancy.text()
@@ -392,6 +399,12 @@ void addPoolCommand(CLI::App& app, int& exitCode) {
           "Keep copies apart by osd, host or rack (default: host if there are enough hosts)")
       ->check(CLI::IsMember({"auto", "osd", "host", "rack"}))
       ->type_name("DOMAIN");
+  create
+      ->add_option("--compression", o->compression,
+                   "Compress data on the disks: none, lz4 or zstd (default: none)")
+      ->check(CLI::IsMember(
+          std::vector<std::string>(kCompressionNames.begin(), kCompressionNames.end())))
+      ->type_name("METHOD");
   create->callback([o, &exitCode] {
     auto servers = o->target.endpoints();
     if (!servers) {

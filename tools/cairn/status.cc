@@ -71,6 +71,23 @@ std::vector<std::vector<std::string>> poolTable(const ClusterView& v) {
   return rows;
 }
 
+// Prints nothing if no pool uses compression.
+void printCompression(const ClusterView& v) {
+  std::vector<std::vector<std::string>> rows = {
+      {"POOL", "COMPRESSION", "ORIGINAL", "STORED", "SAVED"}};
+  for (const auto& p : v.pools) {
+    const auto [original, stored] = p.compressed;
+    if (p.compression == Compression::kNone && stored == 0) continue;
+    rows.push_back({p.name, std::string(compressionName(p.compression)), formatBytes(original),
+                    formatBytes(stored),
+                    stored <= original ? formatBytes(original - stored)
+                                       : "-" + formatBytes(stored - original)});
+  }
+  if (rows.size() == 1) return;
+  std::cout << "\n";
+  printTable(rows);
+}
+
 // One line for each disk key of the daemons that are up. Prints nothing if none of them encrypts.
 void printDiskKeys(const ClusterView& v) {
   constexpr size_t kMostNames = 8;
@@ -174,6 +191,7 @@ nlohmann::json poolSpace(const ClusterView& v, const PoolView& p) {
           {"bytes_total", space.bytesTotal},
           {"bytes_free", space.bytesFree},
           {"bytes", p.bytes},
+          {"compression", p.compressionJson()},
           {"chunks", p.chunks}};
 }
 
@@ -191,6 +209,7 @@ Result<void> showDf(const ClusterView& v, bool asJson) {
     rows.push_back({p["name"], p["redundancy"], formatBytes(p["bytes_total"]),
                     formatBytes(p["bytes_free"]), std::to_string(p["chunks"].get<uint64_t>())});
   printTable(rows);
+  printCompression(v);
   return {};
 }
 
@@ -356,10 +375,12 @@ void addPoolLs(CLI::App& pool, int& exitCode) {
   auto o = addShowOptions(*ls);
   ls->callback([o, &exitCode] {
     exitCode = withClusterView(o->target, [&](const ClusterView& v) -> Result<void> {
-      if (o->json)
+      if (o->json) {
         printJson(v.json()["pools"]);
-      else
+      } else {
         printTable(poolTable(v));
+        printCompression(v);
+      }
       return {};
     });
   });

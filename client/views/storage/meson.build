@@ -1,4 +1,3 @@
-dep_zstd = dependency('libzstd', include_type: 'system')
 views_storage_lib = static_library('cairn_views_storage',
   files('files.cc', 'manifest.cc', 'record.cc', 'shared_log.cc', 'table.cc', 'table_builder.cc', 'table_format.cc'),
   override_options: edge_options,

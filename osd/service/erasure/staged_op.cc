@@ -23,7 +23,7 @@ constexpr char kOpMagic[] = "CairnOp2";
 constexpr size_t kExtentsAtOnce = 256;
 
 // Counts the places that a change of these rows frees. A place that is shared with an earlier slot
-// counts, because that slot is soon overwritten or removed.
+// counts, because that slot is soon overwritten or removed. A compressed row may free nothing.
 Result<uint64_t> placesFreed(Store& store, ChunkId chunk, BlockRange rows) {
   const uint32_t count = rows.to - rows.from;
   auto gaps = store.withoutPlace(chunk, static_cast<uint32_t>(rows.from * kBlockSize),
@@ -40,8 +40,8 @@ Result<uint64_t> placesFreed(Store& store, ChunkId chunk, BlockRange rows) {
   uint64_t freed = count;
   for (auto [offset, length] : *gaps) freed -= length / kBlockSize;
   for (const PlacedRun& run : *runs)
-    for (uint32_t i = 0; run.shared && i < run.count; ++i)
-      if (!inSlot(run.place + i)) --freed;
+    for (uint32_t i = 0; i < run.count; ++i)
+      if (run.compressed || (run.shared && !inSlot(run.place + i))) --freed;
   return freed;
 }
 
@@ -98,15 +98,17 @@ bool isZeroBlock(const uint8_t* block) {
 
 // Both charges write in one step. Otherwise, after a crash, old rows could pass for part of the new
 // slot.
-Task<Result<void>> writeSlot(Store& store, Mutation slot, Stamp stamp) {
+Task<Result<void>> writeSlot(Store& store, Mutation slot, Stamp stamp, Compression method) {
+  // The head stays out of the compressed rows, because they outlive it.
+  const Packing packing{.method = method, .skippedBlocks = 1};
   auto done = co_await store.write(slot.chunk, slot.offset, slot.data, slot.crcs, stamp,
-                                   Store::Charge::kGrowth);
+                                   Store::Charge::kGrowth, packing);
   if (done || done.error().code != Errc::kNoSpace) co_return done;
   auto growing = grows(store, slot);
   CO_TRY(growing);
   if (*growing) co_return done;
   co_return co_await store.write(slot.chunk, slot.offset, std::move(slot.data),
-                                 std::move(slot.crcs), stamp, Store::Charge::kReplacement);
+                                 std::move(slot.crcs), stamp, Store::Charge::kReplacement, packing);
 }
 
 Task<Result<std::vector<StagedOp>>> stagedIn(Store& store, GroupId group, uint8_t shard,

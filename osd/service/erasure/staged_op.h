@@ -78,7 +78,7 @@ bool isZeroBlock(const uint8_t* block);
 // Stores a slot. `slot` is a write to a staged chunk, with the ids of the store (shard_ids.h). The
 // slot may use the store's reserve only if its change does not make the shard take more space.
 // Durable when it completes. Errors: as Store::write().
-Task<Result<void>> writeSlot(Store& store, Mutation slot, Stamp stamp);
+Task<Result<void>> writeSlot(Store& store, Mutation slot, Stamp stamp, Compression method);
 
 // Lists the changes of `chunk` in a store that holds `shard`:
 //   - first the fills, each with all bits of StagedOp::shards set;

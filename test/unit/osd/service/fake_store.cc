@@ -97,7 +97,8 @@ Task<Result<void>> FakeStore::recordOsdId(OsdId id) {
 }
 
 Task<Result<void>> FakeStore::write(ChunkId chunk, uint32_t offset, Buffer data,
-                                    std::vector<uint32_t> crcs, Stamp stamp, Charge charge) {
+                                    std::vector<uint32_t> crcs, Stamp stamp, Charge charge,
+                                    Packing) {
   CAIRN_ASSERT(offset % kBlockSize == 0 && data.size() % kBlockSize == 0 && !data.empty() &&
                    crcs.size() == data.size() / kBlockSize,
                "writes are whole blocks with one checksum each");
@@ -132,7 +133,7 @@ Task<Result<void>> FakeStore::write(ChunkId chunk, uint32_t offset, Buffer data,
 }
 
 Task<Result<void>> FakeStore::fill(ChunkId chunk, uint32_t offset, Buffer data,
-                                   std::vector<uint32_t> crcs, Stamp stamp) {
+                                   std::vector<uint32_t> crcs, Stamp stamp, Packing) {
   const auto length = static_cast<uint32_t>(data.size());
   auto hole = isHole(chunk, offset, length);
   if (!*hole) co_return fail(Errc::kExists, "no hole");

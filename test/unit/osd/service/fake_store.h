@@ -67,9 +67,10 @@ class FakeStore final : public Store {
   [[nodiscard]] OsdId osdId() const override { return disk_->id; }
   Task<Result<void>> recordOsdId(OsdId id) override;
   Task<Result<void>> write(ChunkId chunk, uint32_t offset, Buffer data, std::vector<uint32_t> crcs,
-                           Stamp stamp, Charge charge) override;
+                           Stamp stamp, Charge charge, Packing packing = {}) override;
   Task<Result<void>> fill(ChunkId chunk, uint32_t offset, Buffer data, std::vector<uint32_t> crcs,
-                          Stamp stamp) override;
+                          Stamp stamp, Packing packing = {}) override;
+  CompressedSizes compressed() const override { return {}; }
   Task<Result<void>> unfill(ChunkId chunk, uint32_t offset, uint32_t length, Stamp stamp) override;
   Task<Result<void>> noteCommitted(GroupId group, ChunkVersion committed) override;
   Task<Result<void>> zero(ChunkId chunk, uint32_t offset, uint32_t length, Stamp stamp) override;

@@ -44,6 +44,9 @@ inline std::vector<uint32_t> crcsOf(const Buffer& data) {
   return crcs;
 }
 
+// With this bit in its tag, four fifths of a block are zeros.
+inline constexpr uint64_t kCompressible = uint64_t{1} << 60;
+
 // Fills a block with a pattern derived from `tag`. Tag 0 gives zeros.
 // The loop is not instrumented, because it runs for millions of blocks; the copy is still checked.
 [[clang::disable_sanitizer_instrumentation]] inline void fillBlock(uint64_t tag, MutBytes block) {
@@ -54,6 +57,7 @@ inline std::vector<uint32_t> crcsOf(const Buffer& data) {
     if (tag != 0) x = x * 0x9e3779b97f4a7c15u + tag;
   }
   std::memcpy(block.data(), words, kBlockSize);
+  if ((tag & kCompressible) != 0) std::memset(block.data() + 840, 0, kBlockSize - 840);
 }
 
 inline uint64_t tagOf(Bytes block) {
@@ -146,7 +150,7 @@ class StoreHost {
     Buffer data = tagged(node->buffers(), tag, blocks);
     auto crcs = crcsOf(data);
     return code(world.await(*node, store->write(ChunkId(chunk), block * kBlockSize, data, crcs,
-                                                stampOf(version), charge)));
+                                                stampOf(version), charge, packing)));
   }
   Errc zero(uint64_t chunk, uint32_t block, uint32_t blocks, uint64_t version) {
     return code(world.await(*node, store->zero(ChunkId(chunk), block * kBlockSize,
@@ -199,6 +203,7 @@ class StoreHost {
 
   sim::SimWorld world;
   StoreOptions options;
+  Packing packing;       // for write()
   std::string diskKeys;  // of the next process; see NodeOptions
   sim::SimNode* node = nullptr;
   std::unique_ptr<Store> store;

@@ -18,7 +18,7 @@ namespace {
 
 constexpr uint32_t kChunks = 6;
 constexpr uint32_t kModelBlocks = 640;  // used in each chunk
-constexpr uint32_t kGroups = 2;    // placement groups, for even and odd chunks
+constexpr uint32_t kGroups = 2;         // placement groups, for even and odd chunks
 
 struct ModelBlock {
   uint64_t tag = 0;  // 0: reads as zeros
@@ -54,12 +54,13 @@ struct Op {
   uint32_t chunk = 0, first = 0, count = 0;
   uint64_t tag = 0;
   uint32_t source = 0, sourceFirst = 0;  // kClone
+  Packing packing = {};
 };
 
 class StoreModel {
  public:
   StoreModel(uint64_t seed, StoreOptions options)
-      : host_(seed, options), random_(seed * 1001 + 7) {}
+      : host_(seed, options), random_(seed * 1001 + 7), compresses_(seed % 2 == 0) {}
 
   void run(int sessions, int opsPerSession) {
     REQUIRE(host_.create() == Errc::kOk);
@@ -74,6 +75,13 @@ class StoreModel {
     }
     host_.mustOpen();
     verifyAll();
+    // Without a restart in between, no leak is hidden by the recount at the start.
+    renewLocks();
+    work(opsPerSession / 2);
+    REQUIRE(host_.world.drain(*host_.node));
+    for (uint32_t g = 0; g < kGroups; ++g) CHECK(drop(host_, idOf(g)) == Errc::kOk);
+    CHECK(host_.store->space().usedBytes == 0);
+    CHECK(host_.store->compressed().empty());
     host_.stop();
   }
 
@@ -88,6 +96,7 @@ class StoreModel {
   uint64_t forgotten = 0;
   uint64_t trims = 0;  // surviving trims, counted at every start
   uint64_t drops = 0;
+  uint64_t compressedBytes = 0;  // counted at every start
   bool faults = false;
 
  private:
@@ -127,6 +136,9 @@ class StoreModel {
         op.source = (op.source + 1) % kChunks;
     }
     op.tag = nextTag_;
+    if (compresses_ && random_.chance(3, 4)) op.tag |= kCompressible;
+    if (compresses_)
+      op.packing = {random_.chance(1, 2) ? Compression::kLz4 : Compression::kZstd, op.count % 2};
     nextTag_ += op.count;
     return op;
   }
@@ -211,7 +223,8 @@ class StoreModel {
       case Op::Kind::kWrite: {
         Buffer data = tagged(m.host_.node->buffers(), op.tag, op.count);
         auto crcs = crcsOf(data);
-        done = co_await store.write(id, offset, data, std::move(crcs), stamp);
+        done = co_await store.write(id, offset, data, std::move(crcs), stamp,
+                                    Store::Charge::kByBlock, op.packing);
         break;
       }
       case Op::Kind::kZero:
@@ -366,7 +379,10 @@ class StoreModel {
     for (uint32_t g = 0; g < kGroups; ++g) verifyGroup(g);
     CHECK(listed->size() == found);
     CHECK(host_.store->space().chunks == found);
-    CHECK(host_.store->space().usedBytes == (blocks - written + tags.size()) * kBlockSize);
+    const CompressedSize size = host_.store->compressed()[idOf(0).pool];
+    CHECK(host_.store->space().usedBytes ==
+          (blocks - written + tags.size()) * kBlockSize - size.originalBytes + size.storedBytes);
+    compressedBytes += size.originalBytes;
     shared += written - tags.size();
   }
 
@@ -502,6 +518,7 @@ class StoreModel {
 
   StoreHost host_;
   SeededRandom random_;
+  const bool compresses_;
   std::deque<ModelChunk> chunks_;
   std::vector<ModelGroup> groups_ = std::vector<ModelGroup>(kGroups);
   uint64_t nextTag_ = 1;
@@ -519,6 +536,7 @@ TEST_CASE("store: random work and crashes leave exactly what was acknowledged") 
     CHECK(model.acknowledged > 300);
     CHECK(model.clones > 30);
     CHECK(model.shared > 100);
+    CHECK((model.compressedBytes > 4 * kMiB) == (seed % 2 == 0));
     removals += model.removals;
     forgotten += model.forgotten;
     trims += model.trims;

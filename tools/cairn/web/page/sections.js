@@ -59,6 +59,8 @@ export function capacity({status, df}) {
         fillBar(share(pool.bytes_total - pool.bytes_free, pool.bytes_total))),
       textColumn('Redundancy', pool => `${pool.redundancy} by ${pool.failure_domain}`),
       textColumn('Class', pool => pool.class),
+      textColumn('Compression', ({compression: {method, original_bytes, stored_bytes}}) =>
+        original_bytes > stored_bytes ? `${method}, saves ${bytes(original_bytes - stored_bytes)}` : method),
       textColumn('Placement groups', groups),
     ]),
   ];
