@@ -360,6 +360,10 @@ constexpr Setting kGateway[] = {
      Unit::kPath, ""},
     {"gateway.s3_private_key", "PEM file with the private key of gateway.s3_certificate.",
      Unit::kPath, ""},
+    {"gateway.s3_lifecycle_interval",
+     "The pause between two passes over the lifecycle rules of all buckets. 0: this gateway "
+     "applies no rules.",
+     Unit::kDuration, "6h", 0, 168 * kHour},
     {"gateway.key",
      "File with the cluster's secret key, as client.key. Unset: the file that the metadata server "
      "names, if root or the user of the gateway owns it.",

@@ -1,5 +1,6 @@
 // Arbitrary bytes as the head of an S3 request, as an XML body, as a record and as a file of keys.
 #include "common/base/assert.h"
+#include "tools/gateway/s3/lifecycle.h"
 #include "tools/gateway/s3/routes.h"
 #include "tools/gateway/s3/xml_body.h"
 
@@ -11,6 +12,17 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   (void)s3::parseChosenParts(text);
   (void)s3::parseAccounts(text);
   (void)s3::Record::decode(text);
+  (void)s3::parseTagging(text, s3::kMostObjectTags);
+  (void)s3::parseVersioning(text);
+  (void)s3::parseLockConfiguration(text);
+  (void)s3::parseLegalHold(text);
+  (void)s3::parseIsoDate(text);
+  (void)s3::Retention::parse(text, 0);
+  (void)s3::Versioning::decode(text);
+  if (const auto rules = s3::Lifecycle::parse(text)) {
+    const auto again = s3::Lifecycle::parse(rules->document());
+    CAIRN_ASSERT(again && again->document() == rules->document(), "rules are stored unchanged");
+  }
   const auto head = gateway::parseHttpHead(text);
   if (!head) return 0;
   auto request = s3::Request::parse(*head);

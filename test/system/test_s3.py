@@ -94,7 +94,7 @@ def keys_stay_in_their_bucket() -> None:
     listed = s3.list_objects_v2(Bucket="fence", Delimiter="/")
     check(keys("fence") == ["d/file"] and listed["CommonPrefixes"] == [{"Prefix": "d/"}], f"links and views are not listed: {listed}")
     for key, status in (("link", 409), ("up/x", 409), ("view/x", 409), ("d", 409), ("d/file/x", 409), ("../x", 400), ("a//b", 400),
-                        ("n" * 256, 400), (".cairn-s3/x", 403), ("d/file?tagging=", 501), ("d/file?partNumber=1", 501)):
+                        ("n" * 256, 400), (".cairn-s3/x", 403), ("d/file?acl=", 501), ("d/file?partNumber=1", 501)):
         check(one.signed("PUT", f"/fence/{key}", b"bad")[0] == status, f"PUT {key} gives {status}")
     refused("NotImplemented", s3.put_object, Bucket="fence", Key="d/file", Body=b"bad", ServerSideEncryption="AES256")
     check(get("fence", "d/file") == b"x" and read(f"{c.mount}/secret") == b"secret", "refused requests change nothing")

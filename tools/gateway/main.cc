@@ -17,6 +17,7 @@ struct Plan {
   std::map<std::string, std::string> httpViews;
   std::string redisViews, token;
   std::string s3Root;
+  Duration s3SweepPause{};
   std::optional<s3::Credentials> s3Keys;
   std::optional<Https> s3Tls;
   std::string sessionFile;
@@ -50,6 +51,7 @@ Result<void> planViews(const Config& config, Plan& plan) {
 
 Result<void> planS3(Env& env, const Config& config, Plan& plan) {
   plan.s3Root = config.text("gateway.s3_root");
+  plan.s3SweepPause = config.duration("gateway.s3_lifecycle_interval");
   TRY(config.require("gateway.s3_listen"));
   const std::string& address = config.text("gateway.s3_listen");
   auto at = parseEndpoint(address);
@@ -121,6 +123,7 @@ class Servers {
     if (s3_) {
       CO_TRY(co_await s3_->open());
       CO_TRY(s3Http_.start());
+      if (plan_.s3SweepPause != 0s) s3_->startSweeps(plan_.s3SweepPause);
       addresses += " " + Endpoint{plan_.s3At.host, s3Http_.port()}.text();
     }
     co_return addresses.erase(0, 1);

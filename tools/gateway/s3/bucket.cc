@@ -1,13 +1,11 @@
 #include "tools/gateway/s3/bucket.h"
 
-#include <fcntl.h>
-
 #include <algorithm>
 
 #include "client/core/own_snapshots.h"
 #include "common/base/text.h"
-#include "common/crc/crc32c.h"
 #include "tools/gateway/s3/text.h"
+#include "tools/gateway/s3/version.h"
 
 namespace cairn::s3 {
 
@@ -16,12 +14,6 @@ namespace {
 constexpr size_t kMaxKeyBytes = 1024;
 // Marks a directory that the gateway made for a longer key.
 constexpr const char* kImpliedXattr = "trusted.cairn.s3.implied";
-// All gateways of a cluster must use the same number (README.md).
-constexpr uint32_t kNameLocks = 4096;
-
-uint64_t crcOf(std::string_view text) {
-  return crc32c({reinterpret_cast<const uint8_t*>(text.data()), text.size()});
-}
 
 // "c" for the key "a/b/c"; "b/" for "a/b/".
 std::string lastName(std::string_view key) {
@@ -41,8 +33,14 @@ Outcome<void> checkNotReserved(std::string_view key) {
   return {};
 }
 
+}  // namespace
+
 std::unexpected<Fault> noSuchKey() {
   return refuse(kNoSuchKey, "there is no object with this key");
+}
+
+std::unexpected<Fault> noSuchVersion() {
+  return refuse(kNoSuchVersion, "the key has no version with this id");
 }
 
 std::unexpected<Fault> takenByOther(std::string_view name, const char* wanted) {
@@ -50,10 +48,12 @@ std::unexpected<Fault> takenByOther(std::string_view name, const char* wanted) {
                                    "; a bucket cannot hold both the keys NAME and NAME/...");
 }
 
-}  // namespace
-
 Outcome<void> checkKey(std::string_view key) {
   if (key.size() > kMaxKeyBytes) return refuse(kKeyTooLong, "a key has at most 1024 bytes");
+  return checkPath(key);
+}
+
+Outcome<void> checkPath(std::string_view key) {
   if (key.ends_with('/')) key.remove_suffix(1);
   for (const std::string& name : split(key, '/')) {
     if (name.size() > kMaxNameBytes)
@@ -64,6 +64,16 @@ Outcome<void> checkKey(std::string_view key) {
                     "row, a zero byte, or . or .. as a name");
   }
   return checkNotReserved(key);
+}
+
+Outcome<void> Conditions::test(const std::optional<Object>& old) const {
+  if (!old && !ifMatch.empty()) return noSuchKey();
+  if (!old) return {};
+  const std::string& etag = old->record.etag;
+  if (listsEtag(ifNoneMatch, etag) || (!ifMatch.empty() && !listsEtag(ifMatch, etag)) ||
+      (only && !only(*old)))
+    return refuse(kPreconditionFailed, "the key has an object with the ETag " + etag);
+  return {};
 }
 
 Task<Outcome<Bucket>> Bucket::find(Store& store, InodeId root, std::string name) {
@@ -148,70 +158,23 @@ Task<Outcome<std::optional<Attr>>> Bucket::makeDirectories(std::string key) {
   co_return at;
 }
 
-Task<Outcome<Attr>> Bucket::workDirectory() {
-  auto found = co_await store_.fs.lookup(attr_.ino, kWorkDirectory);
-  if (!found && found.error().code == Errc::kNotFound)
-    found = co_await store_.fs.mkdir(attr_.ino, kWorkDirectory, 0700, store_.makerIn(attr_));
-  if (!found && found.error().code == Errc::kExists)
-    found = co_await store_.fs.lookup(attr_.ino, kWorkDirectory);
-  CO_TRY(found);
-  if (!plainDirectory(*found))
-    co_return refuse(kInternalError, std::string(kWorkDirectory) +
-                                         " in the bucket is not a directory; remove it on a mount");
-  co_return *found;
-}
-
-std::shared_ptr<client::Handle> Bucket::NameLock::fence() const {
-  return file ? file->handle : nullptr;
-}
-
-Task<Outcome<Bucket::NameLock>> Bucket::lockByte(uint64_t byte) {
-  constexpr const char* kLockFile = "locks";
-  client::Filesystem& fs = store_.fs;
-  auto work = co_await workDirectory();
-  CO_TRY(work);
-  auto attr = co_await fs.lookup(work->ino, kLockFile);
-  if (!attr && attr.error().code == Errc::kNotFound)
-    attr = co_await fs.mknod(work->ino, kLockFile, S_IFREG | 0600, 0, store_.makerIn(*work));
-  if (!attr && attr.error().code == Errc::kExists) attr = co_await fs.lookup(work->ino, kLockFile);
-  CO_TRY(attr);
-  auto opened = co_await fs.open(attr->ino, O_RDONLY | O_NOATIME, false, store_.caller);
-  CO_TRY(opened);
-  File file = store_.own(std::move(*opened));
-  CO_TRY(co_await store_.lock(file, byte));
-  co_return NameLock{std::move(file), work->ino, "new-" + std::to_string(byte)};
-}
-
-Task<Outcome<Bucket::NameLock>> Bucket::lock(InodeId directory, std::string name) {
-  return lockByte(crcOf(std::to_string(directory.value) + "/" + name) % kNameLocks);
-}
-
-Task<Outcome<File>> Bucket::lockUpload(std::string id) {
-  auto held = co_await lockByte(kNameLocks + crcOf(id));
-  CO_TRY(held);
-  co_return held->file;
-}
-
-// A full bucket must allow removals, so this takes no lock if there is no room for the lock file.
-// All other requests that need a lock then fail.
-Task<Outcome<Bucket::NameLock>> Bucket::lockToRemove(InodeId directory, std::string name) {
-  auto held = co_await lock(directory, std::move(name));
-  if (!held && (held.error().code == kQuotaExceeded || held.error().code == kNoSpace))
-    co_return NameLock{};
-  co_return held;
+Task<Outcome<Versioning>> Bucket::versioning() {
+  auto text = co_await store_.attribute(attr_.ino, kVersioningXattr);
+  CO_TRY(text);
+  co_return Versioning::decode(*text);
 }
 
 Task<Outcome<void>> Bucket::check(InodeId directory, std::string name, Conditions conditions) {
-  if (conditions.ifMatch.empty() && conditions.ifNoneMatch.empty()) co_return Outcome<void>{};
+  if (conditions.unversioned) {
+    auto now = co_await versioning();
+    CO_TRY(now);
+    if (!now->off()) co_return refuse(kVersioningBegan, "versioning was turned on meanwhile");
+  }
+  if (conditions.ifMatch.empty() && conditions.ifNoneMatch.empty() && !conditions.only)
+    co_return Outcome<void>{};
   auto old = co_await store_.object(directory, std::move(name), false);
   CO_TRY(old);
-  if (!*old && !conditions.ifMatch.empty()) co_return noSuchKey();
-  if (!*old) co_return Outcome<void>{};
-  const std::string& etag = (*old)->record.etag;
-  if (listsEtag(conditions.ifNoneMatch, etag) ||
-      (!conditions.ifMatch.empty() && !listsEtag(conditions.ifMatch, etag)))
-    co_return refuse(kPreconditionFailed, "the key has an object with the ETag " + etag);
-  co_return Outcome<void>{};
+  co_return conditions.test(*old);
 }
 
 Task<Outcome<void>> Bucket::freeSpareName(NameLock held) {
@@ -371,9 +334,24 @@ Task<Outcome<void>> Bucket::clear() {
     std::string name, path;
   };
   const auto holds = [](const std::string& what) {
+    if (what.starts_with(std::string(kWorkDirectory) + "/"))
+      return refuse(kBucketNotEmpty, "the bucket holds versions or delete markers, such as " +
+                                         quotedName(what) + "; delete them by their ids");
     return refuse(kBucketNotEmpty, "the bucket holds " + quotedName(what));
   };
+  auto setting = co_await versioning();
+  CO_TRY(setting);
+  Outcome<File> lock;  // keeps new versions out until the lock file is removed
+  if (!setting->off()) lock = co_await lockAllKeys();
+  CO_TRY(lock);
+  auto work = co_await store_.findDirectory(attr_.ino, kWorkDirectory);
+  CO_TRY(work);
+  auto tree = co_await findMirror(store_, attr_.ino, "");
+  CO_TRY(tree);
   std::vector<Directory> all{{{}, attr_.ino, "", ""}};
+  if (*work && *tree)
+    all.push_back({(*work)->ino, *tree, kVersionTree,
+                   std::string(kWorkDirectory) + "/" + kVersionTree + "/"});
   for (size_t i = 0; i < all.size(); ++i) {
     const Directory at = all[i];
     auto snapshots = co_await client::hasOwnSnapshots(store_.fs, at.ino);
@@ -397,7 +375,16 @@ Task<Outcome<void>> Bucket::clear() {
     if (!removed && removed.error().code == Errc::kNotEmpty) co_return holds(all[i].path);
     CO_TRY(removed);
   }
-  co_return co_await removeTree(store_, attr_.ino, kWorkDirectory);
+  if (!*work) co_return co_await removeTree(store_, attr_.ino, kWorkDirectory);
+  auto rest = co_await store_.entries((*work)->ino);
+  CO_TRY(rest);
+  for (const Store::Entry& entry : *rest)
+    if (entry.name != kVersionTree) CO_TRY(co_await removeTree(store_, (*work)->ino, entry.name));
+  auto removed = co_await store_.fs.rmdir(attr_.ino, kWorkDirectory, store_.caller);
+  if (!removed && removed.error().code == Errc::kNotEmpty)
+    co_return refuse(kBucketNotEmpty, "the bucket got a new upload during its removal");
+  if (!removed && !vanished(removed.error())) co_return fail(removed.error());
+  co_return Outcome<void>{};
 }
 
 Task<Outcome<void>> removeTree(Store& store, InodeId parent, std::string name) {

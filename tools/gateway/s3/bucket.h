@@ -4,20 +4,35 @@
 // One reactor thread. The store must outlive the bucket.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "tools/gateway/s3/store.h"
+#include "tools/gateway/s3/versioning.h"
 
 namespace cairn::s3 {
 
-// The headers If-Match and If-None-Match of a change. An empty text is no condition.
+// The conditions of a change.
 struct Conditions {
-  std::string ifMatch = {}, ifNoneMatch = {};
+  std::string ifMatch = {}, ifNoneMatch = {};  // the headers; an empty text is no condition
+  // If true, Bucket replaces or removes a file only while versioning is off. Else it fails with
+  // kVersioningBegan, and the caller must go through History.
+  bool unversioned = false;
+  std::function<bool(const Object&)> only = {};  // if set, an existing object must pass this test
+
+  // Errors: kPreconditionFailed; kNoSuchKey if `ifMatch` finds no object.
+  [[nodiscard]] Outcome<void> test(const std::optional<Object>& old) const;
 };
 
 // Fails with the reason if no object can be stored under `key`.
 Outcome<void> checkKey(std::string_view key);
+// Like checkKey(), but for a key of any length: a mount can make longer paths.
+Outcome<void> checkPath(std::string_view key);
+
+std::unexpected<Fault> noSuchKey();
+std::unexpected<Fault> noSuchVersion();
+std::unexpected<Fault> takenByOther(std::string_view name, const char* wanted);
 
 class Bucket {
  public:
@@ -26,6 +41,9 @@ class Bucket {
   static Task<Outcome<Bucket>> find(Store& store, InodeId root, std::string name);
 
   [[nodiscard]] const Attr& attr() const { return attr_; }
+  [[nodiscard]] Store& store() const { return store_; }
+  // Reads the setting. That takes no request to the MDS if the directory has no extended attribute.
+  Task<Outcome<Versioning>> versioning();
   // The directory that holds the keys which begin with `path` and have no further '/'.
   Task<Outcome<std::optional<Attr>>> directoryOf(std::string path);
   // Errors: kNoSuchKey.
@@ -48,13 +66,19 @@ class Bucket {
 
   // Waits until no other request completes or aborts this upload. The result holds the lock.
   Task<Outcome<File>> lockUpload(std::string id);
+  // Takes all name locks. The result holds them.
+  Task<Outcome<File>> lockAllNames();
+  // Opens the lock file, and makes it if necessary.
+  Task<Outcome<File>> openLocks();
   // Returns the bucket's kWorkDirectory, and makes it if necessary.
   Task<Outcome<Attr>> workDirectory();
   // Removes everything below the bucket's directory. Fails with kBucketNotEmpty, before any change,
-  // if the bucket has a snapshot, an object, or any other entry that is not a plain directory.
+  // if the bucket has a snapshot, a version, or any other entry that is not a plain directory.
   Task<Outcome<void>> clear();
 
  private:
+  friend class History;  // makes the changes of a versioned key from the same steps
+
   // The directories on the way to a key, as far as they exist.
   struct Trail {
     std::vector<std::string> names;  // of all the directories
@@ -73,6 +97,10 @@ class Bucket {
   Task<Outcome<void>> publishWithDirectories(File draft, std::string key, Conditions conditions);
   Task<Outcome<void>> freeSpareName(NameLock held);
   Task<Outcome<NameLock>> lockByte(uint64_t byte);
+  Task<Outcome<NameLock>> lockKey(std::string key);
+  Task<Outcome<File>> lockAllKeys();
+  Task<Outcome<File>> lockAll(uint64_t first);
+  Task<Outcome<bool>> isLockFile(File file);
   Task<Outcome<NameLock>> lock(InodeId directory, std::string name);
   Task<Outcome<NameLock>> lockToRemove(InodeId directory, std::string name);
   Task<Outcome<void>> check(InodeId directory, std::string name, Conditions conditions);

@@ -2,8 +2,10 @@
 #include <dirent.h>
 
 #include <algorithm>
+#include <cstdio>
 
 #include "tools/gateway/s3/call.h"
+#include "tools/gateway/secret_file.h"
 
 namespace cairn::s3 {
 
@@ -23,6 +25,25 @@ std::string ownerHasFullControl() {
   xml.open("Grantee",
            R"(xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser")");
   return xml.add("ID", "cairn").close().add("Permission", "FULL_CONTROL").finish();
+}
+
+// A bucket with object lock is prepared under a hidden name, so it never exists without the lock.
+Task<Result<void>> makeBucketDirectory(Call& call, bool locked) {
+  Store& store = call.store;
+  const InodeId root = call.root.ino;
+  const std::string first = locked ? ".new-" + gateway::randomHex(16) : call.request.bucket;
+  auto made =
+      co_await store.fs.mkdir(root, first, call.root.mode & 01777, store.makerIn(call.root));
+  CO_TRY(made);
+  if (!locked) co_return Result<void>{};
+  auto done =
+      co_await store.fs.setxattr(made->ino, kVersioningXattr,
+                                 Versioning{Versioning::kLocked}.encode(), 0, false, store.caller);
+  if (done)
+    done = co_await store.fs.rename(root, first, root, call.request.bucket, RENAME_NOREPLACE,
+                                    store.caller);
+  if (!done) (void)co_await store.fs.rmdir(root, first, store.caller);
+  co_return done;
 }
 
 }  // namespace
@@ -56,8 +77,11 @@ Task<Outcome<void>> createBucket(Call& call) {
     co_return refuse(kInvalidBucketName,
                      "the name of a new bucket has 3 to 63 lower-case letters, digits, dots and "
                      "hyphens, with a letter or digit at each end");
-  auto made = co_await call.store.fs.mkdir(call.root.ino, name, call.root.mode & 01777,
-                                           call.store.makerIn(call.root));
+  const std::string locked =
+      gateway::lowerCase(call.request.header("x-amz-bucket-object-lock-enabled"));
+  if (!locked.empty() && locked != "true" && locked != "false")
+    co_return refuse(kInvalidArgument, "x-amz-bucket-object-lock-enabled must be true or false");
+  auto made = co_await makeBucketDirectory(call, locked == "true");
   if (!made && made.error().code == Errc::kExists) {
     if (co_await Bucket::find(call.store, call.root.ino, name))
       co_return refuse(kBucketExists, "the bucket exists");
@@ -87,21 +111,13 @@ Task<Outcome<void>> getSetting(Call& call) {
   static constexpr std::pair<const char*, Code> kUnset[] = {
       {"cors", {"NoSuchCORSConfiguration", 404}},
       {"encryption", {"ServerSideEncryptionConfigurationNotFoundError", 404}},
-      {"lifecycle", {"NoSuchLifecycleConfiguration", 404}},
-      {"object-lock", {"ObjectLockConfigurationNotFoundError", 404}},
-      {"policy", {"NoSuchBucketPolicy", 404}},
-      {"tagging", {"NoSuchTagSet", 404}}};
+      {"policy", {"NoSuchBucketPolicy", 404}}};
   const Request& request = call.request;
-  if (!request.key.empty()) {
-    CO_TRY(co_await call.bucket->object(request.key, false));
-    if (request.has("tagging"))
-      co_return co_await call.replyXml(Xml("Tagging").open("TagSet").finish());
-  }
+  if (!request.key.empty()) CO_TRY(co_await call.object());
   for (const auto& [name, code] : kUnset)
     if (request.has(name)) co_return refuse(code, "Cairn's buckets do not have this setting");
   if (request.has("acl")) co_return co_await call.replyXml(ownerHasFullControl());
-  co_return co_await call.replyXml(
-      Xml(request.has("location") ? "LocationConstraint" : "VersioningConfiguration").finish());
+  co_return co_await call.replyXml(Xml("LocationConstraint").finish());
 }
 
 }  // namespace cairn::s3

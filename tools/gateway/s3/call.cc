@@ -7,20 +7,27 @@ namespace cairn::s3 {
 namespace {
 
 constexpr Duration kBlankEvery = 5s;
+constexpr const char* kVersionHeader = "x-amz-version-id";
 
-Task<void> sendBlanks(Env& env, gateway::HttpConnection& http, Event& done) {
+HttpFields documentFields(Env& env, HttpFields more) {
+  more.push_back({"Content-Type", "application/xml"});
+  return replyFields(env, std::move(more));
+}
+
+Task<void> sendBlanks(Env& env, gateway::HttpConnection& http, const HttpFields& fields,
+                      Event& done) {
   std::string text(kXmlDeclaration);
   while (!co_await done.waitFor(kBlankEvery)) {
-    if (!http.replying())
-      http.beginReply(200, replyFields(env, {{"Content-Type", "application/xml"}}), std::nullopt);
+    if (!http.replying()) http.beginReply(200, documentFields(env, fields), std::nullopt);
     if (!co_await http.send({{text.data(), text.size()}})) co_return;
     text = " ";
   }
 }
 
-Task<void> sendDocument(Env& env, gateway::HttpConnection& http, int status, std::string document) {
+Task<void> sendDocument(Env& env, gateway::HttpConnection& http, int status, HttpFields fields,
+                        std::string document) {
   if (!http.replying())
-    co_await http.reply(status, replyFields(env, {{"Content-Type", "application/xml"}}),
+    co_await http.reply(status, documentFields(env, fields),
                         std::string(kXmlDeclaration) + document);
   else if (co_await http.send({{document.data(), document.size()}}))
     co_await http.endReply();
@@ -45,7 +52,15 @@ Task<void> replyFault(Env& env, gateway::HttpConnection& http, Fault fault) {
   xml.add("Code", fault.code.name).add("Message", printable(fault.message));
   xml.add("Resource", http.head().path);
   if (fault.objectSize) xml.add("ActualObjectSize", *fault.objectSize);
-  co_await sendDocument(env, http, fault.code.status, xml.finish());
+  co_await sendDocument(env, http, fault.code.status, versionFields(fault.marker, true),
+                        xml.finish());
+}
+
+HttpFields versionFields(const std::string& id, bool marker) {
+  HttpFields fields;
+  if (!id.empty()) fields.push_back({kVersionHeader, id});
+  if (!id.empty() && marker) fields.push_back({"x-amz-delete-marker", "true"});
+  return fields;
 }
 
 std::string inQuotes(std::string_view etag) {
@@ -76,14 +91,14 @@ Task<Outcome<void>> Call::reply(int status, HttpFields fields) {
 }
 
 Task<Outcome<void>> Call::replyXml(std::string document) {
-  co_await sendDocument(store.env, http, 200, std::move(document));
+  co_await sendDocument(store.env, http, 200, xmlFields, std::move(document));
   co_return Outcome<void>{};
 }
 
 Task<Outcome<void>> Call::replyWhenDone(Task<Outcome<std::string>> work) {
   Event done(store.env.reactor);
   TaskScope blanks(store.env.reactor);
-  blanks.spawn(sendBlanks(store.env, http, done));
+  blanks.spawn(sendBlanks(store.env, http, xmlFields, done));
   auto document = co_await std::move(work);
   done.set();
   co_await blanks.join();
@@ -95,7 +110,56 @@ Conditions Call::conditions() const {
   return {std::string(request.header("if-match")), std::string(request.header("if-none-match"))};
 }
 
-Task<Outcome<Object>> Call::receive(File draft, Record record) {
+bool Call::bypassesGovernance() const {
+  return account.bypassGovernance &&
+         gateway::lowerCase(request.header("x-amz-bypass-governance-retention")) == "true";
+}
+
+Task<Outcome<Object>> Call::object() {
+  auto versioning = co_await bucket->versioning();
+  CO_TRY(versioning);
+  co_return co_await findObject(*bucket, *versioning, request.key, versionId(), false);
+}
+
+Task<Outcome<void>> Call::checkProtectable() {
+  auto versioning = co_await bucket->versioning();
+  CO_TRY(versioning);
+  if (!versioning->locked())
+    co_return refuse(kInvalidRequest,
+                     "the bucket has no object lock; PutObjectLockConfiguration turns it on");
+  if (request.key.ends_with('/'))
+    co_return refuse(kInvalidRequest,
+                     "a key that ends in a slash is a directory, and cannot be locked");
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<Protection>> Call::protection() {
+  auto asked = Protection::ofRequest(request, store.nowMs());
+  if (asked && *asked != Protection{}) CO_TRY(co_await checkProtectable());
+  co_return asked;
+}
+
+Task<Outcome<void>> Call::announceVersion(Record& record) {
+  auto versioning = co_await bucket->versioning();
+  CO_TRY(versioning);
+  record.version = versioning->newId();
+  if (!record.version.empty()) xmlFields.push_back({kVersionHeader, record.version});
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<void>> Call::storeAnnounced(File draft, Record record, Protection protection) {
+  auto id = co_await storeObject(*bucket, request.key, std::move(draft), record,
+                                 std::move(protection), conditions());
+  CO_TRY(id);
+  if (http.replying() && id->empty() && !record.version.empty())
+    co_return refuse(kUnavailable,
+                     "versioning was suspended meanwhile, so the object has the version id null");
+  std::erase_if(xmlFields, [](const HttpField& f) { return f.name == kVersionHeader; });
+  if (!id->empty()) xmlFields.push_back({kVersionHeader, *id});
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<Record>> Call::receive(File draft, Record record) {
   for (uint64_t offset = 0;;) {
     auto piece = co_await payload.next();
     CO_TRY(piece);
@@ -105,11 +169,12 @@ Task<Outcome<Object>> Call::receive(File draft, Record record) {
   }
   record.etag = toHex(payload.md5());
   if (payload.checksum()) record.headers.push_back(*payload.checksum());
-  co_return co_await store.seal(std::move(draft), std::move(record));
+  co_return record;
 }
 
 HttpFields Call::receipt(const Record& record) const {
-  HttpFields fields{{"ETag", inQuotes(record.etag)}};
+  HttpFields fields = versionFields(record.version);
+  fields.push_back({"ETag", inQuotes(record.etag)});
   if (payload.checksum()) fields.push_back(*payload.checksum());
   return fields;
 }
@@ -117,16 +182,26 @@ HttpFields Call::receipt(const Record& record) const {
 Task<Outcome<Object>> Call::copySource() {
   const std::string_view header = request.header("x-amz-copy-source");
   const size_t mark = std::min(header.find('?'), header.size());
-  auto source = parseTarget(header.substr(0, mark), "");
+  auto source =
+      parseTarget(header.substr(0, mark), header.substr(std::min(mark + 1, header.size())));
   CO_TRY(source);
-  if (source->key.empty() || (mark != header.size() && header.substr(mark) != "?versionId=null"))
-    co_return refuse(kInvalidArgument, "x-amz-copy-source must be BUCKET/KEY, without a version");
+  const std::string id(gateway::valueOf(source->query, "versionId"));
+  if (source->key.empty() ||
+      (mark != header.size() && (source->query.size() != 1 || !checkVersionId(id))))
+    co_return refuse(kInvalidArgument,
+                     "x-amz-copy-source must be BUCKET/KEY or BUCKET/KEY?versionId=ID");
   if (!account.mayUse(source->bucket))
     co_return refuse(kAccessDenied, "this access key may not use the bucket of the source");
   auto from = co_await Bucket::find(store, root.ino, source->bucket);
   CO_TRY(from);
-  auto object = co_await from->object(source->key, true);
+  auto versioning = co_await from->versioning();
+  CO_TRY(versioning);
+  auto object = co_await findObject(*from, *versioning, source->key, id, true);
+  if (!object && object.error().code == kMethodNotAllowed)
+    co_return refuse(kInvalidRequest, "the source is a delete marker; name another version");
   CO_TRY(object);
+  if (!versioning->off())
+    xmlFields.push_back({"x-amz-copy-source-version-id", object->record.version});
   auto modified = wanted(request, "x-amz-copy-source-", *object);
   CO_TRY(modified);
   if (!*modified) co_return refuse(kPreconditionFailed, "the source is not modified");

@@ -6,6 +6,7 @@
 
 #include "tools/gateway/http_connection.h"
 #include "tools/gateway/s3/listing.h"
+#include "tools/gateway/s3/objects.h"
 #include "tools/gateway/s3/payload.h"
 #include "tools/gateway/s3/text.h"
 
@@ -21,17 +22,33 @@ struct Call {
   Attr root;                          // the directory of the buckets
   std::optional<Bucket> bucket = {};  // set unless the operation lists or creates buckets
   std::string body = {};              // the verified body, unless the operation reads `payload`
+  HttpFields xmlFields = {};          // further headers of an XML reply
 
   Task<Outcome<void>> reply(int status, HttpFields fields = {});
   Task<Outcome<void>> replyXml(std::string document);
   // Runs `work`, and replies with the XML document that it returns. If the work takes long, the
   // reply begins early with status 200. The gateway then keeps sending whitespace, so that the
-  // client does not time out.
+  // client does not time out. An early reply has the `xmlFields` of that moment.
   Task<Outcome<void>> replyWhenDone(Task<Outcome<std::string>> work);
 
   [[nodiscard]] Conditions conditions() const;
-  // Writes the payload to `draft`, and seals the draft with the payload's MD5 and checksum.
-  Task<Outcome<Object>> receive(File draft, Record record);
+  [[nodiscard]] std::string versionId() const {
+    return std::string(request.parameter("versionId"));
+  }
+  // True if the request asks to bypass a governance retention, and its access key may do so.
+  [[nodiscard]] bool bypassesGovernance() const;
+  // The version that the request names. It is not opened.
+  Task<Outcome<Object>> object();
+  // Fails with kInvalidRequest if the request's key cannot have a retention or a legal hold.
+  Task<Outcome<void>> checkProtectable();
+  // The protection that the headers ask for. Errors: those of checkProtectable().
+  Task<Outcome<Protection>> protection();
+  // Chooses the id of the coming version, and puts it into `record` and `xmlFields`.
+  Task<Outcome<void>> announceVersion(Record& record);
+  // Calls storeObject() for the request's key, and corrects `xmlFields`.
+  Task<Outcome<void>> storeAnnounced(File draft, Record record, Protection protection);
+  // Writes the payload to `draft`. Returns `record` with the payload's MD5 and checksum.
+  Task<Outcome<Record>> receive(File draft, Record record);
   // The headers that acknowledge a stored payload.
   [[nodiscard]] HttpFields receipt(const Record& record) const;
   // Opens the object that x-amz-copy-source names, and checks the conditions on it.
@@ -49,6 +66,9 @@ HttpFields replyFields(Env& env, HttpFields more);
 // the connection then closes, and the client sees a short body.
 Task<void> replyFault(Env& env, gateway::HttpConnection& http, Fault fault);
 
+// The headers that name a version. There are none if `id` is empty.
+HttpFields versionFields(const std::string& id, bool marker = false);
+
 std::string inQuotes(std::string_view etag);
 // Adds the element `name`, which describes the owner of all buckets and objects.
 void addOwner(Xml& xml, std::string_view name = "Owner");
@@ -64,5 +84,9 @@ Operation listObjects;                                                      // l
 Operation getObject, putObject, copyObject, deleteObject, deleteObjects;    // object_ops.cc
 Operation createUpload, putPart, copyPart, completeUpload, abortUpload, listParts,
     listUploads;  // upload_ops.cc
+Operation getVersioning, putVersioning, getLockConfiguration, putLockConfiguration, getBucketTags,
+    putBucketTags, deleteBucketTags, getLifecycle, putLifecycle, deleteLifecycle;  // setting_ops.cc
+Operation getObjectTags, putObjectTags, deleteObjectTags, getRetention, putRetention, getLegalHold,
+    putLegalHold;  // version_ops.cc
 
 }  // namespace cairn::s3

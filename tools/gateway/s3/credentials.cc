@@ -40,15 +40,16 @@ Result<void> setOption(Section& section, std::string_view line) {
         return fail(Errc::kInvalid, "write buckets = NAME, NAME; leave the line out to allow all");
       section.account.buckets.emplace_back(bucket);
     }
-  } else if (name == "read_only") {
-    section.account.readOnly = gateway::lowerCase(value) == "true";
-    if (!section.account.readOnly && gateway::lowerCase(value) != "false")
-      return fail(Errc::kInvalid, "read_only must be true or false");
+  } else if (name == "read_only" || name == "bypass_governance") {
+    bool& flag = name == "read_only" ? section.account.readOnly : section.account.bypassGovernance;
+    flag = gateway::lowerCase(value) == "true";
+    if (!flag && gateway::lowerCase(value) != "false")
+      return fail(Errc::kInvalid, name + " must be true or false");
   } else if (name != "region" && name != "endpoint_url") {  // these two are for clients
     // Ignoring a misspelt restriction would give the key more rights.
     return fail(Errc::kInvalid,
-                "unknown setting; use aws_access_key_id, aws_secret_access_key, buckets or "
-                "read_only");
+                "unknown setting; use aws_access_key_id, aws_secret_access_key, buckets, "
+                "read_only or bypass_governance");
   }
   return {};
 }

@@ -18,6 +18,7 @@ struct Account {
   std::string secret;
   std::vector<std::string> buckets;  // empty: all
   bool readOnly = false;
+  bool bypassGovernance = false;
   [[nodiscard]] bool mayUse(std::string_view bucket) const;
 };
 using Accounts = std::map<std::string, Account, std::less<>>;  // by the id of the access key

@@ -30,18 +30,27 @@ inline constexpr Code kInternalError{"InternalError", 500};
 inline constexpr Code kInvalidAccessKey{"InvalidAccessKeyId", 403};
 inline constexpr Code kInvalidArgument{"InvalidArgument", 400};
 inline constexpr Code kInvalidBucketName{"InvalidBucketName", 400};
+inline constexpr Code kInvalidBucketState{"InvalidBucketState", 409};
 inline constexpr Code kInvalidDigest{"InvalidDigest", 400};
 inline constexpr Code kInvalidPart{"InvalidPart", 400};
 inline constexpr Code kInvalidPartOrder{"InvalidPartOrder", 400};
 inline constexpr Code kInvalidRange{"InvalidRange", 416};
 inline constexpr Code kInvalidRequest{"InvalidRequest", 400};
+inline constexpr Code kInvalidRetention{"InvalidRetentionPeriod", 400};
+inline constexpr Code kInvalidTag{"InvalidTag", 400};
 inline constexpr Code kKeyTooLong{"KeyTooLongError", 400};
 inline constexpr Code kMalformedXml{"MalformedXML", 400};
 inline constexpr Code kMetadataTooLarge{"MetadataTooLarge", 400};
+inline constexpr Code kMethodNotAllowed{"MethodNotAllowed", 405};
 inline constexpr Code kMissingLength{"MissingContentLength", 411};
+inline constexpr Code kNoLifecycle{"NoSuchLifecycleConfiguration", 404};
+inline constexpr Code kNoLockConfiguration{"ObjectLockConfigurationNotFoundError", 404};
+inline constexpr Code kNoRetention{"NoSuchObjectLockConfiguration", 404};
 inline constexpr Code kNoSuchBucket{"NoSuchBucket", 404};
 inline constexpr Code kNoSuchKey{"NoSuchKey", 404};
+inline constexpr Code kNoSuchTagSet{"NoSuchTagSet", 404};
 inline constexpr Code kNoSuchUpload{"NoSuchUpload", 404};
+inline constexpr Code kNoSuchVersion{"NoSuchVersion", 404};
 inline constexpr Code kNotImplemented{"NotImplemented", 501};
 inline constexpr Code kPreconditionFailed{"PreconditionFailed", 412};
 inline constexpr Code kTimeSkewed{"RequestTimeTooSkewed", 403};
@@ -50,6 +59,8 @@ inline constexpr Code kUnavailable{"ServiceUnavailable", 503};  // clients repea
 inline constexpr Code kNoSpace{"InsufficientStorage", 507};
 inline constexpr Code kPathConflict{"PathConflict", 409};
 inline constexpr Code kQuotaExceeded{"QuotaExceeded", 403};
+// Stays inside the gateway; see Conditions::unversioned.
+inline constexpr Code kVersioningBegan{"VersioningBegan", 503};
 
 struct Fault {
   Fault(Code c, std::string m) : code(c), message(std::move(m)) {}
@@ -59,7 +70,12 @@ struct Fault {
   std::string message;
   // For kInvalidRange. Some clients use this field to recognise an empty object.
   std::optional<uint64_t> objectSize;
+  std::string marker;  // the id of the delete marker that the request has met
 };
+
+inline bool noRoom(const Fault& fault) {
+  return fault.code == kQuotaExceeded || fault.code == kNoSpace;
+}
 
 template <class T = void>
 using Outcome = std::expected<T, Fault>;

@@ -1,7 +1,8 @@
-// ListObjects, ListObjectsV2 and ListObjectVersions. They differ only in the names of parameters
-// and elements. Each object has one version, whose id is "null".
+// ListObjects, ListObjectsV2 and ListObjectVersions. In a bucket without versioning, they differ
+// only in the names of parameters and elements: each object has one version, whose id is "null".
 #include "common/base/text.h"
 #include "tools/gateway/s3/call.h"
+#include "tools/gateway/s3/version_listing.h"
 #include "tools/gateway/secret_file.h"
 
 namespace cairn::s3 {
@@ -27,27 +28,53 @@ class ListReply {
   }
 
   void addItems(const std::vector<Listing::Item>& items) {
-    for (const auto& [key, object] : items) {
-      if (!object) continue;
-      xml.open(form_ == ListForm::kVersions ? "Version" : "Contents");
-      addKey("Key", key);
-      if (form_ == ListForm::kVersions) xml.add("VersionId", "null").add("IsLatest", "true");
-      xml.add("LastModified", xmlDate(object->attr.mtimeNs));
-      xml.add("ETag", inQuotes(object->record.etag)).add("Size", object->attr.size);
-      if (form_ != ListForm::kV2 || request_.parameter("fetch-owner") == "true") addOwner(xml);
-      xml.add("StorageClass", "STANDARD").close();
+    for (const Listing::Item& item : items)
+      if (item.object) addObject(item.key, *item.object, kNullVersion, true);
+    for (const Listing::Item& item : items)
+      if (item.commonPrefix) addPrefix(item.key);
+  }
+
+  void addPage(const VersionPage& page) {
+    xml.add("IsTruncated", page.nextMarker.empty() ? "false" : "true");
+    if (!page.nextMarker.empty()) {
+      addKey("NextKeyMarker", page.rows.back().key);
+      xml.add("NextVersionIdMarker", page.nextMarker);
     }
-    for (const auto& [key, object] : items) {
-      if (object) continue;
-      xml.open("CommonPrefixes");
-      addKey("Prefix", key);
+    for (const auto& [key, version, latest, object] : page.rows) {
+      if (object) addObject(key, *object, version->id, latest);
+      if (!version || !version->marker) continue;
+      begin("DeleteMarker", key, version->id, latest);
+      addOwner(xml.add("LastModified", xmlDate(version->sinceNs)));
       xml.close();
     }
+    for (const VersionPage::Row& row : page.rows)
+      if (!row.version) addPrefix(row.key);
   }
 
   Xml xml;
 
  private:
+  void begin(std::string_view element, std::string_view key, std::string_view id, bool latest) {
+    xml.open(element);
+    addKey("Key", key);
+    if (form_ == ListForm::kVersions)
+      xml.add("VersionId", id).add("IsLatest", latest ? "true" : "false");
+  }
+
+  void addObject(std::string_view key, const Object& object, std::string_view id, bool latest) {
+    begin(form_ == ListForm::kVersions ? "Version" : "Contents", key, id, latest);
+    xml.add("LastModified", xmlDate(object.attr.mtimeNs));
+    xml.add("ETag", inQuotes(object.record.etag)).add("Size", object.attr.size);
+    if (form_ != ListForm::kV2 || request_.parameter("fetch-owner") == "true") addOwner(xml);
+    xml.add("StorageClass", "STANDARD").close();
+  }
+
+  void addPrefix(std::string_view key) {
+    xml.open("CommonPrefixes");
+    addKey("Prefix", key);
+    xml.close();
+  }
+
   const Request& request_;
   const ListForm form_;
 };
@@ -76,6 +103,18 @@ Task<Outcome<void>> listObjects(Call& call) {
   if (form != ListForm::kV2 || !query.after.empty()) reply.addKey(markerElement, query.after);
   if (!query.delimiter.empty()) reply.addKey("Delimiter", query.delimiter);
   if (request.parameter("encoding-type") == "url") xml.add("EncodingType", "url");
+
+  Outcome<Versioning> versioning;
+  if (form == ListForm::kVersions) versioning = co_await call.bucket->versioning();
+  CO_TRY(versioning);
+  if (!versioning->off()) {
+    const std::string marker(request.parameter("version-id-marker"));
+    xml.add("VersionIdMarker", marker);
+    auto page = co_await listVersions(*call.bucket, *versioning, query, marker, *most);
+    CO_TRY(page);
+    reply.addPage(*page);
+    co_return co_await call.replyXml(xml.finish());
+  }
 
   Reactor& reactor = call.store.env.reactor;
   std::optional<Listing> listing;

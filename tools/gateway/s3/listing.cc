@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "tools/gateway/s3/version.h"
+
 namespace cairn::s3 {
 
 namespace {
@@ -20,9 +22,8 @@ Task<Outcome<Listing>> Listing::start(Store& store, Bucket& bucket, Query query)
   const std::string path = prefix.substr(0, prefix.rfind('/') + 1);
   auto directory = co_await bucket.directoryOf(path);
   CO_TRY(directory);
-  if (!*directory) co_return listing;
-  CO_TRY(co_await listing.enter(store, (*directory)->ino, path));
-  if (!path.empty() && path == prefix && path > listing.passed_) {
+  CO_TRY(co_await listing.enter(store, directory->value_or(Attr{}).ino, path));
+  if (*directory && !path.empty() && path == prefix && path > listing.passed_) {
     // The directory itself may be an object.
     const size_t start = path.substr(0, path.size() - 1).rfind('/') + 1;
     listing.ahead_ = Candidate{(*directory)->parent, path.substr(start), path};
@@ -33,9 +34,19 @@ Task<Outcome<Listing>> Listing::start(Store& store, Bucket& bucket, Query query)
 }
 
 Task<Outcome<void>> Listing::enter(Store& store, InodeId directory, std::string path) {
-  auto entries = co_await store.entries(
-      directory, query_.prefix.substr(std::min(path.size(), query_.prefix.size())));
+  const std::string prefix = query_.prefix.substr(std::min(path.size(), query_.prefix.size()));
+  Outcome<std::vector<Store::Entry>> entries;
+  if (directory) entries = co_await store.entries(directory, prefix);
   CO_TRY(entries);
+  // The version tree comes second, so a key that is deleted meanwhile is not missed.
+  Outcome<InodeId> mirror;
+  if (query_.histories) mirror = co_await findMirror(store, query_.bucket, path);
+  CO_TRY(mirror);
+  if (*mirror) {
+    auto more = co_await mirrorEntries(store, *mirror, prefix);
+    CO_TRY(more);
+    std::ranges::move(*more, std::back_inserter(*entries));
+  }
   Level level{directory, std::move(path), {}};
   for (Store::Entry& entry : *entries) {
     if ((entry.type != DT_DIR && entry.type != DT_REG) || entry.name == kWorkDirectory) continue;
@@ -46,6 +57,7 @@ Task<Outcome<void>> Listing::enter(Store& store, InodeId directory, std::string 
   }
   level.names.shrink_to_fit();
   std::ranges::sort(level.names, std::greater());
+  level.names.erase(std::ranges::unique(level.names).begin(), level.names.end());
   levels_.push_back(std::move(level));
   co_return Outcome<void>{};
 }
@@ -73,8 +85,8 @@ Task<Outcome<void>> Listing::advance(Store& store) {
       auto below =
           co_await store.findDirectory(next.directory, next.name.substr(0, next.name.size() - 1));
       CO_TRY(below);
-      if (!*below) continue;
-      CO_TRY(co_await enter(store, (*below)->ino, next.key));
+      if (!*below && !query_.histories) continue;
+      CO_TRY(co_await enter(store, below->value_or(Attr{}).ino, next.key));
     }
     if (next.key <= passed_) continue;
     passed_ = next.key;
@@ -83,9 +95,11 @@ Task<Outcome<void>> Listing::advance(Store& store) {
   co_return Outcome<void>{};
 }
 
-Task<Outcome<std::optional<Listing::Item>>> Listing::describe(Store& store, Candidate candidate) {
+Task<Outcome<std::optional<Listing::Item>>> Listing::describe(Store& store,
+                                                              Candidate candidate) const {
   std::string& name = candidate.name;
   if (!candidate.commonPrefix) {
+    if (query_.histories && !name.ends_with('/')) co_return Item{std::move(candidate.key)};
     auto object = co_await store.object(candidate.directory, name, false);
     CO_TRY(object);
     if (!*object) co_return std::nullopt;
@@ -95,9 +109,13 @@ Task<Outcome<std::optional<Listing::Item>>> Listing::describe(Store& store, Cand
     name.pop_back();
     auto directory = co_await store.findDirectory(candidate.directory, name);
     CO_TRY(directory);
-    if (!*directory) co_return std::nullopt;
+    Outcome<InodeId> mirror;
+    if (!*directory && query_.histories)
+      mirror = co_await findMirror(store, query_.bucket, candidate.key);
+    CO_TRY(mirror);
+    if (!*directory && !*mirror) co_return std::nullopt;
   }
-  co_return Item{std::move(candidate.key), std::nullopt};
+  co_return Item{std::move(candidate.key), std::nullopt, true};
 }
 
 Task<Outcome<std::vector<Listing::Item>>> Listing::next(Store& store, size_t count) {

@@ -19,11 +19,14 @@ class Listing {
     InodeId bucket;
     std::string prefix, delimiter;
     std::string after;  // the listing returns only keys above this one
+    // If true, the listing includes the keys that have only a history, and describes no files.
+    bool histories = false;
     bool operator==(const Query&) const = default;
   };
   struct Item {
     std::string key;
-    std::optional<Object> object;  // empty if `key` is a common prefix
+    std::optional<Object> object = {};
+    bool commonPrefix = false;
   };
   static Task<Outcome<Listing>> start(Store& store, Bucket& bucket, Query query);
 
@@ -37,8 +40,8 @@ class Listing {
 
  private:
   struct Level {
-    InodeId directory;
-    std::string path;  // ends in '/', or is empty for the bucket itself
+    InodeId directory;  // none if only the version tree has this path
+    std::string path;   // ends in '/', or is empty for the bucket itself
     // The entries that are not listed yet, in reverse order. A directory's name ends in '/'.
     std::vector<std::string> names;
   };
@@ -52,7 +55,7 @@ class Listing {
   };
   Task<Outcome<void>> enter(Store& store, InodeId directory, std::string path);
   Task<Outcome<void>> advance(Store& store);
-  static Task<Outcome<std::optional<Item>>> describe(Store& store, Candidate candidate);
+  Task<Outcome<std::optional<Item>>> describe(Store& store, Candidate candidate) const;
 
   Query query_;
   std::vector<Level> levels_;  // from the outermost directory to the current one

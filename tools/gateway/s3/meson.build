@@ -1,7 +1,9 @@
 s3_lib = static_library('cairn_s3',
-  files('bucket.cc', 'bucket_ops.cc', 'call.cc', 'credentials.cc', 'digest.cc', 'fault.cc', 'list_ops.cc', 'listing.cc',
-    'object_ops.cc', 'payload.cc', 'record.cc', 'request.cc', 'routes.cc', 'service.cc', 'signature.cc', 'store.cc',
-    'text.cc', 'upload_ops.cc', 'xml_body.cc'),
+  files('bucket.cc', 'bucket_locks.cc', 'bucket_ops.cc', 'call.cc', 'credentials.cc', 'digest.cc', 'fault.cc',
+    'history.cc', 'lifecycle.cc', 'lifecycle_xml.cc', 'list_ops.cc', 'listing.cc', 'object_ops.cc', 'objects.cc',
+    'payload.cc', 'protection.cc', 'record.cc', 'request.cc', 'routes.cc', 'service.cc', 'setting_ops.cc',
+    'signature.cc', 'store.cc', 'sweep.cc', 'tags.cc', 'text.cc', 'upload.cc', 'upload_ops.cc', 'version.cc',
+    'version_listing.cc', 'version_ops.cc', 'versioning.cc', 'xml_body.cc', 'xml_tree.cc'),
   override_options: edge_options,
   cpp_pch: '../../../common/pch/common_pch.h', include_directories: root_inc,
   dependencies: [dep_gateway, dep_isal, dep_pugixml])

@@ -25,6 +25,8 @@ Outcome<HttpFields> headersOf(const Request& request, const Object& object, bool
   }
   if (gateway::valueOf(fields, "content-type").empty())
     fields.push_back({"content-type", "application/octet-stream"});
+  if (!object.record.tags.empty())
+    fields.push_back({"x-amz-tagging-count", std::to_string(object.record.tags.size())});
   fields.push_back({"Accept-Ranges", "bytes"});
   return fields;
 }
@@ -42,23 +44,30 @@ Outcome<std::optional<ByteRange>> rangeOf(const Request& request, const Object& 
 
 Task<Outcome<std::string>> copyWhole(Call& call) {
   const std::string& key = call.request.key;
-  const std::string_view directive = call.request.header("x-amz-metadata-directive");
-  if (!directive.empty() && directive != "COPY" && directive != "REPLACE")
-    co_return refuse(kInvalidArgument, "x-amz-metadata-directive must be COPY or REPLACE");
+  constexpr const char *kMetadata = "x-amz-metadata-directive",
+                       *kTagging = "x-amz-tagging-directive";
+  for (const char* name : {kMetadata, kTagging}) {
+    const std::string_view directive = call.request.header(name);
+    if (!directive.empty() && directive != "COPY" && directive != "REPLACE")
+      co_return refuse(kInvalidArgument, std::string(name) + " must be COPY or REPLACE");
+  }
+  auto protection = co_await call.protection();
+  CO_TRY(protection);
   auto source = co_await call.copySource();
   CO_TRY(source);
   auto record = Record::ofRequest(call.request);
   CO_TRY(record);
-  if (directive != "REPLACE") record->headers = source->record.headers;
+  if (call.request.header(kMetadata) != "REPLACE") record->headers = source->record.headers;
+  if (call.request.header(kTagging) != "REPLACE") record->tags = source->record.tags;
   record->etag = source->record.etag;
   if (key.ends_with('/') && source->attr.size == 0) {
     CO_TRY(co_await call.bucket->markDirectory(key, *record, call.conditions()));
   } else {
+    CO_TRY(co_await call.announceVersion(*record));
     auto draft = co_await call.bucket->draft(key);
     CO_TRY(draft);
     CO_TRY(co_await call.copy(*source, *draft, 0));
-    CO_TRY(co_await call.store.seal(*draft, *record));
-    CO_TRY(co_await call.bucket->publish(*draft, key, call.conditions()));
+    CO_TRY(co_await call.storeAnnounced(*draft, *record, *protection));
   }
   co_return Xml("CopyObjectResult")
       .add("LastModified", xmlDate(call.store.fs.mdsTimeNs()))
@@ -66,20 +75,23 @@ Task<Outcome<std::string>> copyWhole(Call& call) {
       .finish();
 }
 
-Task<Outcome<void>> deleteListed(Bucket& bucket, Deletions::Entry entry) {
-  if (!entry.version.empty() && entry.version != "null")
-    co_return refuse(kInvalidArgument, "objects have no versions");
-  co_return co_await bucket.remove(std::move(entry.key), {.ifMatch = std::move(entry.etag)});
-}
-
 }  // namespace
 
 Task<Outcome<void>> getObject(Call& call) {
   const bool withData = call.request.method == "GET";
-  auto object = co_await call.bucket->object(call.request.key, withData);
+  auto versioning = co_await call.bucket->versioning();
+  CO_TRY(versioning);
+  auto object =
+      co_await findObject(*call.bucket, *versioning, call.request.key, call.versionId(), withData);
   CO_TRY(object);
-  const HttpFields version{{"ETag", inQuotes(object->record.etag)},
-                           {"Last-Modified", httpDate(object->attr.mtimeNs)}};
+  HttpFields version = versionFields(object->record.version);
+  version.push_back({"ETag", inQuotes(object->record.etag)});
+  version.push_back({"Last-Modified", httpDate(object->attr.mtimeNs)});
+  if (versioning->locked()) {
+    auto protection = co_await protectionOf(call.store, object->attr.ino);
+    CO_TRY(protection);
+    protection->addTo(version);
+  }
   auto modified = wanted(call.request, "", *object);
   CO_TRY(modified);
   if (!*modified) co_return co_await call.reply(304, version);
@@ -115,6 +127,8 @@ Task<Outcome<void>> putObject(Call& call) {
   const std::string& key = call.request.key;
   auto record = Record::ofRequest(call.request);
   CO_TRY(record);
+  auto protection = co_await call.protection();
+  CO_TRY(protection);
   if (key.ends_with('/')) {
     auto piece = co_await call.payload.next();
     CO_TRY(piece);
@@ -126,10 +140,13 @@ Task<Outcome<void>> putObject(Call& call) {
   }
   auto draft = co_await call.bucket->draft(key);
   CO_TRY(draft);
-  auto object = co_await call.receive(*draft, std::move(*record));
-  CO_TRY(object);
-  CO_TRY(co_await call.bucket->publish(*draft, key, call.conditions()));
-  co_return co_await call.reply(200, call.receipt(object->record));
+  record = co_await call.receive(*draft, std::move(*record));
+  CO_TRY(record);
+  auto id =
+      co_await storeObject(*call.bucket, key, *draft, *record, *protection, call.conditions());
+  CO_TRY(id);
+  record->version = std::move(*id);
+  co_return co_await call.reply(200, call.receipt(*record));
 }
 
 Task<Outcome<void>> copyObject(Call& call) {
@@ -137,8 +154,10 @@ Task<Outcome<void>> copyObject(Call& call) {
 }
 
 Task<Outcome<void>> deleteObject(Call& call) {
-  CO_TRY(co_await call.bucket->remove(call.request.key, call.conditions()));
-  co_return co_await call.reply(204);
+  auto version = co_await removeObject(*call.bucket, call.request.key, call.versionId(),
+                                       call.conditions(), call.bypassesGovernance());
+  CO_TRY(version);
+  co_return co_await call.reply(204, versionFields(version->id, version->marker));
 }
 
 Task<Outcome<void>> deleteObjects(Call& call) {
@@ -149,14 +168,17 @@ Task<Outcome<void>> deleteObjects(Call& call) {
   for (std::span rest = asked->entries; !rest.empty();) {
     const auto batch = rest.first(std::min(rest.size(), kAtOnce));
     rest = rest.subspan(batch.size());
-    std::vector<Task<Outcome<void>>> running;
+    std::vector<Task<Outcome<Version>>> running;
     for (const Deletions::Entry& entry : batch)
-      running.push_back(deleteListed(*call.bucket, entry));
+      running.push_back(removeObject(*call.bucket, entry.key, entry.version,
+                                     {.ifMatch = entry.etag}, call.bypassesGovernance()));
     const auto results = co_await whenAll(call.store.env.reactor, std::move(running));
     for (size_t i = 0; i < batch.size(); ++i) {
       if (results[i] && asked->quiet) continue;
       xml.open(results[i] ? "Deleted" : "Error").add("Key", batch[i].key);
       if (!batch[i].version.empty()) xml.add("VersionId", batch[i].version);
+      if (results[i] && results[i]->marker)
+        xml.add("DeleteMarker", "true").add("DeleteMarkerVersionId", results[i]->id);
       if (!results[i])
         xml.add("Code", results[i].error().code.name).add("Message", results[i].error().message);
       xml.close();

@@ -28,6 +28,8 @@ std::string Record::encode() const {
   if (!etag.empty()) out += "etag: " + etag + "\n";
   if (!upload.empty()) out += "upload: " + upload + "\n";
   if (!key.empty()) out += "key: " + percentEncoded(key, "/") + "\n";
+  if (!version.empty()) out += "version: " + version + "\n";
+  if (!tags.empty()) out += "tags: " + encodeTags(tags) + "\n";
   for (const auto& [name, value] : headers) out += name + ": " + value + "\n";
   return out;
 }
@@ -47,6 +49,10 @@ std::optional<Record> Record::decode(std::string_view text) {
       record.upload = field->value;
     else if (field->name == "key")
       record.key = percentDecoded(field->value).value_or("");
+    else if (field->name == "version")
+      record.version = field->value;
+    else if (field->name == "tags")
+      record.tags = decodeTags(field->value, kMostObjectTags).value_or(Tags{});
     else
       record.headers.push_back(std::move(*field));
   }
@@ -63,6 +69,9 @@ Outcome<Record> Record::ofRequest(const Request& request) {
   }
   if (record.encode().size() > kMaxMetadataBytes)
     return refuse(kMetadataTooLarge, "the metadata of an object may have at most 8 KiB");
+  auto tags = decodeTags(request.header("x-amz-tagging"), kMostObjectTags);
+  TRY(tags);
+  record.tags = std::move(*tags);
   return record;
 }
 

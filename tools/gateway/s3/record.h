@@ -7,22 +7,25 @@
 
 #include "client/core/filesystem.h"
 #include "tools/gateway/s3/request.h"
+#include "tools/gateway/s3/tags.h"
 
 namespace cairn::s3 {
 
 inline constexpr const char* kRecordXattr = "trusted.cairn.s3";
 
 struct Record {
-  std::string stamp = {};   // stampOf() the file when the record was written
-  std::string etag = {};    // without quotes
-  std::string upload = {};  // the id of the multipart upload that made the object
-  std::string key = {};     // only for an upload in progress: the key of its object
-  HttpFields headers = {};  // Content-Type, x-amz-meta-* and others; GET returns them
+  std::string stamp = {};    // stampOf() the file when the record was written
+  std::string etag = {};     // without quotes
+  std::string upload = {};   // the id of the multipart upload that made the object
+  std::string key = {};      // only for an upload in progress: the key of its object
+  HttpFields headers = {};   // Content-Type, x-amz-meta-* and others; GET returns them
+  std::string version = {};  // the version id, if the upload got one
+  Tags tags = {};
 
   [[nodiscard]] std::string encode() const;
   // Fails if `text` is not a record of this version.
   static std::optional<Record> decode(std::string_view text);
-  // Returns a record with those headers of the request that are stored with an object.
+  // Returns a record with the request's tags, and those headers that are stored with an object.
   static Outcome<Record> ofRequest(const Request& request);
 };
 

@@ -31,17 +31,29 @@ constexpr Route kRoutes[] = {
     {"POST", kObject, "uploadId", completeUpload, "complete_upload"},
     {"DELETE", kObject, "uploadId", abortUpload, "abort_upload"},
     {"GET", kObject, "uploadId", listParts, "list_parts"},
+    {"GET", kBucket, "versioning", getVersioning, "setting"},
+    {"PUT", kBucket, "versioning", putVersioning, "change_setting"},
+    {"GET", kBucket, "object-lock", getLockConfiguration, "setting"},
+    {"PUT", kBucket, "object-lock", putLockConfiguration, "change_setting"},
+    {"GET", kBucket, "lifecycle", getLifecycle, "setting"},
+    {"PUT", kBucket, "lifecycle", putLifecycle, "change_setting"},
+    {"DELETE", kBucket, "lifecycle", deleteLifecycle, "change_setting"},
+    {"GET", kBucket, "tagging", getBucketTags, "setting"},
+    {"PUT", kBucket, "tagging", putBucketTags, "change_setting"},
+    {"DELETE", kBucket, "tagging", deleteBucketTags, "change_setting"},
+    {"GET", kObject, "tagging", getObjectTags, "setting"},
+    {"PUT", kObject, "tagging", putObjectTags, "change_setting"},
+    {"DELETE", kObject, "tagging", deleteObjectTags, "change_setting"},
+    {"GET", kObject, "retention", getRetention, "setting"},
+    {"PUT", kObject, "retention", putRetention, "change_setting"},
+    {"GET", kObject, "legal-hold", getLegalHold, "setting"},
+    {"PUT", kObject, "legal-hold", putLegalHold, "change_setting"},
     {"GET", kBucket, "acl", getSetting, "setting"},
     {"GET", kBucket, "cors", getSetting, "setting"},
     {"GET", kBucket, "encryption", getSetting, "setting"},
-    {"GET", kBucket, "lifecycle", getSetting, "setting"},
     {"GET", kBucket, "location", getSetting, "setting"},
-    {"GET", kBucket, "object-lock", getSetting, "setting"},
     {"GET", kBucket, "policy", getSetting, "setting"},
-    {"GET", kBucket, "tagging", getSetting, "setting"},
-    {"GET", kBucket, "versioning", getSetting, "setting"},
     {"GET", kObject, "acl", getSetting, "setting"},
-    {"GET", kObject, "tagging", getSetting, "setting"},
 };
 
 // These parameters do not select an operation.
@@ -54,7 +66,7 @@ constexpr std::string_view kArguments[] = {
 constexpr std::string_view kUnsupportedHeaders[] = {
     "x-amz-checksum-md5", "x-amz-checksum-sha512", "x-amz-checksum-xxhash",
     "x-amz-copy-source-server-side-encryption", "x-amz-grant-", "x-amz-if-match-",
-    "x-amz-object-lock-", "x-amz-server-side-encryption", "x-amz-website-redirect-location",
+    "x-amz-server-side-encryption", "x-amz-website-redirect-location",
     "x-amz-write-offset-bytes"};
 // clang-format on
 
@@ -63,9 +75,9 @@ bool supported(const HttpField& header) {
   if (value.empty()) return name != "x-amz-copy-source";
   if (name == "x-amz-acl") return value == "private" || value.starts_with("bucket-owner-");
   if (name == "x-amz-storage-class") return value == "STANDARD";
-  if (name == "x-amz-bucket-object-lock-enabled") return gateway::lowerCase(value) == "false";
-  return name != "x-amz-tagging" &&
-         std::ranges::none_of(kUnsupportedHeaders, [&](auto no) { return name.starts_with(no); });
+  if (name.starts_with("x-amz-object-lock-"))
+    return name == kModeHeader || name == kUntilHeader || name == kHoldHeader;
+  return std::ranges::none_of(kUnsupportedHeaders, [&](auto no) { return name.starts_with(no); });
 }
 
 }  // namespace
@@ -75,8 +87,7 @@ Outcome<const Route*> routeOf(const Request& request) {
     if (!supported(header))
       return refuse(kNotImplemented, "the header " + header.name +
                                          " asks for a feature that Cairn lacks; see cairn-s3(7)");
-  if (request.has("versionId") && request.parameter("versionId") != "null")
-    return refuse(kInvalidArgument, "objects have no versions; see cairn-s3(7) for snapshots");
+  if (request.has("versionId")) TRY(checkVersionId(request.parameter("versionId")));
   std::set<std::string> names;
   for (const auto& [name, value] : request.query)
     if (std::ranges::count(kArguments, name) == 0 && !name.starts_with("response-"))
@@ -85,6 +96,9 @@ Outcome<const Route*> routeOf(const Request& request) {
   for (const std::string& name : names) selectors += (selectors.empty() ? "" : "&") + name;
   const auto level = !request.key.empty() ? kObject : request.bucket.empty() ? kService : kBucket;
   const bool copies = request.method == "PUT" && !request.header("x-amz-copy-source").empty();
+  if (request.method == "PUT" && selectors.empty() && request.has("versionId") &&
+      request.parameter("versionId") != kNullVersion)
+    return refuse(kInvalidArgument, "a version cannot be overwritten; leave versionId out");
   for (const Route& route : kRoutes)
     if (route.method == request.method && route.level == level && route.selectors == selectors &&
         route.copies == copies)

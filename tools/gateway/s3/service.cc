@@ -36,12 +36,39 @@ Service::Service(Env& env, client::Filesystem& fs, std::string root, Credentials
       root_(std::move(root)),
       credentials_(std::move(credentials)),
       pending_(env.reactor),
+      stopped_(env.reactor),
+      sweeper_(env.reactor),
       refused_(env.metrics.counter("s3_unauthenticated", "S3 requests without a valid signature")) {
 }
 
 void Service::stop() {
   pending_.stopping = true;
+  stopped_.set();
   for (const auto& wait : pending_.lockWaits) wait->interrupt();
+}
+
+Task<void> Service::close() {
+  co_await sweeper_.join();
+  co_await pending_.closes.join();
+}
+
+Task<Outcome<void>> Service::sweep(SweepProbe& probe) {
+  Store store(env_, fs_, pending_);
+  store.caller = client::ownCaller();
+  store.caller.process = "s3-lifecycle";
+  auto root = co_await findRoot(store);
+  CO_TRY(root);
+  co_return co_await sweepBuckets(store, root->ino, probe);
+}
+
+Task<void> Service::keepSweeping(Duration pause) {
+  SweepProbe probe(env_);
+  do {
+    if (auto done = co_await sweep(probe); !done) {
+      ++probe.errors;
+      env_.log.warning("cannot apply lifecycle rules", {{"reason", done.error().message}});
+    }
+  } while (!co_await stopped_.waitFor(pause));
 }
 
 // Each request looks the path up, so that the service follows a directory that is replaced.

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "tools/gateway/s3/routes.h"
+#include "tools/gateway/s3/sweep.h"
 
 namespace cairn::s3 {
 
@@ -15,16 +16,20 @@ class Service {
 
   // Looks the directory up, so that a wrong path is reported at startup.
   Task<Result<void>> open();
+  // Applies the lifecycle rules now, and again `pause` after each sweep, until stop().
+  void startSweeps(Duration pause) { sweeper_.spawn(keepSweeping(pause)); }
   // Replies to the connection's current request.
   Task<void> serve(gateway::HttpConnection& http);
   Result<void> health() { return credentials_.health(); }
   // Makes requests stop waiting for locks, because another gateway may hold a lock for a long time.
   void stop();
-  // Requires: no serve() is running.
-  Task<void> close() { return pending_.closes.join(); }
+  // Requires: stop() was called, and no serve() is running.
+  Task<void> close();
 
  private:
   Task<Outcome<Attr>> findRoot(Store& store);
+  Task<void> keepSweeping(Duration pause);
+  Task<Outcome<void>> sweep(SweepProbe& probe);
   Task<Outcome<void>> answer(gateway::HttpConnection& http);
   Task<Outcome<void>> perform(const Route& route, gateway::HttpConnection& http,
                               const Request& request, Sender& sender);
@@ -35,6 +40,8 @@ class Service {
   Credentials credentials_;
   PausedListings listings_;
   Pending pending_;
+  Event stopped_;
+  TaskScope sweeper_;
   uint64_t& refused_;  // a metric
 };
 

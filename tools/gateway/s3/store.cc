@@ -22,10 +22,10 @@ File Store::own(client::Filesystem::Opened opened) {
           }};
 }
 
-Task<Outcome<void>> Store::lock(File file, uint64_t byte) {
+Task<Outcome<void>> Store::lock(File file, uint64_t byte, uint64_t count) {
   const client::LockRequest request{.space = LockSpace::kRange,
                                     .owner = env.random.next(),
-                                    .piece = {byte, byte, LockType::kWrite}};
+                                    .piece = {byte, byte + count - 1, LockType::kWrite}};
   const auto wait = pending_.lockWaits.insert(
       pending_.lockWaits.end(),
       std::make_shared<client::LockWait>(env.reactor, !pending_.stopping));
@@ -37,7 +37,7 @@ Task<Outcome<void>> Store::lock(File file, uint64_t byte) {
 }
 
 Task<Outcome<std::optional<Attr>>> Store::find(InodeId parent, std::string name) {
-  if (name.empty() || name == "." || name == ".." || name.size() > kMaxNameBytes ||
+  if (!parent || name.empty() || name == "." || name == ".." || name.size() > kMaxNameBytes ||
       name.contains('\0'))
     co_return std::nullopt;
   auto attr = co_await fs.lookup(parent, std::move(name));
@@ -60,6 +60,36 @@ Task<Outcome<std::optional<Record>>> Store::recordOf(InodeId ino) {
   co_return Record::decode(*text);
 }
 
+// Returns nothing if the inode is gone, or is a directory without a record.
+Task<Outcome<std::optional<Object>>> Store::describe(Attr attr, bool open) {
+  const bool directory = S_ISDIR(attr.mode);
+  Object object{attr, {}, nullptr};
+  if (open && !directory) {
+    auto opened = co_await fs.open(object.attr.ino, O_RDONLY, false, caller);
+    if (!opened && vanished(opened.error())) co_return std::nullopt;
+    CO_TRY(opened);
+    object.attr = opened->attr;
+    object.file = own(std::move(*opened));
+  }
+  auto text = co_await fs.getxattr(object.attr.ino, kRecordXattr);
+  if (!text && vanished(text.error())) co_return std::nullopt;
+  if (!text && text.error().code != Errc::kNoAttribute) co_return fail(text.error());
+  auto record = Record::decode(text.value_or(""));
+  if (directory && !record) co_return std::nullopt;
+  if (directory) object.attr.size = 0;
+  if (record && (directory || record->stamp == stampOf(object.attr)))
+    object.record = std::move(*record);
+  if (object.record.etag.empty()) object.record.etag = etagWithoutMd5(object.attr);
+  co_return object;
+}
+
+Task<Outcome<std::optional<Object>>> Store::object(InodeId ino, bool open) {
+  auto attr = co_await fs.getattr(ino);
+  if (!attr && vanished(attr.error())) co_return std::nullopt;
+  CO_TRY(attr);
+  co_return co_await describe(*attr, open);
+}
+
 Task<Outcome<std::optional<Object>>> Store::object(InodeId parent, std::string name, bool open) {
   const bool directory = name.ends_with('/');
   if (directory) name.pop_back();
@@ -68,24 +98,8 @@ Task<Outcome<std::optional<Object>>> Store::object(InodeId parent, std::string n
     CO_TRY(found);
     if (!*found || !(directory ? plainDirectory(**found) : S_ISREG((*found)->mode)))
       co_return std::nullopt;
-    Object object{**found, {}, nullptr};
-    if (open && !directory) {
-      auto opened = co_await fs.open(object.attr.ino, O_RDONLY, false, caller);
-      if (!opened && vanished(opened.error())) continue;
-      CO_TRY(opened);
-      object.attr = opened->attr;
-      object.file = own(std::move(*opened));
-    }
-    auto text = co_await fs.getxattr(object.attr.ino, kRecordXattr);
-    if (!text && vanished(text.error())) continue;
-    if (!text && text.error().code != Errc::kNoAttribute) co_return fail(text.error());
-    auto record = Record::decode(text.value_or(""));
-    if (directory && !record) co_return std::nullopt;
-    if (directory) object.attr.size = 0;
-    if (record && (directory || record->stamp == stampOf(object.attr)))
-      object.record = std::move(*record);
-    if (object.record.etag.empty()) object.record.etag = etagWithoutMd5(object.attr);
-    co_return object;
+    auto object = co_await describe(**found, open);
+    if (!object || *object || directory) co_return object;
   }
   co_return keepsChanging();
 }
@@ -99,10 +113,28 @@ Task<Outcome<std::vector<Store::Entry>>> Store::entries(InodeId directory, std::
     for (client::DirEntry& entry : page->entries) {
       cookie = entry.cookie;
       if (entry.name != "." && entry.name != ".." && entry.name.starts_with(prefix))
-        all.push_back({std::move(entry.name), entry.type});
+        all.push_back({std::move(entry.name), entry.type, entry.ino});
     }
     if (page->end) co_return all;
   }
+}
+
+Task<Outcome<std::string>> Store::attribute(InodeId ino, std::string name) {
+  auto value = co_await fs.getxattr(ino, std::move(name));
+  if (!value && value.error().code != Errc::kNoAttribute) co_return fail(value.error());
+  co_return value.value_or("");
+}
+
+Task<Outcome<void>> Store::setAttribute(InodeId ino, std::string name, std::string value) {
+  auto done = co_await (value.empty() ? fs.removexattr(ino, name, caller)
+                                      : fs.setxattr(ino, name, value, 0, false, caller));
+  if (!done && done.error().code != Errc::kNoAttribute) co_return fail(done.error());
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<void>> Store::rewriteRecord(Object object) {
+  if (!S_ISDIR(object.attr.mode)) object.record.stamp = stampOf(object.attr);
+  return setAttribute(object.attr.ino, kRecordXattr, object.record.encode());
 }
 
 client::Maker Store::makerIn(const Attr& directory) const {

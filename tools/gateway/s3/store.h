@@ -59,12 +59,20 @@ class Store {
   // Finds a regular file, or a directory that has a record. If `name` ends in '/', finds only the
   // directory; otherwise only the file.
   Task<Outcome<std::optional<Object>>> object(InodeId parent, std::string name, bool open);
+  Task<Outcome<std::optional<Object>>> object(InodeId ino, bool open);
   // The names in a directory that begin with `prefix`, in no order.
   struct Entry {
     std::string name;
     uint8_t type = 0;  // DT_*
+    InodeId ino = {};
   };
   Task<Outcome<std::vector<Entry>>> entries(InodeId directory, std::string prefix = "");
+
+  // An extended attribute. An empty value stands for an absent attribute.
+  Task<Outcome<std::string>> attribute(InodeId ino, std::string name);
+  Task<Outcome<void>> setAttribute(InodeId ino, std::string name, std::string value);
+  // Stores the record of an existing object. It is valid only for the contents that were found.
+  Task<Outcome<void>> rewriteRecord(Object object);
 
   // A new inode gets the owner and the group of its directory.
   [[nodiscard]] client::Maker makerIn(const Attr& directory) const;
@@ -80,14 +88,20 @@ class Store {
   // Fails with kUnavailable if the file has changed since it was opened.
   Task<Outcome<void>> checkUnchanged(const Object& object);
   File own(client::Filesystem::Opened opened);
-  // Waits for a write lock on one byte. The lock lasts until the file is closed.
-  Task<Outcome<void>> lock(File file, uint64_t byte);
+  // Waits for a write lock on `count` bytes. The lock lasts until the file is closed.
+  Task<Outcome<void>> lock(File file, uint64_t byte, uint64_t count = 1);
+
+  // By the clock of the MDS, so that all gateways agree.
+  [[nodiscard]] int64_t nowMs() const { return fs.mdsTimeNs() / kMillisecondNs; }
+  [[nodiscard]] bool stopping() const { return pending_.stopping; }
 
   Env& env;
   client::Filesystem& fs;
   client::Caller caller;  // for the audit trail
 
  private:
+  Task<Outcome<std::optional<Object>>> describe(Attr attr, bool open);
+
   Pending& pending_;
 };
 

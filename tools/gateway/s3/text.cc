@@ -11,8 +11,7 @@ namespace {
 
 constexpr const char* kHttpDate = "%a, %d %b %Y %H:%M:%S GMT";
 
-std::string formatTime(WallNs time, const char* format) {
-  const time_t seconds = time / kSecondNs;
+std::string formatTime(time_t seconds, const char* format) {
   tm parts{};
   ::gmtime_r(&seconds, &parts);
   char out[64];
@@ -78,12 +77,12 @@ std::optional<std::string> fromHex(std::string_view text) {
 }
 
 std::string httpDate(WallNs time) {
-  return formatTime(time, kHttpDate);
+  return formatTime(time / kSecondNs, kHttpDate);
 }
 
 // Without fractions of a second, so that a listing and HEAD give the same time.
 std::string xmlDate(WallNs time) {
-  return formatTime(time, "%Y-%m-%dT%H:%M:%S.000Z");
+  return formatTime(time / kSecondNs, "%Y-%m-%dT%H:%M:%S.000Z");
 }
 
 std::optional<int64_t> parseHttpDate(std::string_view text) {
@@ -92,6 +91,35 @@ std::optional<int64_t> parseHttpDate(std::string_view text) {
 
 std::optional<int64_t> parseSigningDate(std::string_view text) {
   return text.size() == 16 ? parseTime(text, "%Y%m%dT%H%M%SZ") : std::nullopt;
+}
+
+std::string isoDate(int64_t timeMs) {
+  return formatTime(timeMs / 1000, "%Y-%m-%dT%H:%M:%S.") +
+         std::to_string(1000 + timeMs % 1000).substr(1) + "Z";
+}
+
+std::optional<int64_t> parseIsoDate(std::string_view text) {
+  constexpr const char* kFormat = "%Y-%m-%dT%H:%M:%S";
+  constexpr int64_t kYear10000 = 253'402'300'800;
+  const std::string_view whole = text.substr(0, 19);
+  auto seconds = parseTime(whole, kFormat);
+  // The comparison refuses a day that does not exist, such as February 30.
+  if (!seconds || formatTime(*seconds, kFormat) != whole) return std::nullopt;
+  text.remove_prefix(whole.size());
+  std::string decimals;
+  if (text.starts_with('.')) {
+    decimals = text.substr(1, text.find_first_not_of("0123456789", 1) - 1);
+    text.remove_prefix(1 + decimals.size());
+  }
+  decimals.resize(3, '0');
+  if (text != "Z") {
+    if (!text.starts_with('+') && !text.starts_with('-')) return std::nullopt;
+    const auto offset = parseTime("1970-01-01T" + std::string(text.substr(1)) + ":00", kFormat);
+    if (!offset) return std::nullopt;
+    *seconds += text.starts_with('+') ? -*offset : *offset;
+  }
+  if (*seconds < 0 || *seconds >= kYear10000) return std::nullopt;
+  return *seconds * 1000 + std::stoi(decimals);
 }
 
 Xml::Xml(std::string_view root) {

@@ -10,7 +10,8 @@
 
 namespace cairn::s3 {
 
-inline constexpr WallNs kSecondNs = 1'000'000'000;
+inline constexpr WallNs kSecondNs = 1'000'000'000, kMillisecondNs = 1'000'000;
+inline constexpr int64_t kDayMs = 86'400'000;
 
 // Splitting "a//b" at '/' gives "a", "" and "b". Splitting "" gives one empty piece.
 std::vector<std::string> split(std::string_view text, char at);
@@ -27,6 +28,10 @@ std::string xmlDate(WallNs time);   // 2006-01-02T15:04:05.000Z
 // These two return seconds since 1970.
 std::optional<int64_t> parseHttpDate(std::string_view text);
 std::optional<int64_t> parseSigningDate(std::string_view text);  // 20060102T150405Z
+// These two use milliseconds since 1970, because WallNs ends in 2262. The parser also takes
+// a zone such as +01:00, and any number of decimals.
+std::string isoDate(int64_t timeMs);  // 2006-01-02T15:04:05.123Z
+std::optional<int64_t> parseIsoDate(std::string_view text);
 
 inline constexpr std::string_view kXmlDeclaration = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 

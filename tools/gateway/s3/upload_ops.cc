@@ -5,43 +5,17 @@
 #include "common/base/text.h"
 #include "common/logging/log.h"
 #include "tools/gateway/s3/call.h"
+#include "tools/gateway/s3/upload.h"
 #include "tools/gateway/s3/xml_body.h"
-#include "tools/gateway/secret_file.h"
 
 namespace cairn::s3 {
 
 namespace {
 
-constexpr size_t kUploadIdDigits = 32;
 constexpr const char *kChecksumType = "x-amz-checksum-type", *kFullObject = "FULL_OBJECT";
-
-struct Upload {
-  std::string id;
-  InodeId work;
-  Attr directory;
-  Record record;
-};
 
 std::unexpected<Fault> noSuchUpload() {
   return refuse(kNoSuchUpload, "there is no such upload; it may have been completed or aborted");
-}
-
-// Begins with the time, so that the uploads of a key sort by their start.
-std::string newUploadId(WallNs now) {
-  const auto bigEndian = std::byteswap(now);
-  return toHex({reinterpret_cast<const char*>(&bigEndian), sizeof bigEndian}) +
-         gateway::randomHex(kUploadIdDigits - 2 * sizeof bigEndian);
-}
-
-Task<Outcome<std::optional<Upload>>> findUpload(Store& store, InodeId work, std::string id) {
-  if (id.size() != kUploadIdDigits || !fromHex(id)) co_return std::nullopt;
-  auto directory = co_await store.findDirectory(work, id);
-  CO_TRY(directory);
-  if (!*directory) co_return std::nullopt;
-  auto record = co_await store.recordOf((*directory)->ino);
-  CO_TRY(record);
-  if (!*record) co_return std::nullopt;
-  co_return Upload{std::move(id), work, **directory, std::move(**record)};
 }
 
 Task<Outcome<Upload>> uploadOf(Call& call) {
@@ -135,9 +109,15 @@ std::string etagOfParts(const std::vector<ChosenPart>& parts) {
 
 Task<Outcome<void>> joinParts(Call& call, Upload upload, std::vector<ChosenPart> parts) {
   Store& store = call.store;
+  Record record{.etag = etagOfParts(parts),
+                .upload = upload.id,
+                .headers = upload.record.headers,
+                .tags = upload.record.tags};
+  CO_TRY(co_await call.announceVersion(record));
+  auto protection = co_await protectionOf(store, upload.directory.ino);
+  CO_TRY(protection);
   for (const ChosenPart& part : parts)  // fails before any data is copied
     CO_TRY(co_await chosenPart(store, upload.directory.ino, part, false));
-  Record record{.etag = etagOfParts(parts), .upload = upload.id, .headers = upload.record.headers};
   // Only a checksum of the whole object is verified here. The default kind is a checksum of the
   // parts' checksums, and those were verified with the parts.
   const bool announced = std::erase_if(record.headers, [](const HttpField& f) {
@@ -164,9 +144,7 @@ Task<Outcome<void>> joinParts(Call& call, Upload upload, std::vector<ChosenPart>
       co_return refuse(kBadDigest, "the object does not match " + checksum->name);
     record.headers.push_back(*checksum);
   }
-  CO_TRY(co_await store.seal(*draft, std::move(record)));
-  CO_TRY(co_await call.bucket->publish(*draft, call.request.key, call.conditions()));
-  co_return Outcome<void>{};
+  co_return co_await call.storeAnnounced(*draft, std::move(record), *protection);
 }
 
 Task<Outcome<std::string>> complete(Call& call) {
@@ -183,6 +161,8 @@ Task<Outcome<std::string>> complete(Call& call) {
       object->record.etag != etag) {
     CO_TRY(locked);
     CO_TRY(co_await joinParts(call, locked->first, std::move(*parts)));
+  } else {
+    call.xmlFields = versionFields(object->record.version);
   }
   if (locked) {
     auto removed = co_await removeTree(call.store, locked->first.work, locked->first.id);
@@ -198,29 +178,14 @@ Task<Outcome<std::string>> complete(Call& call) {
       .finish();
 }
 
-// In the order of keys, then of ids.
-Task<Outcome<std::vector<Upload>>> allUploads(Store& store, InodeId bucket) {
-  std::vector<Upload> uploads;
-  auto work = co_await store.findDirectory(bucket, kWorkDirectory);
-  CO_TRY(work);
-  if (!*work) co_return uploads;
-  auto entries = co_await store.entries((*work)->ino);
-  CO_TRY(entries);
-  for (const Store::Entry& entry : *entries) {
-    auto upload = co_await findUpload(store, (*work)->ino, entry.name);
-    CO_TRY(upload);
-    if (*upload) uploads.push_back(std::move(**upload));
-  }
-  std::ranges::sort(uploads, {}, [](const Upload& u) { return std::tie(u.record.key, u.id); });
-  co_return uploads;
-}
-
 }  // namespace
 
 Task<Outcome<void>> createUpload(Call& call) {
   Store& store = call.store;
   auto record = Record::ofRequest(call.request);
   CO_TRY(record);
+  auto protection = co_await call.protection();
+  CO_TRY(protection);
   record->key = call.request.key;
   if (call.request.header(kChecksumType) == kFullObject)
     record->headers.push_back({kChecksumType, kFullObject});
@@ -232,6 +197,7 @@ Task<Outcome<void>> createUpload(Call& call) {
   CO_TRY(co_await call.bucket->lockUpload(id));
   auto made = co_await store.fs.mkdir(work->ino, id, 0700, store.makerIn(*work));
   CO_TRY(made);
+  CO_TRY(co_await protect(store, made->ino, {}, *protection));
   CO_TRY(co_await store.fs.setxattr(made->ino, kRecordXattr, record->encode(), 0, false,
                                     store.caller));
   co_return co_await call.replyXml(Xml("InitiateMultipartUploadResult")
@@ -244,7 +210,9 @@ Task<Outcome<void>> createUpload(Call& call) {
 Task<Outcome<void>> putPart(Call& call) {
   auto part = co_await beginPart(call);
   CO_TRY(part);
-  auto sealed = co_await call.receive(part->file, {});
+  auto record = co_await call.receive(part->file, {});
+  CO_TRY(record);
+  auto sealed = co_await call.store.seal(part->file, std::move(*record));
   CO_TRY(sealed);
   CO_TRY(co_await publishPart(call, std::move(*part)));
   co_return co_await call.reply(200, call.receipt(sealed->record));
@@ -329,7 +297,7 @@ Task<Outcome<void>> listUploads(Call& call) {
       xml.open("CommonPrefixes").add("Prefix", shown(key));
     } else {
       xml.open("Upload").add("Key", shown(key)).add("UploadId", id).add("StorageClass", "STANDARD");
-      xml.add("Initiated", xmlDate(upload.directory.btimeNs));
+      xml.add("Initiated", xmlDate(upload.startedNs()));
       addOwner(xml, "Initiator");
       addOwner(xml);
     }

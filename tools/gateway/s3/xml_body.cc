@@ -1,34 +1,9 @@
 #include "tools/gateway/s3/xml_body.h"
 
-#include <pugixml.hpp>
-
 #include "tools/gateway/http_input.h"
+#include "tools/gateway/s3/xml_tree.h"
 
 namespace cairn::s3 {
-
-namespace {
-
-Outcome<pugi::xml_node> rootElement(pugi::xml_document& document, std::string_view body) {
-  // pugixml would end a text at a zero byte, and so turn one key into another.
-  for (size_t at = 0; (at = body.find("&#", at)) != body.npos; at += 2)
-    if (body.substr(std::min(body.find_first_not_of("x0", at + 2), body.size())).starts_with(';'))
-      return refuse(kMalformedXml, "the body has a zero byte");
-  // parse_ws_pcdata keeps a key that consists of blanks.
-  const auto parsed =
-      document.load_buffer(body.data(), body.size(), pugi::parse_default | pugi::parse_ws_pcdata);
-  if (!parsed)
-    return refuse(kMalformedXml, std::string("the body is not XML: ") + parsed.description());
-  return document.document_element();
-}
-
-// Comments and CDATA sections cut a text into several nodes.
-std::string textOf(pugi::xml_node parent, const char* name) {
-  std::string text;
-  for (const pugi::xml_node piece : parent.child(name).children()) text += piece.value();
-  return text;
-}
-
-}  // namespace
 
 Outcome<Deletions> parseDeletions(std::string_view body) {
   constexpr size_t kMostDeletions = 1000;

@@ -1,0 +1,290 @@
+#!/usr/bin/python3
+"""Versions, tags, lifecycle rules and object lock through several gateways, beside a mount of the same files."""
+import concurrent.futures
+import fcntl
+import glob
+import os
+import random
+import subprocess
+from collections.abc import Iterator
+
+import botocore.exceptions
+
+from harness import CAIRN, Cluster, check, eventually, say, sh, write
+from s3_tools import gateway, refused
+
+DAY_NS = 86400 * 10**9
+EXPIRED = {"Date": "2020-01-01T00:00:00Z"}
+
+
+class Bucket:
+    """Writes through one gateway, and reads through the other."""
+
+    def __init__(self, name: str, versioning: str = "Enabled", **more: bool) -> None:
+        self.name, self.top = name, f"{c.mount}/s3/{name}"
+        s3.create_bucket(Bucket=name, **more)
+        if versioning:
+            self.set(versioning)
+
+    def set(self, status: str) -> None:
+        two.s3.put_bucket_versioning(Bucket=self.name, VersioningConfiguration={"Status": status})
+
+    def at(self, key: str, version: str = "") -> dict[str, str]:
+        return {"Bucket": self.name, "Key": key, **({"VersionId": version} if version else {})}
+
+    def put(self, key: str, body: bytes = b"x", **more: str) -> str:
+        return s3.put_object(**self.at(key), Body=body, **more).get("VersionId", "null")
+
+    def get(self, key: str, version: str = "") -> bytes:
+        return two.s3.get_object(**self.at(key, version))["Body"].read()
+
+    def delete(self, key: str, version: str = "") -> str:
+        return s3.delete_object(**self.at(key, version))["VersionId"]
+
+    def tags(self, key: str, version: str = "") -> dict[str, str]:
+        return {t["Key"]: t["Value"] for t in two.s3.get_object_tagging(**self.at(key, version))["TagSet"]}
+
+    def pages(self, **query: object) -> Iterator[dict]:
+        return two.s3.get_paginator("list_object_versions").paginate(Bucket=self.name, **query)
+
+    def listed(self, kind: str = "Versions", **query: object) -> list[tuple[str, str, bool]]:
+        return [(v["Key"], v["VersionId"], v["IsLatest"]) for page in self.pages(**query) for v in page.get(kind, [])]
+
+    def bodies(self, key: str) -> list[bytes]:
+        return [self.get(key, version) for _, version, _ in self.listed(Prefix=key)]
+
+    def history(self, key: str) -> str:
+        return f"{self.top}/.cairn-s3/versions/.cairn-s3/{key}"
+
+    def age(self, key: str, days: int) -> None:
+        for path in glob.glob(self.history(key) + "/*"):
+            since, rest = os.path.basename(path).split(".", 1)
+            os.rename(path, f"{self.history(key)}/{int(since) - days * DAY_NS}.{rest}")
+
+    def rules(self, *rules: dict) -> None:
+        whole = [{"ID": str(n), "Status": "Enabled", "Filter": {}, **rule} for n, rule in enumerate(rules)]
+        s3.put_bucket_lifecycle_configuration(Bucket=self.name, LifecycleConfiguration={"Rules": whole})
+
+
+def versions_agree_with_a_model() -> None:
+    b, dice, status = Bucket("model", ""), random.Random(3), "Enabled"
+    # For each key: the id and the body of each version, newest first. A marker has no body.
+    model: dict[str, list[tuple[str, bytes | None]]] = {k: [(b.put(k), b"x")] for k in ("a-", "a/b/c", "a/d", "a0", "z/é")}
+    for step in range(80):
+        if step % 20 == 0:
+            b.set(status := "Suspended" if step % 60 == 40 else "Enabled")
+        key, action = dice.choice(list(model)), dice.random()
+        if action < 0.35 and model[key]:
+            b.delete(key, model[key].pop(dice.choice([0, dice.randrange(len(model[key]))]))[0])
+        else:
+            body = b"%d" % step if action < 0.75 else None
+            version = b.put(key, body) if body else b.delete(key)
+            check((version == "null") == (status == "Suspended"), f"{status} gives the id {version}")
+            model[key] = [(version, body)] + [v for v in model[key] if v[0] != version]
+        if model[key] and model[key][0][1]:
+            check(b.get(key) == model[key][0][1] and os.stat(f"{b.top}/{key}").st_nlink == 1, "the latest version is a plain file")
+        else:
+            refused("NoSuchKey", b.get, key=key)
+    rows = [(k, version, n == 0, body) for k in model for n, (version, body) in enumerate(model[k])]
+    for size, prefix in ((1000, ""), (3, ""), (2, "a/")):
+        for kind in ("Versions", "DeleteMarkers"):
+            expected = [r[:3] for r in rows if r[0].startswith(prefix) and bool(r[3]) == (kind == "Versions")]
+            check(b.listed(kind, MaxKeys=size, Prefix=prefix) == expected, f"{kind} {size=} {prefix=}")
+    check(all(b.get(k, version) == body for k, version, _, body in rows if body), "each version has its own data")
+    for key in model:
+        refused("MethodNotAllowed", b.get, key=key, version=b.delete(key))
+    check(os.listdir(b.top) == [".cairn-s3"], "deleted keys leave no directory")
+    prefixes = [p["Prefix"] for page in b.pages(Delimiter="/", MaxKeys=2) for p in page.get("CommonPrefixes", [])]
+    check(prefixes == ["a/", "z/"], f"deleted keys have prefixes: {prefixes}")
+    refused("BucketNotEmpty", s3.delete_bucket, Bucket=b.name)
+    for page in b.pages(MaxKeys=4):  # each page continues after a version that is gone
+        doomed = [{"Key": v["Key"], "VersionId": v["VersionId"]} for v in page.get("Versions", []) + page.get("DeleteMarkers", [])]
+        check("Errors" not in s3.delete_objects(Bucket=b.name, Delete={"Objects": doomed}), "a page is deleted")
+    check(os.listdir(f"{b.top}/.cairn-s3") == ["locks"], "no history is left")
+    s3.delete_bucket(Bucket=b.name)
+
+
+def in_parts(b: Bucket, key: str, **more: str) -> str:
+    at = {**b.at(key), "UploadId": s3.create_multipart_upload(**b.at(key), **more)["UploadId"]}
+    parts = {"Parts": [{"PartNumber": 1, "ETag": s3.upload_part(**at, PartNumber=1, Body=b"part")["ETag"]}]}
+    first, again = (g.s3.complete_multipart_upload(**at, MultipartUpload=parts)["VersionId"] for g in (one, two))
+    check(first == again, "a repeated completion makes no second version")
+    return first
+
+
+def copies_and_tags() -> None:
+    b = Bucket("tags")
+    old, new = b.put("k", b"old", Tagging="a=%C3%A9%26"), in_parts(b, "k", Tagging="b=")
+    copy = s3.copy_object(**b.at("k"), CopySource=b.at("k", old))
+    check(copy["CopySourceVersionId"] == old and b.bodies("k") == [b"old", b"part", b"old"], "a copy restores a version")
+    tag_set = [{"Key": "c", "Value": "3"}]
+    s3.put_object_tagging(**b.at("k", old), Tagging={"TagSet": tag_set})
+    refused("InvalidTag", s3.put_object_tagging, **b.at("k"), Tagging={"TagSet": tag_set * 2})
+    check([b.tags("k", v) for v in (old, new, copy["VersionId"])] == [{"c": "3"}, {"b": ""}, {"a": "é&"}], "each version has its tags")
+    s3.delete_object_tagging(**b.at("k"))
+    check(not b.tags("k"), "tags are removed")
+    s3.put_bucket_tagging(Bucket=b.name, Tagging={"TagSet": tag_set})
+    check(two.s3.get_bucket_tagging(Bucket=b.name)["TagSet"] == tag_set, "a bucket has tags")
+    s3.delete_bucket_tagging(Bucket=b.name)
+    refused("NoSuchTagSet", two.s3.get_bucket_tagging, Bucket=b.name)
+    c.cairn("snapshot", "create", b.top, "s")
+    b.delete("k", new)
+    check(b.get(".snap/s/k", new) == b"part", "a snapshot has the versions")
+    refused("AccessDenied", b.delete, key=".snap/s/k")
+
+
+def mounts_change_only_the_current_version() -> None:
+    b = Bucket("mount", "")
+    b.put("k", b"first")
+    b.set("Enabled")
+    overwritten = b.put("k", b"second")
+    write(f"{b.top}/k", b"edited")
+    refused("NoSuchVersion", b.get, key="k", version=overwritten)
+    edited = s3.head_object(**b.at("k"))["VersionId"]
+    b.put("k", b"removed")
+    os.unlink(f"{b.top}/k")
+    check(b.get("k", edited) == b"edited" and b.get("k", "null") == b"first", "a file from a mount is kept like an upload")
+    [(_, marker, latest)] = b.listed("DeleteMarkers")
+    b.put("k/below")
+    refused("PathConflict", b.delete, key="k", version=marker)
+    b.delete("k/below")
+    b.delete("k", marker)
+    check(latest and s3.head_object(**b.at("k"))["VersionId"] == edited, "rm acts as a marker that can be deleted")
+
+
+def interrupted_changes_lose_nothing() -> None:
+    """Makes on the mount what a gateway leaves if it dies between two steps."""
+    b = Bucket("steps")
+    b.put("k", b"1")
+    second = b.put("k", b"2")
+    os.link(f"{b.top}/k", f"{b.history('k')}/{4 * 10**18}.{second}")
+    check(b.bodies("k") == [b"2", b"1"], "an interrupted upload doubles no version")
+    b.delete("k", second)
+    check(b.bodies("k") == [b"1"], "a deleted version does not come back")
+    marker = b.delete("k")
+    os.unlink(*glob.glob(b.history("k") + "/*.marker"))
+    b.put("k", b"3")
+    check(b.listed("DeleteMarkers") == [("k", marker, False)] and b.bodies("k") == [b"3", b"1"], "an interrupted deletion is completed")
+
+
+def a_waiting_upload_obeys_new_versioning() -> None:
+    b = Bucket("late", "Suspended")
+    os.removexattr(b.top, "trusted.cairn.s3.versioning")  # the lock file stays
+    b.put("k", b"old")
+    with concurrent.futures.ThreadPoolExecutor() as pool, open(f"{b.top}/.cairn-s3/locks", "r+b") as locks:
+        fcntl.lockf(locks, fcntl.LOCK_EX)
+        reply = pool.submit(b.put, "k", b"new")
+        why = [CAIRN, "why", locks.name]
+        eventually(lambda: b"waiting" in subprocess.run(why, capture_output=True, check=False).stdout, "the upload waits")
+        os.setxattr(b.top, "trusted.cairn.s3.versioning", b"enabled")
+    check(b.get("k", reply.result()) == b"new" and b.get("k", "null") == b"old", "both versions exist")
+
+
+def races_and_a_kill_lose_nothing() -> None:
+    b, stored = Bucket("race"), {}
+
+    def work(n: int) -> None:
+        through = (one, two, victim, victim)[n]
+        try:
+            for step in range(10):
+                body = b"%d %d" % (n, step)
+                version = through.s3.put_object(**b.at("d/k"), Body=body)["VersionId"]
+                stored[version] = body
+                marker = through.s3.delete_object(**b.at("d/k"))["VersionId"]
+                check(b.get("d/k", version) == body, "a version is readable while it moves")
+                through.s3.delete_object(**b.at("d/k", marker))
+        except botocore.exceptions.BotoCoreError:
+            check(through is victim, "only the killed gateway drops connections")
+
+    with gateway(c, s3_keys=f"{c.root}/keys2") as victim, concurrent.futures.ThreadPoolExecutor(4) as pool:
+        results = pool.map(work, range(4))
+        eventually(lambda: len(stored) >= 16, "the race runs")
+        victim.process.kill()
+        victim.process.wait()
+        with gateway(c, s3_keys=f"{c.root}/keys2"):  # ends the victim's session
+            list(results)
+    listed = [version for _, version, _ in b.listed() if version in stored]
+    check(sorted(listed) == sorted(stored) and all(b.get("d/k", v) == stored[v] for v in stored), "each version exists once")
+
+
+def a_full_bucket_can_be_emptied() -> None:
+    b = Bucket("full")
+    versions = [b.put("k", body) for body in (b"1", b"2", b"3")]
+    c.cairn("quota", "set", b.top, "--inodes", "2")
+    refused("QuotaExceeded", b.put, key="k")
+    marker = b.delete("k")
+    check(b.listed("DeleteMarkers") == [("k", marker, True)] and len(b.listed()) == 3, "a marker needs no room")
+    for version in versions:
+        b.delete("k", version)
+    s3.delete_bucket(Bucket=b.name)
+
+
+def object_lock() -> None:
+    refused("InvalidRequest", Bucket("unlocked").put, key="k", ObjectLockLegalHoldStatus="ON")
+    b, admin = Bucket("locked", ObjectLockEnabledForBucket=True), one.client("admin", "admin" * 4)
+    refused("InvalidBucketState", b.set, status="Suspended")
+    s3.put_object_lock_configuration(Bucket=b.name, ObjectLockConfiguration={
+        "ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 1}}})
+    governed, held = b.put("k"), b.put("k", ObjectLockLegalHoldStatus="ON")
+    strict = in_parts(b, "k", ObjectLockMode="COMPLIANCE", ObjectLockRetainUntilDate="2300-01-01")
+    b.delete("k")
+    refused("AccessDenied", admin.delete_object, **b.at("k", governed))
+    for client, version in ((s3, governed), (admin, held), (admin, strict)):
+        refused("AccessDenied", client.delete_object, **b.at("k", version), BypassGovernanceRetention=True)
+    refused("AccessDenied", admin.put_object_retention, **b.at("k", strict), Retention={}, BypassGovernanceRetention=True)
+    s3.put_object_retention(**b.at("k", strict), Retention={"Mode": "COMPLIANCE", "RetainUntilDate": "2400-01-01"})
+    check(two.s3.head_object(**b.at("k", strict))["ObjectLockRetainUntilDate"].year == 2400, "a retention is extended")
+    s3.put_object_legal_hold(**b.at("k", held), LegalHold={"Status": "OFF"})
+    admin.delete_object(**b.at("k", held), BypassGovernanceRetention=True)
+    admin.put_object_retention(**b.at("k", governed), Retention={}, BypassGovernanceRetention=True)
+    b.delete("k", governed)
+    check(b.bodies("k") == [b"part"], "only the protected version is left")
+
+
+def lifecycle_rules() -> None:
+    plain, b = Bucket("plain", ""), Bucket("aging", ObjectLockEnabledForBucket=True)
+    for key, body, tags in (("logs/", b"", ""), ("logs/a/b", b"x", ""), ("logs2", b"x", ""), ("large", b"xx", "t=1"), ("small", b"x", "t=1")):
+        plain.put(key, body, Tagging=tags)
+    sh("touch -d 2001-01-01 copied", cwd=plain.top)
+    old, young = (s3.create_multipart_upload(**plain.at("u"))["UploadId"] for _ in range(2))
+    os.rename(f"{plain.top}/.cairn-s3/{old}", f"{plain.top}/.cairn-s3/{int(old[:16], 16) - 2 * DAY_NS:016x}{old[16:]}")
+    plain.rules({"Filter": {"Prefix": "logs/"}, "Expiration": EXPIRED}, {"Status": "Disabled", "Expiration": EXPIRED},
+                {"Filter": {"And": {"Tags": [{"Key": "t", "Value": "1"}], "ObjectSizeGreaterThan": 1}}, "Expiration": EXPIRED},
+                {"Expiration": {"Days": 1}, "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 1}})
+    status, why = one.signed("PUT", "/plain?lifecycle=", b"<L><Rule><Transition><Days>1</Days></Transition></Rule></L>")
+    check(status == 501 and b"cairn tier" in why, f"a transition is refused: {why}")
+
+    for n in range(5):
+        b.put("many", b"%d" % n, ObjectLockLegalHoldStatus="ON" if n == 1 else "OFF")
+    for key in ("gone", "hidden"):
+        b.put(key)
+    b.delete("gone")
+    for key in ("gone", "many"):
+        b.age(key, 2)
+    b.rules({"Filter": {"Prefix": "m"}, "NoncurrentVersionExpiration": {"NoncurrentDays": 1, "NewerNoncurrentVersions": 1}},
+            {"Filter": {"Prefix": "g"}, "NoncurrentVersionExpiration": {"NoncurrentDays": 1}},
+            {"Filter": {"Prefix": "h"}, "NoncurrentVersionExpiration": {"NoncurrentDays": 1}, "Expiration": EXPIRED},
+            {"Expiration": {"ExpiredObjectDeleteMarker": True}})
+    with gateway(c, s3_lifecycle_interval="100ms"), gateway(c, s3_lifecycle_interval="100ms"):
+        eventually(lambda: not os.path.exists(b.history("gone")) and len(b.listed()) <= 4 and len(os.listdir(plain.top)) <= 4,
+                   "the rules are applied")
+    check(sorted(os.listdir(plain.top)) == [".cairn-s3", "copied", "logs2", "small"], "only the matching objects expire")
+    check([u["UploadId"] for u in s3.list_multipart_uploads(Bucket="plain")["Uploads"]] == [young], "only the old upload is aborted")
+    check(b.bodies("many") == [b"4", b"3", b"1"], "the newest versions stay, and the one with a legal hold")
+    check([m[0] for m in b.listed("DeleteMarkers")] == ["hidden"] and b.bodies("hidden") == [b"x"], "expiration adds one marker")
+    s3.delete_bucket_lifecycle(Bucket=b.name)
+    refused("NoSuchLifecycleConfiguration", two.s3.get_bucket_lifecycle_configuration, Bucket=b.name)
+
+
+with Cluster("s3_versions", osds=1, replicas=1) as c:
+    os.mkdir(f"{c.mount}/s3")
+    sections = (f"[{n}]\naws_access_key_id = {n}\naws_secret_access_key = {n * 4}\n" for n in ("user", "admin"))
+    write(f"{c.root}/keys", "".join(sections).encode() + b"bypass_governance = true\n")
+    sh("chmod 600 keys && cp -p keys keys2", cwd=c.root)
+    with gateway(c) as one, gateway(c) as two:
+        s3 = one.s3
+        for test in (versions_agree_with_a_model, copies_and_tags, mounts_change_only_the_current_version,
+                     interrupted_changes_lose_nothing, a_waiting_upload_obeys_new_versioning, races_and_a_kill_lose_nothing,
+                     a_full_bucket_can_be_emptied, object_lock, lifecycle_rules):
+            say(test.__name__)
+            test()

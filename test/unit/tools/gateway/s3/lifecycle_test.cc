@@ -1,0 +1,75 @@
+#include "tools/gateway/s3/lifecycle.h"
+
+#include <doctest/doctest.h>
+
+using namespace cairn;
+using s3::kDayMs;
+
+namespace {
+
+constexpr const char* kAfterThreeDays = "<Expiration><Days>3</Days></Expiration>";
+
+s3::Outcome<s3::Lifecycle> oneRule(const std::string& filter, const std::string& action) {
+  return s3::Lifecycle::parse("<L><Rule><Status>Enabled</Status>" + filter + action +
+                              "</Rule></L>");
+}
+
+// The indexes of the expired versions of the key "a/k", as digits. Uses the rule as it is stored.
+std::string expiredBy(const std::string& filter, const std::string& action,
+                      const std::vector<s3::VersionFacts>& versions, int64_t nowMs = 99 * kDayMs) {
+  const auto rules = s3::Lifecycle::parse(oneRule(filter, action).value().document());
+  std::string digits;
+  for (const size_t i : rules.value().expired("a/k", versions, nowMs)) digits += std::to_string(i);
+  return digits;
+}
+
+}  // namespace
+
+TEST_CASE("s3: an object expires at the midnight after its last day") {
+  const std::vector<s3::VersionFacts> versions{{.createdMs = 10 * kDayMs + 1}, {}};
+  CHECK(expiredBy("<Filter/>", kAfterThreeDays, versions, 14 * kDayMs - 1) == "");
+  CHECK(expiredBy("<Filter/>", kAfterThreeDays, versions, 14 * kDayMs) == "0");
+}
+
+TEST_CASE("s3: all parts of a filter must match") {
+  const std::string filter =
+      "<Filter><And><Prefix>a/</Prefix><Tag><Key>t</Key><Value>1</Value></Tag>"
+      "<ObjectSizeGreaterThan>4</ObjectSizeGreaterThan><ObjectSizeLessThan>6</ObjectSizeLessThan>"
+      "</And></Filter>";
+  const auto of = [&](uint64_t size, const s3::Tags& tags) {
+    return expiredBy(filter, kAfterThreeDays, {{.size = size, .tags = tags}});
+  };
+  CHECK(of(5, {{"s", "0"}, {"t", "1"}}) == "0");
+  CHECK(of(4, {{"t", "1"}}) + of(6, {{"t", "1"}}) + of(5, {{"t", "2"}}) + of(5, {}) == "");
+  for (const std::string prefix : {"b", " "})
+    CHECK(expiredBy("<Prefix>" + prefix + "</Prefix>", kAfterThreeDays, {{.size = 5}}) == "");
+}
+
+TEST_CASE("s3: a noncurrent version must be old, and have enough newer versions with data") {
+  const std::string action =
+      "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays>"
+      "<NewerNoncurrentVersions>1</NewerNoncurrentVersions></NoncurrentVersionExpiration>";
+  CHECK(expiredBy("<Filter/>", action, {{}, {.marker = true}, {}, {}, {}}) == "43");
+  CHECK(expiredBy("<Filter/>", action, {{}, {}, {.noncurrentMs = 98 * kDayMs}, {}}) == "3");
+}
+
+TEST_CASE("s3: no rule brings a deleted object back") {
+  for (const char* action :
+       {kAfterThreeDays,
+        "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>"}) {
+    CHECK(expiredBy("<Filter/>", action, {{.marker = true}, {}}) == "");
+    CHECK(expiredBy("<Filter/>", action, {{.marker = true}}) == "0");
+  }
+}
+
+TEST_CASE("s3: a faulty filter is refused, and never means all objects") {
+  for (const std::string filter :
+       {"", "<Filter>a/</Filter>", "<Filter><prefix>a</prefix></Filter>",
+        "<Filter/><Prefix>a</Prefix>", "<Prefix/><Prefix>a</Prefix>",
+        "<Prefix><Value>a</Value></Prefix>", "<Filter><Tag/></Filter>",
+        "<Filter><Prefix>a</Prefix><And/></Filter>",
+        "<Filter><ObjectSizeLessThan>1k</ObjectSizeLessThan></Filter>"}) {
+    CAPTURE(filter);
+    CHECK_FALSE(oneRule(filter, kAfterThreeDays));
+  }
+}

@@ -1,0 +1,79 @@
+// All versions of one key, under the key's lock. The lock lasts as long as the object.
+//
+// Invariants (README.md lists the steps of each change):
+//   - A version has a name at every moment: the key's path, an entry of the history, or both.
+//   - Each link, rename and unlink fails if the lock has been lost.
+//
+// A change is durable when it completes. After a failed change, drop the object. One reactor
+// thread. The bucket must outlive the object.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "tools/gateway/s3/bucket.h"
+#include "tools/gateway/s3/version.h"
+
+namespace cairn::s3 {
+
+class History {
+ public:
+  // Waits for the lock, and reads the versions. Changes nothing. If versioning is off, or the key
+  // ends in '/', the lock excludes only changes of tags: uploads and deletions do not take it.
+  static Task<Outcome<History>> lock(Bucket& bucket, std::string key);
+
+  [[nodiscard]] const Versioning& versioning() const { return versioning_; }
+  // These three describe the key before any change. The versions are newest first; the first one
+  // is the current file or a marker.
+  [[nodiscard]] const std::vector<Version>& versions() const { return versions_; }
+  [[nodiscard]] std::optional<Version> find(std::string_view id) const;
+  // An empty `id` means the latest version. Errors: kNoSuchKey, kNoSuchVersion; kMethodNotAllowed
+  // if `id` names a marker.
+  Task<Outcome<Object>> object(std::string id, bool open);
+
+  // The three changes require: versioning is not off, and the key does not end in '/'.
+
+  // Makes a sealed draft the current version. Errors: those of Bucket::publish().
+  Task<Outcome<void>> push(File draft, Conditions conditions);
+  // Hides the key behind a new marker, and returns the marker's id.
+  Task<Outcome<std::string>> pushMarker(Conditions conditions);
+  // Removes a version for good. If it was the latest, the next one takes its place. Errors:
+  // kNoSuchVersion; kAccessDenied if it is protected; kPathConflict if the key's path is taken.
+  Task<Outcome<void>> remove(std::string id, bool bypassGovernance);
+
+ private:
+  History(Bucket& bucket, std::string key, Bucket::NameLock held)
+      : bucket_(bucket), store_(bucket.store()), key_(std::move(key)), held_(std::move(held)) {}
+
+  Task<Outcome<void>> load();
+  Task<Outcome<void>> repair();
+  Task<Outcome<void>> finish(Task<Outcome<void>> change);
+  Task<Outcome<void>> makeDirectory();
+  Task<Outcome<void>> pruneDirectory();
+  Task<Outcome<void>> storeMarker(Version marker);
+  Task<Outcome<void>> storeImpliedMarker();
+  Task<Outcome<void>> unlink(Version version);
+  Task<Outcome<void>> dropReplacedNull();
+  Task<Outcome<bool>> fillPath(InodeId ino, std::string entry);
+  Task<Outcome<void>> publish(File draft, Conditions conditions);
+  Task<Outcome<void>> hide(Version marker, Version retired);
+  Task<Outcome<void>> removeLatest();
+  [[nodiscard]] bool keepsCurrent() const;
+  [[nodiscard]] WallNs nextTime() const;
+  [[nodiscard]] std::string name() const { return key_.substr(key_.rfind('/') + 1); }
+
+  Bucket& bucket_;
+  Store& store_;
+  std::string key_;
+  Bucket::NameLock held_;
+  Versioning versioning_;
+
+  bool stale_ = false;  // if true, a change has outdated the fields below
+  InodeId directory_;   // of the history, if it exists
+  InodeId parent_;      // of the current file, if it exists
+  std::optional<Object> current_;
+  std::vector<Version> versions_;
+  std::vector<std::string> leftovers_;
+};
+
+}  // namespace cairn::s3

@@ -1,0 +1,33 @@
+// Reads, stores and deletes objects as the bucket's versioning asks. A bucket without versioning
+// takes the short way through Bucket; any other goes through History. One reactor thread. The
+// bucket must outlive each call.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "tools/gateway/s3/history.h"
+#include "tools/gateway/s3/protection.h"
+
+namespace cairn::s3 {
+
+// An empty `id` means the latest version. The result's `record.version` is its version id, or empty
+// if versioning is off. Errors: those of History::object().
+Task<Outcome<Object>> findObject(Bucket& bucket, Versioning versioning, std::string key,
+                                 std::string id, bool open);
+
+// The versions of the key at one moment, newest first.
+Task<Outcome<std::vector<Version>>> versionsOf(Bucket& bucket, Versioning versioning,
+                                               std::string key);
+
+// Seals the draft, and makes it the current version. Returns the version id; it is empty unless
+// versioning is enabled. `record.version` may propose the id. Errors: those of Bucket::publish().
+Task<Outcome<std::string>> storeObject(Bucket& bucket, std::string key, File draft, Record record,
+                                       Protection protection, Conditions conditions);
+
+// Removes the version `id`. If `id` is empty, deletes the key. Succeeds if neither exists. Returns
+// the version that was removed, or the marker that was added; otherwise its id is just `id`.
+Task<Outcome<Version>> removeObject(Bucket& bucket, std::string key, std::string id,
+                                    Conditions conditions, bool bypassGovernance);
+
+}  // namespace cairn::s3

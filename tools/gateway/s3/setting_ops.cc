@@ -1,0 +1,110 @@
+// The settings of a bucket: versioning, object lock, tags and lifecycle rules.
+#include "tools/gateway/s3/call.h"
+#include "tools/gateway/s3/lifecycle.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+constexpr const char* kBucketTagsXattr = "trusted.cairn.s3.tags";
+
+// An empty value removes the setting.
+Task<Outcome<void>> storeSetting(Call& call, const char* name, std::string value, int status) {
+  if (value.size() > kMaxXattrBytes)
+    co_return refuse(kInvalidArgument, "the setting takes " + std::to_string(value.size()) +
+                                           " bytes; shorten it to 64 KiB");
+  CO_TRY(co_await call.store.setAttribute(call.bucket->attr().ino, name, std::move(value)));
+  co_return co_await call.reply(status);
+}
+
+Task<Outcome<void>> changeVersioning(Call& call, Outcome<Versioning> next) {
+  CO_TRY(next);
+  // Waits for the changes that have found versioning off, and for other changes of this setting.
+  auto lock = co_await call.bucket->lockAllNames();
+  CO_TRY(lock);
+  auto old = co_await call.bucket->versioning();
+  CO_TRY(old);
+  if (old->locked() && !next->enabled())
+    co_return refuse(kInvalidBucketState, "a bucket with object lock cannot suspend versioning");
+  if (next->locked() && !old->enabled())
+    co_return refuse(kInvalidBucketState, "object lock needs versioning; enable that first");
+  if (next->locked() || !old->locked())
+    CO_TRY(co_await call.store.setAttribute(call.bucket->attr().ino, kVersioningXattr,
+                                            next->encode()));
+  lock->reset();
+  co_return co_await call.reply(200);
+}
+
+}  // namespace
+
+Task<Outcome<void>> getVersioning(Call& call) {
+  auto versioning = co_await call.bucket->versioning();
+  CO_TRY(versioning);
+  Xml xml("VersioningConfiguration");
+  if (!versioning->off()) xml.add("Status", versioning->enabled() ? "Enabled" : "Suspended");
+  co_return co_await call.replyXml(xml.finish());
+}
+
+Task<Outcome<void>> putVersioning(Call& call) {
+  return changeVersioning(call, parseVersioning(call.body));
+}
+
+Task<Outcome<void>> getLockConfiguration(Call& call) {
+  auto versioning = co_await call.bucket->versioning();
+  CO_TRY(versioning);
+  if (!versioning->locked())
+    co_return refuse(kNoLockConfiguration, "the bucket has no object lock");
+  Xml xml("ObjectLockConfiguration");
+  xml.add("ObjectLockEnabled", "Enabled");
+  if (!versioning->mode.empty())
+    xml.open("Rule").open("DefaultRetention").add("Mode", versioning->mode);
+  if (versioning->days != 0) xml.add("Days", versioning->days);
+  if (versioning->years != 0) xml.add("Years", versioning->years);
+  co_return co_await call.replyXml(xml.finish());
+}
+
+Task<Outcome<void>> putLockConfiguration(Call& call) {
+  return changeVersioning(call, parseLockConfiguration(call.body));
+}
+
+Task<Outcome<void>> getBucketTags(Call& call) {
+  auto text = co_await call.store.attribute(call.bucket->attr().ino, kBucketTagsXattr);
+  CO_TRY(text);
+  if (text->empty()) co_return refuse(kNoSuchTagSet, "the bucket has no tags");
+  auto tags = decodeTags(*text, kMostBucketTags);
+  CO_TRY(tags);
+  Xml xml("Tagging");
+  addTags(xml.open("TagSet"), *tags);
+  co_return co_await call.replyXml(xml.finish());
+}
+
+Task<Outcome<void>> putBucketTags(Call& call) {
+  auto tags = parseTagging(call.body, kMostBucketTags);
+  CO_TRY(tags);
+  co_return co_await storeSetting(call, kBucketTagsXattr, encodeTags(*tags), 204);
+}
+
+Task<Outcome<void>> deleteBucketTags(Call& call) {
+  return storeSetting(call, kBucketTagsXattr, "", 204);
+}
+
+Task<Outcome<void>> getLifecycle(Call& call) {
+  auto document = co_await call.store.attribute(call.bucket->attr().ino, kLifecycleXattr);
+  CO_TRY(document);
+  if (document->empty()) co_return refuse(kNoLifecycle, "the bucket has no lifecycle rules");
+  co_return co_await call.replyXml(std::move(*document));
+}
+
+Task<Outcome<void>> putLifecycle(Call& call) {
+  auto lifecycle = Lifecycle::parse(call.body);
+  CO_TRY(lifecycle);
+  // Makes the lock file while there is room: the rules must work in a full bucket.
+  CO_TRY(co_await call.bucket->openLocks());
+  co_return co_await storeSetting(call, kLifecycleXattr, lifecycle->document(), 200);
+}
+
+Task<Outcome<void>> deleteLifecycle(Call& call) {
+  return storeSetting(call, kLifecycleXattr, "", 204);
+}
+
+}  // namespace cairn::s3

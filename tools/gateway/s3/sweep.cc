@@ -1,0 +1,221 @@
+#include "tools/gateway/s3/sweep.h"
+
+#include <algorithm>
+
+#include "common/logging/log.h"
+#include "common/metrics/metrics.h"
+#include "tools/gateway/s3/lifecycle.h"
+#include "tools/gateway/s3/listing.h"
+#include "tools/gateway/s3/objects.h"
+#include "tools/gateway/s3/upload.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+constexpr size_t kSweptAtOnce = 16;
+
+// `cp -a` gives a new file an old mtime. Such a file must not expire on the day of its arrival.
+VersionFacts factsOf(const Object& object) {
+  return {.createdMs = std::max(object.attr.mtimeNs, object.attr.btimeNs) / kMillisecondNs,
+          .size = object.attr.size,
+          .tags = object.record.tags};
+}
+
+class BucketSweep {
+ public:
+  BucketSweep(Bucket& bucket, InodeId root, std::string name, SweepProbe& probe)
+      : bucket_(bucket),
+        store_(bucket.store()),
+        root_(root),
+        name_(std::move(name)),
+        probe_(probe) {}
+
+  Task<void> run() {
+    note("", co_await sweep());
+    if (changes_ != 0)
+      store_.env.log.info("applied lifecycle rules", {{"bucket", name_}, {"removals", changes_}});
+  }
+
+ private:
+  // Logs only the bucket's first failure, because all its keys may fail for the same reason.
+  void note(const std::string& key, const Outcome<void>& done) {
+    if (done || store_.stopping()) return;
+    ++probe_.errors;
+    if (!std::exchange(failed_, true))
+      store_.env.log.warning("a lifecycle rule failed; the next sweep tries again",
+                             {{"bucket", name_}, {"key", key}, {"reason", done.error().message}});
+  }
+
+  // Reads the settings again, so that a long sweep follows a change. Returns false if it must end.
+  Task<Outcome<bool>> refresh() {
+    auto still = co_await store_.findDirectory(root_, name_);
+    CO_TRY(still);
+    if (store_.stopping() || !*still || (*still)->ino != bucket_.attr().ino) co_return false;
+    auto document = co_await store_.attribute(bucket_.attr().ino, kLifecycleXattr);
+    CO_TRY(document);
+    if (document->empty()) co_return false;
+    if (*document != document_) {
+      auto rules = Lifecycle::parse(*document);
+      CO_TRY(rules);
+      rules_ = std::move(*rules);
+      document_ = std::move(*document);
+    }
+    auto versioning = co_await bucket_.versioning();
+    CO_TRY(versioning);
+    versioning_ = std::move(*versioning);
+    co_return true;
+  }
+
+  Task<Outcome<void>> sweep() {
+    auto active = co_await refresh();
+    CO_TRY(active);
+    if (!*active) co_return Outcome<void>{};
+    auto uploads = co_await allUploads(store_, bucket_.attr().ino);
+    CO_TRY(uploads);
+    for (const Upload& upload : *uploads)
+      if (due(upload)) note(upload.record.key, co_await abort(upload));
+    const auto prefixes = rules_.prefixes();
+    for (const std::string& prefix : prefixes) note(prefix, co_await sweepPrefix(prefix));
+    co_return Outcome<void>{};
+  }
+
+  [[nodiscard]] bool due(const Upload& upload) const {
+    return !store_.stopping() &&
+           rules_.aborts(upload.record.key, upload.startedNs() / kMillisecondNs, store_.nowMs());
+  }
+
+  Task<Outcome<void>> abort(Upload upload) {
+    auto lock = co_await bucket_.lockUpload(upload.id);
+    CO_TRY(lock);
+    auto active = co_await refresh();
+    CO_TRY(active);
+    auto still = co_await findUpload(store_, upload.work, upload.id);
+    CO_TRY(still);
+    if (!*active || !*still || !due(upload)) co_return Outcome<void>{};
+    CO_TRY(co_await removeTree(store_, upload.work, upload.id));
+    ++probe_.aborted;
+    ++changes_;
+    co_return Outcome<void>{};
+  }
+
+  Task<Outcome<void>> sweepPrefix(std::string prefix) {
+    // A listing can enter .snap, but snapshots do not expire.
+    if (("/" + prefix).contains("/.snap/")) co_return Outcome<void>{};
+    auto listing =
+        co_await Listing::start(store_, bucket_, {bucket_.attr().ino, prefix, "", "", true});
+    CO_TRY(listing);
+    while (listing->truncated()) {
+      auto items = co_await listing->next(store_, kSweptAtOnce);
+      CO_TRY(items);
+      auto active = co_await refresh();
+      CO_TRY(active);
+      if (!*active) break;
+      std::vector<Task<Outcome<void>>> running;
+      for (const Listing::Item& item : *items) running.push_back(sweepKey(item.key));
+      const auto results = co_await whenAll(store_.env.reactor, std::move(running));
+      for (size_t i = 0; i < results.size(); ++i) note((*items)[i].key, results[i]);
+    }
+    co_return Outcome<void>{};
+  }
+
+  // Returns the expired versions, oldest first; or none if a version has just been removed.
+  Task<Outcome<std::vector<Version>>> expiredOf(std::string key, std::vector<Version> versions) {
+    std::vector<Version> expired;
+    std::vector<VersionFacts> facts;
+    for (const Version& version : versions) {
+      const int64_t sinceMs = version.sinceNs / kMillisecondNs;
+      if (version.marker) {
+        facts.push_back(
+            {true, sinceMs, std::max(sinceMs, facts.empty() ? 0 : facts.back().createdMs)});
+        continue;
+      }
+      auto object = co_await store_.object(version.ino, false);
+      CO_TRY(object);
+      if (!*object) co_return expired;
+      facts.push_back(factsOf(**object));
+      facts.back().noncurrentMs = sinceMs;
+    }
+    for (const size_t i : rules_.expired(key, facts, store_.nowMs()))
+      expired.push_back(versions[i]);
+    co_return expired;
+  }
+
+  Task<Outcome<void>> sweepKey(std::string key) {
+    auto versions = co_await versionsOf(bucket_, versioning_, key);
+    CO_TRY(versions);
+    auto expired = co_await expiredOf(key, std::move(*versions));
+    CO_TRY(expired);
+    if (expired->empty()) co_return Outcome<void>{};
+
+    auto history = co_await History::lock(bucket_, key);
+    CO_TRY(history);
+    expired = co_await expiredOf(key, history->versions());
+    CO_TRY(expired);
+    for (const Version& version : *expired) {
+      if (store_.stopping()) break;
+      if (!version.current() && !version.marker && history->versioning().locked()) {
+        auto protection = co_await protectionOf(store_, version.ino);
+        CO_TRY(protection);
+        if (!protection->allowsRemoval(store_.nowMs(), false)) continue;
+      }
+      auto done = co_await (version.current() ? expireCurrent(*history, key)
+                                              : history->remove(version.id, false));
+      if (!done && done.error().code == kPreconditionFailed) break;
+      CO_TRY(done);
+      ++probe_.expired;
+      ++changes_;
+    }
+    co_return Outcome<void>{};
+  }
+
+  // Without versioning, uploads do not take the key's lock. So the condition tests the rules once
+  // more, under the name lock.
+  Task<Outcome<void>> expireCurrent(History& history, std::string key) {
+    Conditions conditions{.unversioned = history.versioning().off()};
+    conditions.only = [this, key](const Object& object) {
+      const VersionFacts facts[] = {factsOf(object)};
+      return !rules_.expired(key, facts, store_.nowMs()).empty();
+    };
+    if (conditions.unversioned || key.ends_with('/'))
+      co_return co_await bucket_.remove(key, std::move(conditions));
+    CO_TRY(co_await history.pushMarker(std::move(conditions)));
+    co_return Outcome<void>{};
+  }
+
+  Bucket& bucket_;
+  Store& store_;
+  const InodeId root_;
+  const std::string name_;
+  SweepProbe& probe_;
+  std::string document_;  // the source of `rules_`
+  Lifecycle rules_;
+  Versioning versioning_;
+  uint64_t changes_ = 0;
+  bool failed_ = false;
+};
+
+}  // namespace
+
+SweepProbe::SweepProbe(Env& env)
+    : sweeps(env.metrics.counter("s3_lifecycle_sweeps", "Passes over all lifecycle rules")),
+      expired(env.metrics.counter("s3_lifecycle_expired", "Objects and versions that expired")),
+      aborted(env.metrics.counter("s3_lifecycle_aborted", "Uploads that a rule aborted")),
+      errors(env.metrics.counter("s3_lifecycle_errors", "Failures to apply a lifecycle rule")) {}
+
+Task<Outcome<void>> sweepBuckets(Store& store, InodeId root, SweepProbe& probe) {
+  auto entries = co_await store.entries(root);
+  CO_TRY(entries);
+  for (const Store::Entry& entry : *entries) {
+    if (store.stopping()) break;
+    auto bucket = co_await Bucket::find(store, root, entry.name);
+    if (!bucket && bucket.error().code == kNoSuchBucket) continue;
+    CO_TRY(bucket);
+    BucketSweep one(*bucket, root, entry.name, probe);
+    co_await one.run();
+  }
+  ++probe.sweeps;
+  co_return Outcome<void>{};
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,20 @@
+// A *sweep* applies the lifecycle rules of all buckets once. It keeps no state, and decides each
+// removal again under the key's lock. So it may be killed, and several gateways may sweep at once.
+// One reactor thread.
+#pragma once
+
+#include "tools/gateway/s3/store.h"
+
+namespace cairn::s3 {
+
+// The metrics of all sweeps.
+struct SweepProbe {
+  explicit SweepProbe(Env& env);
+  uint64_t &sweeps, &expired, &aborted, &errors;
+};
+
+// Sweeps the buckets in the directory `root`. A failure of one key or bucket is counted and logged,
+// and the sweep goes on. Ends early if the gateway stops. The references must outlive the call.
+Task<Outcome<void>> sweepBuckets(Store& store, InodeId root, SweepProbe& probe);
+
+}  // namespace cairn::s3

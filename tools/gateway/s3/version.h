@@ -1,0 +1,54 @@
+// One version of a key, and the places where a bucket stores the versions that are not current.
+// README.md has the layout. One reactor thread.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "tools/gateway/s3/store.h"
+#include "tools/gateway/s3/versioning.h"
+
+namespace cairn::s3 {
+
+// The root of the *version tree*, in the bucket's kWorkDirectory.
+inline constexpr const char* kVersionTree = "versions";
+
+struct Version {
+  std::string id;
+  bool marker = false;  // a delete marker
+  InodeId ino = {};
+  // The time at which the version entered the history. 0 for the current file.
+  WallNs sinceNs = 0;
+  // The name in the key's history. Empty for the current file, and for an implied marker.
+  std::string entry = {};
+
+  [[nodiscard]] bool current() const { return !marker && entry.empty(); }
+  [[nodiscard]] bool implied() const { return marker && entry.empty(); }
+  // The name that the version should have in the history.
+  [[nodiscard]] std::string entryName() const;
+  // The marker that is implied if this is the newest entry, and the key has no file.
+  [[nodiscard]] Version impliedMarker() const;
+};
+
+// The version id of a key's current file, or of a key that ends in '/'.
+std::string versionIdOf(const Object& current, const Versioning& bucket);
+
+struct Arranged {
+  std::vector<Version> versions;       // newest first; the ids differ
+  std::vector<std::string> leftovers;  // entries that are only second names of the current file
+};
+// Interprets the entries of a history. Every state that a crash or a mount can leave is valid.
+Arranged arrange(std::optional<Version> current, const std::vector<Store::Entry>& entries);
+
+// The names that lead from the bucket to the history of `key`.
+std::vector<std::string> historyPath(std::string_view key);
+// The directory of the version tree that mirrors `path`, which is empty or ends in '/'. Returns no
+// inode if there is no such directory.
+Task<Outcome<InodeId>> findMirror(Store& store, InodeId bucket, std::string path);
+// The history of `key`. Returns no inode if the key has none.
+Task<Outcome<InodeId>> findHistory(Store& store, InodeId bucket, std::string key);
+// Lists a mirror like a directory: a key with a history is DT_REG, a further mirror is DT_DIR.
+Task<Outcome<std::vector<Store::Entry>>> mirrorEntries(Store& store, InodeId mirror,
+                                                       std::string prefix);
+
+}  // namespace cairn::s3

@@ -1,0 +1,109 @@
+// The settings of one version of an object: tags, retention and legal hold.
+#include "tools/gateway/s3/call.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+struct LockedObject {
+  History history;  // holds the lock
+  Object object;
+};
+
+Task<Outcome<LockedObject>> lockObject(Call& call) {
+  CO_TRY(checkPath(call.request.key));
+  auto history = co_await History::lock(*call.bucket, call.request.key);
+  CO_TRY(history);
+  auto object = co_await history->object(call.versionId(), false);
+  CO_TRY(object);
+  co_return LockedObject{std::move(*history), std::move(*object)};
+}
+
+// Returns the headers of the reply. The lock ends before the reply, which may wait for the client.
+Task<Outcome<HttpFields>> retag(Call& call, Tags tags) {
+  auto locked = co_await lockObject(call);
+  CO_TRY(locked);
+  locked->object.record.tags = std::move(tags);
+  CO_TRY(co_await call.store.rewriteRecord(locked->object));
+  co_return versionFields(locked->object.record.version);
+}
+
+Task<Outcome<Protection>> storedProtection(Call& call) {
+  CO_TRY(co_await call.checkProtectable());
+  auto object = co_await call.object();
+  CO_TRY(object);
+  co_return co_await protectionOf(call.store, object->attr.ino);
+}
+
+// Leaves a part of the protection as it is if its argument is empty.
+Task<Outcome<void>> changeProtection(Call& call, std::optional<Retention> retention,
+                                     std::optional<bool> legalHold) {
+  auto locked = co_await lockObject(call);
+  CO_TRY(locked);
+  const InodeId ino = locked->object.attr.ino;
+  auto old = co_await protectionOf(call.store, ino);
+  CO_TRY(old);
+  const Protection next{retention.value_or(old->retention), legalHold.value_or(old->legalHold)};
+  CO_TRY(old->retention.allows(next.retention, call.store.nowMs(), call.bypassesGovernance()));
+  co_return co_await protect(call.store, ino, *old, next);
+}
+
+}  // namespace
+
+Task<Outcome<void>> getObjectTags(Call& call) {
+  auto object = co_await call.object();
+  CO_TRY(object);
+  Xml xml("Tagging");
+  addTags(xml.open("TagSet"), object->record.tags);
+  call.xmlFields = versionFields(object->record.version);
+  co_return co_await call.replyXml(xml.finish());
+}
+
+Task<Outcome<void>> putObjectTags(Call& call) {
+  auto tags = parseTagging(call.body, kMostObjectTags);
+  CO_TRY(tags);
+  auto fields = co_await retag(call, std::move(*tags));
+  CO_TRY(fields);
+  co_return co_await call.reply(200, std::move(*fields));
+}
+
+Task<Outcome<void>> deleteObjectTags(Call& call) {
+  auto fields = co_await retag(call, {});
+  CO_TRY(fields);
+  co_return co_await call.reply(204, std::move(*fields));
+}
+
+Task<Outcome<void>> getRetention(Call& call) {
+  auto protection = co_await storedProtection(call);
+  CO_TRY(protection);
+  const Retention& retention = protection->retention;
+  if (retention.mode.empty()) co_return refuse(kNoRetention, "the version has no retention");
+  Xml xml("Retention");
+  xml.add("Mode", retention.mode).add("RetainUntilDate", isoDate(retention.untilMs));
+  co_return co_await call.replyXml(xml.finish());
+}
+
+Task<Outcome<void>> putRetention(Call& call) {
+  CO_TRY(co_await call.checkProtectable());
+  auto retention = Retention::parse(call.body, call.store.nowMs());
+  CO_TRY(retention);
+  CO_TRY(co_await changeProtection(call, *retention, std::nullopt));
+  co_return co_await call.reply(200);
+}
+
+Task<Outcome<void>> getLegalHold(Call& call) {
+  auto protection = co_await storedProtection(call);
+  CO_TRY(protection);
+  co_return co_await call.replyXml(
+      Xml("LegalHold").add("Status", protection->legalHold ? "ON" : "OFF").finish());
+}
+
+Task<Outcome<void>> putLegalHold(Call& call) {
+  CO_TRY(co_await call.checkProtectable());
+  auto hold = parseLegalHold(call.body);
+  CO_TRY(hold);
+  CO_TRY(co_await changeProtection(call, std::nullopt, *hold));
+  co_return co_await call.reply(200);
+}
+
+}  // namespace cairn::s3
