@@ -3,6 +3,7 @@ install_man('cairn.1', 'cairn-audit.7', 'cairn-compression.7', 'cairn-encryption
 install_man('cairn-documents.7', 'cairn-kv.7', 'cairn-quota.7', 'cairn-s3.7', 'cairn-send.7', 'cairn-trash.7')
 install_man('cairn-mds-group.7', 'cairn-web.7', 'cairn-nbd.8', 'cairn-gateway.8', 'cairn-tierd.8')
 install_man('libcairn.3')
+install_man('cairn-csi.8')
 
 conf_page_generator = executable('generate_conf_page', 'generate.cc', dependencies: dep_common)
 mount_page = custom_target('mount.cairn.8',

@@ -1,3 +1,4 @@
+subdir('csi')
 subdir('nbd')
 subdir('gateway')
 subdir('tierd')

@@ -1,0 +1,214 @@
+#!/usr/bin/python3
+"""The driver for Kubernetes, on a real mount. Runs on Debian's Python, which has gRPC."""
+import json
+import os
+import re
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+from csi_tools import MIB, SOURCE, WRITE, Driver, act_as_node, fails, m, outcome
+from harness import CAIRN, Cluster, check, eventually, fingerprint, same, say, sh, write
+
+
+def data(volume: str) -> str:
+    return f"{home}/trees/{volume}/data"
+
+
+def publish(volume: str, pod: str, read_only: bool = False) -> str:
+    target = f"{pods}/{pod}"
+    d.NodePublishVolume(m.Publish(volume, target, WRITE, read_only))
+    return target
+
+
+def unpublish(volume: str, *targets: str) -> None:
+    for target in targets * 2:
+        d.NodeUnpublishVolume(m.Published(volume, target))
+        check(not os.path.lexists(target), f"{target} is left")
+
+
+def delete_all() -> None:
+    for entry in d.ListVolumes(m.ListVolumes()).entries * 2:
+        d.DeleteVolume(m.Id(entry.volume.id))
+    for entry in d.ListSnapshots(m.ListSnapshots()).entries * 2:
+        d.DeleteSnapshot(m.Id(entry.snapshot.id))
+    left = list(Path(home).glob("*/*"))
+    check(not left, f"left behind: {left}")
+
+
+def volumes_are_limited_and_grow() -> None:
+    c.admin("pool", "create", "other", "--replicas", "1")
+    volume = d.create("a", pool="other", inodes="50")
+    check(d.create("a", pool="other", inodes="50") == volume, "a repeated call makes another volume")
+    fails("ALREADY_EXISTS", lambda: d.create("a"))
+    pod, reader = publish(volume, "with blank"), publish(volume, "reader", read_only=True)
+    check(os.statvfs(pod).f_flag & os.ST_NODEV and os.stat(pod).st_mode & 0o777 == 0o777, "flags or mode")
+    fails("ALREADY_EXISTS", lambda: publish(volume, "reader"))
+    fails("Read-only", lambda: write(reader + "/f", b""))
+    fails("Disk quota", lambda: write(pod + "/f", bytes(5 * MIB)))
+    for size in (8 * MIB, MIB):
+        check(d.ControllerExpandVolume(m.ExpandVolume(volume, m.SizeRange(size))).value == 8 * MIB, "the new size")
+    write(pod + "/f", bytes(5 * MIB))
+    check(json.loads(c.cairn("layout", "get", pod + "/f", "--json"))["pool"] == "other", "the pool is not used")
+    usage = [m.Usage(3 * MIB, 8 * MIB, 5 * MIB, m.Unit.BYTES), m.Usage(49, 50, 1, m.Unit.INODES)]
+    eventually(lambda: d.NodeGetVolumeStats(m.Published(volume, reader)).usage == usage, "the usage is reported")
+    check(0 < d.GetCapacity(m.GetCapacity()).value < 1024 * MIB, "the capacity")
+    unpublish(volume, pod, reader)
+
+
+def bad_requests_change_nothing() -> None:
+    for parameters in ({"pool": "missing"}, {"inodes": "-1"}, {"pol": "other"}):
+        fails("INVALID_ARGUMENT", lambda: d.create("bad", **parameters))
+    for access in (m.Access(m.Empty(), None, WRITE.mode), m.Access(None, m.MountAccess(flags=["suid"]), WRITE.mode)):
+        fails("INVALID_ARGUMENT", lambda: d.CreateVolume(m.CreateVolume("bad", access=[access])))
+    volume = d.create("../odd name")
+    fails("INVALID_ARGUMENT", lambda: d.create("bad", source=m.Source(volume=m.Id(volume)), pool="other"))
+    for wrong in ("..", volume + "/data", "../trees/" + volume):
+        d.DeleteVolume(m.Id(wrong))
+        fails("NOT_FOUND", lambda: publish(wrong, "bad"))
+    check(os.path.isdir(data(volume)), "a wrong id has deleted the volume")
+    fails("FAILED_PRECONDITION", lambda: unpublish(volume, c.mount))
+    os.chmod(home, 0o755)
+    fails("FAILED_PRECONDITION", lambda: d.create("bad"))
+    os.chmod(home, 0o700)
+    second = subprocess.run(d.command, capture_output=True, text=True, timeout=30, check=False)
+    check("another driver" in second.stderr, second.stderr)
+
+
+def snapshots_outlive_their_volume() -> None:
+    volume = d.create("a")
+    pod = publish(volume, "pod")
+    write(pod + "/f", os.urandom(MIB))
+    os.chown(pod, 7, 8)
+    before = fingerprint(pod)
+    snapshot = d.snapshot(volume, "s")
+    check(d.snapshot(volume, "s") == snapshot, "a repeated call takes another snapshot")
+    fails("Operation not permitted", lambda: os.rmdir(f"{pod}/.snap/{snapshot}"))
+    write(pod + "/f", b"newer")
+    same(fingerprint(pod), fingerprint(data(d.create("clone", source=m.Source(volume=m.Id(volume))))), "the clone")
+    check(os.listdir(pod + "/.snap") == [snapshot], "the clone has left its snapshot")
+    unpublish(volume, pod)
+    d.DeleteVolume(m.Id(volume))
+    check(not os.listdir(data(d.create("a")) + "/.snap"), "a new volume shows the snapshots of its namesake")
+    restored = d.create("restored", source=m.Source(m.Id(snapshot)))
+    d.DeleteSnapshot(m.Id(snapshot))
+    same(before, fingerprint(data(restored)), "the restored volume")
+    fails("Disk quota", lambda: write(data(restored) + "/more", bytes(4 * MIB)))
+
+
+def static_volumes_are_only_mounted() -> None:
+    pod = publish("/outside", "pod")
+    fails("INVALID_ARGUMENT", lambda: d.DeleteVolume(m.Id("/outside")))
+    check(os.listdir(pod) == ["precious"], "the contents")
+    unpublish("/outside", pod)
+    for path in ("/", "/kubernetes/trees", "//kubernetes", "/outside/..", "/.snap"):
+        fails("INVALID_ARGUMENT", lambda: publish(path, "pod"))
+    os.symlink("kubernetes", c.mount + "/link")
+    fails("NOT_FOUND", lambda: publish("/link/trees", "pod"))
+
+
+def deletion_stays_in_the_volume() -> None:
+    volume = d.create("a", 512 * MIB)
+    top = data(volume)
+    os.symlink(outside, top + "/link")
+    os.makedirs(top + "/d" * 40)
+    write(os.fsencode(top) + b"/\xff\n", b"")
+    for directory in (top + "/d/d", top):
+        os.mkdir(directory + "/.snap/own")
+    c.cairn("view", "create", "kv", top + "/keys")
+    write(top + "/keys/k", b"v")
+    d.snapshot(volume, "s")
+    os.mkdir(top + "/bound")
+    inside_driver = ["nsenter", "--mount", "--target", str(d.process.pid)]
+    sh([*inside_driver, "mount", "--bind", outside, top + "/bound"])
+    fails("FAILED_PRECONDITION", lambda: d.DeleteVolume(m.Id(volume)))
+    fails("NOT_FOUND", lambda: publish(volume, "pod"))
+    sh([*inside_driver, "umount", top + "/bound"])
+    d.DeleteVolume(m.Id(volume))
+    check(os.listdir(outside) == ["precious"], "the deletion has left the volume")
+
+
+def interrupt(command: str, call: Callable[[Driver], object]) -> None:
+    """Kills a second driver after its `cairn COMMAND`, and repeats the call on the first."""
+    wrapper = Path(c.root, "killer")
+    wrapper.write_text(f'#!/bin/sh\n"{CAIRN}" "$@" || exit\n'
+                       f'if [ "$1 $2" = "{command}" ]; then kill -9 $PPID; exec sleep 600; fi\n')
+    wrapper.chmod(0o755)
+    victim = Driver(c.mount, program=str(wrapper))
+    fails("UNAVAILABLE", lambda: call(victim))
+    fails("ABORTED", lambda: call(d))  # the command still runs
+    victim.kill()
+    eventually(lambda: not outcome(lambda: call(d)).startswith("ABORTED"), "the lock is released")
+
+
+def interrupted_calls_can_be_repeated() -> None:
+    volume = d.create("a")
+    write(data(volume) + "/f", b"contents")
+    source = m.Source(volume=m.Id(volume))
+    for command in ("snapshot clone", "quota set"):
+        interrupt(command, lambda driver: driver.create(command, source=source))
+        same(fingerprint(data(volume)), fingerprint(data(d.create(command, source=source))), command)
+    interrupt("snapshot create", lambda driver: driver.snapshot(volume, "s"))
+    check(os.listdir(data(volume) + "/.snap") == [d.snapshot(volume, "s")], "other snapshots are left")
+    keyless = Driver(c.mount, "--key", c.root + "/missing")
+    fails("UNAVAILABLE", lambda: keyless.create("failed"))
+    keyless.process.terminate()
+    check(keyless.process.wait() == 0, "the exit status after SIGTERM")
+
+
+def pods_survive_the_driver() -> None:
+    global d
+    volume = d.create("a")
+    pod = publish(volume, "pod")
+    with open(pod + "/f", "wb", buffering=0) as file:
+        d.kill()
+        file.write(b"no driver runs")
+        os.fsync(file)
+    check(Path(data(volume), "f").read_bytes() == b"no driver runs", "the write is lost")
+    d = Driver(c.mount)
+    publish(volume, "pod")
+    check(Path("/proc/self/mounts").read_text().count(f" {pod} ") == 1, "the volume is mounted twice")
+    unpublish(volume, pod)
+
+
+def a_lost_mount_is_reported() -> None:
+    volume = d.create("a")
+    leaving, staying = publish(volume, "leaving"), publish(volume, "staying")
+    write(staying + "/f", b"")
+    c.kill("mount")
+    eventually(lambda: outcome(lambda: os.statvfs(staying)).startswith("Transport"), "the mount is dead")
+    check(d.NodeGetVolumeStats(m.Published(volume, staying)).condition.abnormal, "a dead mount counts as healthy")
+    fails("UNAVAILABLE", lambda: publish(volume, "new"))
+    unpublish(volume, leaving)
+    sh(["umount", "-l", c.mount])
+    for call in (lambda: d.create("b"), lambda: d.DeleteVolume(m.Id(volume)), lambda: publish(volume, "new")):
+        fails("UNAVAILABLE: Cairn is not mounted", call)
+    check(not os.listdir(c.mount) and not d.Probe(m.Empty()).ready.value, "the bare mount point is used")
+    c.up()
+    check(os.listdir(publish(volume, "staying")) == ["f"], "the dead mount is not replaced")
+    unpublish(volume, staying)
+
+
+def options_are_documented() -> None:
+    def options(text: str) -> set[str]:
+        return set(re.findall(r"--[a-z]+", text))
+
+    page = Path(SOURCE, "../../man/cairn-csi.8").read_text().replace("\\-", "-")
+    check(options(page.split(".SH OPTIONS")[1].split(".SH")[0]) == options(sh([d.command[0], "--help"])), "they differ")
+
+
+act_as_node()
+c = Cluster("csi", osds=1, replicas=1)
+home, pods, outside = c.mount + "/kubernetes", c.root + "/pods", c.mount + "/outside"
+with c:
+    os.mkdir(pods)
+    os.mkdir(outside)
+    write(outside + "/precious", b"")
+    d = Driver(c.mount)
+    for case in (volumes_are_limited_and_grow, bad_requests_change_nothing, snapshots_outlive_their_volume,
+                 static_volumes_are_only_mounted, deletion_stays_in_the_volume, interrupted_calls_can_be_repeated,
+                 pods_survive_the_driver, a_lost_mount_is_reported, options_are_documented):
+        say(case.__name__.replace("_", " "))
+        case()
+        delete_all()
+    d.kill()

@@ -1,0 +1,1 @@
+"""Cairn as a plugin of the Container Storage Interface (CSI). See ../README.md."""

@@ -1,0 +1,26 @@
+"""Failures that the caller is told about. Kubernetes shows their text in events."""
+import enum
+
+
+class Code(enum.Enum):
+    """The names are those of gRPC's status codes."""
+    INVALID_ARGUMENT = enum.auto()
+    NOT_FOUND = enum.auto()
+    ALREADY_EXISTS = enum.auto()
+    FAILED_PRECONDITION = enum.auto()
+    OUT_OF_RANGE = enum.auto()
+    # After these two, Kubernetes assumes that the call may have left something behind.
+    ABORTED = enum.auto()
+    UNAVAILABLE = enum.auto()
+
+
+class Failure(Exception):
+    def __init__(self, code: Code, text: str) -> None:
+        super().__init__(text)
+        self.code = code
+
+
+def require(**fields: object) -> None:
+    for name, value in fields.items():
+        if not value:
+            raise Failure(Code.INVALID_ARGUMENT, f"the request lacks {name}")

@@ -1,0 +1,172 @@
+"""Makes and removes volumes and snapshots.
+
+Invariant: a record is written before its directory or snapshot is made, and removed after it. It is ready only while
+that is whole. So the repetition of an interrupted call finds a record that is not ready, and removes what it names.
+"""
+import contextlib
+import errno
+import fcntl
+import hashlib
+import json
+import logging
+import os
+import struct
+import subprocess
+import time
+from collections.abc import Iterator
+
+from .errors import Code, Failure
+from .mounts import closing, open_below, open_filesystem
+from .records import Record, Records
+from .removal import remove_snapshots, remove_tree
+from .site import Site
+
+_FOR_CLONE = "for_clone."  # begins the name of a temporary snapshot, and no id
+
+
+class Store:
+    """Serves one call, and holds that call's locks. A change requires the locks of its record and of its source."""
+
+    def __init__(self, site: Site, stack: contextlib.ExitStack) -> None:
+        def subdirectory(name: str) -> int:
+            with contextlib.suppress(FileExistsError):
+                os.mkdir(name, 0o700, dir_fd=home)
+            return stack.enter_context(open_below(home, name))
+
+        root, mount = stack.enter_context(open_filesystem(site.mount))
+        with contextlib.suppress(FileExistsError):
+            os.mkdir(site.directory, 0o700, dir_fd=root)
+        home = stack.enter_context(site.open_home(root))
+        self.volumes = Records("volume", subdirectory("volumes"))
+        self.snapshots = Records("snapshot", subdirectory("snapshots"))
+        self._site = site
+        self._servers = mount.source
+        self._trees = subdirectory("trees")
+        self._path = f"{site.mount}/{site.directory}/trees"  # only for cairn(1), which refuses an unmounted path
+        self._locks = stack.enter_context(closing(os.open("locks", os.O_RDWR | os.O_CREAT, 0o600, dir_fd=home)))
+        # A close would unlock in the background, which can be too late for the caller's next call.
+        stack.callback(self._set_lock, fcntl.F_UNLCK, 0, 0)
+
+    def lock(self, records: Records, key: str, shared: bool = False) -> None:
+        offset = int.from_bytes(hashlib.sha256(f"{records.kind}/{key}".encode()).digest()[:7], "big")
+        try:
+            self._set_lock(fcntl.F_RDLCK if shared else fcntl.F_WRLCK, offset, 1)
+        except BlockingIOError as error:
+            raise Failure(Code.ABORTED, f"another call is working on the {records.kind} {key}; try again") from error
+
+    def free_bytes(self, pool: str) -> int:
+        """Of the pool that volumes get by default, if `pool` is empty."""
+        pool = pool or json.loads(self._cairn("layout", "get", self._path, "--json"))["pool"]
+        report = json.loads(self._cairn("df", "--json", "--cluster", self._servers))
+        free: dict[str, int] = {each["name"]: each["bytes_free"] for each in report["pools"]}
+        if pool not in free:
+            raise Failure(Code.INVALID_ARGUMENT, f"there is no pool {pool!r}; the pools are: {', '.join(free)}")
+        return free[pool]
+
+    def make_volume(self, volume: Record) -> None:
+        self.volumes.write(volume)
+        try:
+            os.mkdir(volume.id, 0o700, dir_fd=self._trees)
+            self._fill(volume)
+            self._set_quota(volume, "--inodes", str(volume.inodes or "none"))
+        except (Failure, OSError):
+            self.remove_volume(volume)
+            raise
+        volume.ready, volume.time_ns = True, time.time_ns()
+        self.volumes.write(volume)
+
+    def resize_volume(self, volume: Record, size: int) -> None:
+        volume.size = size
+        self._set_quota(volume)
+        self.volumes.write(volume)
+
+    def remove_volume(self, volume: Record) -> None:
+        volume.ready = False
+        self.volumes.write(volume)
+        if volume.from_volume:
+            self._drop_snapshot(volume.from_volume, _FOR_CLONE + volume.id)
+        with contextlib.ExitStack() as stack:
+            try:
+                tree = stack.enter_context(open_below(self._trees, volume.id))
+            except FileNotFoundError:
+                pass
+            else:
+                remove_snapshots(tree, _FOR_CLONE)
+                for name in os.listdir(tree):
+                    remove_tree(tree, name)
+        self._remove_if_unused(volume.id)
+        self.volumes.remove(volume)
+
+    def make_snapshot(self, snapshot: Record) -> None:
+        self.snapshots.write(snapshot)
+        try:
+            self._cairn("snapshot", "create", f"{self._path}/{snapshot.from_volume}", snapshot.id)
+        except (Failure, OSError):
+            self.remove_snapshot(snapshot)
+            raise
+        snapshot.ready, snapshot.time_ns = True, time.time_ns()
+        self.snapshots.write(snapshot)
+
+    def remove_snapshot(self, snapshot: Record) -> None:
+        snapshot.ready = False
+        self.snapshots.write(snapshot)
+        self._drop_snapshot(snapshot.from_volume, snapshot.id)
+        self.snapshots.remove(snapshot)
+
+    def _fill(self, volume: Record) -> None:
+        if volume.from_snapshot:
+            self._clone(self.snapshots.get(volume.from_snapshot).from_volume, volume.from_snapshot, volume.id)
+        elif volume.from_volume:
+            name = _FOR_CLONE + volume.id
+            self._cairn("snapshot", "create", f"{self._path}/{volume.from_volume}", name)
+            self._clone(volume.from_volume, name, volume.id)
+            self._drop_snapshot(volume.from_volume, name)
+        else:
+            data = volume.id + "/data"
+            os.mkdir(data, dir_fd=self._trees)
+            os.chmod(data, 0o777, dir_fd=self._trees)  # a pod may run as any user
+            if volume.pool:
+                self._cairn("layout", "set", f"{self._path}/{data}", "--pool=" + volume.pool)
+
+    def _clone(self, source: str, snapshot: str, tree: str) -> None:
+        # The copy grows inside the new tree, so remove_volume() finds the remains of a killed command.
+        self._cairn("snapshot", "clone", f"{self._path}/{source}@{snapshot}", f"{self._path}/{tree}/copy")
+        os.rename(tree + "/copy/data", tree + "/data", src_dir_fd=self._trees, dst_dir_fd=self._trees)
+        os.rmdir(tree + "/copy", dir_fd=self._trees)
+
+    def _set_quota(self, volume: Record, *more: str) -> None:
+        self._cairn("quota", "set", f"{self._path}/{volume.id}/data", "--size", str(volume.size), *more)
+
+    def _drop_snapshot(self, tree: str, name: str) -> None:
+        with contextlib.suppress(FileNotFoundError):
+            os.rmdir(f"{tree}/.snap/{name}", dir_fd=self._trees)
+        self._remove_if_unused(tree)
+
+    def _remove_if_unused(self, tree: str) -> None:
+        """Needs no lock: the MDS refuses while the tree has data or snapshots."""
+        try:
+            os.rmdir(tree, dir_fd=self._trees)
+        except OSError as error:
+            if error.errno not in (errno.ENOTEMPTY, errno.ENOENT):
+                raise
+
+    def _set_lock(self, kind: int, start: int, length: int) -> None:
+        fcntl.fcntl(self._locks, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", kind, os.SEEK_SET, start, length, 0))
+
+    def _cairn(self, *words: str) -> str:
+        key = ["--key", self._site.key] if self._site.key else []
+        # The command inherits the locks. If it outlives a killed driver, the next driver does not work beside it.
+        done = subprocess.run([self._site.program, *words, *key], pass_fds=[self._locks], stdin=subprocess.DEVNULL,
+                              capture_output=True, encoding="utf-8", errors="replace", check=False)
+        remarks = done.stderr.strip()
+        if done.returncode != 0:
+            raise Failure(Code.UNAVAILABLE, remarks or f"cairn {' '.join(words)} ended with status {done.returncode}")
+        if remarks:
+            logging.warning("%s", remarks)
+        return done.stdout
+
+
+@contextlib.contextmanager
+def open_store(site: Site) -> Iterator[Store]:
+    with contextlib.ExitStack() as stack:
+        yield Store(site, stack)
