@@ -1,5 +1,5 @@
-// Carries out steps in a directory. It reaches inodes only by single names from that directory
-// downwards, and never follows a symbolic link. So no step can leave the tree.
+// Applies steps (stream.h) to a directory tree. No step can reach a file outside of the tree: the
+// applier starts at the top, looks up one name at a time, and never follows a symbolic link.
 #pragma once
 
 #include <map>
@@ -8,19 +8,22 @@
 
 namespace cairn::tools::transfer {
 
+// The changes that applySteps() has made so far.
 struct Applied {
-  bool began = false;  // the tree may have been changed
-  // The attributes that kFinish has set. The caller first adds those of an earlier rollback.
+  bool began = false;  // if false, the tree is unchanged
+  // The attributes that kFinish has given to each inode. If an earlier rollback has restored
+  // inodes, the caller enters their attributes before it calls applySteps().
   std::map<InodeId, Stat> finished;
 };
 
-// The changes are durable when it returns. After an error, some of them are made.
-// `before` is the snapshot of `top` from which the steps start; it is unset for a new tree.
-// Errors: kBusy if a file to change or remove is locked, or was written after `before`.
+// Applies the steps of `source` to `top`. The changes are durable when the call returns. After an
+// error, the tree may be partly changed.
+// `before` is a snapshot that shows `top` before the first step. Leave it unset for a new tree.
+// Errors: kBusy if a step affects a file that another program has locked or changed.
 Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Applied& applied,
                               InodeId before = {});
 
-// Sets the pool of a directory or of an empty file, unless that pool has been removed.
+// Sets the pool of a directory or of an empty file. Does nothing if the pool no longer exists.
 Task<Result<void>> choosePool(Site& site, InodeId ino, PoolId pool);
 
 }  // namespace cairn::tools::transfer

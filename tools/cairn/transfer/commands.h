@@ -1,15 +1,16 @@
-// The work of `cairn snapshot send`, `receive`, `clone` and `rollback`. See cairn-send(7).
+// Implements `cairn snapshot send`, `receive`, `clone` and `rollback`. See cairn-send(7).
 #pragma once
 
 #include "tools/cairn/transfer/new_tree.h"
 
 namespace cairn::tools::transfer {
 
+// The arguments of a command.
 struct Request {
-  Directory dir;  // with `name`: the snapshot to send, to clone or to return to
-  std::string name;
-  std::optional<std::string> since;
-  Destination to;  // for receive and clone
+  Directory dir;                     // send, clone, rollback: the directory that has the snapshot
+  std::string name;                  // send, clone, rollback: the name of the snapshot
+  std::optional<std::string> since;  // send: the name of the base
+  Destination to;                    // receive, clone: the place of the copy
 };
 
 Task<Result<void>> sendSnapshot(Site& site, const Request& request);

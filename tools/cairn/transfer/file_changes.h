@@ -1,4 +1,5 @@
-// Finds the blocks in which two states of a file differ. Chunks with the same id are not read.
+// Finds the blocks that differ between two states of a file. If a chunk has the same id in both
+// states, it is not read.
 #pragma once
 
 #include "tools/cairn/transfer/site.h"
@@ -6,10 +7,12 @@
 
 namespace cairn::tools::transfer {
 
-// Steps that stay in their cluster can refer to its blocks and pools.
+// Says where the steps will be applied. With kSameCluster, a step can refer to stored blocks
+// instead of carrying their data.
 enum class Reach { kAnyCluster, kSameCluster };
 
-// Emits kPunch, kWrite and kShare for `node`. Requires: the states of `file` lie in snapshots.
+// Passes the differences to `sink`, as kPunch, kWrite and kShare steps for `node`.
+// Requires: both states of `file` are in snapshots.
 Task<Result<void>> emitFileChanges(Site& site, const EntryPair& file, uint64_t node, Reach reach,
                                    const StepSink& sink);
 

@@ -1,5 +1,5 @@
-// Notes about a directory that has received streams or was rolled back (FORMAT.md). They lie
-// outside of the directory, so that the directory stays an exact copy.
+// A ledger holds notes about the transfers of one directory. FORMAT.md lists the notes. The ledger
+// is stored outside of the directory, so that the directory stays an exact copy.
 #pragma once
 
 #include "tools/cairn/transfer/site.h"
@@ -12,16 +12,18 @@ class Ledger {
   static constexpr const char* kUnfinished = "unfinished";
   static constexpr const char* kRestored = "restored";
 
-  // Runs `work` while no other command can change `dir`. Errors: kBusy.
+  // Locks the ledger of `dir` and runs `work`. Creates the ledger if necessary.
+  // Errors: kBusy if another command holds the lock.
   static Task<Result<void>> hold(Site& site, Directory dir, Work work);
-  // Returns an id that a snapshot shares with its received copies, and with no other snapshot.
+  // Returns the unique id of a snapshot. A received snapshot has the id of its original.
   static Task<Result<std::string>> identify(Site& site, Snapshot snapshot);
 
-  // A missing note is empty. A change is durable when it returns.
+  // Returns an empty string if the note does not exist.
   Task<Result<std::string>> get(std::string note);
+  // An empty `value` removes the note. The change is durable when the call returns.
   Task<Result<void>> set(std::string note, std::string value);
 
-  // Takes the snapshot that the kSnapshot step `sent` names, and gives it the id of `sent`.
+  // Takes a snapshot of the directory. Its name and id come from `sent`, a kSnapshot step.
   Task<Result<Snapshot>> takeReceived(Step sent);
 
   Site& site;

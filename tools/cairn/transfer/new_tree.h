@@ -1,5 +1,6 @@
-// Makes a directory tree that appears whole or not at all. The tree grows in a private directory
-// beside its final place. The next attempt with the same name clears what a killed one has left.
+// Makes a directory tree that appears whole or not at all. The tree is built in a private directory
+// beside the destination, and then renamed. If the command is killed, the private directory stays.
+// The next command with the same destination removes it.
 #pragma once
 
 #include "tools/cairn/transfer/site.h"
@@ -13,10 +14,12 @@ struct Destination {
   std::string name;
 };
 
+// Writes the contents of the new tree into an empty directory.
 using FillTree = std::function<Task<Result<void>>(Directory)>;
 
-// Errors: kExists, kBusy, kInvalid in a view, and those of `fill`. If `fill` is empty, the call
-// only removes the remains of a killed attempt.
+// Makes the tree `to`. If `fill` is empty, the call only cleans up after a killed command.
+// Errors: kExists if `to` exists; kBusy if another command is making it; kInvalid if it would be
+// inside a view; any error of `fill`.
 Task<Result<void>> makeTree(Site& site, Destination to, FillTree fill);
 
 }  // namespace cairn::tools::transfer

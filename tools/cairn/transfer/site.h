@@ -1,5 +1,7 @@
-// The cluster that a transfer reads or changes, and its snapshots. One reactor thread, as for all
-// of this folder. A reference that is passed to a coroutine must outlive that coroutine.
+// A site is the cluster that a transfer reads or changes. This file has the basic operations on it.
+//
+// All code in this folder runs on one reactor thread. If a coroutine takes a reference, the object
+// must outlive the coroutine.
 #pragma once
 
 #include "client/core/filesystem.h"
@@ -10,14 +12,15 @@ namespace cairn::tools::transfer {
 
 struct Site {
   Env& env;
-  client::Filesystem& fs;  // without views
+  client::Filesystem& fs;  // shows a view as the files that store it
   MdsConnection& mds;
-  bool expired = false;  // the session of `fs` was lost, and its locks with it
+  bool expired = false;  // `fs` has lost its session and its file locks
 };
 
 using OpenFile = std::shared_ptr<client::Handle>;
-// Takes steps in the order of the calls. Several calls may be under way.
+// Consumes steps. Calls may overlap; the sink handles them in the order in which they started.
 using StepSink = std::function<Task<Result<void>>(Step)>;
+// Produces steps, and passes each one to the sink.
 using StepSource = std::function<Task<Result<void>>(StepSink)>;
 
 struct Directory {
@@ -30,27 +33,29 @@ struct Snapshot {
   InodeId top;  // DIR/.snap/NAME
   uint64_t number = 0;
   int64_t timeNs = 0;
-  bool inherited = false;  // it was taken of a directory above DIR
+  bool inherited = false;  // the snapshot belongs to a directory above DIR
 };
 
-// Errors: kNotFound, with advice.
+// Finds DIR/.snap/NAME. Errors: kNotFound.
 Task<Result<Snapshot>> findSnapshot(Site& site, Directory dir, std::string name);
 Task<Result<Snapshot>> takeSnapshot(Site& site, Directory dir, std::string name);
 Task<Result<void>> dropSnapshot(Site& site, InodeId dir, std::string name);
 
+// The user and group of this process, as the owner of new files.
 client::Maker ownMaker();
-// Creates the file if necessary, and locks it until it is released. Errors: kBusy, about `path`.
+// Opens or creates a file, and locks it. Releasing the handle ends the lock. `path` is used only in
+// messages. Errors: kBusy if another command holds the lock.
 Task<Result<client::Filesystem::Opened>> lockFile(Site& site, InodeId dir, std::string name,
                                                   std::string path);
-// Returns fewer bytes only at the end of the file.
+// Returns `length` bytes, or fewer at the end of the file.
 Task<Result<std::string>> readBytes(Site& site, OpenFile file, uint64_t offset, uint64_t length);
 Task<Result<void>> writeBytes(Site& site, OpenFile file, uint64_t offset, std::string_view bytes);
 // Removes a file or an empty directory.
 Task<Result<void>> removeEntry(Site& site, InodeId dir, std::string name);
-// The attribute of the filesystem's root that lists a view.
+// The root of the filesystem has one extended attribute for each view. Returns its name.
 std::string viewRecord(InodeId view);
 
-// Adds the path to an error of the filesystem, and advice if there is any.
+// Puts `path` before the message of `error`. For some errors, it also appends advice.
 Error errorAt(const std::string& path, const Error& error);
 
 template <class T>

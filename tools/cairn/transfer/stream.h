@@ -1,4 +1,5 @@
-// The steps that turn one state of a tree into another, and their encoding (FORMAT.md). No I/O.
+// A step is one change to a directory tree. A stream is an encoded sequence of steps (FORMAT.md).
+// This file does no I/O.
 #pragma once
 
 #include <optional>
@@ -35,7 +36,7 @@ struct Step {
     kXattr,
     kFinish,
     kEnd,
-    kShare,  // never in a stream: like kWrite, with the blocks of `source` at the same offset
+    kShare,  // shares a range of blocks with the file `source`; never encoded
   };
   Kind kind = kEnd;
   uint64_t node = 0, parent = 0;
@@ -43,8 +44,8 @@ struct Step {
   uint64_t offset = 0, length = 0, rdev = 0;
   Stat stat = {};
   int64_t atimeNs = 0;
-  InodeId source = {};  // never in a stream
-  PoolId pool = {};     // never in a stream: the pool for kMake
+  InodeId source = {};  // for kShare; never encoded
+  PoolId pool = {};     // for kMake; never encoded
   bool operator==(const Step&) const = default;
 };
 
@@ -56,7 +57,7 @@ std::unexpected<Error> illFormed(const std::string& reason);
 
 class StreamEncoder {
  public:
-  // Returns the next bytes of the stream.
+  // Encodes `step`, and returns the bytes to append to the stream.
   std::string add(const Step& step);
 
  private:
@@ -66,7 +67,8 @@ class StreamEncoder {
 class StreamDecoder {
  public:
   void feed(std::string_view bytes);
-  // Returns nullopt if it needs more bytes. Errors: kVersion, kCorrupt, kBadMessage.
+  // Returns the next step, or nullopt if feed() must supply more bytes.
+  // Errors: kVersion, kCorrupt, kBadMessage.
   Result<std::optional<Step>> next();
   // Call at the end of the input. Fails unless the input ended with kEnd.
   [[nodiscard]] Result<void> finish() const;
@@ -76,7 +78,8 @@ class StreamDecoder {
   [[nodiscard]] std::string_view rest() const { return std::string_view(buffer_).substr(used_); }
 
   std::string buffer_;
-  uint64_t used_ = 0, dropped_ = 0;  // decoded bytes in `buffer_`, and before it
+  uint64_t used_ = 0;     // decoded bytes that are still in `buffer_`
+  uint64_t dropped_ = 0;  // decoded bytes that were removed from `buffer_`
   uint64_t checksum_ = 0, steps_ = 0;
   bool ended_ = false;
 };

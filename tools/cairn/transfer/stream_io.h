@@ -1,4 +1,4 @@
-// Moves a stream of steps through standard output, standard input, or a file in the cluster.
+// Writes and reads streams of steps.
 #pragma once
 
 #include "tools/cairn/transfer/site.h"
@@ -8,7 +8,7 @@ namespace cairn::tools::transfer {
 class StreamOutput {
  public:
   explicit StreamOutput(Reactor& reactor) : reactor_(reactor), writing_(reactor) {}
-  // A StepSink. The stream is buffered until kEnd at the latest.
+  // A StepSink. It buffers small steps; kEnd flushes the buffer.
   Task<Result<void>> put(Step step);
 
  private:
@@ -23,13 +23,13 @@ class StreamInput {
   // Reads standard input, unless `file` is given.
   explicit StreamInput(Site& site, OpenFile file = {}) : site_(site), file_(std::move(file)) {}
 
-  // Reads `snapshot` and `base`.
+  // Reads the first steps, and sets `snapshot` and `base`. Call this first.
   Task<Result<void>> start();
-  // A StepSource for the steps after the start, without kEnd. Fails unless the stream is whole.
+  // Passes the remaining steps to `sink`, except kEnd. Fails if the stream is damaged or cut off.
   Task<Result<void>> drain(StepSink sink);
   // Like drain(), but drops the steps.
   Task<Result<void>> verify();
-  // Like verify(), and copies the stream from its first byte into `file`. Returns its size.
+  // Like verify(), but also copies the whole stream into `file`. Returns the size of the stream.
   Task<Result<uint64_t>> save(OpenFile file);
 
   Step snapshot;

@@ -5,8 +5,8 @@
 
 namespace cairn::tools::transfer {
 
-// The steps that turn `before` into `after`. An unset `before` is an empty directory. The source
-// fails with kStale if one of the snapshots is removed while it runs.
+// Produces the steps that turn `before` into `after`. If `before` is unset, the steps start from an
+// empty directory. Errors of the source: kStale if one of the snapshots is removed meanwhile.
 StepSource treeChanges(Site& site, InodeId before, InodeId after, Reach reach);
 
 Stat statOf(const DiffEntry& entry);

@@ -1,5 +1,5 @@
-// Changes an existing directory in place. Before the first change, a snapshot holds the state of
-// the directory, so an interruption loses nothing.
+// Changes an existing directory in place. A snapshot always holds the previous state of the
+// directory, so an interruption loses nothing.
 #pragma once
 
 #include "tools/cairn/transfer/ledger.h"
@@ -7,10 +7,12 @@
 
 namespace cairn::tools::transfer {
 
-// Keeps the present state as a snapshot, prints the name of that, and returns to `snapshot`.
+// Makes the directory equal to `snapshot`. First saves the present state as a new snapshot, and
+// prints the new snapshot's name.
 Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot);
 
-// Applies the started `input` to a directory that equals `base`, and takes the stream's snapshot.
+// Applies a stream to the directory, and takes the snapshot that the stream names.
+// Requires: input.start() was called. Errors: kBusy if the directory has changed since `base`.
 Task<Result<void>> updateTree(Ledger& ledger, Snapshot base, StreamInput& input);
 
 }  // namespace cairn::tools::transfer
