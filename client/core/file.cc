@@ -1,5 +1,6 @@
 #include "client/core/file.h"
 
+#include "client/core/foreign_writes.h"
 #include "client/core/page_request.h"
 
 namespace cairn::client {
@@ -17,6 +18,10 @@ bool holdsData(const Buffer& part) {
   return std::ranges::any_of(part.bytes(), [](uint8_t byte) { return byte != 0; });
 }
 }  // namespace
+
+uint64_t foreignWrites(const Handle& handle) {
+  return handle.file->foreignWrites();
+}
 
 Attr lastKnownAttr(const Handle& handle) {
   return handle.file->attr();

@@ -139,6 +139,7 @@ class File : public std::enable_shared_from_this<File> {
   void doubtData() {
     if (core_.leases.since(ino_) == 0) state_.doubtData();
   }
+  [[nodiscard]] uint64_t foreignWrites() const { return state_.foreignWrites(); }
   // Whether attr() is up to date with the MDS.
   [[nodiscard]] bool current() const;
   // Whether current() is true and a lease of `mode` is held. Both stay true until the caller

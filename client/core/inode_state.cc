@@ -9,16 +9,21 @@ void InodeState::learn(const ServerAttr& a) {
   if (loaded_ && a.changeVersion < server_.changeVersion) return;
   server_ = a;
   if (!loaded_) dataVersion_ = a.dataVersion;
+  if (a.dataVersion == dataVersion_) dataCtimeNs_ = a.ctimeNs;
   loaded_ = true;
 }
 
 void InodeState::learnOwn(const ServerAttr& a) {
   learn(a);
   dataVersion_ = std::max(dataVersion_, a.dataVersion);
+  dataCtimeNs_ = std::max(dataCtimeNs_, a.ctimeNs);
 }
 
 bool InodeState::takeOver(const ServerAttr& a) {
   const bool changed = loaded_ && !knows(a);
+  // A count of blocks or a move to another pool raises the data version too, but not the ctime.
+  if (loaded_ && a.dataVersion > dataVersion_ && a.ctimeNs != dataCtimeNs_) ++foreignWrites_;
+  dataCtimeNs_ = a.ctimeNs;
   learn(a);
   doubted_ = false;
   dataVersion_ = a.dataVersion;

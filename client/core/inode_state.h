@@ -36,6 +36,9 @@ class InodeState {
     return loaded_ && !doubted_ && a.dataVersion == dataVersion_;
   }
 
+  // How often takeOver() has found that another client wrote the file.
+  [[nodiscard]] uint64_t foreignWrites() const { return foreignWrites_; }
+
   [[nodiscard]] bool loaded() const { return loaded_; }
   [[nodiscard]] const ServerAttr& server() const { return server_; }
 
@@ -82,6 +85,8 @@ class InodeState {
   HeldChanges held_;
   bool loaded_ = false, doubted_ = false;
   uint64_t dataVersion_ = 0;
+  int64_t dataCtimeNs_ = 0;  // the ctime that came with dataVersion_
+  uint64_t foreignWrites_ = 0;
   uint64_t storedEnd_ = 0;          // end offset of flushed data; may exceed server_.size
   std::optional<int64_t> mtimeNs_;  // time of the last write, until it is committed
   uint64_t writes_ = 0;

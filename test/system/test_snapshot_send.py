@@ -167,6 +167,30 @@ def late_writers() -> None:
         check(b"another program" in told and sh(f"cat src/{name}") == "late\n", f"{script}: the write is lost: {told}")
 
 
+def writers_during_receive() -> None:
+    """Each change comes after the receiver's first write to the file, and long before its last."""
+    write("src/f", bytes(MIB))
+    receive("a", send("a"))
+    sh("for at in $(seq 8 8 640); do fallocate -p -o ${at}K -l 4K src/f; done")
+    write("stream", send("b", "a"))
+    for change in (lambda: patch("far/copy/f", MIB - 4, b"late"), lambda: os.chmod("far/copy/f", 0o400),
+                   lambda: os.setxattr("far/copy/f", "user.late", b"1")):
+        old = os.stat("far/copy/f").st_mtime_ns
+        with open("stream", "rb") as stream, subprocess.Popen([CAIRN, "snapshot", "receive", "far/copy"], stdin=stream,
+                                                              stderr=subprocess.PIPE) as receiver:
+            while receiver.poll() is None and os.stat("far/copy/f").st_mtime_ns == old:
+                time.sleep(0.002)
+            change()
+            told = receiver.communicate()[1]
+        check(b"another program" in told and "b" not in os.listdir("far/copy/.snap"), f"a change is missed: {told}")
+        snapshot("rollback far/copy a")
+    with open("stream", "rb") as stream, subprocess.Popen([CAIRN, "snapshot", "receive", "far/copy"], stdin=stream) as receiver:
+        while receiver.poll() is None:
+            Path("far/copy/f").read_bytes()
+            time.sleep(0.05)
+    check(receiver.returncode == 0, "a reader counts as a writer")
+
+
 def full_quota() -> None:
     sh("cd src; touch y; mkdir .snap/a; mv y z; touch 1 2")
     sh([CAIRN, "quota", "set", "src", "--inodes", "3"])
@@ -262,7 +286,7 @@ need("setfacl")
 with quick_cluster("send_near") as near, quick_cluster("send_far") as far:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
     for part in (all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, full_quota, ill_formed,
-                 random_history, killed_receiver):
+                 writers_during_receive, random_history, killed_receiver):
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")
         os.mkdir(f"{far.mount}/{part.__name__}")

@@ -4,6 +4,7 @@
 
 #include <set>
 
+#include "client/core/foreign_writes.h"
 #include "client/views/views.h"
 #include "common/base/snapshot_inodes.h"
 #include "tools/cairn/cluster_view.h"
@@ -15,6 +16,32 @@ namespace {
 
 constexpr uint64_t kStepsAtOnce = 96;
 
+std::unexpected<Error> writtenMeanwhile() {
+  return fail(Errc::kBusy, "another program has written the file meanwhile; stop it");
+}
+
+// Fails if `live` has another mode, owner or extended attribute than `original`. A missing
+// extended attribute is accepted, because a write drops capabilities.
+Task<Result<void>> checkSameAttributes(Site& site, InodeId original, InodeId live) {
+  const Error changed(Errc::kBusy, "another program has changed its attributes meanwhile; stop it");
+  auto then = co_await site.fs.getattr(original);
+  CO_TRY(then);
+  auto now = co_await site.fs.getattr(live);
+  CO_TRY(now);
+  if (now->mode != then->mode || now->uid != then->uid || now->gid != then->gid)
+    co_return fail(changed);
+  auto names = co_await site.fs.listxattr(live);
+  CO_TRY(names);
+  for (const std::string& name : *names) {
+    auto value = co_await site.fs.getxattr(live, name);
+    CO_TRY(value);
+    auto old = co_await site.fs.getxattr(original, name);
+    if (!failedWith(old, Errc::kNoAttribute)) CO_TRY(old);
+    if (!old || *old != *value) co_return fail(changed);
+  }
+  co_return {};
+}
+
 class Applier {
  public:
   Applier(Site& site, Directory top, Applied& applied, InodeId before)
@@ -23,7 +50,8 @@ class Applier {
   Task<Result<void>> run(StepSource source) {
     auto top = co_await fs_.getattr(top_.ino);
     CO_TRY(top);
-    nodes_[kTopNode] = {.name = top_.path, .type = S_IFDIR, .attr = *top, .unfinished = true};
+    nodes_[kTopNode] = {
+        .name = top_.path, .type = S_IFDIR, .attr = *top, .original = before_, .unfinished = true};
     auto done = co_await source(std::bind_front(&Applier::put, this));
     co_await running_.join();
     bool unfinished = !slots_.empty() || !postponed_.empty();
@@ -43,8 +71,10 @@ class Applier {
     std::string name;
     uint32_t type = 0;
     client::Attr attr = {};  // when it was found or made
+    InodeId original = {};   // the same entry in `before_`; unset if a step made the inode
     bool unfinished = false;
     OpenFile file = {};
+    uint64_t foreignWrites = 0;                      // when `file` was opened
     std::map<std::string, std::string> xattrs = {};  // for kFinish
   };
 
@@ -163,6 +193,11 @@ class Applier {
     CO_TRY(attr);
     node.attr = *attr;
     node.type = attr->mode & S_IFMT;
+    if (node.parent->original) {
+      auto original = co_await fs_.lookup(node.parent->original, node.name);
+      CO_TRY(original);
+      node.original = original->ino;
+    }
     co_return co_await checkUnused(*attr);
   }
 
@@ -189,7 +224,12 @@ class Applier {
       if (!failedWith(then, Errc::kStale)) CO_TRY(then);
       if (then && then->mtimeNs == file.mtimeNs && then->size == file.size) co_return {};
     }
-    co_return fail(Errc::kBusy, "another program has written the file meanwhile; stop it");
+    co_return writtenMeanwhile();
+  }
+
+  static Result<void> checkSoleWriter(const Node& node) {
+    if (!node.file || client::foreignWrites(*node.file) == node.foreignWrites) return {};
+    return writtenMeanwhile();
   }
 
   Task<Result<void>> checkUnused(client::Attr attr) {
@@ -228,7 +268,9 @@ class Applier {
   }
 
   Task<Result<void>> link(const Step& step, InodeId dir) {
-    CO_TRY(co_await fs_.link(nodes_.at(step.node).attr.ino, dir, step.name, caller_));
+    auto attr = co_await fs_.link(nodes_.at(step.node).attr.ino, dir, step.name, caller_);
+    CO_TRY(attr);
+    if (before_) applied_.ctimesNs[attr->ino] = attr->ctimeNs;
     co_return {};
   }
 
@@ -262,9 +304,10 @@ class Applier {
       CO_TRY(file);
       node.file = file->handle;
       // kFinish would hide a write that came after kFind.
-      if (file->attr.mtimeNs != node.attr.mtimeNs)
-        co_return fail(Errc::kBusy, "another program has written the file meanwhile; stop it");
+      if (file->attr.mtimeNs != node.attr.mtimeNs) co_return writtenMeanwhile();
+      node.foreignWrites = client::foreignWrites(*node.file);
     }
+    CO_TRY(checkSoleWriter(node));
     node.unfinished = step.kind != Step::kFinish;
     switch (step.kind) {
       case Step::kWrite:
@@ -304,6 +347,8 @@ class Applier {
       CO_TRY(co_await fs_.fsync(node.file));
       if (client::lastKnownAttr(*node.file).size != step.stat.size) change.size = step.stat.size;
     }
+    if (node.original) CO_TRY(co_await checkSameAttributes(site_, node.original, ino));
+    CO_TRY(checkSoleWriter(node));
     const auto xattrs = std::exchange(node.xattrs, {});
     auto present = co_await fs_.listxattr(ino);
     CO_TRY(present);
@@ -320,6 +365,12 @@ class Applier {
     for (const auto& [name, value] : xattrs) {
       if (name == client::kViewMark && S_ISDIR(node.type)) CO_TRY(co_await listView(*attr, value));
       CO_TRY(co_await fs_.setxattr(ino, name, value, 0, false, caller_));
+    }
+    if (before_) {
+      attr = co_await fs_.getattr(ino);
+      CO_TRY(attr);
+      CO_TRY(checkSoleWriter(node));
+      applied_.ctimesNs[ino] = attr->ctimeNs;
     }
     if (node.file) {
       CO_TRY(co_await fs_.flush(node.file));

@@ -14,6 +14,8 @@ struct Applied {
   // The attributes that kFinish has given to each inode. If an earlier rollback has restored
   // inodes, the caller enters their attributes before it calls applySteps().
   std::map<InodeId, Stat> finished;
+  // The ctime of each finished inode after its last step. Not filled for a new tree.
+  std::map<InodeId, int64_t> ctimesNs;
 };
 
 // Applies the steps of `source` to `top`. The changes are durable when the call returns. After an

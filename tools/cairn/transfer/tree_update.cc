@@ -50,7 +50,9 @@ Task<Result<void>> checkResult(Ledger& ledger, const Snapshot& since, InodeId st
   CO_TRY(drift);
   for (const EntryPair& pair : *drift) {
     const auto wanted = applied.finished.find(liveOf(pair.after->ino));
-    if (wanted == applied.finished.end() || wanted->second != statOf(*pair.after))
+    const auto ctime = applied.ctimesNs.find(liveOf(pair.after->ino));
+    if (wanted == applied.finished.end() || wanted->second != statOf(*pair.after) ||
+        (ctime != applied.ctimesNs.end() && ctime->second != pair.after->ctimeNs))
       co_return fail(Errc::kBusy,
                      quotedName(ledger.dir.path + "/" + pair.after->path) +
                          " was changed by another program meanwhile; stop that program");
