@@ -14,10 +14,13 @@ cairn_sources += files('cairn/quota.cc', 'cairn/quota_owners.cc', 'cairn/quota_r
 cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc')
 cairn_sources += files('cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')
 cairn_sources += files('cairn/trash.cc', 'cairn/trash_files.cc', 'cairn/trash_tree.cc')
-cairn_sources += files('cairn/snapshot_transfer.cc', 'cairn/transfer/applier.cc', 'cairn/transfer/commands.cc',
-  'cairn/transfer/file_changes.cc', 'cairn/transfer/ledger.cc', 'cairn/transfer/new_tree.cc', 'cairn/transfer/site.cc',
-  'cairn/transfer/stream.cc', 'cairn/transfer/stream_io.cc', 'cairn/transfer/tree_changes.cc',
-  'cairn/transfer/tree_update.cc')
+cairn_sources += files('cairn/snapshot_transfer.cc')
+# A library without CLI11, so that a change here does not recompile the commands.
+transfer_lib = static_library('cairn_transfer',
+  files('cairn/transfer/applier.cc', 'cairn/transfer/commands.cc', 'cairn/transfer/file_changes.cc',
+    'cairn/transfer/ledger.cc', 'cairn/transfer/new_tree.cc', 'cairn/transfer/site.cc', 'cairn/transfer/stream.cc',
+    'cairn/transfer/stream_io.cc', 'cairn/transfer/tree_changes.cc', 'cairn/transfer/tree_update.cc'),
+  include_directories: root_inc, dependencies: [dep_client_views, dep_json, dep_xxhash], override_options: edge_options)
 
 cairn_sources += files('cairn/audit.cc', 'cairn/audit_query.cc', 'cairn/audit_search.cc', 'cairn/audit_verify.cc')
 
@@ -32,6 +35,6 @@ web_page_lib = static_library('cairn_web_page', web_page, include_directories: r
 
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.
 cairn_sources += files('cairn/daemon_starts.cc', 'cairn/mds_group.cc', 'cairn/sync.cc')
-cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: web_page_lib,
+cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib],
   dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_tierd, dep_cli11, dep_json, dep_xxhash], install: true,
   override_options: edge_options + ['unity_size=100'])

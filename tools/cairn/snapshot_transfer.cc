@@ -9,7 +9,6 @@
 
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
-#include "common/daemon/daemon.h"
 #include "tools/cairn/transfer/commands.h"
 
 namespace cairn::tools::transfer {
@@ -96,20 +95,8 @@ Task<Result<void>> runOnSite(Env& env, Invocation& call) {
   if (call.action == receiveSnapshot || call.action == cloneSnapshot)
     CO_TRY(locateDestination(call));
   CO_TRY(checkTarget(call));
-  client::Options options;
-  options.mds = call.servers;
-  options.readaheadBytes = 2 * kMiB;  // many files are read at once
-  options.access.when = client::AccessPolicy::When::kNever;
-  auto fs = co_await client::Filesystem::mount(
-      env, options, {"cairn snapshot", Daemon::hostName(), Daemon::pid()});
-  CO_TRY(fs);
-  MdsConnection mds(env, call.servers);
-  Site site{env, **fs, mds};
-  site.fs.onSessionLost = [&site] { site.expired = true; };
-  auto done = co_await call.action(site, request);
-  co_await mds.close();
-  auto ended = co_await site.fs.unmount();
-  co_return done ? ended : done;
+  co_return co_await withSite(env, call.servers, "cairn snapshot",
+                              [&](Site& site) { return call.action(site, request); });
 }
 
 int runTransfer(Invocation& call) {

@@ -57,7 +57,10 @@ class Applier {
     bool unfinished = !slots_.empty() || !postponed_.empty();
     for (auto& [number, node] : nodes_) {
       unfinished |= node.unfinished;
-      if (node.file) co_await fs_.release(node.file);
+      if (node.unfinished && checkSoleWriter(node)) applied_.begun.insert(node.attr.ino);
+      if (!node.file) continue;
+      (void)co_await fs_.flush(node.file);  // the call fails anyway; this settles the ctime
+      co_await fs_.release(node.file);
     }
     if (error_) co_return fail(*error_);
     CO_TRY(done);

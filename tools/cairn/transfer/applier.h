@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 
 #include "tools/cairn/transfer/site.h"
 
@@ -16,6 +17,8 @@ struct Applied {
   std::map<InodeId, Stat> finished;
   // The ctime of each finished inode after its last step. Not filled for a new tree.
   std::map<InodeId, int64_t> ctimesNs;
+  // After an error: the inodes that the steps have made or begun to change, but not finished.
+  std::set<InodeId> begun;
 };
 
 // Applies the steps of `source` to `top`. The changes are durable when the call returns. After an

@@ -42,12 +42,6 @@ Task<Result<void>> takeFirst(Step sent, Ledger& ledger) {
   co_return {};
 }
 
-Task<Result<void>> fillFromStream(Site& site, StreamInput& input, Directory tree) {
-  Applied applied;
-  CO_TRY(co_await applySteps(site, tree, std::bind_front(&StreamInput::drain, &input), applied));
-  co_return co_await Ledger::hold(site, tree, std::bind_front(takeFirst, input.snapshot));
-}
-
 Task<Result<void>> fillFromSnapshot(Site& site, InodeId top, Directory tree) {
   auto attr = co_await site.fs.getattr(top);
   CO_TRY(attr);
@@ -86,8 +80,18 @@ Task<Result<void>> receiveChanges(StreamInput& input, Ledger& ledger) {
 
 }  // namespace
 
+Task<Result<void>> fillFromStream(Site& site, StreamInput& input, Directory tree) {
+  Applied applied;
+  CO_TRY(co_await applySteps(site, tree, std::bind_front(&StreamInput::drain, &input), applied));
+  co_return co_await Ledger::hold(site, tree, std::bind_front(takeFirst, input.snapshot));
+}
+
 Task<Result<void>> sendSnapshot(Site& site, const Request& request) {
-  StreamOutput output(site.env.reactor);
+  return writeStream(site, request, standardOutput(site.env.reactor));
+}
+
+Task<Result<void>> writeStream(Site& site, const Request& request, ByteSink sink) {
+  StreamOutput output(site.env.reactor, std::move(sink));
   auto after =
       co_await announce(site, request.dir, {.kind = Step::kSnapshot, .name = request.name}, output);
   CO_TRY(after);
@@ -103,7 +107,7 @@ Task<Result<void>> sendSnapshot(Site& site, const Request& request) {
 
 Task<Result<void>> receiveSnapshot(Site& site, const Request& request) {
   const Destination& to = request.to;
-  StreamInput input(site);
+  StreamInput input(site, standardInput(site.env.reactor));
   CO_TRY(co_await input.start());
   if (input.base) {
     auto dir = co_await site.fs.lookup(to.parent, to.name);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "tools/cairn/transfer/new_tree.h"
+#include "tools/cairn/transfer/stream_io.h"
 
 namespace cairn::tools::transfer {
 
@@ -17,5 +18,11 @@ Task<Result<void>> sendSnapshot(Site& site, const Request& request);
 Task<Result<void>> receiveSnapshot(Site& site, const Request& request);
 Task<Result<void>> cloneSnapshot(Site& site, const Request& request);
 Task<Result<void>> rollBackToSnapshot(Site& site, const Request& request);
+
+// Like sendSnapshot(), but writes the stream to `sink`.
+Task<Result<void>> writeStream(Site& site, const Request& request, ByteSink sink);
+// Applies a full stream to the empty directory `tree`, and takes the stream's snapshot.
+// Requires: input.start() was called.
+Task<Result<void>> fillFromStream(Site& site, StreamInput& input, Directory tree);
 
 }  // namespace cairn::tools::transfer

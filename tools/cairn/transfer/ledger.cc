@@ -24,7 +24,7 @@ std::string idNote(uint64_t snapshot) {
 
 }  // namespace
 
-Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work) {
+Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work, Duration patience) {
   auto root = co_await site.fs.getattr(kRootInode);
   CO_TRY(root);
   auto all = co_await client::views::findOrMakeDirectory(site.fs, kRootInode, kLedgers, 0700,
@@ -40,7 +40,7 @@ Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work) {
     co_return fail(Errc::kInvalid,
                    quotedName(dir.path) +
                        " holds the filesystem's own files; name a directory below the root");
-  auto file = co_await lockFile(site, all->ino, std::to_string(dir.ino.value), dir.path);
+  auto file = co_await lockFile(site, all->ino, std::to_string(dir.ino.value), dir.path, patience);
   CO_TRY(file);
   Ledger ledger(site, dir, file->attr.ino);
   auto done = co_await ledger.settle();
@@ -49,13 +49,19 @@ Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work) {
   co_return done;
 }
 
+Task<Result<Ledger>> Ledger::open(Site& site, Directory dir) {
+  auto file = co_await site.fs.lookup(kRootInode, kLedgers);
+  if (file) file = co_await site.fs.lookup(file->ino, std::to_string(dir.ino.value));
+  CO_TRY(file);
+  co_return Ledger(site, dir, file->ino);
+}
+
 Task<Result<std::string>> Ledger::identify(Site& site, Snapshot snapshot) {
   const InodeId dir = liveOf(snapshot.top);
-  auto file = co_await site.fs.lookup(kRootInode, kLedgers);
-  if (file) file = co_await site.fs.lookup(file->ino, std::to_string(dir.value));
-  if (!failedWith(file, Errc::kNotFound)) {
-    CO_TRY(file);
-    auto id = co_await Ledger(site, {}, file->ino).get(idNote(snapshot.number));
+  auto ledger = co_await open(site, {"", dir});
+  if (!failedWith(ledger, Errc::kNotFound)) {
+    CO_TRY(ledger);
+    auto id = co_await ledger->get(idNote(snapshot.number));
     if (!id || !id->empty()) co_return id;
   }
   auto top = co_await site.fs.getattr(snapshot.top);

@@ -11,10 +11,13 @@ class Ledger {
   using Work = std::function<Task<Result<void>>(Ledger&)>;
   static constexpr const char* kUnfinished = "unfinished";
   static constexpr const char* kRestored = "restored";
+  static constexpr const char* kPartial = "partial";
 
   // Locks the ledger of `dir` and runs `work`. Creates the ledger if necessary.
-  // Errors: kBusy if another command holds the lock.
-  static Task<Result<void>> hold(Site& site, Directory dir, Work work);
+  // Errors: kBusy if another command still holds the lock after `patience`.
+  static Task<Result<void>> hold(Site& site, Directory dir, Work work, Duration patience = 0s);
+  // Opens the ledger of `dir` without locking it. Errors: kNotFound if `dir` has no ledger.
+  static Task<Result<Ledger>> open(Site& site, Directory dir);
   // Returns the unique id of a snapshot. A received snapshot has the id of its original.
   static Task<Result<std::string>> identify(Site& site, Snapshot snapshot);
 
@@ -25,6 +28,9 @@ class Ledger {
 
   // Takes a snapshot of the directory. Its name and id come from `sent`, a kSnapshot step.
   Task<Result<Snapshot>> takeReceived(Step sent);
+
+  // The file that stores the notes. hold() locks it in LockSpace::kRange.
+  [[nodiscard]] InodeId file() const { return file_; }
 
   Site& site;
   const Directory dir;

@@ -6,9 +6,44 @@
 #include "client/views/views.h"
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
+#include "common/daemon/daemon.h"
 #include "tools/cairn/snapshot_list.h"
 
 namespace cairn::tools::transfer {
+
+namespace {
+
+// Interrupts a lock request after `patience`.
+struct LockDeadline : Timer {
+  LockDeadline(Reactor& reactor, Duration patience) : Timer(reactor) {
+    if (patience == 0s) return;
+    wait = std::make_shared<client::LockWait>(reactor);
+    arm(reactor.now() + patience);
+  }
+  void fire() override { wait->interrupt(); }
+
+  std::shared_ptr<client::LockWait> wait;
+};
+
+}  // namespace
+
+Task<Result<void>> withSite(Env& env, std::vector<Endpoint> servers, std::string title,
+                            std::function<Task<Result<void>>(Site&)> work) {
+  client::Options options;
+  options.mds = servers;
+  options.readaheadBytes = 2 * kMiB;  // many files are read at once
+  options.access.when = client::AccessPolicy::When::kNever;
+  auto fs =
+      co_await client::Filesystem::mount(env, options, {title, Daemon::hostName(), Daemon::pid()});
+  CO_TRY(fs);
+  MdsConnection mds(env, servers);
+  Site site{env, **fs, mds};
+  site.fs.onSessionLost = [&site] { site.expired = true; };
+  auto done = co_await work(site);
+  co_await mds.close();
+  auto ended = co_await site.fs.unmount();
+  co_return done ? ended : done;
+}
 
 Task<Result<Snapshot>> findSnapshot(Site& site, Directory dir, std::string name) {
   const Error missing(Errc::kNotFound, quotedName(dir.path) + " is in no snapshot " +
@@ -62,20 +97,22 @@ client::Maker ownMaker() {
 }
 
 Task<Result<client::Filesystem::Opened>> lockFile(Site& site, InodeId dir, std::string name,
-                                                  std::string path) {
+                                                  std::string path, Duration patience) {
   // The maker is root, because create() opens an existing file only for root.
   auto file = co_await site.fs.create(dir, name, 0644, {.caller = client::ownCaller()}, O_RDWR);
   if (!file) co_return fail(errorAt(path, file.error()));
-  auto locked = co_await site.fs.lock(file->handle,
-                                      {.owner = 1, .piece = {.type = LockType::kWrite}}, nullptr);
+  LockDeadline deadline(site.env.reactor, patience);
+  auto locked = co_await site.fs.lock(
+      file->handle, {.owner = 1, .piece = {.type = LockType::kWrite}}, deadline.wait);
   // The previous holder may have removed the file.
   auto named = co_await site.fs.lookup(dir, name);
   if (locked && named && named->ino == file->attr.ino) co_return file;
   co_await site.fs.release(file->handle);
-  if (!failedWith(locked, Errc::kWouldBlock)) CO_TRY(locked);
-  co_return fail(
-      Errc::kBusy,
-      quotedName(path) + ": another receive, clone or rollback is writing it; wait for its end");
+  if (!failedWith(locked, Errc::kWouldBlock) && !failedWith(locked, Errc::kInterrupted))
+    CO_TRY(locked);
+  co_return fail(Errc::kBusy,
+                 quotedName(path) +
+                     ": another receive, clone, rollback or mirror is using it; wait for its end");
 }
 
 Task<Result<std::string>> readBytes(Site& site, OpenFile file, uint64_t offset, uint64_t length) {

@@ -17,6 +17,10 @@ struct Site {
   bool expired = false;  // `fs` has lost its session and its file locks
 };
 
+// Opens a session, runs `work`, and ends the session. `cairn status` shows the session as `title`.
+Task<Result<void>> withSite(Env& env, std::vector<Endpoint> servers, std::string title,
+                            std::function<Task<Result<void>>(Site&)> work);
+
 using OpenFile = std::shared_ptr<client::Handle>;
 // Consumes steps. Calls may overlap; the sink handles them in the order in which they started.
 using StepSink = std::function<Task<Result<void>>(Step)>;
@@ -44,9 +48,9 @@ Task<Result<void>> dropSnapshot(Site& site, InodeId dir, std::string name);
 // The user and group of this process, as the owner of new files.
 client::Maker ownMaker();
 // Opens or creates a file, and locks it. Releasing the handle ends the lock. `path` is used only in
-// messages. Errors: kBusy if another command holds the lock.
+// messages. Errors: kBusy if another command still holds the lock after `patience`.
 Task<Result<client::Filesystem::Opened>> lockFile(Site& site, InodeId dir, std::string name,
-                                                  std::string path);
+                                                  std::string path, Duration patience = 0s);
 // Returns `length` bytes, or fewer at the end of the file.
 Task<Result<std::string>> readBytes(Site& site, OpenFile file, uint64_t offset, uint64_t length);
 Task<Result<void>> writeBytes(Site& site, OpenFile file, uint64_t offset, std::string_view bytes);

@@ -28,15 +28,31 @@ Task<Result<void>> dropStep(Step) {
   co_return {};
 }
 
+// A pipe can block for long, and the reactor must keep the session alive meanwhile.
+template <class T>
+Task<T> onPoolThread(Reactor& reactor, std::function<T()> work) {
+  T result;
+  co_await offloaded(reactor, [&] { result = work(); });
+  co_return result;
+}
+
 }  // namespace
 
-// A pipe can block for long, and the reactor must keep the session alive meanwhile.
+ByteSink standardOutput(Reactor& reactor) {
+  return [&reactor](std::string_view bytes) {
+    return onPoolThread<Result<void>>(reactor, [bytes] { return writeOutput(bytes); });
+  };
+}
+
+ByteSource standardInput(Reactor& reactor) {
+  return [&reactor] { return onPoolThread<Result<std::string>>(reactor, readInput); };
+}
+
 Task<Result<void>> StreamOutput::put(Step step) {
   auto lock = co_await writing_.lock();
   buffer_ += encoder_.add(step);
   if (buffer_.size() < 64 * kKiB && step.kind != Step::kEnd) co_return {};
-  Result<void> written;
-  co_await offloaded(reactor_, [&] { written = writeOutput(buffer_); });
+  auto written = co_await sink_(buffer_);
   buffer_.clear();
   co_return written;
 }
@@ -46,7 +62,7 @@ Task<Result<std::string>> StreamInput::read() {
   if (file_)
     bytes = co_await readBytes(site_, file_, offset_, kMiB);
   else
-    co_await offloaded(site_.env.reactor, [&] { bytes = readInput(); });
+    bytes = co_await source_();
   CO_TRY(bytes);
   if (!started_) head_ += *bytes;
   if (copy_) CO_TRY(co_await writeBytes(site_, copy_, offset_, *bytes));

@@ -5,14 +5,22 @@
 
 namespace cairn::tools::transfer {
 
+// Writes all of the bytes.
+using ByteSink = std::function<Task<Result<void>>(std::string_view)>;
+// Returns the next bytes, or an empty string at the end.
+using ByteSource = std::function<Task<Result<std::string>>()>;
+
+ByteSink standardOutput(Reactor& reactor);
+ByteSource standardInput(Reactor& reactor);
+
 class StreamOutput {
  public:
-  explicit StreamOutput(Reactor& reactor) : reactor_(reactor), writing_(reactor) {}
+  StreamOutput(Reactor& reactor, ByteSink sink) : sink_(std::move(sink)), writing_(reactor) {}
   // A StepSink. It buffers small steps; kEnd flushes the buffer.
   Task<Result<void>> put(Step step);
 
  private:
-  Reactor& reactor_;
+  ByteSink sink_;
   AsyncMutex writing_;
   StreamEncoder encoder_;
   std::string buffer_;
@@ -20,8 +28,8 @@ class StreamOutput {
 
 class StreamInput {
  public:
-  // Reads standard input, unless `file` is given.
-  explicit StreamInput(Site& site, OpenFile file = {}) : site_(site), file_(std::move(file)) {}
+  StreamInput(Site& site, ByteSource source) : site_(site), source_(std::move(source)) {}
+  StreamInput(Site& site, OpenFile file) : site_(site), file_(std::move(file)) {}
 
   // Reads the first steps, and sets `snapshot` and `base`. Call this first.
   Task<Result<void>> start();
@@ -40,6 +48,7 @@ class StreamInput {
   Task<Result<std::string>> read();
 
   Site& site_;
+  ByteSource source_;
   OpenFile file_, copy_;
   uint64_t offset_ = 0;
   std::string head_;  // the bytes that start() has read

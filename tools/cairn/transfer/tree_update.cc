@@ -31,7 +31,7 @@ std::string digestOf(const Snapshot& since, const Drift& drift) {
   uint64_t sum = 0;
   for (const EntryPair& pair : drift) {
     const std::string bytes =
-        codec::Encoder().varint(pair.after->ino.value).delta(pair.after->ctimeNs, 0).take();
+        codec::Encoder().varint(liveOf(pair.after->ino).value).delta(pair.after->ctimeNs, 0).take();
     sum += XXH3_64bits(bytes.data(), bytes.size());
   }
   return codec::Encoder().varint(since.number).fixed64(sum).take();
@@ -60,13 +60,47 @@ Task<Result<void>> checkResult(Ledger& ledger, const Snapshot& since, InodeId st
   co_return {};
 }
 
+// True if the steps explain why `pair` has drifted, although they were not all applied.
+bool isOwnChange(const EntryPair& pair, const Applied& applied) {
+  const DiffEntry& now = *pair.after;
+  if (applied.ctimesNs.contains(now.ino)) return applied.ctimesNs.at(now.ino) == now.ctimeNs;
+  // The entries of a directory are judged one by one.
+  if (applied.begun.contains(now.ino) || S_ISDIR(now.mode)) return true;
+  if (applied.finished.contains(now.ino)) return applied.finished.at(now.ino) == statOf(now);
+  return pair.before && pair.before->place != now.place && statOf(*pair.before) == statOf(now);
+}
+
+// Call when a receive has run out of space. If the directory has only the receive's own changes,
+// the next rollback need not keep them. Otherwise each new attempt would add a snapshot.
+Task<Result<void>> notePartial(Ledger& ledger, const Snapshot& base, const Applied& applied) {
+  auto drift = co_await driftOf(ledger.site, base, ledger.dir.ino);
+  CO_TRY(drift);
+  for (const EntryPair& pair : *drift)
+    if (!isOwnChange(pair, applied)) co_return {};
+  co_return co_await ledger.set(Ledger::kPartial, digestOf(base, *drift));
+}
+
+// Removes the snapshot `kept` if it holds exactly the state that notePartial() has seen.
+Task<Result<void>> dropIfPartial(Ledger& ledger, const Snapshot& base, const Snapshot& kept) {
+  auto partial = co_await ledger.get(Ledger::kPartial);
+  CO_TRY(partial);
+  if (partial->empty()) co_return {};
+  auto drift = co_await driftOf(ledger.site, base, kept.top);
+  CO_TRY(drift);
+  if (*partial == digestOf(base, *drift)) {
+    CO_TRY(co_await dropSnapshot(ledger.site, ledger.dir.ino, kept.name));
+    std::cerr << "cairn: that snapshot held only the failed receive, so it is removed again\n";
+  }
+  co_return co_await ledger.set(Ledger::kPartial, "");
+}
+
 Error halfDone(const Directory& dir, Error error) {
   error.message += ". " + quotedName(dir.path) + " is partly changed until the command is repeated";
   return error;
 }
 
 Task<Result<Snapshot>> keepPresent(Site& site, const Directory& dir) {
-  const std::string name = "before-rollback-" + timeText(site.env.reactor.wallNow());
+  const std::string name = kKeptPrefix + timeText(site.env.reactor.wallNow());
   auto kept = co_await takeSnapshot(site, dir, name);
   for (int n = 2; failedWith(kept, Errc::kExists); ++n)
     kept = co_await takeSnapshot(site, dir, name + "-" + std::to_string(n));
@@ -97,6 +131,7 @@ Task<Result<Drift>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   if (!done) co_return fail(halfDone(ledger.dir, done.error()));
   CO_TRY(co_await ledger.set(Ledger::kRestored, digestOf(snapshot, *drift)));
   CO_TRY(co_await ledger.set(Ledger::kUnfinished, ""));
+  CO_TRY(co_await dropIfPartial(ledger, snapshot, *present));
   co_return drift;
 }
 
@@ -145,9 +180,11 @@ Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, OpenFile fil
     CO_TRY(co_await ledger.set(Ledger::kUnfinished, ""));
     co_return done;
   }
+  if (!done && done.error().outOfSpace()) (void)co_await notePartial(ledger, base, applied);
   if (done) done = co_await checkResult(ledger, base, ledger.dir.ino, applied);
   if (!done) co_return fail(halfDone(ledger.dir, done.error()));
   auto taken = co_await ledger.takeReceived(input.snapshot);
+  if (!taken && taken.error().outOfSpace()) (void)co_await notePartial(ledger, base, applied);
   CO_TRY(taken);
   // A change may have come between the first check and the snapshot.
   done = co_await checkResult(ledger, base, taken->top, applied);
@@ -158,6 +195,19 @@ Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, OpenFile fil
 }
 
 }  // namespace
+
+Task<Result<std::string>> findChange(Ledger& ledger, Snapshot snapshot) {
+  auto drift = co_await driftOf(ledger.site, snapshot, ledger.dir.ino);
+  CO_TRY(drift);
+  auto unchanged = co_await isUnchanged(ledger, snapshot, *drift);
+  CO_TRY(unchanged);
+  co_return *unchanged ? "" : drift->back().after->path;
+}
+
+Task<Result<void>> undoUnfinished(Ledger& ledger, Snapshot base) {
+  CO_TRY(co_await startFrom(ledger, base));
+  co_return co_await ledger.set(Ledger::kUnfinished, "");
+}
 
 Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
   auto drift = co_await driftOf(ledger.site, snapshot, ledger.dir.ino);
