@@ -21,6 +21,13 @@ transfer_lib = static_library('cairn_transfer',
     'cairn/transfer/ledger.cc', 'cairn/transfer/new_tree.cc', 'cairn/transfer/site.cc', 'cairn/transfer/stream.cc',
     'cairn/transfer/stream_io.cc', 'cairn/transfer/tree_changes.cc', 'cairn/transfer/tree_update.cc'),
   include_directories: root_inc, dependencies: [dep_client_views, dep_json, dep_xxhash], override_options: edge_options)
+cairn_sources += files('cairn/mirror.cc')
+mirror_lib = static_library('cairn_mirror',
+  files('cairn/mirror/link.cc', 'cairn/mirror/records.cc', 'cairn/mirror/remote.cc', 'cairn/mirror/report.cc',
+    'cairn/mirror/roles.cc', 'cairn/mirror/round.cc', 'cairn/mirror/runner.cc', 'cairn/mirror/serve.cc',
+    'cairn/mirror/side.cc'),
+  include_directories: root_inc, link_with: transfer_lib, dependencies: [dep_client_views, dep_json],
+  override_options: edge_options)
 
 cairn_sources += files('cairn/audit.cc', 'cairn/audit_query.cc', 'cairn/audit_search.cc', 'cairn/audit_verify.cc')
 
@@ -35,6 +42,6 @@ web_page_lib = static_library('cairn_web_page', web_page, include_directories: r
 
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.
 cairn_sources += files('cairn/daemon_starts.cc', 'cairn/mds_group.cc', 'cairn/sync.cc')
-cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib],
+cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib],
   dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_tierd, dep_cli11, dep_json, dep_xxhash], install: true,
   override_options: edge_options + ['unity_size=100'])

@@ -9,6 +9,7 @@
 #include "common/daemon/daemon.h"
 #include "tools/cairn/audit.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/mirror.h"
 #include "tools/cairn/tier.h"
 
 int main(int argc, char** argv) {
@@ -41,6 +42,7 @@ int main(int argc, char** argv) {
   addFsckCommand(app, exitCode);
   addMdsCommand(app, exitCode);
   addSnapshotCommand(app, exitCode);
+  mirror::addCommand(app, exitCode);
   addQuotaCommand(app, exitCode);
   addTrashCommand(app, exitCode);
   tier::addCommand(app, exitCode);

@@ -1,0 +1,235 @@
+#!/usr/bin/env python3
+"""`cairn mirror` between two clusters. A script stands in for ssh, and cuts the link on request."""
+import contextlib
+import glob
+import json
+import os
+import signal
+import subprocess
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from harness import CAIRN, SANITIZED, Cluster, check, eventually, fingerprint, same, say, sh, write
+
+KIB = 1 << 10
+COPY = "far/it's a $copy"
+# Its arguments are a fault, a host that it ignores, and the command.
+SHELL = r"""
+echo $$ >"$0.pid"
+case $1 in
+  good) exec sh -c "exec $3" ;;
+  cut) dd bs=1 count=5000 status=none | sh -c "$3" ;;
+  unconfirmed) sh -c "$3" | python3 -c '
+import os, sys
+read = sys.stdin.buffer.read
+os.write(1, read(15))
+while (head := read(9))[0] != 7:
+    os.write(1, head + read(int.from_bytes(head[1:], "little")))' ;;
+  noisy) echo Welcome to this machine ;;
+  denied) echo Permission denied >&2 ;;
+esac
+"""
+
+
+def mirror(*words: str, fails: str = "", code: int = 1) -> str:
+    done = subprocess.run([CAIRN, "mirror", *words], capture_output=True, text=True, timeout=120, check=False)
+    check(done.returncode == (code if fails else 0) and fails in done.stderr, f"{words}: {done.returncode} {done.stderr}")
+    return done.stdout
+
+
+def once(top: str = "src", fails: str = "") -> str:
+    return mirror("run", "--once", top, fails=fails)
+
+
+def status(top: str = "src") -> dict[str, Any]:
+    done = subprocess.run([CAIRN, "mirror", "status", "--json", top], capture_output=True, timeout=60, check=False)
+    told = json.loads(done.stdout)
+    check(done.returncode == (not told["healthy"]), f"exit {done.returncode} with {told}")
+    return told
+
+
+def snapshots(top: str, prefix: str = "") -> list[str]:
+    return sorted(name for name in os.listdir(f"{top}/.snap") if name.startswith(prefix))
+
+
+def sync(top: str = "src") -> None:
+    once(top)
+    same(fingerprint("src"), fingerprint(COPY), "the two sides")
+
+
+def link(fault: str, *options: str) -> None:
+    mirror("set", "src", f"localhost:{os.getcwd()}/{COPY}", "--rsh", f"sh {near.root}/shell {fault}", "--remote-cairn", CAIRN,
+           "--keep=1", *options)
+
+
+def signal_receiver(number: int) -> None:
+    os.kill(int(Path(f"{near.root}/shell.pid").read_text(encoding="ascii")), number)
+
+
+@contextlib.contextmanager
+def runner(*options: str) -> Iterator[subprocess.Popen[str]]:
+    """Ends with kill -9."""
+    with subprocess.Popen([CAIRN, "mirror", "run", "src", *options], stderr=subprocess.PIPE, text=True) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@contextlib.contextmanager
+def slow_round(*options: str) -> Iterator[subprocess.Popen[str]]:
+    write("src/slow", os.urandom(512 * KIB))
+    link("good", "--bwlimit=1KiB", *options)
+    before = set(snapshots("src"))
+    with runner("--once") as process:
+        eventually(lambda: set(snapshots("src")) - before, "the round takes its snapshot")
+        yield process
+    link("good", "--bwlimit=0", "--timeout=1min")
+
+
+def kill_while_applying(name: str) -> None:
+    sh(f"mkdir src/{name}; cd src/{name}; mkdir $(seq 60)")
+    with runner("--once") as process:
+        while process.poll() is None and not os.path.exists(f"{COPY}/{name}"):
+            time.sleep(0.002)
+        signal_receiver(signal.SIGKILL)
+        check(process.wait() == 1, "the round has survived its receiver")
+
+
+def rounds() -> None:
+    write("src/f", os.urandom(512 * KIB))
+    mirror("set", "src", COPY, "--keep=2", "--bwlimit=512KiB", "--every=1s")
+    check("no round" in status()["problem"], "an empty mirror is healthy")
+    start = time.monotonic()
+    once()
+    check(time.monotonic() - start > 0.9, "the bandwidth is not limited")
+    first, = snapshots("src")
+    check("no changes" in once() and snapshots("src") == [first], "an idle round takes a snapshot")
+    for top in ("src", COPY):
+        os.mkdir(f"{top}/.snap/{first}-mine")
+    sh("echo more >>src/f; mv src/f src/g")
+    sync()
+    check(status()["bytes_sent"] < 8 * KIB and not status()["running"], f"more than the change is sent: {status()}")
+    with runner() as process:
+        eventually(lambda: status()["running"], "the runner starts")
+        once(fails="has a runner already")
+        os.mkdir("src/new")
+        eventually(lambda: first not in snapshots("src"), "the runner sends and prunes")
+        check(status()["healthy"] and status(COPY)["healthy"], "a working mirror is not healthy")
+        process.terminate()
+        check(process.wait() == 0, "SIGTERM is an error")
+    names = snapshots(COPY)
+    check(names == snapshots("src") and len(names) == 3 and f"{first}-mine" in names, f"wrong pruning: {names}")
+    eventually(lambda: status()["lag_seconds"] >= 1, "the lag grows")
+    mirror("status", "src", "--max-lag=1s", fails="the lag")
+
+
+def refusals() -> None:
+    for word in ("--keep=0", "--every=0s", "--bwlimit=5", "--timeout=x", "localhost:relative", ":/a"):
+        mirror("set", "src", word, fails="--help", code=2)
+    once(fails="belongs to no mirror")
+    os.mkdir("far/taken")
+    for target, reason in (("far/taken", "does not belong"), ("src/in", "inside its own source"), ("src", "the source itself"),
+                           (f"{near.root}/plain", "not on a mounted")):
+        mirror("set", "src", target)
+        once(fails=reason)
+    for fault, reason in (("noisy", "login prints"), ("denied", "Permission denied")):
+        link(fault)
+        once(fails=reason)
+        check(reason in status()["last_error"], "the status lacks the error")
+    check(not snapshots("src"), "a refused round takes a snapshot")
+
+
+def broken_links() -> None:
+    for _ in ("full", "incremental"):
+        write("src/f", os.urandom(300 * KIB))
+        link("cut")
+        once(fails="link was closed")
+        link("unconfirmed")
+        once(fails="link was closed")
+        link("good")
+        check("no changes" in once(), "a snapshot that has arrived is sent again")
+    with slow_round("--timeout=2s") as process:
+        signal_receiver(signal.SIGSTOP)
+        check("silent for 2s" in process.communicate()[1], "a hung link is not noticed")
+    with slow_round():
+        pass  # the runner is killed
+    kill_while_applying("d")
+    sync()
+    check(snapshots("src") == snapshots(COPY, "mirror-") == [status()["snapshot"]], "failed rounds leave snapshots")
+    check([status()["rollback_snapshot"]] == snapshots(COPY, "before-"), "the rollback is not reported")
+
+
+def seeded_and_full() -> None:
+    write("src/f", os.urandom(64 * KIB))
+    sh(f'mkdir src/.snap/seed; {CAIRN} snapshot send src@seed | {CAIRN} snapshot receive "$COPY"', env=os.environ | {"COPY": COPY})
+    mirror("demote", COPY)
+    mirror("set", "src", COPY)
+    sh([CAIRN, "quota", "set", COPY, "--inodes", "6"])
+    eventually(lambda: os.statvfs(COPY).f_files == 6, "the quota applies")
+    sh("cd src; mv f g; mkdir d; echo a | tee $(seq 9)")
+    for _ in range(2):
+        once(fails="make room")
+    sh([CAIRN, "quota", "rm", COPY])
+    sync()
+    check(snapshots("src") == snapshots(COPY), f"failed rounds leave snapshots: {snapshots(COPY)}")
+    check(status()["bytes_sent"] < 8 * KIB, "the seed is not used")
+    mirror("rm", COPY)
+    once(fails="does not belong")
+
+
+def failover() -> None:
+    write("src/f", os.urandom(512 * KIB))
+    link("good")
+    sync()
+    complete = fingerprint(COPY)
+    kill_while_applying("unsent")
+    mirror("rm", COPY, fails="interrupted round")
+    mirror("promote", COPY)
+    same(complete, fingerprint(COPY), "the promoted target")
+    once(fails="was promoted")
+
+    write(f"{COPY}/new", b"after the failover")
+    mirror("set", COPY, "src")
+    mirror("demote", "src")
+    once(COPY, fails="cairn mirror resync")
+    mirror("resync", "src")
+    sync(COPY)
+    check(glob.glob("src/.snap/before-rollback-*/unsent"), "the unsent changes are lost")
+    check(status(COPY)["bytes_sent"] < 8 * KIB, "the failback is a full copy")
+    write("src/mine", b"mine")
+    once(COPY, fails="has changed since")  # a resync allows one rollback
+
+    mirror("demote", COPY)
+    mirror("promote", "src", "--as-is")
+    write("src/mine", b"never sent")
+    mirror("demote", "src")
+    mirror("promote", "src")
+    check(sh("cat src/mine") == "never sent", "undoing a demotion rolls the source back")
+    sync()
+    with slow_round() as process:
+        mirror("promote", COPY)
+        check("promoted" in process.communicate()[1], "a promotion does not cancel the round")
+    check(sorted(os.listdir(COPY)) == ["f", "mine", "new"], "the promoted target has other files")
+
+
+def quick_cluster(name: str) -> Cluster:
+    """Small logs shorten the start, and a short lease shortens the wait for a killed process."""
+    cluster = Cluster(name, osds=1, replicas=1, osd_size="512MiB")
+    if not SANITIZED:
+        os.makedirs(cluster.data)
+        write(f"{cluster.data}/cairn.conf", b'[mds]\nclient_lease = "2s"\nlog_bytes = "32MiB"\n[osd]\nwal_bytes = "32MiB"\n')
+    return cluster
+
+
+with quick_cluster("mirror_near") as near, quick_cluster("mirror_far") as far:
+    write(f"{near.root}/shell", SHELL.encode())
+    for part in (rounds, refusals, broken_links, seeded_and_full, failover):
+        say(part.__name__)
+        os.makedirs(f"{near.mount}/{part.__name__}/src")
+        os.mkdir(f"{far.mount}/{part.__name__}")
+        with contextlib.chdir(f"{near.mount}/{part.__name__}"):
+            os.symlink(f"{far.mount}/{part.__name__}", "far")
+            part()

@@ -1,0 +1,118 @@
+#include "tools/cairn/mirror.h"
+
+#include <CLI/CLI.hpp>
+#include <csignal>
+#include <filesystem>
+
+#include "common/base/text.h"
+#include "common/config/config.h"
+#include "tools/cairn/mirror/commands.h"
+
+namespace cairn::tools::mirror {
+
+namespace {
+
+// A colon before the first slash ends the name of a host.
+void parseTarget(Arguments& args, const std::string& text) {
+  const size_t colon = text.rfind(':', text.find('/'));
+  if (colon != text.npos) {
+    args.host = text.substr(0, colon);
+    args.path = text.substr(colon + 1);
+  } else {
+    std::error_code ignored;  // the path is then empty
+    args.path = std::filesystem::absolute(text, ignored);
+  }
+  while (args.path.ends_with('/')) args.path.pop_back();
+  if (colon == 0 || args.host.starts_with('-') || !args.path.starts_with('/'))
+    throw CLI::ValidationError(
+        "TARGET",
+        quotedName(text) + " is not valid; write DIR, or HOST:/DIR with an absolute path");
+}
+
+void parseRate(Arguments& args, const std::string& text) {
+  auto rate = parseBytes(text);
+  if (!rate || (*rate != 0 && *rate < kKiB))
+    throw CLI::ValidationError("--bwlimit", "give at least 1KiB, such as 10MiB, or 0 for no limit");
+  args.rateBytesPerSec = *rate;
+}
+
+void addDuration(CLI::App& c, const char* flag, std::optional<Duration>& value, const char* help) {
+  auto parse = [flag, &value](const std::string& text) {
+    auto duration = parseDuration(text);
+    if (!duration || *duration < 1s || *duration > 365 * 24h)
+      throw CLI::ValidationError(flag, "give a time from 1s to 365d, such as 30s, 5min or 1h");
+    value = *duration;
+  };
+  c.add_option_function<std::string>(flag, parse, help)->type_name("TIME");
+}
+
+std::string notBlank(const std::string& text) {
+  return text.find_first_not_of(" \t") == text.npos ? "the value is empty" : "";
+}
+
+void addSettings(CLI::App& c, Arguments& a) {
+  auto add = [&](const char* flag, const char* type, const char* help,
+                 std::function<void(const std::string&)> take) {
+    return c.add_option_function<std::string>(flag, take, help)->type_name(type);
+  };
+  add("TARGET", "[HOST:]DIR", "New directory on a mount of the other cluster",
+      std::bind_front(parseTarget, std::ref(a)));
+  addDuration(c, "--every", a.every, "Interval between rounds (default: 5min)");
+  c.add_option_function<int>(
+       "--keep", [&a](int n) { a.keep = n; },
+       "Number of the mirror's snapshots to keep on each side (default: 12)")
+      ->check(CLI::Range(1, 1000));
+  add("--bwlimit", "SIZE", "Most bytes to send in a second (default: 0, no limit)",
+      std::bind_front(parseRate, std::ref(a)));
+  add("-e,--rsh", "COMMAND", "Remote shell (default: ssh)", [&a](auto& text) {
+    a.shell = text;
+  })->check(notBlank);
+  add("--remote-cairn", "COMMAND", "Command that runs cairn on HOST (default: cairn)",
+      [&a](auto& text) { a.program = text; })
+      ->check(notBlank);
+  add("--target-key", "FILE", "The other cluster's key, on the target's machine",
+      [&a](auto& text) { a.targetKey = text; });
+}
+
+}  // namespace
+
+void addCommand(CLI::App& app, int& exitCode) {
+  auto* mirror = app.add_subcommand("mirror", "Replicate a directory to another cluster");
+  mirror->require_subcommand(1);
+  auto args = std::make_shared<Arguments>();
+  auto cluster = std::make_shared<Target>();
+  auto add = [&](const char* name, Command* command, const char* help) {
+    auto* c = mirror->add_subcommand(name, help);
+    c->add_option("DIR", args->dir, "Directory on a mount")->required()->check(notBlank);
+    c->add_option("--key", cluster->key,
+                  "The cluster's key (default: the file that its servers name)")
+        ->type_name("FILE");
+    c->callback([args, cluster, command, &exitCode] {
+      std::signal(SIGPIPE, SIG_IGN);  // a cut link must not end the process
+      exitCode =
+          runInWorld([&](Env& env, UringReactor& reactor) { return command(env, reactor, *args); },
+                     cluster->keyFile());
+    });
+    return c;
+  };
+  auto* set = add("set", setMirror, "Set up a mirror, or change its settings");
+  addSettings(*set, *args);
+  add("run", runMirror, "Send the changes to the target, at the mirror's interval")
+      ->add_flag("--once", args->once, "Run one round, and exit");
+  auto* status =
+      add("status", reportStatus, "Show the lag and the last error; exit 1 if not healthy");
+  status->add_flag("--json", args->json, "Print JSON");
+  addDuration(*status, "--max-lag", args->maxLag,
+              "Lag that counts as a problem (default: three intervals, at least 1min)");
+  add("promote", promote, "Make a target the source, in its last complete state")
+      ->add_flag("--as-is", args->asIs, "Do not roll the directory back");
+  add("demote", demote, "Make a source the target");
+  add("resync", allowResync, "Let the next round undo the changes of a target");
+  add("rm", removeMirror, "Take a directory out of its mirror; files and snapshots stay");
+  auto* serve = add("serve", serveRound, "Receive one round; `cairn mirror run` starts this");
+  for (auto* c : {set, serve})
+    addDuration(*c, "--timeout", args->timeout,
+                "Give up a link that is silent for this long (default: 1min)");
+}
+
+}  // namespace cairn::tools::mirror

@@ -1,0 +1,90 @@
+#include "tools/cairn/mirror/records.h"
+
+#include "common/base/codec.h"
+
+namespace cairn::tools::mirror {
+
+namespace {
+
+constexpr uint8_t kRecordVersion = 1;
+
+void fields(Membership& r, auto visit) {
+  visit(r.role, r.id);
+}
+
+void fields(Settings& r, auto visit) {
+  visit(r.host, r.path, r.shell, r.program, r.targetKey, r.every, r.timeout, r.keep,
+        r.rateBytesPerSec);
+}
+
+void fields(Progress& r, auto visit) {
+  visit(r.syncedNs, r.snapshot, r.bytes, r.every, r.error, r.errorNs, r.kept);
+}
+
+void fields(Offer& r, auto visit) {
+  visit(r.id, r.keep, r.every, r.snapshotIds);
+}
+
+void fields(Agreement& r, auto visit) {
+  visit(r.base, r.current, r.kept);
+}
+
+struct FieldWriter : codec::Encoder {
+  void put(auto number) { varint(static_cast<uint64_t>(number)); }
+  void put(Duration duration) { put(duration.count()); }
+  void put(const std::string& text) { bytes(text); }
+  void put(const std::vector<std::string>& list) {
+    put(list.size());
+    for (const std::string& text : list) put(text);
+  }
+};
+
+struct FieldReader : codec::Decoder {
+  using Decoder::Decoder;
+  template <class Number>
+  void get(Number& number) {
+    number = static_cast<Number>(varint());
+  }
+  void get(std::string& text) { text = bytes(); }
+  void get(std::vector<std::string>& list) {
+    for (uint64_t n = varint(); n > 0 && !failed(); --n) get(list.emplace_back());
+  }
+};
+
+}  // namespace
+
+std::string Settings::target() const {
+  return host.empty() ? path : host + ":" + path;
+}
+
+template <class Record>
+std::string encode(Record record) {
+  FieldWriter out;
+  out.u8(kRecordVersion);
+  fields(record, [&](const auto&... field) { (out.put(field), ...); });
+  return out.take();
+}
+
+template <class Record>
+Result<Record> decode(std::string_view bytes) {
+  Record record;
+  FieldReader in(bytes);
+  if (in.u8() != kRecordVersion) in.fail();
+  fields(record, [&](auto&... field) { (in.get(field), ...); });
+  if (in.done()) return record;
+  return fail(Errc::kVersion,
+              "a record of the mirror has an unknown format; use the same release on both sides");
+}
+
+template std::string encode(Membership);
+template std::string encode(Settings);
+template std::string encode(Progress);
+template std::string encode(Offer);
+template std::string encode(Agreement);
+template Result<Membership> decode(std::string_view);
+template Result<Settings> decode(std::string_view);
+template Result<Progress> decode(std::string_view);
+template Result<Offer> decode(std::string_view);
+template Result<Agreement> decode(std::string_view);
+
+}  // namespace cairn::tools::mirror

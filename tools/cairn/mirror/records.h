@@ -1,0 +1,70 @@
+// The records that a mirror stores and sends, and their encoding (FORMAT.md). No I/O.
+#pragma once
+
+#include <vector>
+
+#include "common/base/result.h"
+#include "common/base/units.h"
+
+namespace cairn::tools::mirror {
+
+enum class Role : uint8_t {
+  kNone,
+  kSource,
+  kTarget,
+  kDemoted,  // a target that has not yet agreed on a base with a source
+};
+
+struct Membership {
+  static constexpr const char* kNote = "mirror";
+  Role role = Role::kNone;
+  std::string id = {};  // the same on both sides; empty until a seeded target meets its source
+};
+
+struct Settings {
+  static constexpr const char* kNote = "mirror.settings";
+  std::string host;  // empty if the target is mounted on this machine
+  std::string path;  // empty if no target is set
+  std::string shell = "ssh", program = "cairn", targetKey;
+  Duration every = 5min, timeout = 1min;
+  uint64_t keep = 12;
+  uint64_t rateBytesPerSec = 0;  // 0: no limit
+
+  [[nodiscard]] std::string target() const;
+  bool operator==(const Settings&) const = default;
+};
+
+// For `cairn mirror status`. No decision about data depends on it.
+struct Progress {
+  static constexpr const char* kNote = "mirror.progress";
+  WallNs syncedNs = 0;   // the target has all changes that were made before this time
+  std::string snapshot;  // the newest snapshot that both sides have
+  uint64_t bytes = 0;    // of the current or last stream
+  Duration every = 0s;
+  std::string error;  // of the last round
+  WallNs errorNs = 0;
+  std::string kept;  // the newest snapshot that a rollback has left on the target
+};
+
+// The source's first message.
+struct Offer {
+  std::string id;
+  uint64_t keep = 0;
+  Duration every = 0s;
+  std::vector<std::string> snapshotIds = {};
+};
+
+// The target's answer to an Offer.
+struct Agreement {
+  std::string base;       // empty: the target needs a full stream
+  bool current = false;   // `base` is the newest of the mirror's snapshots on the target
+  std::string kept = {};  // as in Progress
+};
+
+template <class Record>
+std::string encode(Record record);
+// Errors: kVersion if the record is damaged or has an unknown version.
+template <class Record>
+Result<Record> decode(std::string_view bytes);
+
+}  // namespace cairn::tools::mirror

@@ -1,0 +1,26 @@
+// The process that serves the target for one round: `cairn mirror serve`, or a remote shell that
+// runs this command on another machine.
+#pragma once
+
+#include <sys/types.h>
+
+#include "common/reactor/reactor.h"
+#include "tools/cairn/mirror/records.h"
+
+namespace cairn::tools::mirror {
+
+class Remote {
+ public:
+  static Result<Remote> start(const Settings& settings);
+  // Waits for the process to end, and kills it after `patience`. Returns the end of its standard
+  // error. Call this once, after `in` and `out` are closed.
+  Task<std::string> finish(Reactor& reactor, Duration patience);
+
+  int in = -1, out = -1;  // the pipes from and to the process; the caller closes them
+
+ private:
+  pid_t pid_ = 0;
+  int errors_ = -1;
+};
+
+}  // namespace cairn::tools::mirror

@@ -1,0 +1,14 @@
+// The source's part of one round (README.md).
+#pragma once
+
+#include "tools/cairn/mirror/link.h"
+#include "tools/cairn/mirror/side.h"
+
+namespace cairn::tools::mirror {
+
+// Brings the target up to date. Returns the name of the snapshot that it sent, or "" if nothing had
+// changed. That snapshot is durable on the target. Requires: the caller holds the ledger's lock.
+Task<Result<std::string>> sendRound(Ledger& ledger, Link& link, std::string mirrorId,
+                                    Settings settings);
+
+}  // namespace cairn::tools::mirror

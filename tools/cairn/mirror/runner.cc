@@ -1,0 +1,162 @@
+#include "tools/cairn/mirror/commands.h"
+
+#include <fcntl.h>
+
+#include <iostream>
+
+#include "common/base/text.h"
+#include "common/config/config.h"
+#include "tools/cairn/mirror/remote.h"
+#include "tools/cairn/mirror/round.h"
+
+namespace cairn::tools::mirror {
+
+namespace {
+
+// Runs the rounds of one mirror, while it holds kRunnerLock.
+class Runner {
+ public:
+  Runner(UringReactor& reactor, bool once) : reactor_(reactor), once_(once) {}
+
+  Task<Result<void>> run(Site& site, Directory dir) {
+    auto ledger = co_await openMirror(site, dir);
+    CO_TRY(ledger);
+    TaskScope signals(reactor_);
+    signals.spawn(watchSignals());
+    Result<void> done;
+    do {  // a lost session takes the lock with it
+      site.expired = false;
+      done = co_await lockAndRun(*ledger);
+    } while (site.expired && !once_ && !stop_.isSet());
+    reactor_.closeSignals();
+    co_await signals.join();
+    co_return done;
+  }
+
+ private:
+  static Error stopped() { return Error(Errc::kInterrupted, "a signal has stopped the round"); }
+
+  Task<void> watchSignals() {
+    if (co_await reactor_.nextSignal() == 0) co_return;
+    stop_.set();
+    if (link_) link_->abort(stopped());
+    // An orderly end needs the cluster, which may be down.
+    if (co_await reactor_.nextSignal() != 0) std::_Exit(1);
+  }
+
+  Task<Result<void>> lockAndRun(Ledger& ledger) {
+    client::Filesystem& fs = ledger.site.fs;
+    auto file = co_await fs.open(ledger.file(), O_RDONLY, false, client::ownCaller());
+    CO_TRY(file);
+    auto done = co_await fs.lock(file->handle, kRunnerLock, nullptr);
+    if (done)
+      done = co_await (once_ ? round(ledger) : repeat(ledger));
+    else if (failedWith(done, Errc::kWouldBlock))
+      done =
+          fail(Errc::kBusy, quotedName(ledger.dir.path) +
+                                " has a runner already; stop the other `cairn mirror run` first");
+    co_await fs.release(file->handle);
+    co_return done;
+  }
+
+  Task<Result<void>> repeat(Ledger& ledger) {
+    constexpr Duration kFirstRetry = 5s;
+    Duration retry = kFirstRetry;
+    TimePoint due;
+    std::optional<Settings> used;
+    while (!stop_.isSet() && !ledger.site.expired) {
+      auto member = co_await load<Membership>(ledger);
+      CO_TRY(member);
+      if (member->role == Role::kNone) break;
+      auto settings = co_await load<Settings>(ledger);
+      CO_TRY(settings);
+      if (member->role != Role::kSource || settings->path.empty()) {
+        if (std::exchange(due, TimePoint::max()) != TimePoint::max())
+          std::cout << "waiting until the directory is a source and has a target" << std::endl;
+        used.reset();
+      } else if (reactor_.now() >= due || used != *settings) {
+        used = *settings;
+        due = reactor_.now() + settings->every;
+        if (auto done = co_await round(ledger)) {
+          retry = kFirstRetry;
+        } else {
+          printError(done.error());
+          retry = std::min(retry, settings->every);
+          due = reactor_.now() + std::exchange(retry, 2 * retry);
+        }
+      }
+      co_await stop_.waitFor(std::clamp<Duration>(due - reactor_.now(), 0s, 1s));
+    }
+    co_return {};
+  }
+
+  Task<Result<void>> round(Ledger& ledger) {
+    CO_TRY(co_await checkSource(ledger));
+    auto done = co_await Ledger::hold(ledger.site, ledger.dir,
+                                      std::bind_front(&Runner::connectAndSend, this));
+    // The caller prints the round's error, also if it cannot be stored.
+    if (!done && !stop_.isSet()) (void)co_await noteFailure(ledger, done.error());
+    co_return done;
+  }
+
+  static Task<Result<Membership>> checkSource(Ledger& ledger) {
+    auto member = co_await load<Membership>(ledger);
+    if (!member || member->role == Role::kSource) co_return member;
+    co_return fail(Errc::kInvalid, quotedName(ledger.dir.path) +
+                                       " is not the source of its mirror; run the mirror on the "
+                                       "other side, or see: cairn mirror promote");
+  }
+
+  Task<Result<void>> connectAndSend(Ledger& ledger) {
+    auto member = co_await checkSource(ledger);  // only the lock keeps the role from changing
+    CO_TRY(member);
+    auto settings = co_await load<Settings>(ledger);
+    CO_TRY(settings);
+    if (settings->path.empty())
+      co_return fail(Errc::kInvalid,
+                     quotedName(ledger.dir.path) +
+                         " has no target; name one with: cairn mirror set DIR TARGET");
+    if (stop_.isSet()) co_return fail(stopped());
+    auto remote = Remote::start(*settings);
+    CO_TRY(remote);
+    link_.emplace(reactor_, remote->in, remote->out, settings->timeout);
+    auto sent = co_await sendRound(ledger, *link_, member->id, *settings);
+    const Errc fault = link_->fault() ? link_->fault()->code : Errc::kOk;
+    co_await link_->close();
+    link_.reset();
+    const std::string said =
+        printable(co_await remote->finish(reactor_, fault == Errc::kTimeout ? 0s : 10s));
+    if (sent) co_return co_await announce(ledger, *sent);
+    if (fault != Errc::kUnavailable && fault != Errc::kTimeout) co_return fail(sent.error());
+    co_return fail(fault, quotedName(settings->target()) + ": " + sent.error().message +
+                              (said.empty() ? "" : " (" + said + ")"));
+  }
+
+  Task<Result<void>> announce(Ledger& ledger, std::string sent) {
+    auto progress = co_await load<Progress>(ledger);
+    CO_TRY(progress);
+    if (std::exchange(kept_, progress->kept) != progress->kept && !kept_.empty())
+      std::cerr << "cairn: the target was rolled back; its snapshot " << quotedName(kept_)
+                << " keeps the earlier state\n";
+    if (!sent.empty())
+      std::cout << "sent " << sent << " (" << formatBytes(progress->bytes) << ")" << std::endl;
+    else if (once_)
+      std::cout << "no changes since " << progress->snapshot << std::endl;
+    co_return {};
+  }
+
+  UringReactor& reactor_;
+  const bool once_;
+  Event stop_{reactor_};
+  std::optional<Link> link_;  // during a round
+  std::string kept_;          // the last Progress::kept that was announced
+};
+
+}  // namespace
+
+Task<Result<void>> runMirror(Env& env, UringReactor& reactor, const Arguments& args) {
+  Runner runner(reactor, args.once);
+  co_return co_await withDirectory(env, args.dir, std::bind_front(&Runner::run, &runner));
+}
+
+}  // namespace cairn::tools::mirror

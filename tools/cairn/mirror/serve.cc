@@ -1,0 +1,226 @@
+#include "tools/cairn/mirror/commands.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "common/base/text.h"
+#include "tools/cairn/mirror/link.h"
+#include "tools/cairn/mirror/side.h"
+#include "tools/cairn/transfer/commands.h"
+#include "tools/cairn/transfer/tree_update.h"
+
+namespace cairn::tools::mirror {
+
+namespace {
+
+// The target's part of one round (README.md).
+class TargetRound {
+ public:
+  TargetRound(Link& link, const std::filesystem::path& path, Duration timeout)
+      : link_(link), to_{path, {}, path.filename()}, timeout_(timeout) {}
+
+  Task<Result<void>> run(Site& site, Directory parent) {
+    to_.parent = parent.ino;
+    auto message = co_await link_.expect(Link::kOffer);
+    CO_TRY(message);
+    auto offer = decode<Offer>(*message);
+    CO_TRY(offer);
+    offer_ = std::move(*offer);
+    startNs_ = site.fs.mdsTimeNs();
+    CO_TRY(co_await checkAncestors(site));
+    auto found = co_await site.fs.lookup(to_.parent, to_.name);
+    if (failedWith(found, Errc::kNotFound))
+      co_return co_await transfer::makeTree(
+          site, to_, [&](Directory tree) { return receiveFirst(site, tree); });
+    CO_TRY(found);
+    const Directory dir{to_.path, found->ino};
+    CO_TRY(co_await checkRole(site, dir));  // a refusal need not wait for the lock
+    // The process of the previous round may not have noticed yet that its link is dead.
+    co_return co_await Ledger::hold(site, dir, std::bind_front(&TargetRound::update, this),
+                                    timeout_);
+  }
+
+ private:
+  [[nodiscard]] std::unexpected<Error> refuse(const std::string& reason) const {
+    return fail(Errc::kBusy, quotedName(to_.path) + " " + reason);
+  }
+
+  Task<Result<void>> checkAncestors(Site& site) {
+    for (InodeId dir = to_.parent; dir != kRootInode;) {
+      auto member = co_await membershipOf(site, {"", dir});
+      CO_TRY(member);
+      if (member->id == offer_.id || member->role == Role::kTarget)
+        co_return refuse(
+            "lies inside its own source, or inside the target of a mirror; choose another target");
+      auto attr = co_await site.fs.getattr(dir);
+      CO_TRY(attr);
+      dir = attr->parent;
+    }
+    co_return {};
+  }
+
+  Task<Result<void>> checkRole(Site& site, Directory dir) {
+    auto member = co_await membershipOf(site, dir);
+    CO_TRY(member);
+    if (member->role == Role::kNone || (!member->id.empty() && member->id != offer_.id))
+      co_return refuse("exists, and does not belong to this mirror; name a new directory");
+    if (member->role == Role::kSource)
+      co_return refuse(
+          "was promoted, or is the source itself; choose the side that is to receive, and run "
+          "there: cairn mirror demote");
+    co_return {};
+  }
+
+  Task<Result<void>> checkFence(Ledger& ledger) {
+    auto fence = co_await ledger.get(kFenceNote);
+    CO_TRY(fence);
+    if (fence->empty()) co_return {};
+    co_return refuse("is being promoted; finish that with: cairn mirror promote");
+  }
+
+  // A promotion waits for the ledger's lock, so a slow or hung stream must not keep that lock.
+  Task<void> watchFence(Ledger& ledger, Event& ended) {
+    while (!co_await ended.waitFor(500ms))
+      if (auto open = co_await checkFence(ledger); !open) link_.abort(open.error());
+  }
+
+  transfer::ByteSource streamBytes() {
+    return [this] { return link_.expect(Link::kData); };
+  }
+
+  Task<Result<void>> receiveFirst(Site& site, Directory tree) {
+    CO_TRY(co_await link_.send(Link::kAgreement, encode(Agreement())));
+    CO_TRY(co_await link_.expect(Link::kStream));
+    transfer::StreamInput input(site, streamBytes());
+    CO_TRY(co_await input.start());
+    if (input.base) co_return unexpectedMessage();
+    CO_TRY(co_await transfer::fillFromStream(site, input, tree));
+    auto ledger = co_await Ledger::open(site, tree);
+    CO_TRY(ledger);
+    CO_TRY(co_await store(*ledger, Membership{Role::kTarget, offer_.id}));
+    co_return co_await complete(*ledger, input.snapshot.name);
+  }
+
+  Task<Result<void>> update(Ledger& ledger) {
+    CO_TRY(co_await checkRole(ledger.site, ledger.dir));
+    CO_TRY(co_await checkFence(ledger));
+    Event ended(ledger.site.env.reactor);
+    TaskScope watcher(ledger.site.env.reactor);
+    watcher.spawn(watchFence(ledger, ended));
+    auto done = co_await receiveChanges(ledger);
+    ended.set();
+    co_await watcher.join();
+    if (!done) (void)co_await noteFailure(ledger, done.error());  // the source stores it too
+    co_return done;
+  }
+
+  Task<Result<void>> receiveChanges(Ledger& ledger) {
+    auto base = co_await findBase(ledger);
+    CO_TRY(base);
+    // A full target may need the space of old snapshots before it can do anything else.
+    CO_TRY(co_await prune(ledger, offer_.id, offer_.keep, base->name));
+    CO_TRY(co_await returnTo(ledger, *base));
+    CO_TRY(co_await agree(ledger, base->name));
+    auto next = co_await link_.receive();
+    CO_TRY(next);
+    if (next->kind == Link::kIdle) co_return co_await complete(ledger, base->name);
+    if (next->kind != Link::kStream) co_return unexpectedMessage();
+    transfer::StreamInput input(ledger.site, streamBytes());
+    CO_TRY(co_await input.start());
+    auto id = co_await Ledger::identify(ledger.site, *base);
+    CO_TRY(id);
+    if (!input.base || input.base->data != *id) co_return unexpectedMessage();
+    CO_TRY(co_await transfer::updateTree(ledger, *base, input));
+    CO_TRY(co_await prune(ledger, offer_.id, offer_.keep, input.snapshot.name));
+    co_return co_await complete(ledger, input.snapshot.name);
+  }
+
+  Task<Result<Snapshot>> findBase(Ledger& ledger) {
+    auto all = co_await snapshotsOf(ledger);
+    CO_TRY(all);
+    for (; !all->empty(); all->pop_back()) {
+      auto id = co_await Ledger::identify(ledger.site, all->back());
+      if (failedWith(id, Errc::kStale)) continue;  // it was removed meanwhile
+      CO_TRY(id);
+      if (std::ranges::count(offer_.snapshotIds, *id) != 0) co_return all->back();
+    }
+    co_return refuse(
+        "has no snapshot in common with the source; rename it, and the next round makes a full "
+        "copy");
+  }
+
+  // Makes sure that the directory equals `base`.
+  Task<Result<void>> returnTo(Ledger& ledger, Snapshot base) {
+    auto unfinished = co_await ledger.get(Ledger::kUnfinished);
+    CO_TRY(unfinished);
+    if (*unfinished == std::to_string(base.number))
+      CO_TRY(co_await transfer::undoUnfinished(ledger, base));
+    auto resync = co_await ledger.get(kResyncNote);
+    CO_TRY(resync);
+    auto change = co_await transfer::findChange(ledger, base);
+    CO_TRY(change);
+    if (!change->empty() && resync->empty())
+      co_return refuse(
+          "has changed since the snapshot " + quotedName(base.name) + " (at " +
+          quotedName(*change) +
+          "); to move the changes into a snapshot and go on, run there: cairn mirror resync " +
+          quotedName(to_.path));
+    CO_TRY(co_await store(ledger, Membership{Role::kTarget, offer_.id}));
+    if (resync->empty()) co_return {};
+    CO_TRY(co_await transfer::rollBackTree(ledger, base));
+    co_return co_await ledger.set(kResyncNote, "");
+  }
+
+  Task<Result<void>> agree(Ledger& ledger, std::string base) {
+    auto all = co_await snapshotsOf(ledger);
+    CO_TRY(all);
+    agreement_.base = base;
+    for (const Snapshot& s : *all) {
+      if (isOwnSnapshot(offer_.id, s.name)) agreement_.current = s.name == base;
+      if (s.name.starts_with(transfer::kKeptPrefix)) agreement_.kept = s.name;
+    }
+    co_return co_await link_.send(Link::kAgreement, encode(agreement_));
+  }
+
+  Task<Result<void>> complete(Ledger& ledger, const std::string& snapshot) {
+    Progress progress;
+    progress.syncedNs = startNs_;
+    progress.snapshot = snapshot;
+    progress.every = offer_.every;
+    progress.kept = agreement_.kept;
+    return store(ledger, progress);
+  }
+
+  Link& link_;
+  transfer::Destination to_;
+  const Duration timeout_;
+  Offer offer_;
+  Agreement agreement_;
+  WallNs startNs_ = 0;
+};
+
+}  // namespace
+
+Task<Result<void>> serveRound(Env& env, UringReactor& reactor, const Arguments& args) {
+  if (::isatty(STDIN_FILENO) || ::isatty(STDOUT_FILENO))
+    co_return fail(Errc::kInvalid,
+                   "this command serves `cairn mirror run`, and cannot use a terminal");
+  std::filesystem::path path = args.dir;
+  if (!path.has_filename()) path = path.parent_path();
+  const Duration timeout = args.timeout.value_or(Settings().timeout);
+  Link link(reactor, ::dup(STDIN_FILENO), ::dup(STDOUT_FILENO), timeout);
+  TargetRound round(link, path, timeout);
+  auto done = co_await withDirectory(env, path.has_parent_path() ? path.parent_path() : ".",
+                                     std::bind_front(&TargetRound::run, &round));
+  if (done)
+    done = co_await link.send(Link::kDone);
+  else
+    (void)co_await link.send(
+        Link::kFailure, done.error().message.empty() ? done.error().text() : done.error().message);
+  co_await link.close();
+  co_return done;
+}
+
+}  // namespace cairn::tools::mirror

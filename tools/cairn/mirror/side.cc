@@ -1,0 +1,123 @@
+#include "tools/cairn/mirror/side.h"
+
+#include <fnmatch.h>
+
+#include <algorithm>
+#include <cstdio>
+
+#include "common/base/snapshot_inodes.h"
+#include "common/base/text.h"
+#include "common/wire/cluster_key.h"
+#include "tools/cairn/path_walk.h"
+#include "tools/cairn/snapshot_list.h"
+
+namespace cairn::tools::mirror {
+
+namespace {
+
+Task<Result<void>> enterDirectory(Env& env, std::string path, MountEntry mount, DirectoryWork work,
+                                  int linksLeft) {
+  MdsConnection mds(env, mount.servers);
+  auto walked = co_await walk(mds, mount);
+  co_await mds.close();
+  if (!walked) co_return fail(transfer::errorAt(path, walked.error()));
+  if (walked->elsewhere.empty()) {
+    if (!S_ISDIR(walked->file.mode) || inSnapshot(walked->file.ino))
+      co_return fail(Errc::kInvalid,
+                     quotedName(path) + " is a file, or lies in a snapshot; name a directory");
+    co_return co_await transfer::withSite(env, mount.servers, "cairn mirror", [&](Site& site) {
+      return work(site, {path, walked->file.ino});
+    });
+  }
+  if (linksLeft == 0) co_return fail(Errc::kLoop, quotedName(path) + ": too many symbolic links");
+  auto next = enterMount(walked->elsewhere);
+  CO_TRY(next);
+  // The path may have led to another cluster, which has another key.
+  ClusterKeys keys(ClusterKeys::ofProcess(""));
+  CO_TRY(keys.load());
+  Env there = env;
+  if (next->point != mount.point) there.keys = &keys;
+  co_return co_await enterDirectory(there, path, *next, work, linksLeft - 1);
+}
+
+}  // namespace
+
+Task<Result<void>> withDirectory(Env& env, std::string path, DirectoryWork work) {
+  constexpr int kMaxLinks = 40;
+  auto mount = enterMount(path);
+  CO_TRY(mount);
+  co_return co_await enterDirectory(env, path, *mount, work, kMaxLinks);
+}
+
+Task<Result<Membership>> membershipOf(Site& site, Directory dir) {
+  auto ledger = co_await Ledger::open(site, dir);
+  if (failedWith(ledger, Errc::kNotFound)) co_return Membership();
+  CO_TRY(ledger);
+  co_return co_await load<Membership>(*ledger);
+}
+
+Task<Result<Ledger>> openMirror(Site& site, Directory dir) {
+  auto member = co_await membershipOf(site, dir);
+  CO_TRY(member);
+  if (member->role != Role::kNone) co_return co_await Ledger::open(site, dir);
+  co_return fail(
+      Errc::kNotFound,
+      quotedName(dir.path) + " belongs to no mirror; make one with: cairn mirror set DIR TARGET");
+}
+
+Task<Result<void>> noteFailure(Ledger& ledger, Error error) {
+  auto progress = co_await load<Progress>(ledger);
+  CO_TRY(progress);
+  progress->error = (error.message.empty() ? error.text() : error.message).substr(0, 4 * kKiB);
+  progress->errorNs = ledger.site.fs.mdsTimeNs();
+  co_return co_await store(ledger, *progress);
+}
+
+std::string randomId(Site& site) {
+  char text[9];
+  std::snprintf(text, sizeof text, "%08x", static_cast<uint32_t>(site.env.random.next()));
+  return text;
+}
+
+// The random end keeps names distinct within a second, and after a clock was set back.
+std::string newSnapshotName(Site& site, const std::string& mirrorId) {
+  return "mirror-" + mirrorId + "-" + timeText(site.fs.mdsTimeNs()) + "-" + randomId(site);
+}
+
+bool isOwnSnapshot(const std::string& mirrorId, const std::string& name) {
+  const std::string prefix = "mirror-" + mirrorId + "-";
+  return name.starts_with(prefix) &&
+         ::fnmatch("??????????T??:??:??Z-????????", name.c_str() + prefix.size(), 0) == 0;
+}
+
+Task<Result<std::vector<Snapshot>>> snapshotsOf(Ledger& ledger) {
+  auto listed = co_await fetchSnapshots(ledger.site.mds, ledger.dir.ino);
+  CO_TRY(listed);
+  std::vector<Snapshot> all;
+  for (auto s : listed->entries) {
+    if (s.getRemoved() || s.getFile().size() != 0) continue;
+    const std::string name = nameText(s.getName());
+    auto found = co_await lookUp(ledger.site.mds, inView(kListView, ledger.dir.ino), name);
+    if (failedWith(found, Errc::kNotFound)) continue;  // it was removed meanwhile
+    CO_TRY(found);
+    const InodeId top(found->body<schema::MdsReply>().getEntry().getAttr().getIno());
+    all.push_back({name, top, s.getNumber(), s.getTimeNs()});
+  }
+  co_return all;
+}
+
+Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, std::string base) {
+  auto own = co_await snapshotsOf(ledger);
+  CO_TRY(own);
+  // Without the base in the list, this process was stalled, and later rounds have run meanwhile.
+  if (std::ranges::count(*own, base, &Snapshot::name) == 0) co_return {};
+  std::erase_if(*own, [&](const Snapshot& s) { return !isOwnSnapshot(mirrorId, s.name); });
+  own->resize(own->size() - std::min<uint64_t>(keep, own->size()));
+  for (const Snapshot& old : *own) {
+    if (old.name == base) break;
+    CO_TRY(co_await transfer::dropSnapshot(ledger.site, ledger.dir.ino, old.name));
+  }
+  co_return {};
+}
+
+}  // namespace cairn::tools::mirror

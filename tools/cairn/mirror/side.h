@@ -1,0 +1,60 @@
+// One side of a mirror: its directory, its notes in the directory's ledger, and its snapshots.
+// The rules for threads and references in transfer/site.h apply to this folder too.
+#pragma once
+
+#include "tools/cairn/mirror/records.h"
+#include "tools/cairn/transfer/ledger.h"
+
+namespace cairn::tools::mirror {
+
+using transfer::Directory;
+using transfer::failedWith;
+using transfer::Ledger;
+using transfer::Site;
+using transfer::Snapshot;
+
+// The notes that are plain text (FORMAT.md).
+inline constexpr const char* kFenceNote = "mirror.fence";
+inline constexpr const char* kResyncNote = "mirror.resync";
+inline constexpr const char* kSendingNote = "mirror.sending";
+
+// The runner holds this lock on the ledger's file. It does not conflict with Ledger::hold().
+inline constexpr client::LockRequest kRunnerLock{LockSpace::kFlock, 2, {.type = LockType::kWrite}};
+
+using DirectoryWork = std::function<Task<Result<void>>(Site&, Directory)>;
+// Runs `work` in a session with the cluster that is mounted at `path`. No system call reaches the
+// mount, so this works while the mount hangs.
+Task<Result<void>> withDirectory(Env& env, std::string path, DirectoryWork work);
+
+// Returns a record with default values if the note does not exist.
+template <class Record>
+Task<Result<Record>> load(Ledger& ledger) {
+  auto bytes = co_await ledger.get(Record::kNote);
+  CO_TRY(bytes);
+  if (bytes->empty()) co_return Record();
+  co_return decode<Record>(*bytes);
+}
+
+template <class Record>
+Task<Result<void>> store(Ledger& ledger, const Record& record) {
+  return ledger.set(Record::kNote, encode(record));
+}
+
+// The role is kNone if `dir` belongs to no mirror.
+Task<Result<Membership>> membershipOf(Site& site, Directory dir);
+// Opens the ledger without locking it. Errors: kNotFound if `dir` belongs to no mirror.
+Task<Result<Ledger>> openMirror(Site& site, Directory dir);
+// Stores the error of a round for `cairn mirror status`.
+Task<Result<void>> noteFailure(Ledger& ledger, Error error);
+
+std::string randomId(Site& site);
+std::string newSnapshotName(Site& site, const std::string& mirrorId);
+// True if newSnapshotName() has made `name` for this mirror.
+bool isOwnSnapshot(const std::string& mirrorId, const std::string& name);
+
+// Lists the snapshots of the directory itself, oldest first.
+Task<Result<std::vector<Snapshot>>> snapshotsOf(Ledger& ledger);
+// Removes the mirror's own snapshots that are older than `base`, except the newest `keep`.
+Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, std::string base);
+
+}  // namespace cairn::tools::mirror
