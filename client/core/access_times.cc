@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/access_time.h"
+#include "common/wire/cluster_key.h"
 
 namespace cairn::client {
 
@@ -51,7 +52,7 @@ void AccessTimes::note(InodeId ino, int64_t atNs) {
 }
 
 void AccessTimes::read(const Attr& known) {
-  if (policy_.when == AccessPolicy::When::kNever) return;
+  if (policy_.when == AccessPolicy::When::kNever || hasReadOnlyKey(env_)) return;
   if (S_ISDIR(known.mode) && !policy_.directories) return;
   const int64_t now = env_.reactor.wallNow();
   const bool always = policy_.when == AccessPolicy::When::kAlways;

@@ -261,12 +261,14 @@ Task<Result<void>> Session::renew(SessionId expired, Duration patience) {
   auto lock = co_await renewing_.lock();
   if (id_ && id_ != expired) co_return Result<void>{};  // another operation did it
   if (stop_.isSet()) co_return fail(Errc::kCanceled, "unmounting");
-  if (id_) {
-    env_.log.warning("session expired", {{"session", id_.value}});
-    identify(SessionId{});
-    hooks_.onExpired();
-  }
-  co_return co_await openNew(patience);
+  if (!id_) co_return co_await openNew(patience);
+  env_.log.warning("session expired", {{"session", id_.value}});
+  identify(SessionId{});
+  hooks_.onExpired();
+  auto opened = co_await openNew(patience);
+  if (!opened && opened.error().code == Errc::kAccess)
+    env_.log.error("the MDS refuses a new session", {{"reason", opened.error().message}});
+  co_return opened;
 }
 
 Task<Result<void>> Session::openNew(Duration patience) {

@@ -22,6 +22,7 @@
 #include "client/fuse/edge.h"
 #include "client/fuse/mount_table.h"
 #include "common/logging/log.h"
+#include "common/wire/cluster_key.h"
 
 namespace cairn::client {
 
@@ -244,6 +245,7 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
   auto fs = co_await Filesystem::mount(
       env, std::move(wanted), {options.directory, host, static_cast<uint32_t>(::getpid())});
   CO_TRY(fs);
+  if (hasReadOnlyKey(env)) options.given.flags |= MS_RDONLY;
   const GivenOptions& given = options.given;
   if (options.inFront) *fs = options.inFront(env, std::move(*fs), supplementaryGroups);
 

@@ -89,7 +89,7 @@ std::string ecsJson(const Record& r) {
   event.text("kind", "event").text("dataset", "cairn.audit").raw("sequence", known(r.number));
   event.raw("category", eventCategory(r)).raw("type", eventType(r)).text("action", r.op);
   event.text("outcome", ok ? "success" : "failure");
-  own.text("session", known(r.session)).text("mount", r.mount);
+  own.text("session", known(r.session)).text("mount", r.mount).text("key", r.key);
   own.text("login_uid", known(r.loginUid, kUnknownId)).text("detail", detailText(r));
   own.exact("path_base64", r.path).text("new_path", r.newPath).exact("new_path_base64", r.newPath);
   own.exact("mount_base64", r.mount).exact("detail_base64", detailText(r));
@@ -114,7 +114,7 @@ std::string flatJson(const Record& r, std::string_view userName) {
   o.raw("uid", known(r.uid, kUnknownId)).raw("gid", known(r.gid, kUnknownId));
   o.raw("login_uid", known(r.loginUid, kUnknownId));
   o.text("process", r.process).raw("pid", known(r.pid));
-  o.text("host", r.host).text("address", r.address).text("mount", r.mount);
+  o.text("host", r.host).text("address", r.address).text("mount", r.mount).text("key", r.key);
   o.exact("mount_base64", r.mount).exact("detail_base64", detailText(r));
   return o.raw("session", known(r.session)).json();
 }

@@ -9,14 +9,17 @@
 
 namespace cairn::audit {
 namespace {
-constexpr uint8_t kRecordVersion = 1;
+constexpr uint8_t kRecordVersion = 1, kRecordWithKey = 2;
 }
 
 // Fields that consecutive records share are adjacent, so that the compressor finds one long match.
 std::string Record::encode() const {
   codec::Encoder out;
-  out.u8(kRecordVersion).varint(number).varint(static_cast<uint64_t>(timeUs));
+  out.u8(key.empty() ? kRecordVersion : kRecordWithKey)
+      .varint(number)
+      .varint(static_cast<uint64_t>(timeUs));
   out.varint(session).bytes(host).bytes(mount).bytes(address);
+  if (!key.empty()) out.bytes(key);
   out.varint(uid + 1u).varint(gid + 1u).varint(loginUid + 1u).varint(pid).bytes(process);
   out.varint(static_cast<uint16_t>(outcome)).bytes(op).bytes(detail);
   return out.varint(ino).bytes(path).bytes(newPath).take();
@@ -24,13 +27,16 @@ std::string Record::encode() const {
 
 bool Record::decode(std::string_view bytes) {
   codec::Decoder in(bytes);
-  if (in.u8() != kRecordVersion) return false;
+  const uint8_t version = in.u8();
+  if (version != kRecordVersion && version != kRecordWithKey) return false;
   number = in.varint();
   timeUs = static_cast<int64_t>(in.varint());
   session = in.varint();
   host = in.bytes();
   mount = in.bytes();
   address = in.bytes();
+  key.clear();
+  if (version == kRecordWithKey) key = in.bytes();
   uid = in.varint32() - 1;
   gid = in.varint32() - 1;
   loginUid = in.varint32() - 1;

@@ -31,6 +31,7 @@ struct Record {
   uint64_t ino = 0;
   std::string path, newPath;
   std::string detail;
+  std::string key = {};  // the name of the client key that the request was made with
   bool operator==(const Record&) const = default;
 
   [[nodiscard]] std::string encode() const;

@@ -130,6 +130,7 @@ ClusterMap ClusterMap::read(schema::ClusterMap::Reader reader) {
   }
   map.rebalancePaused = reader.getRebalancePaused();
   map.poolsEnd = PoolId{reader.getPoolsEnd()};
+  map.keys = ClientKeys::read(reader);
   map.fence.below = SessionId{reader.getFence().getBelow()};
   for (uint64_t id : reader.getFence().getAlive()) map.fence.alive.emplace(id);
   return map;
@@ -208,6 +209,7 @@ void ClusterMap::write(schema::ClusterMap::Builder builder) const {
   }
   builder.setRebalancePaused(rebalancePaused);
   builder.setPoolsEnd(poolsEnd.value);
+  keys.write(builder);
   if (!fence.below) return;
   auto fenceOut = builder.initFence();
   fenceOut.setBelow(fence.below.value);

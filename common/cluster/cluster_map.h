@@ -12,6 +12,7 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/base/uuid.h"
+#include "common/cluster/client_keys.h"
 #include "common/cluster/compression.h"
 #include "common/schema/kj_fix.h"
 // clang-format off
@@ -115,6 +116,7 @@ struct ClusterMap {
   Fence fence;
   bool rebalancePaused = false;  // if true, data moves only to restore missing copies or shards
   PoolId poolsEnd;               // greater than every pool id ever used
+  ClientKeys keys = {};
 
   // True if OSDs refuse the data requests of this session. Always false for session 0, which
   // daemons and tools use.

@@ -34,6 +34,8 @@ SSL_SESSION* sessionOf(SSL* ssl, const TlsSecret& secret) {
 
 struct TlsHandshake::Session {
   std::vector<TlsSecret> secrets;
+  TlsSecretFinder find;
+  std::optional<TlsSecret> chosen;  // by a server
   SSL_CTX* context = nullptr;
   SSL* ssl = nullptr;
   BIO_METHOD* method = nullptr;
@@ -62,9 +64,19 @@ struct TlsHandshake::Session {
                         SSL_SESSION** session) {
     auto* self = static_cast<Session*>(SSL_get_app_data(ssl));
     *session = nullptr;  // with success: the handshake fails, for there is no certificate either
-    for (const TlsSecret& secret : self->secrets)
-      if (nameBytes == secret.name.size() && std::memcmp(name, secret.name.data(), nameBytes) == 0)
-        *session = sessionOf(ssl, secret);
+    TlsSecret::Name wanted;
+    if (nameBytes != wanted.size()) return 1;
+    std::memcpy(wanted.data(), name, nameBytes);
+    // A client may offer several names, and others after a HelloRetryRequest. Only the first known
+    // one counts, so that the server knows which secret was proved.
+    if (!self->chosen) {
+      const auto listed = std::ranges::find(self->secrets, wanted, &TlsSecret::name);
+      if (listed != self->secrets.end())
+        self->chosen = *listed;
+      else if (self->find)
+        self->chosen = self->find(wanted);
+    }
+    if (self->chosen && self->chosen->name == wanted) *session = sessionOf(ssl, *self->chosen);
     return 1;
   }
 
@@ -139,10 +151,11 @@ struct TlsHandshake::Session {
   }
 };
 
-TlsHandshake::TlsHandshake(TlsRole role, std::vector<TlsSecret> secrets)
+TlsHandshake::TlsHandshake(TlsRole role, std::vector<TlsSecret> secrets, TlsSecretFinder find)
     : session_(std::make_unique<Session>()) {
   CAIRN_ASSERT(!secrets.empty(), "there is a secret to prove");
   session_->secrets = std::move(secrets);
+  session_->find = std::move(find);
   session_->open(role);
 }
 

@@ -3,7 +3,9 @@
 #pragma once
 
 #include <array>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "common/net/tls_records.h"
@@ -11,16 +13,21 @@
 namespace cairn {
 
 struct TlsSecret {
-  std::array<uint8_t, 32> name{};  // sent unencrypted; tells the server which secret is meant
+  using Name = std::array<uint8_t, 32>;
+  Name name{};  // sent unencrypted; tells the server which secret is meant
   std::array<uint8_t, 32> key{};
 };
+
+// Gives a server the secret for a name that is not in its list. If it returns a secret, it is not
+// called again, and the handshake can succeed only with that secret.
+using TlsSecretFinder = std::function<std::optional<TlsSecret>(const TlsSecret::Name&)>;
 
 enum class TlsRole : uint8_t { kClient, kServer };
 
 class TlsHandshake {
  public:
   // A client has one secret; a server accepts any of `secrets`.
-  TlsHandshake(TlsRole role, std::vector<TlsSecret> secrets);
+  TlsHandshake(TlsRole role, std::vector<TlsSecret> secrets, TlsSecretFinder find = {});
   ~TlsHandshake();
 
   enum class State : uint8_t { kNeedsMore, kDone, kFailed };

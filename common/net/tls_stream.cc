@@ -49,8 +49,8 @@ Task<Result<void>> TlsStream::send() {
   co_return co_await below_->write({&part, 1});
 }
 
-Task<Result<void>> TlsStream::handshake() {
-  TlsHandshake handshake(role_, std::move(secrets_));
+Task<Result<void>> TlsStream::handshake(TlsSecretFinder find) {
+  TlsHandshake handshake(role_, std::move(secrets_), std::move(find));
   while (true) {
     Bytes rest = received_;
     out_.clear();

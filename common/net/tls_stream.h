@@ -33,7 +33,7 @@ class TlsStream final : public Stream {
 
   // Must complete before anything is read or written. kPermission if the peer does not have the
   // secret.
-  Task<Result<void>> handshake();
+  Task<Result<void>> handshake(TlsSecretFinder find = {});
 
   Task<Result<size_t>> read(std::span<const iovec> parts) override;
   Task<Result<void>> write(std::span<const iovec> parts) override;

@@ -304,7 +304,15 @@ struct Mutation {
     trashRestore @46 :TrashRestore;
     trashPurge @47 :TrashPurge;     # -> purged
     trashExpire @48 :List(TrashRef);  # from the leader -> purged
+    keyCreate @49 :KeyCreate;       # from administrators with the cluster's key
+    keyRevoke @50 :Text;            # from administrators: by name. Answered once no server accepts the key.
   }
+}
+
+struct KeyCreate {
+  name @0 :Text;
+  role @1 :Types.KeyRole;
+  id @2 :UInt64;            # as in ClientKey
 }
 
 struct Make {
@@ -773,7 +781,7 @@ struct StatusReply {
                host @5 :Text; outOfSync @6 :Bool; }  # `host`: of followers only
   struct PoolUse { id @0 :UInt32; chunks @1 :UInt64; bytes @2 :UInt64; }
   struct Client { id @0 :UInt64; addr @1 :Text; mount @2 :Text; pid @3 :UInt32; leases @4 :UInt32; host @5 :Text;
-                  activity @6 :Activity; }
+                  activity @6 :Activity; key @7 :UInt64; }  # `key`: as in Command
   map @0 :Types.ClusterMap;
   mds @1 :List(Mds);
   pools @2 :List(PoolUse);
@@ -1011,4 +1019,5 @@ struct Command {
   caller @9 :Caller;          # as in MdsRequest
   address @10 :Text;          # of the connection that the request came over; empty: from the leader
   overflowPool @11 :UInt32;   # make, allocChunks: new chunks go to this pool, because the file's is full
+  key @12 :UInt64;            # the client key that the connection has proved (ClientKey.id); 0: none
 }

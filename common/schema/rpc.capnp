@@ -45,4 +45,6 @@ struct Hello {
   keyFile @10 :Text;        # of the server: where a client on the same machine finds the key
   keyRequired @11 :Bool;    # of the server: it refuses peers without the key
   encrypt @12 :Bool;        # of the server: connect again with TLS; of the client: asks for that answer
+  keyId @13 :UInt64;        # the client key that the proofs are made with; 0: the cluster's key. The server repeats it.
+  keyRole @14 :Types.KeyRole;  # of the client: the role of that key
 }

@@ -130,6 +130,24 @@ struct ClusterMap {
   fence @4 :Fence;
   rebalancePaused @5 :Bool;   # data moves only where copies or shards are missing
   poolsEnd @6 :UInt32;        # above every pool id ever used: a lower id that is not in `pools` was removed
+  keys @7 :List(ClientKey);
+}
+
+enum KeyRole {
+  # What the holder of a key may do (cairn-keys(7)). Each role includes the later ones.
+  cluster @0;                 # the cluster's key; no client key has this role
+  admin @1;
+  mount @2;
+  readOnly @3;
+}
+
+struct ClientKey {
+  # Contains no secret: servers derive that from the cluster's key (common/wire/PROTOCOL.md).
+  id @0 :UInt64;              # random, not 0
+  name @1 :Text;
+  role @2 :KeyRole;
+  createdNs @3 :Int64;
+  revokedNs @4 :Int64;        # 0: the key is valid
 }
 
 struct Fence {

@@ -7,6 +7,9 @@
 // or CR at the end of a line, are ignored. If the file has two keys, a peer needs only one of them.
 // So an old and a new key can both be valid while the key is replaced, machine by machine. The file
 // is read again when it has changed.
+//
+// The file of a *client key* (cairn-keys(7)) has lines "cairnclient1:ROLE:ID:" and 64 digits
+// instead: one for each line of the cluster's file that it was derived from.
 #pragma once
 
 #include <functional>
@@ -68,6 +71,8 @@ class ClusterKeys {
   // Why the latest refresh() kept the old keys; empty if the keys are those of the file.
   [[nodiscard]] const std::string& whyOutdated() const { return whyOutdated_; }
 
+  // The key of this process. It never changes once a file was read, because sessions belong to it.
+  [[nodiscard]] const Credential& own() const { return own_; }
   [[nodiscard]] bool known() const { return !keys_.empty(); }
   // True if this process refuses peers that do not prove they have the key.
   [[nodiscard]] bool required();
@@ -84,7 +89,8 @@ class ClusterKeys {
   [[nodiscard]] const std::string& file() const { return file_; }
 
   [[nodiscard]] Secret random() const;
-  // Returns the proofs that `side` sends: one for each loaded key, concatenated.
+  // Returns the proofs that `side` sends: one for each loaded key, concatenated. Both sides use the
+  // key that `handshake.client` names.
   [[nodiscard]] std::vector<uint8_t> prove(Side side, const Handshake& handshake);
   // Checks the `proofs` that `side` has sent. If a proof was made with one of the loaded keys,
   // returns that key's TLS secret.
@@ -92,6 +98,11 @@ class ClusterKeys {
                                                  Bytes proofs);
   // The TLS secret of each key.
   [[nodiscard]] std::vector<TlsSecret> tlsSecrets() const;
+  // The client key that a TLS client names, and its secret.
+  [[nodiscard]] std::optional<std::pair<Credential, TlsSecret>> clientOf(
+      const TlsSecret::Name& name) const;
+  // The lines for the file of a client key. Requires: this process has the cluster's key.
+  [[nodiscard]] std::string linesOf(const Credential& client) const;
 
   Connections connections;
   bool warnedOfNoKey = false;  // this process has logged that it connects without the key
@@ -104,14 +115,19 @@ class ClusterKeys {
     bool operator==(const Version&) const = default;
   };
   Result<void> read(const std::string& file, bool namedByServer);
+  [[nodiscard]] std::vector<Secret> secretsOf(const Credential& key) const;
 
   Options options_;
   std::string file_;  // the file that was read
   Version version_;   // at the latest attempt to read it; zero if it was missing
   std::string whyOutdated_;
+  Credential own_;
   std::vector<Secret> keys_;
   bool met_ = false, demanded_ = false;
 };
+
+// True if the servers refuse all changes by this process.
+bool hasReadOnlyKey(const Env& env);
 
 // True if both ends of a connection have the same host address, or if the peer's address is
 // loopback.

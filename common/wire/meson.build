@@ -1,1 +1,1 @@
-common_sources += files('cluster_key.cc', 'message.cc', 'frame.cc', 'rpc_client.cc', 'rpc_server.cc')
+common_sources += files('cluster_key.cc', 'credential.cc', 'message.cc', 'frame.cc', 'rpc_client.cc', 'rpc_server.cc')

@@ -15,6 +15,7 @@
 #include "common/base/uuid.h"
 #include "common/net/network.h"
 #include "common/reactor/sync.h"
+#include "common/wire/credential.h"
 #include "common/wire/frame.h"
 #include "common/wire/message.h"
 
@@ -27,6 +28,9 @@ struct Identity {
   schema::Hello::Role role = schema::Hello::Role::ADMIN;
   Uuid cluster;       // zero: not known yet
   uint64_t peer = 0;  // session id or daemon id
+  // The key that the peer has proved; the RPC layer sets it. The RpcHandler must check that a
+  // client key is still valid, and that its role allows each request.
+  Credential key = {};
   bool operator==(const Identity&) const = default;
 };
 
@@ -179,7 +183,7 @@ class RpcServer {
   RpcServer(Env& env, RpcHandler& handler, RpcLimits limits = {});
   ~RpcServer();
   // Starts listening and returns. The server then runs in the background until close(). Fails with
-  // the error of Network::listen().
+  // the error of Network::listen(), or with kInvalid if this process has a client key.
   Result<void> start(Endpoint at);
   [[nodiscard]] uint16_t port() const;
   // Call when RpcHandler::maySend() may have become true.

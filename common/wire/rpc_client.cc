@@ -137,6 +137,8 @@ OutMessage helloMessage(const Identity& self, const Handshake* handshake, Bytes 
   body.setRandom({handshake->clientRandom.data(), kSecretBytes});
   body.setReached(handshake->reached);
   body.setEncrypt(handshake->encrypt);
+  body.setKeyId(self.key.id.value);
+  body.setKeyRole(self.key.role);
   if (!proof.empty()) body.setProof({proof.data(), proof.size()});
   return hello;
 }
@@ -178,6 +180,7 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
   if (keys == nullptr || secret)
     co_return co_await exchange(conn, helloMessage(h.client, nullptr, {}), timeout);
 
+  h.client.key = keys->own();
   h.clientRandom = keys->random();
   h.reached = conn->stream->peer();
   auto reply = co_await exchange(conn, helloMessage(h.client, &h, {}), timeout);
@@ -210,6 +213,12 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
                        {{"peer", options_.to.text()}, {"reason", why}});
     co_return co_await exchange(conn, helloMessage(h.client, nullptr, {}), timeout);
   }
+  // The adopted file holds a client key, which the first hello could not name.
+  if (h.client.key != keys->own()) co_return co_await greet(std::move(conn), secret);
+  if (challenge.getKeyId() != h.client.key.id.value)
+    co_return distrust(
+        "this server runs an older release, which does not know client keys such as " +
+        keys->file() + ": upgrade it");
   keys->refresh(env_.log);
   auto matching = provenBy(challenge, h, *keys);
   if (!matching && !h.encrypt) {
@@ -225,6 +234,10 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
         "this server's key differs from the old key that this process still uses, "
         "because it cannot reload " +
         keys->whyOutdated());
+  if (!matching && keys->own().id)
+    co_return distrust("the client key in " + keys->file() +
+                       " was not made from this server's key. Check the address. If the cluster's "
+                       "key was replaced, write the file again: cairn key export NAME FILE");
   if (!matching)
     co_return distrust("this server's key differs from " + keys->file() +
                        ", or another program relays its answers. Copy the key file of the "

@@ -27,9 +27,10 @@ struct RpcServer::Conn final : RpcPeer {
   Event dead;
   bool claimed = false;                // `self` is known and supersedes older connections
   bool greeted = false;                // the hello was answered
-  bool proven = false;                 // the peer has the cluster's key
+  bool proven = false;                 // the peer has proved `key`
   bool encrypted = false;              // and is inside TLS
   std::optional<Handshake> challenge;  // the fields that the peer's proof must cover
+  Credential key;
 
   [[nodiscard]] const Identity& identity() const override { return self; }
   [[nodiscard]] std::string address() const override { return stream->peer(); }
@@ -68,6 +69,12 @@ void fillAnswer(schema::Hello::Builder hello, const Identity& self) {
   writeUuid(hello.getAnswer().initCluster(), self.cluster);
 }
 
+// Clients use the role `mds` without an id to ask a group for its leader.
+bool claimsToBeDaemon(const Identity& peer) {
+  return peer.role == schema::Hello::Role::OSD ||
+         (peer.role == schema::Hello::Role::MDS && peer.peer != 0);
+}
+
 }  // namespace
 
 RpcServer::RpcServer(Env& env, RpcHandler& handler, RpcLimits limits)
@@ -76,6 +83,9 @@ RpcServer::RpcServer(Env& env, RpcHandler& handler, RpcLimits limits)
 RpcServer::~RpcServer() = default;  // scope_ asserts that close() drained it
 
 Result<void> RpcServer::start(Endpoint at) {
+  if (env_.keys != nullptr && env_.keys->own().id)
+    return fail(Errc::kInvalid,
+                env_.keys->file() + ": holds a client key; a server needs the cluster's key");
   auto listener = env_.network.listen(at);
   TRY(listener);
   listener_ = std::move(*listener);
@@ -140,8 +150,11 @@ Result<bool> RpcServer::checkKey(Conn& conn, const InMessage& message, const Ide
         "this cluster requires its key (" + keys->file() +
         "), which older releases of Cairn do not support: install the same release as the daemons");
   }
-  if (hello.getRandom().size() != kSecretBytes)
+  if (hello.getRandom().size() != kSecretBytes ||
+      (peer.key != Credential{} && !peer.key.isOfClient()))
     return fail(Errc::kBadMessage, "the hello is not readable");
+  // A client starts again if the file that our challenge named holds a client key.
+  if (conn.challenge && !conn.challenge->client.key.id && peer.key.id) conn.challenge.reset();
   if (conn.challenge && (conn.challenge->encrypt || !hello.getEncrypt())) {
     const Handshake& h = *conn.challenge;
     if (h.encrypt) return refuse("connections from other machines have to be encrypted");
@@ -151,6 +164,7 @@ Result<bool> RpcServer::checkKey(Conn& conn, const InMessage& message, const Ide
       return refuse("the peer does not have the key in " + keys->file() +
                     " of this daemon: copy that file to its machine");
     conn.proven = true;
+    conn.key = peer.key;
     return true;
   }
 
@@ -178,6 +192,7 @@ Result<bool> RpcServer::checkKey(Conn& conn, const InMessage& message, const Ide
   body.setRandom({h.serverRandom.data(), kSecretBytes});
   body.setProof({proof.data(), proof.size()});
   body.setKeyFile(keys->file());
+  body.setKeyId(peer.key.id.value);
   body.setKeyRequired(h.required);
   body.setEncrypt(h.encrypt);
   conn.send(std::move(challenge));
@@ -203,7 +218,10 @@ Task<Result<bool>> RpcServer::welcome(std::shared_ptr<Conn> conn, const InMessag
                                        std::to_string(hello.getProtocol()) +
                                        ": run the same release of Cairn on both");
   const Uuid cluster = handler_.identity().cluster;
-  Identity peer{hello.getRole(), readUuid(hello.getCluster()), hello.getPeer()};
+  Identity peer{hello.getRole(),
+                readUuid(hello.getCluster()),
+                hello.getPeer(),
+                {KeyId{hello.getKeyId()}, hello.getKeyRole()}};
   if (peer.cluster && cluster && peer.cluster != cluster)
     co_return fail(Errc::kWrongCluster, "this daemon belongs to cluster " + cluster.text() +
                                             ", the peer to " + peer.cluster.text() +
@@ -211,14 +229,18 @@ Task<Result<bool>> RpcServer::welcome(std::shared_ptr<Conn> conn, const InMessag
   auto mayEnter = checkKey(*conn, message, peer);
   CO_TRY(mayEnter);
   if (!*mayEnter) co_return false;
+  peer.key = conn->key;  // inside TLS, the hello's claim is not checked
+  if (peer.key.id && claimsToBeDaemon(peer))
+    co_return fail(Errc::kPermission, "this is a client key; a server needs the cluster's key");
   conn->self = peer;
   conn->claimed = true;
   if (peer.peer != 0) {
     // A request of the older connection must not run after this one's: it would overwrite newer
-    // data with older.
+    // data with older. A peer cannot close the connections of another key.
     std::vector<std::shared_ptr<Conn>> older;
     for (auto& c : conns_)
-      if (c != conn && c->claimed && c->self.role == peer.role && c->self.peer == peer.peer)
+      if (c != conn && c->claimed && c->self.role == peer.role && c->self.peer == peer.peer &&
+          c->key == peer.key)
         older.push_back(c);
     for (auto& c : older) {
       c->disconnect();
@@ -261,7 +283,14 @@ Task<void> RpcServer::openTls(Conn& conn, Bytes received) {
                                           env_.keys->tlsSecrets(), received);
   TlsStream& tls = *made;
   conn.stream = std::move(made);
-  auto open = co_await tls.handshake();
+  const TlsSecretFinder findClient =
+      [this, &conn](const TlsSecret::Name& name) -> std::optional<TlsSecret> {
+    const auto client = env_.keys->clientOf(name);
+    if (!client) return std::nullopt;
+    conn.key = client->first;
+    return client->second;
+  };
+  auto open = co_await tls.handshake(findClient);
   conn.proven = conn.encrypted = open.has_value();
   if (open) co_return;
   env_.log.warning("peer refused", {{"peer", conn.address()}, {"reason", open.error().text()}});

@@ -42,6 +42,7 @@ class Describer {
     r_.address = textOf(command.getAddress());
     r_.host = textOf(command.getCaller().getHost());
     takeCaller(r_, command.getCaller());
+    nameKey(KeyId{command.getKey()});
     session(command.getSession());
     auto m = command.getMutation();
     switch (m.which()) {
@@ -108,12 +109,17 @@ class Describer {
     say(what + (" " + std::to_string(from)) + " -> " + std::to_string(to));
   }
 
+  void nameKey(KeyId id) {
+    if (const ClientKey* key = state_.cluster.map.keys.find(id)) r_.key = key->name;
+  }
+
   bool session(uint64_t id) {
     auto found = state_.sessions.find(SessionId(id));
     if (found == state_.sessions.end()) return false;
     r_.session = id;
     r_.host = found->second.info.host;
     r_.mount = found->second.info.mount;
+    nameKey(found->second.info.key);
     return true;
   }
 

@@ -6,6 +6,7 @@ constexpr size_t kProcessBytes = 64, kHostBytes = 255, kAddressBytes = 64, kCall
 }
 
 void Origin::write(schema::Command::Builder command) const {
+  command.setKey(key.value);
   if (peer.empty()) return;
   std::string address = peer.substr(0, std::min(peer.rfind(':'), kAddressBytes));
   if (address.starts_with('[')) address = address.substr(1, address.size() - 2);

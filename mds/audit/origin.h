@@ -1,11 +1,12 @@
-// Where a request comes from: the calling process, and the address of the connection's peer. For
-// the audit trail, write() copies both into the command that the MDS logs for the request.
+// Where a request comes from: the calling process, and the peer's address and key. For
+// the audit trail, write() copies them into the command that the MDS logs for the request.
 #pragma once
 
 #include <string>
 
 #include "common/base/result.h"
 #include "common/schema/mds.capnp.h"
+#include "common/wire/credential.h"
 
 namespace cairn::mds {
 
@@ -18,6 +19,7 @@ struct Origin {
 
   schema::Caller::Reader caller = {};
   std::string peer = {};  // HOST:PORT of the connection
+  KeyId key = {};         // the client key that the connection has proved
 
   // Requires: checkCaller() has passed.
   void write(schema::Command::Builder command) const;

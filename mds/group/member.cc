@@ -1,6 +1,7 @@
 #include "mds/group/member.h"
 
 #include "common/logging/log.h"
+#include "mds/server/rights.h"
 
 namespace cairn::mds {
 namespace {
@@ -182,13 +183,21 @@ void Member::onDisconnected(RpcPeer& peer) {
 }
 
 Task<Result<OutMessage>> Member::handle(const InMessage& request, RpcPeer& peer) {
-  return isServed(peer.identity()) ? server_->handle(request, peer) : answerGroup(request);
+  return isServed(peer.identity()) ? server_->handle(request, peer)
+                                   : answerGroup(request, peer.identity().key);
 }
 
-Task<Result<OutMessage>> Member::answerGroup(const InMessage& message) {
+Task<Result<OutMessage>> Member::answerGroup(const InMessage& message, Credential key) {
   const auto outer = message.body<schema::MdsRequest>();
   if (!outer.isGroup()) co_return fail(Errc::kInvalid, "this connection is only for the group");
   const auto request = outer.getGroup().getAs<schema::GroupRequest>();
+  CO_TRY(key.checkRole(roleNeeded(request)));
+  // Only the leader knows which keys are valid. A client needs the view to find it.
+  if (key.id && !request.isView()) {
+    if (!serving_)
+      co_return fail(Errc::kNotLeader, "it does not serve, so it cannot check a client key");
+    CO_TRY(server_->checkKey(key.id, {}));
+  }
   const uint64_t group = replica_.record().group;
   if (request.isOrder()) {
     const auto order = request.getOrder();

@@ -48,7 +48,7 @@ class Member final : private RpcHandler {
   void addGauges();
   [[nodiscard]] std::vector<std::string> problems() const;
   [[nodiscard]] uint64_t stamp() const { return 2 * replica_.record().serial + (serving_ ? 2 : 1); }
-  Task<Result<OutMessage>> answerGroup(const InMessage& message);
+  Task<Result<OutMessage>> answerGroup(const InMessage& message, Credential key);
   OutMessage view();
 
   Identity identity() override;

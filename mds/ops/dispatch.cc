@@ -8,6 +8,8 @@ Result<void> dispatch(OpContext& ctx) {
   using Kind = schema::Mutation::Which;
   if (!ctx.state().bootstrapped() && m.which() != Kind::BOOTSTRAP)
     return fail(Errc::kUnavailable, "the cluster is not set up yet");
+  // The request may have waited for a lease or for the log while its key was revoked.
+  TRY(ctx.cluster().map.keys.checkValid(KeyId{ctx.command().getKey()}));
   switch (m.which()) {
     case Kind::MAKE:
       return make(ctx, m.getMake());
@@ -106,6 +108,10 @@ Result<void> dispatch(OpContext& ctx) {
       return trashPurge(ctx, m.getTrashPurge());
     case Kind::TRASH_EXPIRE:
       return trashExpire(ctx, m.getTrashExpire());
+    case Kind::KEY_CREATE:
+      return keyCreate(ctx, m.getKeyCreate());
+    case Kind::KEY_REVOKE:
+      return keyRevoke(ctx, m.getKeyRevoke());
     case Kind::AUDIT:
       return ctx.state().trail.apply(m.getAudit(), ctx.timeNs());
   }

@@ -6,6 +6,7 @@
 //     the OSDs. A pool removed since stays, because restored files use it; reading them fails.
 //   - Chunk ids and session ids pass those of a start or restore that the newer map reveals.
 //   - Sessions that this metadata does not know are fenced: their mounts may still write.
+//   - Client keys are the union of both maps. A key that either map has revoked is revoked.
 //   - Targets and away lists are recomputed.
 //   - The recorded progress of an OSD that has restarted since is forgotten. Its store may have
 //     been set back, and have caught up with fewer log records.
@@ -61,6 +62,7 @@ Result<void> mapFound(OpContext& ctx, schema::ClusterMap::Reader args) {
   for (const auto& [id, osd] : found.osds)
     if (const OsdEntry* old = map.osd(id); old != nullptr && old->incarnation != osd.incarnation)
       ctx.state().putProgress(id, 0);
+  map.keys.merge(found.keys);
   map.osds = std::move(found.osds);
   for (auto& [id, pool] : found.pools) {
     const Pool* before = map.pool(id);

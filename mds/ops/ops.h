@@ -53,6 +53,8 @@ Result<void> trashPurge(OpContext& ctx, schema::TrashPurge::Reader args);
 Result<void> trashExpire(OpContext& ctx, capnp::List<schema::TrashRef>::Reader args);
 Result<void> quotaSet(OpContext& ctx, schema::QuotaSet::Reader args);
 Result<void> quotaRemove(OpContext& ctx, schema::QuotaRemove::Reader args);
+Result<void> keyCreate(OpContext& ctx, schema::KeyCreate::Reader args);
+Result<void> keyRevoke(OpContext& ctx, capnp::Text::Reader text);
 Result<void> bootstrap(OpContext& ctx, schema::Bootstrap::Reader args);
 
 // Runs the operation of `ctx.command()`. Errors: kUnavailable before the cluster is bootstrapped;

@@ -10,6 +10,7 @@ Result<void> sessionOpen(OpContext& ctx, schema::SessionOpen::Reader args) {
   session.mount = textOf(args.getMount());
   session.host = textOf(args.getHost());
   session.pid = args.getPid();
+  session.key = KeyId{ctx.command().getKey()};
   if (session.addr.size() + session.mount.size() + session.host.size() > 3 * kMaxTextBytes)
     return fail(Errc::kInvalid, "address, mount point or host name too long");
   session.id = SessionId(ctx.counters().nextSession++);

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "common/base/units.h"
+#include "common/cluster/client_keys.h"
 #include "common/locks/lock_ranges.h"
 #include "common/net/network.h"
 #include "mds/audit/origin.h"
@@ -247,6 +248,14 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       TRY(checkName(m.getSnapshotRemove().getName()));
       needsSession = false;
       break;
+    case Mutation::KEY_CREATE:
+    case Mutation::KEY_REVOKE: {
+      TRY(only(role, Role::ADMIN, "administrators"));
+      const auto name = m.isKeyCreate() ? m.getKeyCreate().getName() : m.getKeyRevoke();
+      TRY(ClientKeys::checkName({name.begin(), name.size()}));
+      needsSession = false;
+      break;
+    }
     case Mutation::TRASH_SET:
       TRY(only(role, Role::ADMIN, "administrators"));
       (void)m.getTrashSet().getDir();
@@ -373,6 +382,10 @@ std::string_view mutationName(Mutation::Which which) {
       return "trash_restore";
     case Mutation::TRASH_PURGE:
       return "trash_purge";
+    case Mutation::KEY_CREATE:
+      return "key_create";
+    case Mutation::KEY_REVOKE:
+      return "key_revoke";
     default:
       return "other";
   }

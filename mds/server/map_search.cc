@@ -25,6 +25,7 @@ Task<Result<void>> MapSearch::heartbeat(schema::Heartbeat::Reader beat,
   heard_.insert(id);
   if (beat.hasHeld()) {
     ClusterMap held = ClusterMap::read(beat.getHeld());
+    if (held.cluster == state_.map().cluster) keys_.merge(held.keys);
     if (held.cluster == state_.map().cluster && (!newest_ || held.epoch > newest_->epoch))
       newest_ = std::move(held);
   }
@@ -63,7 +64,9 @@ Task<Result<void>> MapSearch::finish() {
   if (std::exchange(finishing_, true)) co_return Result<void>{};
   OutMessage message;
   auto map = message.body<schema::ClusterMap>();
-  newest().write(map);
+  ClusterMap found = newest();
+  found.keys.merge(keys_);
+  found.write(map);
   Draft draft(map.asReader().totalSize().wordCount + 16);
   draft.mutation().setMapFound(map.asReader());
   auto done = co_await proposer_.propose(std::move(draft));
@@ -74,6 +77,7 @@ Task<Result<void>> MapSearch::finish() {
   heard_.clear();
   told_.clear();
   newest_.reset();
+  keys_ = {};
   co_return Result<void>{};
 }
 

@@ -58,6 +58,7 @@ class MapSearch {
   std::set<OsdId> heard_, told_;
   std::set<OsdId> asked_;  // OSDs that have answered a map request since they last registered
   std::optional<ClusterMap> newest_;
+  ClientKeys keys_;  // of all maps: an OSD of an older release stores its map without them
   bool finishing_ = false;
 };
 

@@ -137,11 +137,13 @@ bool isOutsideSessions(Mutation::Which which) {
          which == Mutation::POOL_REMOVE || which == Mutation::REBALANCE_PAUSE ||
          which == Mutation::SNAPSHOT_REMOVE || which == Mutation::SNAPSHOT_SCHEDULE ||
          which == Mutation::QUOTA_SET || which == Mutation::QUOTA_REMOVE ||
-         which == Mutation::TRASH_SET;
+         which == Mutation::TRASH_SET || which == Mutation::KEY_CREATE ||
+         which == Mutation::KEY_REVOKE;
 }
 
 // Limit on the map's estimated message size. The whole map must fit in one message.
 constexpr size_t kMaxMapBytes = 768u << 10;
+constexpr size_t kClientKeyBytes = 48;  // without the name
 
 size_t mapBytes(const ClusterMap& map) {
   constexpr size_t kOsdBytes = 136, kPoolBytes = 64;
@@ -150,6 +152,7 @@ size_t mapBytes(const ClusterMap& map) {
     bytes += kOsdBytes + osd.addr.size() + osd.host.size() + osd.rack.size();
   for (const auto& [id, pool] : map.pools)
     bytes += kPoolBytes + pool.name.size() + pool.pgs.size() * groupBytes(pool);
+  for (const auto& [id, key] : map.keys.all) bytes += kClientKeyBytes + key.name.size();
   return bytes;
 }
 
@@ -177,10 +180,12 @@ Result<void> checkMapFits(const ClusterMap& map, Mutation::Reader m) {
     const bool known = std::ranges::any_of(
         map.osds, [&](const auto& osd) { return osd.second.uuid == Uuid{id.getHi(), id.getLo()}; });
     if (!known) more = 256;
+  } else if (m.isKeyCreate()) {
+    more = kClientKeyBytes + m.getKeyCreate().getName().size();
   }
   if (more == 0 || mapBytes(map) + more <= kMaxMapBytes) return {};
   return fail(Errc::kNoSpace,
-              "the cluster map would become too large: it grows with OSDs, pools and their "
+              "the cluster map would become too large: it grows with OSDs, keys, pools and their "
               "placement groups; make pools with fewer groups");
 }
 
@@ -219,6 +224,8 @@ bool isOfOsds(Mutation::Reader m) {
     case Mutation::POOL_SET:
     case Mutation::POOL_REMOVE:
     case Mutation::REBALANCE_PAUSE:
+    case Mutation::KEY_CREATE:
+    case Mutation::KEY_REVOKE:
       return true;
     default:
       return false;
@@ -346,7 +353,8 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   }
   CO_TRY(checkPlaced(m));
   CO_TRY(checkMapFits(state_.map(), m));
-  if (m.isSessionOpen()) CO_TRY(co_await expireReplaced(m.getSessionOpen()));
+  if (m.isSessionOpen())
+    CO_TRY(co_await expireReplaced(m.getSessionOpen(), peer.identity().key.id));
   if (m.isSessionOpen() && sessions_.size() >= Sessions::kMaxSessions)
     co_return fail(Errc::kBusyTryLater, "there are too many clients: unmount or stop some");
   const SessionId session{isOutsideSessions(m.which()) ? 0 : request.getSession()};
@@ -427,7 +435,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   command.setOverflowPool(tiering_->overflowPool(m).value);
   command.setOnlyIfDone(request.getOnlyIfDone());
   command.setMutation(m);
-  Origin{request.getCaller(), peer.address()}.write(command);
+  Origin{request.getCaller(), peer.address(), peer.identity().key.id}.write(command);
   if (m.isSessionOpen() && m.getSessionOpen().getAddr().size() == 0)
     command.getMutation().getSessionOpen().setAddr(peer.address().substr(0, 128));
   if (m.isOsdRemove()) {
@@ -453,6 +461,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   }
   if (m.isOsdRegister()) peerAt_.at(&peer)->osd = OsdId{static_cast<uint32_t>(idOf(*reply))};
   if (victim) forgetIfGone(victim);
+  if (m.isKeyRevoke()) CO_TRY(co_await awaitRevocation(callerOf(peer)));
   if (m.isQuotaSet() || m.isQuotaRemove()) CO_TRY(co_await quotas_.announce(m, callerOf(peer)));
   if (m.isAudit() && m.getAudit().isWatch() && m.getAudit().getWatch())
     CO_TRY(co_await announceWatch(callerOf(peer)));
@@ -516,9 +525,9 @@ void Server::forgetIfGone(InodeId ino) {
 
 // A dead process trusts no lease, so there is nothing to wait for. Its requests may still be in
 // flight, so it is fenced like any expired session.
-Task<Result<void>> Server::expireReplaced(schema::SessionOpen::Reader open) {
+Task<Result<void>> Server::expireReplaced(schema::SessionOpen::Reader open, KeyId key) {
   const SessionId id{open.getReplaces()};
-  if (!sessions_.alive(id)) co_return Result<void>{};
+  if (!sessions_.alive(id) || !checkKey(key, id)) co_return Result<void>{};
   const bool same = std::ranges::any_of(state_.sessions(), [&](const SessionInfo& s) {
     return s.id == id && s.pid == open.getReplacesPid() && s.host == open.getHost().cStr() &&
            s.mount == open.getMount().cStr();

@@ -6,6 +6,7 @@
 #include "common/wire/cluster_key.h"
 #include "mds/audit/auditor.h"
 #include "mds/server/admission.h"
+#include "mds/server/rights.h"
 #include "mds/server/server.h"
 #include "mds/server/status.h"
 #include "mds/tiering/service.h"
@@ -32,8 +33,11 @@ Result<OutMessage> sealed(Result<OutMessage> answer, const Leases::Grants& grant
 }  // namespace
 
 Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& peer) {
-  CO_TRY(admit(request, peer.identity().role));
   const SessionId session{request.getSession()};
+  const Credential& key = peer.identity().key;
+  CO_TRY(checkKey(key.id, session));
+  CO_TRY(admit(request, peer.identity().role));
+  CO_TRY(key.checkRole(roleNeeded(request)));
   if (session) {
     CO_TRY(sessions_.touch(session, env_.reactor.now()));
     if (sessions_.heardAnswers(session, 0, request.getAckedBelow())) orphans_.kick();
@@ -108,7 +112,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return schedules();
     case MdsRequest::TIER:
       co_return co_await tiering_->handle(request.getTier().getAs<schema::TierRequest>(),
-                                          callerOf(peer), {request.getCaller(), peer.address()});
+                                          callerOf(peer),
+                                          {request.getCaller(), peer.address(), key.id});
     case MdsRequest::STATFS:
       co_return statfs(InodeId{request.getStatfsOf()});
     case MdsRequest::TRASH_LIST:

@@ -106,7 +106,10 @@ Task<Result<void>> Server::start(CommandLog& log) {
   CO_TRY(jumped);
   CO_TRY(co_await tiering_->start());
   const TimePoint now = env_.reactor.now();
-  for (const SessionInfo& s : state_.sessions()) sessions_.addKnown(s.id, now);
+  for (const SessionInfo& s : state_.sessions()) {
+    sessions_.addKnown(s.id, now);
+    if (s.key) keyOf_[s.id] = s.key;
+  }
   CO_TRY(state_.answers([this](SessionId session, uint64_t seq, const Applied& answer) {
     if (const InodeId ino = openedBy(answer)) sessions_.noteMade(session, seq, ino);
   }));
@@ -157,8 +160,9 @@ Identity Server::identity() {
 }
 
 Task<Result<void>> Server::onHello(const Identity& peer) {
-  if (peer.role == schema::Hello::Role::CLIENT && peer.peer != 0)
-    co_return sessions_.touch(SessionId{peer.peer}, env_.reactor.now());
+  const SessionId session{peer.role == schema::Hello::Role::CLIENT ? peer.peer : 0};
+  CO_TRY(checkKey(peer.key.id, session));
+  if (session) co_return sessions_.touch(session, env_.reactor.now());
   co_return Result<void>{};
 }
 
@@ -284,14 +288,16 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
       if (result.code == Errc::kOk) {
         FlatReader reply(
             {reinterpret_cast<const uint8_t*>(result.reply.data()), result.reply.size()});
-        sessions_.addNew(SessionId{reply.root<schema::MdsReply>().getId()}, env_.reactor.now(),
-                         mutation.getSessionOpen().getLeases(),
+        const SessionId session{reply.root<schema::MdsReply>().getId()};
+        if (const KeyId key{command.getKey()}) keyOf_[session] = key;
+        sessions_.addNew(session, env_.reactor.now(), mutation.getSessionOpen().getLeases(),
                          mutation.getSessionOpen().getSnapshots());
       }
       break;
     case Kind::SESSION_END: {
       const SessionId session{mutation.getSessionEnd().getSession()};
       sessions_.remove(session);
+      keyOf_.erase(session);
       unreached_.forget(session);
       leases_.drop(session);
       locks_.drop(session);
@@ -364,7 +370,8 @@ Task<void> Server::tick() {
 // Refuses sessions that were silent for too long (much sooner if others wait for them), and live
 // sessions that do not answer recalls. Refusal keeps them from renewing while the log commits their
 // end. Returns only those whose clients have stopped trusting their leases, because ending a
-// session lets others change the data that it has cached.
+// session lets others change the data that it has cached. Sessions of revoked keys are returned at
+// once: their caches may go stale, but other mounts must not wait for them.
 std::vector<SessionId> Server::toExpire() {
   const TimePoint now = env_.reactor.now();
   const Duration silence = options_.clientLease + options_.clientLease / 4;
@@ -374,7 +381,9 @@ std::vector<SessionId> Server::toExpire() {
   refuse(sessions_.expired(now));
   refuse(leases_.overdue(now, silence, options_.recallTimeout, osds_.writableSince()));
   refuse(locks_.overdue(now, silence));
-  return sessions_.refused(now, silence);
+  std::vector<SessionId> over = sessions_.refused(now, silence);
+  for (SessionId id : revokedSessions()) over.push_back(id);
+  return over;
 }
 
 Task<void> Server::watchSpace() {

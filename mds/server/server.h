@@ -103,6 +103,11 @@ class Server final : public RpcHandler {
   void onClosing(RpcPeer& peer) override;
   void onDisconnected(RpcPeer& peer) override;
 
+  // Checks that a client key is valid, and that `session`, unless it is 0, is not another key's.
+  // Errors: kAccess, or kSessionExpired with a session; kPermission; kUnavailable during a map
+  // search.
+  [[nodiscard]] Result<void> checkKey(KeyId key, SessionId session) const;
+
   [[nodiscard]] const Sessions& sessions() const { return sessions_; }
   [[nodiscard]] const Leases& leases() const { return leases_; }
   [[nodiscard]] const Locks& locks() const { return locks_; }
@@ -129,7 +134,7 @@ class Server final : public RpcHandler {
   Task<Answer> searched(schema::Mutation::Reader mutation, RpcPeer& peer);
   Task<Answer> groupReport(schema::Mutation::Reader mutation, RpcPeer& peer);
   Task<Result<void>> endSession(SessionId session, bool expired);
-  Task<Result<void>> expireReplaced(schema::SessionOpen::Reader open);
+  Task<Result<void>> expireReplaced(schema::SessionOpen::Reader open, KeyId key);
   Result<void> checkPlaced(schema::Mutation::Reader mutation);
   Result<void> checkNotRemoved(OsdId osd) const;
   Result<void> checkAddressFree(schema::OsdRegister::Reader osd) const;
@@ -137,6 +142,9 @@ class Server final : public RpcHandler {
   Result<OutMessage> answerWithLeases(const std::string& reply, SessionId session, bool repeated,
                                       LeaseMode wanted);
   void forgetIfGone(InodeId ino);
+  // key_checks.cc
+  [[nodiscard]] std::vector<SessionId> revokedSessions() const;
+  Task<Result<void>> awaitRevocation(Caller& caller);
   // watches.cc
   [[nodiscard]] bool isWatched(InodeId ino);
   std::vector<InodeId> recallWatched();
@@ -263,7 +271,8 @@ class Server final : public RpcHandler {
   std::unordered_map<SessionId, RpcPeer*> peerOf_;            // each session's newest connection
   std::unordered_map<std::string_view, OpMetrics*> metrics_;  // by operationName()
   MapEpoch pushed_;                                           // the last epoch announced to peers
-  std::set<PoolId> placed_;  // pools in which every group has at least one in-sync member
+  std::set<PoolId> placed_;           // pools in which every group has at least one in-sync member
+  std::map<SessionId, KeyId> keyOf_;  // the live sessions that a client key has opened
   bool serving_ = false;
   std::set<std::string_view> gauges_;  // the names that the destructor removes from the registry
   Event stopped_, snapshotRemoved_;

@@ -143,7 +143,7 @@ Task<Result<OutMessage>> Server::snapshotCreate(schema::MdsRequest::Reader reque
   const Wanted wanted{dir,
                       std::string(nameOf(args.getName())),
                       false,
-                      {request.getCaller(), peer.address()},
+                      {request.getCaller(), peer.address(), peer.identity().key.id},
                       std::string(nameOf(args.getFile()))};
   std::vector<SessionInfo> expired = state_.sessions();
   const auto number = co_await takeSnapshot(wanted, callerOf(peer), request);
@@ -168,7 +168,7 @@ Task<Result<OutMessage>> Server::changeSnapshots(schema::MdsRequest::Reader requ
   const SessionId session{request.getSession()};
   if (isFilesDirectory(InodeId{m.isMake() ? m.getMake().getParent() : m.getRemove().getParent()}))
     co_return fail(Errc::kReadOnly, "snapshots are read-only");
-  const Origin origin{request.getCaller(), peer.address()};
+  const Origin origin{request.getCaller(), peer.address(), peer.identity().key.id};
   if (m.isMake()) {
     const InodeId list{m.getMake().getParent()};
     const std::string name(nameOf(m.getMake().getName()));

@@ -154,6 +154,7 @@ Result<OutMessage> Server::status() {
     c.setMount(s.mount);
     c.setHost(s.host);
     c.setPid(s.pid);
+    c.setKey(s.key.value);
     c.setLeases(static_cast<uint32_t>(leases_.table().heldBy(s.id)));
     if (const Sessions::State* state = sessions_.find(s.id); state != nullptr && state->activity)
       state->activity->write(c.initActivity());

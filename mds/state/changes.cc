@@ -135,6 +135,11 @@ void State::setCluster(ClusterState next) {
     txn.put(keys::mapLost(), encodePause());
   else if (cluster.mapLost && !next.mapLost)
     txn.del(keys::mapLost());
+  for (const auto& [id, key] : after.keys.all)
+    if (const ClientKey* old = before.keys.find(id); old == nullptr || *old != key)
+      txn.put(keys::mapClientKey(id.value), encodeClientKey(key));
+  for (const auto& [id, key] : before.keys.all)
+    if (!after.keys.all.contains(id)) txn.del(keys::mapClientKey(id.value));
   for (const auto& [id, targets] : next.targets) {
     auto old = cluster.targets.find(id);
     if (old == cluster.targets.end() || old->second != targets)

@@ -90,6 +90,9 @@ std::string upgraded() {
 std::string mapHeader() {
   return Key(kMap).sub('h').take();
 }
+std::string mapClientKey(uint64_t id) {
+  return Key(kMap).sub('k').u64(id).take();
+}
 std::string mapFence() {
   return Key(kMap).sub('f').take();
 }

@@ -42,6 +42,7 @@ std::string counters();
 std::string upgraded();
 std::string mapHeader();
 std::string mapFence();
+std::string mapClientKey(uint64_t id);
 std::string mapPause();
 std::string foreign(uint64_t first);
 std::string foreigners();  // prefix

@@ -22,6 +22,8 @@ Result<void> checkMap(std::string_view key, std::string_view value) {
       return outcome(decodeMapHeader(key, value));
     case 'f':
       return outcome(decodeFence(key, value));
+    case 'k':
+      return outcome(decodeClientKey(key, value));
     case 'r':
     case 'w':
       return outcome(decodePause(key, value));

@@ -13,6 +13,7 @@ constexpr uint8_t kEmptiedGroup = 2;  // of a placement group
 constexpr uint8_t kWithSince = 2;     // of a dentry or xattr that was written after a snapshot
 constexpr uint8_t kWithSpare = 2;     // of a chunk
 constexpr uint8_t kMovedChunk = 3;
+constexpr uint8_t kSessionWithKey = 2;
 // Version of a reply that also has the acknowledged ranges above ackedBelow.
 constexpr uint8_t kReplyWithAnswered = 2;
 // Version of the whole database, in the counters record. A reader refuses unknown incompat bits and
@@ -250,13 +251,11 @@ Result<std::vector<SessionId>> decodeOrphan(std::string_view key, std::string_vi
 }
 
 std::string encodeSession(const SessionInfo& s) {
-  return Encoder()
-      .u8(kRecordVersion)
-      .bytes(s.addr)
-      .bytes(s.mount)
-      .bytes(s.host)
-      .varint(s.pid)
-      .take();
+  Encoder out;
+  out.u8(s.key ? kSessionWithKey : kRecordVersion);
+  out.bytes(s.addr).bytes(s.mount).bytes(s.host).varint(s.pid);
+  if (s.key) out.fixed64(s.key.value);
+  return out.take();
 }
 
 Result<SessionInfo> decodeSession(std::string_view key, std::string_view value) {
@@ -268,8 +267,30 @@ Result<SessionInfo> decodeSession(std::string_view key, std::string_view value) 
   s.mount = in.bytes();
   s.host = in.bytes();
   s.pid = in.varint32();
-  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
+  if (version == kSessionWithKey) s.key = KeyId(in.fixed64());
+  if (version == 0 || version > kSessionWithKey || !in.done())
+    return fail(damaged(key, version, kSessionWithKey));
   return s;
+}
+
+std::string encodeClientKey(const ClientKey& k) {
+  Encoder out;
+  out.u8(kRecordVersion).bytes(k.name).u8(static_cast<uint8_t>(k.role));
+  return out.delta(k.createdNs, 0).delta(k.revokedNs, 0).take();
+}
+
+Result<ClientKey> decodeClientKey(std::string_view key, std::string_view value) {
+  uint8_t version;
+  Decoder in = open(value, version);
+  ClientKey k;
+  k.id = KeyId(keys::be64(key, 2));
+  k.name = in.bytes();
+  k.role = static_cast<KeyRole>(in.u8());
+  k.createdNs = in.delta(0);
+  k.revokedNs = in.delta(0);
+  if (!Credential{k.id, k.role}.isOfClient()) in.fail();
+  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
+  return k;
 }
 
 std::string encodeReply(const ReplyRecord& r) {

@@ -104,6 +104,7 @@ std::string encodeReply(const ReplyRecord& reply);
 std::string encodeCounters(const Counters& counters);
 std::string encodePoolUse(const PoolUse& use);
 std::string encodeMapHeader(const MapHeader& header);
+std::string encodeClientKey(const ClientKey& key);
 std::string encodeFence(const FenceRecord& fence);
 // Encodes the value of a record that serves as a flag: the flag is set while the record exists.
 // There are three such flags, each with its own key:
@@ -133,6 +134,7 @@ Result<ReplyRecord> decodeReply(std::string_view key, std::string_view value);
 Result<Counters> decodeCounters(std::string_view key, std::string_view value);
 Result<PoolUse> decodePoolUse(std::string_view key, std::string_view value);
 Result<MapHeader> decodeMapHeader(std::string_view key, std::string_view value);
+Result<ClientKey> decodeClientKey(std::string_view key, std::string_view value);
 Result<FenceRecord> decodeFence(std::string_view key, std::string_view value);
 Result<void> decodePause(std::string_view key, std::string_view value);
 Result<uint64_t> decodeNumber(std::string_view key, std::string_view value);

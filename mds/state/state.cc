@@ -137,6 +137,13 @@ Result<void> State::loadMap() {
         cluster.away[{PoolId(keys::be32(key, 2)), PgIndex(keys::be32(key, 6))}] = std::move(*away);
         return {};
       }));
+  TRY(eachRecord(txn, under('k'),
+                 [&](std::string_view key, std::string_view value) -> Result<void> {
+                   auto client = decodeClientKey(key, value);
+                   TRY(client);
+                   map.keys.all[client->id] = *client;
+                   return {};
+                 }));
   TRY(eachRecord(txn, under('o'),
                  [&](std::string_view key, std::string_view value) -> Result<void> {
                    auto osd = decodeOsd(key, value);

@@ -126,6 +126,7 @@ struct SessionInfo {
   SessionId id;
   std::string addr, mount, host;
   uint32_t pid = 0;
+  KeyId key = {};  // the client key that opened it; 0: none
 };
 
 // An inode that the `purge` command has yet to free, in whole or in part. There are two cases:

@@ -9,8 +9,56 @@
 namespace cairn::osd {
 
 namespace {
+
 constexpr Duration kActivation = 1s;
+
+// The switch has no default, so a new request does not compile until it has a role.
+KeyRole roleNeeded(schema::OsdRequest::Reader request) {
+  using Kind = schema::OsdRequest::Which;
+  switch (request.which()) {
+    case Kind::READ:
+    case Kind::EXTENTS:
+    case Kind::STAT:
+    case Kind::PING:
+    case Kind::AWAITED:
+    case Kind::INCARNATION:
+      return KeyRole::READ_ONLY;
+    case Kind::WRITE:
+    case Kind::ZERO:
+    case Kind::ALLOCATE:
+    case Kind::CLONE:
+      return KeyRole::MOUNT;
+    case Kind::LIST:
+    case Kind::DIGEST:
+    case Kind::DAMAGED:
+    case Kind::SCRUB:
+    case Kind::SEALS:
+    case Kind::RECENT_READS:
+      return KeyRole::ADMIN;
+    case Kind::REMOVE:
+    case Kind::REPLICATE:
+    case Kind::CHANGES:
+    case Kind::FETCH:
+    case Kind::STAGED:
+    case Kind::PLACES:
+    case Kind::OFFER:
+    case Kind::SALVAGE:
+      break;
+  }
+  return KeyRole::CLUSTER;
+}
+
 }  // namespace
+
+Task<Result<void>> RequestGate::admitKey(Credential key, schema::OsdRequest::Reader request) {
+  CO_TRY(key.checkRole(roleNeeded(request)));
+  const auto listed = [&] { return map_.map() && map_.map()->keys.all.contains(key.id); };
+  if (!listed()) (void)co_await source_.refresh(MapEpoch{map_.epoch().value + 1});
+  if (!listed())
+    co_return fail(Errc::kUnavailable, "osd." + std::to_string(map_.self().value) +
+                                           ": its map does not list this client key; try again");
+  co_return map_.map()->keys.checkValid(key.id);
+}
 
 OutMessage RequestGate::reply(const Target& target) const {
   OutMessage m;

@@ -191,6 +191,9 @@ Identity Service::identity() {
 Task<Result<void>> Service::onHello(const Identity& peer) {
   // The MDS tests our address before it assigns an id.
   if (peer.role != schema::Hello::Role::MDS) co_await named_.wait();
+  // Our map may lack a new key. Each request checks the key again.
+  if (map_.map() && map_.map()->keys.all.contains(peer.key.id))
+    co_return map_.map()->keys.checkValid(peer.key.id);
   co_return Result<void>{};
 }
 
@@ -252,6 +255,8 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
       SessionId{body.getSession()},
       MapEpoch{body.getMapEpoch()},
       body.getWritten()};
+  if (const Credential& key = peer.identity().key; key.id)
+    CO_TRY(co_await gate_.admitKey(key, body));
   // The pool's kind decides how data is stored, so a new pool must be known before it is chosen.
   if (gate_.isBehind(ctx) && groups_.pool({ctx.target.pool, ctx.target.pg}) == nullptr)
     CO_TRY(co_await gate_.catchUp(ctx));

@@ -157,6 +157,7 @@ class AuditReader {
     if (!r.path.empty()) text += "  " + quotedName(r.path);
     if (!r.newPath.empty()) text += " -> " + quotedName(r.newPath);
     if (!r.detail.empty()) text += "  (" + quotedWords(audit::detailText(r)) + ")";
+    if (!r.key.empty()) text += "  key " + printable(r.key);
     if (r.outcome != Errc::kOk) text.append("  FAILED: ").append(errcName(r.outcome));
     return text.erase(text.find_last_not_of(' ') + 1);
   }

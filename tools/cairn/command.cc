@@ -52,7 +52,8 @@ void addTargetOptions(CLI::App& app, Target& target) {
                  "CAIRN_CLUSTER, or the one that this machine mounts or belongs to)")
       ->type_name("ADDR[,ADDR...]")
       ->excludes(data);
-  app.add_option("--key", target.key, "The cluster's key (default: the file that its servers name)")
+  app.add_option("--key", target.key,
+                 "The cluster's key or a client key (default: the file that its servers name)")
       ->type_name("FILE");
 }
 

@@ -6,6 +6,7 @@
 #include "common/crypto/key_file.h"
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/key_clients.h"
 #include "tools/cairn/output.h"
 
 namespace cairn::tools {
@@ -68,7 +69,8 @@ void addKeyCommand(CLI::App& app, int& exitCode) {
   auto* key = app.add_subcommand("key", "Secret keys, for connections and for encryption at rest");
   key->require_subcommand(1);
 
-  auto* make = key->add_subcommand("new", "Create a key; see cairn-mds(8) for where it goes");
+  auto* make =
+      key->add_subcommand("new", "Create the cluster's key; see cairn-mds(8) for where it goes");
   make->add_option("FILE", o->path, "Where to write it; it must not exist")->required();
   make->add_flag("--disk", o->disk, "Create a disk key instead; see cairn-encryption(7)");
   make->callback([o, finish] { finish(o->disk ? newDiskKey(o->path) : newClusterKey(o->path)); });
@@ -77,6 +79,8 @@ void addKeyCommand(CLI::App& app, int& exitCode) {
       key->add_subcommand("rotate", "Add a new disk key; the older ones stay in the file");
   rotate->add_option("FILE", o->path, "A file of disk keys")->required();
   rotate->callback([o, finish] { finish(rotateDiskKey(o->path)); });
+
+  addClientKeyCommands(*key, exitCode);
 }
 
 }  // namespace cairn::tools

@@ -114,7 +114,7 @@ Result<Exported> locate(const ExportCommand& o) {
     if (auto embedded = Embedded::load(std::filesystem::absolute(data).lexically_normal().string());
         embedded && (endpointsText(embedded->mdsEndpoints()) + ",").starts_with(e.mds + ",")) {
       e.base = embedded->directory;
-      e.key = embedded->keyFile();
+      if (o.target.key.empty()) e.key = embedded->keyFile();
     }
   return e;
 }

@@ -6,6 +6,7 @@
 #include "client/views/documents/collection.h"
 #include "client/views/kv/feed_text.h"
 #include "common/logging/log.h"
+#include "common/wire/cluster_key.h"
 
 namespace cairn::client::views::documents {
 
@@ -46,7 +47,7 @@ bool Collection::expiryDue(const Totals& totals) const {
 
 Task<Result<Totals>> Collection::settle(Step reading) {
   auto now = co_await totals(reading);
-  if (!now || store_.readOnly() || upkeep_.size() != 0) co_return now;
+  if (!now || store_.readOnly() || hasReadOnlyKey(env) || upkeep_.size() != 0) co_return now;
   (void)co_await stage_.refreshNotes();  // a later call tries again
   if (expiryDue(*now) && co_await expire()) now = co_await totals(reading);
   if (now && (now->survey.running || expiryDue(*now) || !stage_.notes().empty()) &&

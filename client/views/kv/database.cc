@@ -37,7 +37,7 @@ Task<Result<void>> Database::read(Step step) {
   CO_TRY(co_await store_.read(attempt));
   if (ran) co_return {};
   auto done = co_await write(step);
-  if (done || !done.error().outOfSpace()) co_return done;
+  if (done || (!done.error().outOfSpace() && done.error().code != Errc::kReadOnly)) co_return done;
   action = IfExpired::kHide;
   co_return co_await store_.read(attempt);
 }

@@ -20,7 +20,8 @@ namespace {
 class Echo final : public RpcHandler {
  public:
   Identity identity() override { return {schema::Hello::Role::OSD, {}, 1}; }
-  Task<Result<OutMessage>> handle(const InMessage&, RpcPeer&) override {
+  Task<Result<OutMessage>> handle(const InMessage&, RpcPeer& peer) override {
+    proven = peer.identity().key;
     ++handled;
     OutMessage answer;
     answer.body<schema::OsdReply>();
@@ -34,6 +35,7 @@ class Echo final : public RpcHandler {
   }
   Result<void> greeting;
   int handled = 0;
+  Credential proven;
 };
 
 std::string keyFile(const ScratchDir& dir, const std::string& name, const std::string& text) {
@@ -428,4 +430,42 @@ TEST_CASE("a connection without a proof ends when the server learns that a key i
   CHECK_FALSE(served());
   world.await(stranger.node, client.close());
   world.await(server.node, rpc.close());
+}
+
+TEST_CASE("a client key proves its id and role, with and without TLS") {
+  for (const std::string host : {"server", "far"}) {
+    CAPTURE(host);
+    ScratchDir dir;
+    SimWorld world(1);
+    End server(world, "server", keyFile(dir, "key", keyLine('a') + keyLine('b')));
+    Echo echo;
+    RpcServer rpc(server.env, echo);
+    REQUIRE(rpc.start({"0.0.0.0", 7000}));
+    const Endpoint to{"server", 7000};
+    const Credential laptop{KeyId{12}, KeyRole::MOUNT};
+    const std::string lines = server.keys.linesOf(laptop);
+    const std::string second = lines.substr(lines.find('\n') + 1);
+
+    End client(world, host, keyFile(dir, "laptop", second));
+    REQUIRE(callOnce(world, client, to));
+    CHECK(echo.proven == laptop);
+    refused(RpcServer(client.env, echo).start({"0.0.0.0", 7001}), Errc::kInvalid, "client key");
+
+    for (const std::string edited : {"cairnclient1:admin:12", "cairnclient1:mount:13", "cairn1"}) {
+      End other(world, host, keyFile(dir, "edited", edited + second.substr(second.rfind(':'))));
+      refused(callOnce(world, other, to), Errc::kPermission, "this server's key");
+    }
+
+    // A client machine has its own key at the path that the server names.
+    keyFile(dir, "key", lines);
+    End unnamed(world, host, "");
+    echo.proven = {};
+    REQUIRE(callOnce(world, unnamed, to));
+    CHECK(echo.proven == laptop);
+    CHECK(server.keys.whyOutdated().contains("another name or role"));
+
+    refused(ClusterKeys({keyFile(dir, "mixed", second + keyLine('a')), true, "", {}}).load(),
+            Errc::kInvalid, "alone");
+    world.await(server.node, rpc.close());
+  }
 }

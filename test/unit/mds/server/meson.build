@@ -6,6 +6,7 @@ mds_tests += files(
   'data_directory_test.cc',
   'fixture.cc',
   'group_reports_test.cc',
+  'key_checks_test.cc',
   'leaks_test.cc',
   'lease_client.cc',
   'lease_failure_test.cc',

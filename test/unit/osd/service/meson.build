@@ -13,6 +13,7 @@ osd_tests += files(
   'recent_changes_test.cc',
   'recovery_test.cc',
   'replication_test.cc',
+  'request_gate_test.cc',
   'salvager_test.cc',
   'scrub_comparison_test.cc',
   'scrub_damage_test.cc',

@@ -1,0 +1,43 @@
+// The list of client keys in the cluster map (cairn-keys(7)). It contains no secret. A revoked key
+// stays in the list, so that a merge with an older list cannot make it valid again. A plain value.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "common/wire/credential.h"
+
+namespace cairn {
+
+struct ClientKey {
+  KeyId id;
+  std::string name;
+  KeyRole role = KeyRole::READ_ONLY;
+  int64_t createdNs = 0;
+  int64_t revokedNs = 0;  // 0: valid
+  bool operator==(const ClientKey&) const = default;
+
+  [[nodiscard]] bool revoked() const { return revokedNs != 0; }
+};
+
+struct ClientKeys {
+  static constexpr size_t kMaxKeys = 2048;
+  static constexpr size_t kLongestName = 63;
+
+  std::map<KeyId, ClientKey> all;
+
+  [[nodiscard]] const ClientKey* find(KeyId id) const;
+  // Null if no valid key has this name.
+  [[nodiscard]] const ClientKey* validNamed(std::string_view name) const;
+  // Errors: kAccess if the key is revoked or unknown. Id 0, the cluster's key, always passes.
+  [[nodiscard]] Result<void> checkValid(KeyId id) const;
+  // Adds the keys and the revocations of `other`.
+  void merge(const ClientKeys& other);
+
+  // Errors: kInvalid.
+  static Result<void> checkName(std::string_view name);
+  static ClientKeys read(schema::ClusterMap::Reader map);
+  void write(schema::ClusterMap::Builder map) const;
+};
+
+}  // namespace cairn

@@ -1,0 +1,38 @@
+#include "common/wire/credential.h"
+
+namespace cairn {
+
+bool Credential::isOfClient() const {
+  return id && role >= KeyRole::ADMIN && role <= KeyRole::READ_ONLY;
+}
+
+Result<void> Credential::checkRole(KeyRole needed) const {
+  if (role <= needed) return {};
+  const std::string other =
+      needed == KeyRole::CLUSTER ? "the cluster's key" : "a key with the role " + roleName(needed);
+  return fail(needed == KeyRole::MOUNT ? Errc::kReadOnly : Errc::kPermission,
+              "this key has the role " + roleName(role) + ", and the request needs " + other +
+                  "; see cairn-keys(7)");
+}
+
+std::string roleName(KeyRole role) {
+  switch (role) {
+    case KeyRole::CLUSTER:
+      return "cluster";
+    case KeyRole::ADMIN:
+      return "admin";
+    case KeyRole::MOUNT:
+      return "mount";
+    case KeyRole::READ_ONLY:
+      return "read-only";
+  }
+  return "unknown";
+}
+
+std::optional<KeyRole> clientRoleNamed(std::string_view name) {
+  for (KeyRole role : {KeyRole::ADMIN, KeyRole::MOUNT, KeyRole::READ_ONLY})
+    if (name == roleName(role)) return role;
+  return std::nullopt;
+}
+
+}  // namespace cairn

@@ -1,0 +1,16 @@
+// The weakest role of a key that may send each request (cairn-keys(7)). Pure; any thread.
+#pragma once
+
+#include "common/wire/credential.h"
+// clang-format off
+#include "common/schema/group.capnp.h"
+#include "common/schema/mds.capnp.h"
+// clang-format on
+
+namespace cairn::mds {
+
+// An unknown request needs the cluster's key. A malformed message throws kj::Exception.
+KeyRole roleNeeded(schema::MdsRequest::Reader request);
+KeyRole roleNeeded(schema::GroupRequest::Reader request);
+
+}  // namespace cairn::mds

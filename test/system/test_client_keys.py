@@ -1,0 +1,151 @@
+#!/usr/bin/env python3
+"""Client keys have roles. A revocation holds at once, and after a restore and a change of the leader."""
+# The harness has no annotations.
+# mypy: allow-untyped-calls
+import contextlib
+import errno
+import json
+import os
+import signal
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+from harness import CAIRN, Cluster, alive, check, eventually, say, sh, write
+
+DATA = os.urandom(100_000)
+
+
+def key(name: str) -> str:
+    return f"{c.root}/{name}.key"
+
+
+def listed() -> dict[str, Any]:
+    return {k["name"]: k for k in json.loads(c.admin("key", "ls", "--json"))}
+
+
+def refused(says: str, *words: str) -> None:
+    r = subprocess.run([CAIRN, *words, "--data", c.data], capture_output=True, text=True, timeout=60, check=False)
+    check(r.returncode == 1 and says in r.stderr, f"{words} should say {says!r}: {r}")
+
+
+def error_of(action: Callable[[], object]) -> int | None:
+    try:
+        action()
+    except OSError as e:
+        return e.errno
+    return None
+
+
+@contextlib.contextmanager
+def mounted(name: str) -> Iterator[Path]:
+    point = Path(c.root, name)
+    point.mkdir(exist_ok=True)
+    c.cairn("mount", "-o", f"key={key(name)}", "--log", f"{c.data}/log/{name}.log", c.status()["mds"][0]["addr"], str(point))
+    (client,) = listed()[name]["clients"]
+    check(client["mount"] == str(point), f"the list names the mount: {client}")
+    yield point
+    sh(["umount", str(point)])
+    eventually(lambda: not alive(client["pid"]), f"the mount of {name} ends")
+
+
+def commands() -> None:
+    for name, role in (("laptop", "mount"), ("backup", "read-only"), ("ops", "admin")):
+        c.admin("key", "create", name, key(name), "--role", role)
+    refused("exists already", "key", "create", "laptop", key("x"))
+    refused("exists already", "key", "create", "x", key("laptop"))
+    refused("a key's name", "key", "create", "x y", key("x"))
+    refused("needs the cluster's key", "key", "create", "x", key("x"), "--key", key("ops"))
+    refused("there is no key x", "key", "revoke", "x")
+    check(not os.path.exists(key("x")) and "x" not in listed(), "a refused command leaves nothing")
+    for words in (("key", "revoke", "ops"), ("osd", "out", "1"), ("mds", "dump", key("x")), ("audit", "search")):
+        refused("role admin", *words, "--key", key("laptop"))
+    c.admin("status", "--key", key("backup"))
+    c.admin("fsck", "--key", key("ops"))
+
+
+def roles(laptop: Path, backup: Path) -> None:
+    write(laptop / "file", DATA)
+    (laptop / ".snap/kept").mkdir()
+    check(error_of((laptop / ".snap/kept").rmdir) == errno.EPERM, "only administrators remove snapshots")
+    check((backup / "file").read_bytes() == DATA, "a read-only key reads")
+    check(os.statvfs(backup).f_flag & os.ST_RDONLY, "a read-only key gives a read-only mount")
+    c.cairn("view", "create", "kv", str(laptop / "kv"))
+    write(laptop / "kv/stays", b"1")
+    write(laptop / "kv/.ttl/1s/expires", b"2")
+    eventually(lambda: not (backup / "kv/expires").exists(), "a read-only mount hides an expired key of a view")
+    check((backup / "kv/stays").read_bytes() == b"1", "and shows the others")
+    c.cairn("mount", "-o", "remount,rw", "none", str(backup))
+    check(error_of((backup / "file").unlink) == errno.EROFS, "the server refuses a removal")
+    check(error_of(lambda: write(backup / "file", b"x")) == errno.EROFS, "the server refuses a write")
+
+
+def revocation(laptop: Path, backup: Path) -> None:
+    fd = os.open(laptop / "file", os.O_WRONLY)
+    os.write(fd, DATA[:10])
+    pid = listed()["laptop"]["clients"][0]["pid"]
+    # A forked child would close its copy of `fd`, and wait for the stopped mount. So it starts first.
+    with subprocess.Popen(["sh", "-c", 'read go; exec "$@"', "sh", CAIRN, "key", "revoke", "laptop", "--data", c.data,
+                           "--key", key("ops")], stdin=subprocess.PIPE) as revoke:
+        os.write(fd, b"never stored")
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            began = time.monotonic()
+            revoke.communicate(b"\n", timeout=60)
+            check(revoke.returncode == 0 and (backup / "file").read_bytes() == DATA, "other mounts go on")
+            took = time.monotonic() - began
+        finally:
+            os.kill(pid, signal.SIGCONT)
+    say(f"revoked, and the file read elsewhere, in {took:.2f} s")
+    check(took < 4, "no mount waits for the lease of a revoked one")
+    check(error_of(lambda: os.fsync(fd)), "the revoked mount reports its lost data")
+    error_of(lambda: os.close(fd))
+    check(error_of((laptop / "new").mkdir) == errno.EACCES, "the revoked mount is shut out")
+    check(Path(c.mount, "file").read_bytes() == DATA, "its buffered data changes nothing")
+    check(listed()["laptop"]["revoked"] and not listed()["laptop"]["clients"], "the list shows the revocation")
+    refused("no valid key", "key", "export", "laptop", key("x"))
+    records = [json.loads(line) for line in c.admin("audit", "search", "--json").splitlines()]
+    check({("create", "laptop"), ("key-revoke", "ops")} <= {(r["op"], r.get("key")) for r in records}, f"{records}")
+    c.admin("audit", "verify", "--key", key("ops"))
+
+
+def takeover() -> None:
+    with mounted("later") as later:
+        write(later / "before", DATA)
+        session = listed()["later"]["clients"][0]["id"]
+        os.kill(next(m["pid"] for m in c.status()["mds"] if m["role"] == "leader"), signal.SIGKILL)
+        write(later / "after", DATA)
+        check(listed()["later"]["clients"][0]["id"] == session, "the session survives")
+    refused("was revoked", "key", "ls", "--key", key("laptop"))
+
+
+def rotation() -> None:
+    cluster = Path(c.data, "key")
+    c.cairn("key", "new", key("next"))
+    new = Path(key("next")).read_bytes()
+    write(cluster, cluster.read_bytes() + new)
+    c.admin("key", "export", "ops", key("renewed"))
+    c.admin("key", "ls", "--key", key("ops"))
+    write(cluster, new)
+    c.admin("key", "ls", "--key", key("renewed"))
+    refused("cairn key export", "key", "ls", "--key", key("ops"))
+
+
+with Cluster("client_keys", osds=2, replicas=2, osd_size="512MiB") as c:
+    commands()
+    with mounted("laptop") as writer, mounted("backup") as reader:
+        roles(writer, reader)
+        c.admin("mds", "dump", f"{c.root}/dump")
+        c.admin("key", "create", "later", key("later"))
+        revocation(writer, reader)
+    c.down()
+    c.admin("mds", "restore", f"{c.root}/dump")
+    c.up()
+    refused("was revoked", "key", "ls", "--key", key("laptop"))
+    say("a restore keeps the later revocation")
+    c.down()
+    c.admin("up", "--mds", "2")
+    takeover()
+    rotation()

@@ -1,0 +1,127 @@
+#include "common/schema/group.capnp.h"
+#include "test/unit/common/wire/test_keys.h"
+#include "test/unit/mds/server/fixture.h"
+
+using namespace cairn;
+using namespace cairn::mds;
+using namespace cairn::mds::test;
+
+namespace {
+
+struct KeyedRig {
+  using Role = schema::Hello::Role;
+  KeyedRig() {
+    rig.env->keys = keys.ofCluster();
+    rig.startOsds(3);
+  }
+  Errc create(const std::string& name, Credential key) {
+    return root
+        .call([&](auto r) {
+          auto create = r.initMutate().initKeyCreate();
+          create.setName(name);
+          create.setId(key.id.value);
+          create.setRole(key.role);
+        })
+        .code();
+  }
+  ClusterKeys* keyFor(const std::string& name, KeyRole role) {
+    const Credential key{KeyId{++lastId}, role};
+    REQUIRE(create(name, key) == Errc::kOk);
+    return keys.of(key);
+  }
+  Errc revoke(const std::string& name) {
+    return root.call([&](auto r) { r.initMutate().setKeyRevoke(name); }).code();
+  }
+  void restart() {
+    rig.restartMds(sim::Crash::kProcess);
+    rig.env->keys = keys.ofCluster();
+    rig.world.run(100ms);
+  }
+  Errc askAs(Identity self, ClusterKeys* key, const Peer::Fill& fill) {
+    Peer peer(rig.world, "other", self);
+    peer.env.keys = key;
+    return peer.call(fill).code();
+  }
+
+  TestKeys keys;
+  Rig rig;
+  Peer root{rig.world, "root", {}};
+  uint64_t lastId = 0;
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(KeyedRig, "client keys: a read-only key gets no change and no write lease") {
+  Client writer(rig.world), reader(rig.world);
+  writer.env.keys = keyFor("writer", KeyRole::MOUNT);
+  reader.env.keys = keyFor("reader", KeyRole::READ_ONLY);
+  REQUIRE(writer.openSession().code() == Errc::kOk);
+  REQUIRE(reader.openSession().code() == Errc::kOk);
+  const InodeId ino = inoOf(writer.create(kRootInode, "f"));
+  CHECK(reader.open(ino).code() == Errc::kOk);
+  CHECK(reader.unlink(kRootInode, "f").code() == Errc::kReadOnly);
+  CHECK(reader.ask([](auto r) { r.initOpen().setWrite(true); }).code() == Errc::kReadOnly);
+  CHECK(reader.ask([](auto r) { r.initLease().setWrite(true); }).code() == Errc::kReadOnly);
+  CHECK(reader.ask([](auto r) { r.initReclaim().initWrite(1); }).code() == Errc::kReadOnly);
+}
+
+TEST_CASE_FIXTURE(KeyedRig, "client keys: an admin key is not a server's key") {
+  ClusterKeys* key = keyFor("admin", KeyRole::ADMIN);
+  const auto status = [](auto r) { r.setStatus(); };
+  CHECK(askAs({}, key, status) == Errc::kOk);
+  CHECK(askAs({Role::OSD, {}, 0}, key, status) == Errc::kPermission);
+  CHECK(askAs({Role::MDS, {}, 1}, key, status) == Errc::kPermission);
+  CHECK(askAs({Role::MDS, {}, 0}, key, [](schema::MdsRequest::Builder r) {
+          r.initGroup().initAs<schema::GroupRequest>().initOrder();
+        }) == Errc::kPermission);
+  CHECK(askAs({}, key, [](auto r) { r.initMutate().initKeyCreate().setName("x"); }) ==
+        Errc::kPermission);
+  CHECK(askAs({}, keys.of({KeyId{99}, KeyRole::ADMIN}), status) == Errc::kAccess);
+}
+
+TEST_CASE_FIXTURE(KeyedRig, "client keys: a session belongs to its key, also after a restart") {
+  Client owner(rig.world);
+  owner.env.keys = keyFor("owner", KeyRole::MOUNT);
+  ClusterKeys* other = keyFor("other", KeyRole::ADMIN);
+  REQUIRE(owner.openSession().code() == Errc::kOk);
+  restart();
+  REQUIRE(owner.reclaim({}).code() == Errc::kOk);
+  CHECK(askAs({Role::CLIENT, {}, owner.session}, other, [](auto r) { r.setStatus(); }) ==
+        Errc::kPermission);
+  CHECK(owner.rpc->isConnected());
+  CHECK(askAs({}, other, [&](auto r) {
+          r.setSession(owner.session);
+          r.setSessionClose();
+        }) == Errc::kPermission);
+  const auto replace = [info = rig.state().sessions().front()](auto r) {
+    auto open = r.initMutate().initSessionOpen();
+    open.setHost(info.host);
+    open.setMount(info.mount);
+    open.setReplaces(info.id.value);
+    open.setReplacesPid(info.pid);
+  };
+  CHECK(askAs({Role::CLIENT, {}, 0}, other, replace) == Errc::kOk);
+  CHECK(owner.getattr(kRootInode).code() == Errc::kOk);
+  CHECK(askAs({Role::CLIENT, {}, 0}, owner.env.keys, replace) == Errc::kOk);
+  CHECK(rig.state().map().fenced(SessionId{owner.session}));
+}
+
+TEST_CASE_FIXTURE(KeyedRig, "client keys: a revocation is answered once the OSDs know it") {
+  Client mount(rig.world);
+  Peer tool(rig.world, "tool", {});
+  tool.env.keys = mount.env.keys = keyFor("laptop", KeyRole::ADMIN);
+  REQUIRE(mount.openSession().code() == Errc::kOk);
+  REQUIRE(tool.call([](auto r) { r.setStatus(); }).code() == Errc::kOk);
+  REQUIRE(rig.osds[0]->beat().code() == Errc::kOk);  // now it has a lease on a map with the key
+  rig.osds[0]->takesMaps = false;
+  auto answer = std::make_shared<std::optional<Got>>();
+  root.start([](auto r) { r.initMutate().setKeyRevoke("laptop"); }, answer);
+  rig.world.run(500ms);
+  CHECK(rig.state().map().fenced(SessionId{mount.session}));
+  CHECK(tool.call([](auto r) { r.setStatus(); }).code() == Errc::kAccess);
+  CHECK_FALSE(answer->has_value());
+  rig.osds[0]->takesMaps = true;
+  REQUIRE(rig.until([&] { return answer->has_value(); }));
+  CHECK((*answer)->code() == Errc::kOk);
+  CHECK(create("laptop", tool.env.keys->own()) == Errc::kExists);
+}

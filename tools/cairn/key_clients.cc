@@ -1,0 +1,196 @@
+// The secret of a client key is derived in this process. It is never sent to a server.
+#include "tools/cairn/key_clients.h"
+
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <iostream>
+
+#include "common/base/text.h"
+#include "common/crypto/key_file.h"
+#include "common/wire/cluster_key.h"
+#include "tools/cairn/cluster_view.h"
+#include "tools/cairn/command.h"
+#include "tools/cairn/output.h"
+
+namespace cairn::tools {
+namespace {
+
+struct ClientKeyArguments {
+  Target target;
+  std::string name, file, role = "mount";
+  bool json = false;
+};
+
+// What each of the commands starts with.
+struct KeyCommand {
+  const ClientKeyArguments& arguments;
+  const ClusterKeys& secrets;
+  MdsConnection& mds;
+  schema::StatusReply::Reader status;
+  ClientKeys keys;
+};
+using KeyAction = Task<Result<void>> (*)(const KeyCommand&);
+
+Result<void> writeClientKey(const KeyCommand& c, const Credential& key) {
+  if (!c.secrets.known() || !c.status.getConnections().getKeyRequired())
+    return fail(Errc::kInvalid,
+                "this cluster accepts peers without a key, so a client key would restrict nothing; "
+                "see KEY in cairn-mds(8), or for an embedded cluster: cairn up --secure");
+  TRY(c.secrets.own().checkRole(KeyRole::CLUSTER));
+  return createKeyFile(c.arguments.file, "# The secret client key " + c.arguments.name +
+                                             " of a Cairn cluster. See cairn-keys(7).\n" +
+                                             c.secrets.linesOf(key));
+}
+
+// The file comes first: it is worthless until the cluster lists the key.
+Task<Result<void>> createClientKey(const KeyCommand& c) {
+  const ClientKeyArguments& a = c.arguments;
+  CO_TRY(ClientKeys::checkName(a.name));
+  const Credential key{KeyId{systemRandom64() | 1}, clientRoleNamed(a.role).value()};
+  CO_TRY(writeClientKey(c, key));
+  auto made = co_await c.mds.ask([&](schema::MdsRequest::Builder request) {
+    auto create = request.initMutate().initKeyCreate();
+    create.setName(a.name);
+    create.setRole(key.role);
+    create.setId(key.id.value);
+  });
+  if (!made) {
+    ::unlink(a.file.c_str());
+    Error why = made.error();
+    if (why.code == Errc::kNotSupported) why.message += "; upgrade the servers first";
+    if (why.retryable() || why.code == Errc::kIo)
+      why.message += "; if `cairn key ls` shows the key, `cairn key export` writes its file";
+    co_return fail(std::move(why));
+  }
+  std::cout << "Created the key " << a.name << " with the role " << a.role << " in "
+            << shownName(a.file)
+            << ".\nMove the file to its machine. Mounts and commands find it there as "
+            << shownName(c.status.getConnections().getKeyFile().cStr())
+            << ", or with -o key=FILE and --key FILE.\n";
+  co_return Result<void>{};
+}
+
+Task<Result<void>> exportClientKey(const KeyCommand& c) {
+  const ClientKey* key = c.keys.validNamed(c.arguments.name);
+  if (key == nullptr)
+    co_return fail(Errc::kNotFound,
+                   "there is no valid key " + c.arguments.name + "; see: cairn key ls");
+  CO_TRY(writeClientKey(c, {key->id, key->role}));
+  std::cout << "Wrote the key " << key->name << " to " << shownName(c.arguments.file) << ".\n";
+  co_return Result<void>{};
+}
+
+Task<Result<void>> revokeClientKey(const KeyCommand& c) {
+  const std::string& name = c.arguments.name;
+  auto done = co_await c.mds.ask(
+      [&](schema::MdsRequest::Builder request) { request.initMutate().setKeyRevoke(name); },
+      kRecallPatience);
+  CO_TRY(done);
+  std::cout << "The key " << name << " is revoked, and its sessions have ended.\n";
+  if (!c.status.getConnections().getKeyRequired())
+    std::cerr << "warning: this cluster accepts peers without a key; see KEY in cairn-mds(8)\n";
+  co_return Result<void>{};
+}
+
+nlohmann::json clientsWithKey(schema::StatusReply::Reader status, KeyId key) {
+  auto clients = nlohmann::json::array();
+  for (auto client : status.getClients()) {
+    if (client.getKey() != key.value) continue;
+    nlohmann::json j{{"id", client.getId()},
+                     {"addr", client.getAddr().cStr()},
+                     {"host", client.getHost().cStr()},
+                     {"pid", client.getPid()}};
+    setName(j, "mount", client.getMount().cStr());
+    clients.push_back(std::move(j));
+  }
+  return clients;
+}
+
+void printKeysAsJson(const std::vector<ClientKey>& keys, schema::StatusReply::Reader status) {
+  const auto time = [](int64_t ns) {
+    return ns != 0 ? nlohmann::json(timeText(ns)) : nlohmann::json();
+  };
+  auto list = nlohmann::json::array();
+  for (const ClientKey& key : keys)
+    list.push_back({{"name", key.name},
+                    {"role", roleName(key.role)},
+                    {"created", time(key.createdNs)},
+                    {"revoked", time(key.revokedNs)},
+                    {"clients", clientsWithKey(status, key.id)}});
+  printJson(list);
+}
+
+void printKeysAsTable(const std::vector<ClientKey>& keys, schema::StatusReply::Reader status) {
+  const auto time = [](int64_t ns) { return ns != 0 ? timeText(ns) : "-"; };
+  std::vector<std::vector<std::string>> rows{{"NAME", "ROLE", "CREATED", "REVOKED", "CLIENTS"}};
+  for (const ClientKey& key : keys) {
+    rows.push_back({key.name, roleName(key.role), time(key.createdNs), time(key.revokedNs), "-"});
+    for (bool first = true; auto client : status.getClients()) {
+      if (client.getKey() != key.id.value) continue;
+      if (!std::exchange(first, false)) rows.emplace_back(rows.front().size());
+      rows.back().back() = shownName(client.getMount().cStr()) + " on " +
+                           printable(client.getHost().cStr()) + " (" +
+                           printable(client.getAddr().cStr()) + ")";
+    }
+  }
+  printTable(rows);
+}
+
+Task<Result<void>> listClientKeys(const KeyCommand& c) {
+  std::vector<ClientKey> keys;
+  if (c.secrets.known()) keys.push_back({KeyId{}, "(cluster)", KeyRole::CLUSTER});
+  for (const auto& [id, key] : c.keys.all) keys.push_back(key);
+  std::ranges::sort(keys, {},
+                    [](const ClientKey& key) { return std::tie(key.name, key.createdNs); });
+  if (c.arguments.json)
+    printKeysAsJson(keys, c.status);
+  else
+    printKeysAsTable(keys, c.status);
+  co_return Result<void>{};
+}
+
+Task<Result<void>> runKeyAction(Env& env, const ClientKeyArguments& a, KeyAction action) {
+  auto servers = a.target.endpoints();
+  CO_TRY(servers);
+  MdsConnection mds(env, *servers);
+  auto reply = co_await mds.ask([](schema::MdsRequest::Builder request) { request.setStatus(); });
+  Result<void> done = fail(reply ? unreadableAnswer() : reply.error());
+  if (reply && reply->body<schema::MdsReply>().isStatus()) {
+    const auto status = reply->body<schema::MdsReply>().getStatus();
+    const KeyCommand command{a, *env.keys, mds, status, ClientKeys::read(status.getMap())};
+    done = co_await action(command);
+  }
+  co_await mds.close();
+  co_return done;
+}
+
+}  // namespace
+
+void addClientKeyCommands(CLI::App& key, int& exitCode) {
+  auto a = std::make_shared<ClientKeyArguments>();
+  const auto add = [&](const char* name, const char* help, KeyAction action) {
+    auto* command = key.add_subcommand(name, help);
+    addTargetOptions(*command, a->target);
+    command->callback([a, action, &exitCode] {
+      exitCode = runInWorld([&](Env& env, UringReactor&) { return runKeyAction(env, *a, action); },
+                            a->target.keyFile());
+    });
+    return command;
+  };
+  auto* create =
+      add("create", "Create a key for a client machine; see cairn-keys(7)", createClientKey);
+  auto* list = add("ls", "List the client keys, and the clients that use each", listClientKeys);
+  auto* revoke = add("revoke", "Shut out a client key at once, and for good", revokeClientKey);
+  auto* write = add("export", "Write the file of a client key again", exportClientKey);
+  for (auto* command : {create, revoke, write})
+    command->add_option("NAME", a->name, "The key's name, such as that of its machine")->required();
+  for (auto* command : {create, write})
+    command->add_option("FILE", a->file, "Where to write the key; it must not exist")->required();
+  create->add_option("--role", a->role, "What the key may do (default: mount)")
+      ->check(CLI::IsMember({"read-only", "mount", "admin"}));
+  list->add_flag("--json", a->json, "Print JSON");
+}
+
+}  // namespace cairn::tools
