@@ -130,6 +130,8 @@ def copies_and_tags() -> None:
     c.cairn("snapshot", "create", b.top, "s")
     b.delete("k", new)
     check(b.get(".snap/s/k", new) == b"part", "a snapshot has the versions")
+    b.delete("k", old)
+    check(b.bodies(".snap/s/k") == [b"old", b"part", b"old"], "also after the bucket's last older version is gone")
     refused("AccessDenied", b.delete, key=".snap/s/k")
 
 

@@ -36,6 +36,16 @@ Task<Outcome<InodeId>> descend(Store& store, InodeId at, std::vector<std::string
   co_return at;
 }
 
+// The names that lead from the bucket to the mirror of the directory that holds `key`. A snapshot
+// is entered first, because the live version tree may have been removed since it was taken.
+std::vector<std::string> mirrorPath(std::string_view key) {
+  auto names = split(key, '/');
+  names.pop_back();
+  const bool inSnapshot = names.size() >= 2 && names[0] == ".snap";
+  names.insert(names.begin() + (inSnapshot ? 2 : 0), {kWorkDirectory, kVersionTree});
+  return names;
+}
+
 }  // namespace
 
 std::string Version::entryName() const {
@@ -76,18 +86,15 @@ Arranged arrange(std::optional<Version> current, const std::vector<Store::Entry>
 }
 
 std::vector<std::string> historyPath(std::string_view key) {
-  auto names = split(key, '/');
-  names.insert(names.end() - 1, kWorkDirectory);  // no key has this name
-  names.insert(names.begin(), {kWorkDirectory, kVersionTree});
+  auto names = mirrorPath(key);
+  names.emplace_back(kWorkDirectory);  // no key has this name
+  names.emplace_back(key.substr(key.rfind('/') + 1));
   return names;
 }
 
 Task<Outcome<InodeId>> findMirror(Store& store, InodeId bucket, std::string path) {
-  auto names = split(path, '/');
-  if (std::ranges::count(names, kWorkDirectory) != 0) co_return InodeId{};
-  names.pop_back();
-  names.insert(names.begin(), {kWorkDirectory, kVersionTree});
-  co_return co_await descend(store, bucket, std::move(names));
+  if (std::ranges::count(split(path, '/'), kWorkDirectory) != 0) co_return InodeId{};
+  co_return co_await descend(store, bucket, mirrorPath(path));
 }
 
 Task<Outcome<InodeId>> findHistory(Store& store, InodeId bucket, std::string key) {
