@@ -31,6 +31,7 @@ while (head := read(9))[0] != 7:
   denied) echo Permission denied >&2 ;;
 esac
 """
+run_words: dict[str, list[str]] = {}  # for each source, the target and the options of its runner
 
 
 def mirror(*words: str, fails: str = "", code: int = 1) -> str:
@@ -39,8 +40,13 @@ def mirror(*words: str, fails: str = "", code: int = 1) -> str:
     return done.stdout
 
 
+def set_target(top: str, target: str, *options: str) -> None:
+    mirror("set", top, target, *options)
+    run_words[top] = [target]
+
+
 def once(top: str = "src", fails: str = "") -> str:
-    return mirror("run", "--once", top, fails=fails)
+    return mirror("run", "--once", top, *run_words[top], fails=fails)
 
 
 def status(top: str = "src") -> dict[str, Any]:
@@ -60,8 +66,8 @@ def sync(top: str = "src") -> None:
 
 
 def link(fault: str, *options: str) -> None:
-    mirror("set", "src", f"localhost:{os.getcwd()}/{COPY}", "--rsh", f"sh {near.root}/shell {fault}", "--remote-cairn", CAIRN,
-           "--keep=1", *options)
+    set_target("src", f"localhost:{os.getcwd()}/{COPY}", "--keep=1", *options)
+    run_words["src"] += ["--rsh", f"sh {near.root}/shell {fault}", "--remote-cairn", CAIRN]
 
 
 def signal_receiver(number: int) -> None:
@@ -71,7 +77,7 @@ def signal_receiver(number: int) -> None:
 @contextlib.contextmanager
 def runner(*options: str) -> Iterator[subprocess.Popen[str]]:
     """Ends with kill -9."""
-    with subprocess.Popen([CAIRN, "mirror", "run", "src", *options], stderr=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen([CAIRN, "mirror", "run", "src", *run_words["src"], *options], stderr=subprocess.PIPE, text=True) as process:
         try:
             yield process
         finally:
@@ -100,7 +106,7 @@ def kill_while_applying(name: str) -> None:
 
 def rounds() -> None:
     write("src/f", os.urandom(512 * KIB))
-    mirror("set", "src", COPY, "--keep=2", "--bwlimit=512KiB", "--every=1s")
+    set_target("src", COPY, "--keep=2", "--bwlimit=512KiB", "--every=1s")
     check("no round" in status()["problem"], "an empty mirror is healthy")
     start = time.monotonic()
     once()
@@ -127,18 +133,24 @@ def rounds() -> None:
 
 
 def refusals() -> None:
-    for word in ("--keep=0", "--every=0s", "--bwlimit=5", "--timeout=x", "localhost:relative", ":/a"):
+    for word in ("--keep=0", "--every=0s", "--bwlimit=5", "--timeout=x", "localhost:relative", ":/a", "[-v]:/a", "a b:/a",
+                 "--rsh=ssh", "--remote-cairn=cairn", "--target-key=/key"):
         mirror("set", "src", word, fails="--help", code=2)
     once(fails="belongs to no mirror")
     os.mkdir("far/taken")
     for target, reason in (("far/taken", "does not belong"), ("src/in", "inside its own source"), ("src", "the source itself"),
                            (f"{near.root}/plain", "not on a mounted")):
-        mirror("set", "src", target)
+        set_target("src", target)
         once(fails=reason)
     for fault, reason in (("noisy", "login prints"), ("denied", "Permission denied")):
         link(fault)
         once(fails=reason)
         check(reason in status()["last_error"], "the status lacks the error")
+    os.remove(f"{near.root}/shell.pid")
+    for target in ("far/other", COPY, f"localhost:{os.getcwd()}/far/other"):
+        mirror("set", "src", target)
+        once(fails="this runner was started for")
+    check(not os.path.exists(f"{near.root}/shell.pid") and os.listdir("far") == ["taken"], "a stored target is used")
     check(not snapshots("src"), "a refused round takes a snapshot")
 
 
@@ -166,7 +178,7 @@ def seeded_and_full() -> None:
     write("src/f", os.urandom(64 * KIB))
     sh(f'mkdir src/.snap/seed; {CAIRN} snapshot send src@seed | {CAIRN} snapshot receive "$COPY"', env=os.environ | {"COPY": COPY})
     mirror("demote", COPY)
-    mirror("set", "src", COPY)
+    set_target("src", COPY)
     sh([CAIRN, "quota", "set", COPY, "--inodes", "6"])
     eventually(lambda: os.statvfs(COPY).f_files == 6, "the quota applies")
     sh("cd src; mv f g; mkdir d; echo a | tee $(seq 9)")
@@ -192,7 +204,7 @@ def failover() -> None:
     once(fails="was promoted")
 
     write(f"{COPY}/new", b"after the failover")
-    mirror("set", COPY, "src")
+    set_target(COPY, "src")
     mirror("demote", "src")
     once(COPY, fails="cairn mirror resync")
     mirror("resync", "src")

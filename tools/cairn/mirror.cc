@@ -7,6 +7,7 @@
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/mirror/commands.h"
+#include "tools/cairn/mirror/records.h"
 
 namespace cairn::tools::mirror {
 
@@ -23,7 +24,7 @@ void parseTarget(Arguments& args, const std::string& text) {
     args.path = std::filesystem::absolute(text, ignored);
   }
   while (args.path.ends_with('/')) args.path.pop_back();
-  if (colon == 0 || args.host.starts_with('-') || !args.path.starts_with('/'))
+  if (colon == 0 || !isValidTarget(args.host, args.path))
     throw CLI::ValidationError(
         "TARGET",
         quotedName(text) + " is not valid; write DIR, or HOST:/DIR with an absolute path");
@@ -64,14 +65,22 @@ void addSettings(CLI::App& c, Arguments& a) {
       ->check(CLI::Range(1, 1000));
   add("--bwlimit", "SIZE", "Most bytes to send in a second (default: 0, no limit)",
       std::bind_front(parseRate, std::ref(a)));
-  add("-e,--rsh", "COMMAND", "Remote shell (default: ssh)", [&a](auto& text) {
-    a.shell = text;
-  })->check(notBlank);
-  add("--remote-cairn", "COMMAND", "Command that runs cairn on HOST (default: cairn)",
-      [&a](auto& text) { a.program = text; })
+}
+
+void addRunnerOptions(CLI::App& c, Arguments& a) {
+  c.add_option_function<std::string>("TARGET", std::bind_front(parseTarget, std::ref(a)),
+                                     "The mirror's target; the runner sends to no other")
+      ->type_name("[HOST:]DIR")
+      ->required();
+  c.add_flag("--once", a.once, "Run one round, and exit");
+  c.add_option("-e,--rsh", a.shell, "Remote shell (default: ssh)")
+      ->type_name("COMMAND")
       ->check(notBlank);
-  add("--target-key", "FILE", "The other cluster's key, on the target's machine",
-      [&a](auto& text) { a.targetKey = text; });
+  c.add_option("--remote-cairn", a.program, "Command that runs cairn on HOST (default: cairn)")
+      ->type_name("COMMAND")
+      ->check(notBlank);
+  c.add_option("--target-key", a.targetKey, "The other cluster's key, on the target's machine")
+      ->type_name("FILE");
 }
 
 }  // namespace
@@ -97,8 +106,8 @@ void addCommand(CLI::App& app, int& exitCode) {
   };
   auto* set = add("set", setMirror, "Set up a mirror, or change its settings");
   addSettings(*set, *args);
-  add("run", runMirror, "Send the changes to the target, at the mirror's interval")
-      ->add_flag("--once", args->once, "Run one round, and exit");
+  auto* run = add("run", runMirror, "Send the changes to the target, at the mirror's interval");
+  addRunnerOptions(*run, *args);
   auto* status =
       add("status", reportStatus, "Show the lag and the last error; exit 1 if not healthy");
   status->add_flag("--json", args->json, "Print JSON");

@@ -11,8 +11,8 @@ namespace cairn::tools::mirror {
 // The checked command line. An unset option keeps its stored or default value.
 struct Arguments {
   std::string dir;
-  std::string host, path;  // the parts of TARGET, as in Settings
-  std::optional<std::string> shell, program, targetKey;
+  std::string host, path;                                   // the parts of TARGET, as in Settings
+  std::string shell = "ssh", program = "cairn", targetKey;  // never stored
   std::optional<Duration> every, timeout, maxLag;
   std::optional<uint64_t> keep, rateBytesPerSec;
   bool once = false, json = false, asIs = false;

@@ -1,5 +1,8 @@
 #include "tools/cairn/mirror/records.h"
 
+#include <algorithm>
+#include <cctype>
+
 #include "common/base/codec.h"
 
 namespace cairn::tools::mirror {
@@ -13,8 +16,7 @@ void fields(Membership& r, auto visit) {
 }
 
 void fields(Settings& r, auto visit) {
-  visit(r.host, r.path, r.shell, r.program, r.targetKey, r.every, r.timeout, r.keep,
-        r.rateBytesPerSec);
+  visit(r.host, r.path, r.every, r.timeout, r.keep, r.rateBytesPerSec);
 }
 
 void fields(Progress& r, auto visit) {
@@ -55,6 +57,24 @@ struct FieldReader : codec::Decoder {
 
 std::string Settings::target() const {
   return host.empty() ? path : host + ":" + path;
+}
+
+bool Settings::inRange() const {
+  return std::min(every, timeout) >= 1s && std::max(every, timeout) <= 365 * 24h && keep >= 1 &&
+         keep <= 1000 && (rateBytesPerSec == 0 || rateBytesPerSec >= kKiB);
+}
+
+bool isValidTarget(std::string_view host, std::string_view path) {
+  bool atStart = true;  // of the user or the host, where a dash would begin an option
+  for (char c : host) {
+    if (c == '[' || c == ']') continue;  // the remote shell does not get these
+    if (!std::isalnum(static_cast<unsigned char>(c)) && !std::string_view("._-@:%").contains(c))
+      return false;
+    if (atStart && c == '-') return false;
+    atStart = c == '@';
+  }
+  return (host.empty() || !atStart) && path.starts_with('/') &&
+         std::ranges::none_of(path, [](unsigned char c) { return c < ' '; });
 }
 
 template <class Record>

@@ -21,18 +21,23 @@ struct Membership {
   std::string id = {};  // the same on both sides; empty until a seeded target meets its source
 };
 
+// Every client of the cluster can change these. So they must never choose what a runner executes.
 struct Settings {
   static constexpr const char* kNote = "mirror.settings";
   std::string host;  // empty if the target is mounted on this machine
   std::string path;  // empty if no target is set
-  std::string shell = "ssh", program = "cairn", targetKey;
   Duration every = 5min, timeout = 1min;
   uint64_t keep = 12;
   uint64_t rateBytesPerSec = 0;  // 0: no limit
 
   [[nodiscard]] std::string target() const;
+  // False if a number is outside the range that `cairn mirror set` accepts.
+  [[nodiscard]] bool inRange() const;
   bool operator==(const Settings&) const = default;
 };
+
+// True if `host` is empty or a plain [USER@]HOST, and `path` is absolute and has no control codes.
+bool isValidTarget(std::string_view host, std::string_view path);
 
 // For `cairn mirror status`. No decision about data depends on it.
 struct Progress {

@@ -20,21 +20,21 @@ std::string shellQuoted(const std::string& word) {
   return text + "'";
 }
 
-std::vector<std::string> commandLine(const Settings& settings) {
-  std::vector<std::string> words{"cairn", "mirror", "serve", "--timeout",
-                                 formatDuration(settings.timeout)};
-  if (!settings.targetKey.empty()) words.insert(words.end(), {"--key", settings.targetKey});
-  words.push_back(settings.path);
-  if (settings.host.empty()) return words;
-  std::string command = settings.program, host = settings.host;
+std::vector<std::string> commandLine(const Arguments& args, Duration timeout) {
+  std::vector<std::string> words{"cairn", "mirror", "serve", "--timeout", formatDuration(timeout)};
+  if (!args.targetKey.empty()) words.insert(words.end(), {"--key", args.targetKey});
+  words.push_back(args.path);
+  if (args.host.empty()) return words;
+  std::string command = args.program, host = args.host;
   for (size_t i = 1; i < words.size(); ++i) command += " " + shellQuoted(words[i]);
   std::erase_if(host, [](char c) { return c == '[' || c == ']'; });  // around an IPv6 address
-  return {"sh", "-c", "exec " + settings.shell + " \"$@\"", "sh", host, command};
+  return {"sh", "-c", "exec " + args.shell + " \"$@\"", "sh", host, command};
 }
 
 // Returns 0 or an errno value.
-int spawnServer(const Settings& settings, pid_t& pid, int input, int output, int errors) {
-  std::vector<std::string> words = commandLine(settings);
+int spawnServer(const Arguments& args, Duration timeout, pid_t& pid, int input, int output,
+                int errors) {
+  std::vector<std::string> words = commandLine(args, timeout);
   std::vector<char*> argv;
   for (std::string& word : words) argv.push_back(word.data());
   argv.push_back(nullptr);
@@ -52,7 +52,7 @@ int spawnServer(const Settings& settings, pid_t& pid, int input, int output, int
   ::sigaddset(&signals, SIGPIPE);
   ::posix_spawnattr_setsigdefault(&attributes, &signals);
   ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-  const char* program = settings.host.empty() ? "/proc/self/exe" : "/bin/sh";
+  const char* program = args.host.empty() ? "/proc/self/exe" : "/bin/sh";
   const int error = ::posix_spawn(&pid, program, &files, &attributes, argv.data(), environ);
   ::posix_spawnattr_destroy(&attributes);
   ::posix_spawn_file_actions_destroy(&files);
@@ -61,14 +61,14 @@ int spawnServer(const Settings& settings, pid_t& pid, int input, int output, int
 
 }  // namespace
 
-Result<Remote> Remote::start(const Settings& settings) {
+Result<Remote> Remote::start(const Arguments& args, Duration timeout) {
   Remote remote;
   int to[2] = {-1, -1}, from[2] = {-1, -1};
   remote.errors_ = ::memfd_create("errors", MFD_CLOEXEC);
   const bool ready =
       remote.errors_ >= 0 && ::pipe2(to, O_CLOEXEC) == 0 && ::pipe2(from, O_CLOEXEC) == 0;
   const int error =
-      ready ? spawnServer(settings, remote.pid_, to[0], from[1], remote.errors_) : errno;
+      ready ? spawnServer(args, timeout, remote.pid_, to[0], from[1], remote.errors_) : errno;
   ::close(to[0]);
   ::close(from[1]);
   remote.in = from[0];

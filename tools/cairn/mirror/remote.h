@@ -5,13 +5,14 @@
 #include <sys/types.h>
 
 #include "common/reactor/reactor.h"
-#include "tools/cairn/mirror/records.h"
+#include "tools/cairn/mirror/commands.h"
 
 namespace cairn::tools::mirror {
 
 class Remote {
  public:
-  static Result<Remote> start(const Settings& settings);
+  // All text in the command comes from the runner's own command line, never from the cluster.
+  static Result<Remote> start(const Arguments& args, Duration timeout);
   // Waits for the process to end, and kills it after `patience`. Returns the end of its standard
   // error. Call this once, after `in` and `out` are closed.
   Task<std::string> finish(Reactor& reactor, Duration patience);

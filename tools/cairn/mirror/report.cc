@@ -70,8 +70,6 @@ void printAsJson(const std::string& dir, const Report& r) {
     j["timeout_seconds"] = s.timeout / 1s;
     j["keep"] = s.keep;
     j["bwlimit"] = s.rateBytesPerSec;
-    j["rsh"] = s.shell;
-    j["remote_cairn"] = s.program;
   }
   printJson(j);
 }

@@ -34,9 +34,6 @@ Task<Result<void>> storeSettings(const Arguments& args, Ledger& ledger) {
     s->host = args.host;
     s->path = args.path;
   }
-  s->shell = args.shell.value_or(s->shell);
-  s->program = args.program.value_or(s->program);
-  s->targetKey = args.targetKey.value_or(s->targetKey);
   s->every = args.every.value_or(s->every);
   s->timeout = args.timeout.value_or(s->timeout);
   s->keep = args.keep.value_or(s->keep);
@@ -51,7 +48,7 @@ Task<Result<void>> createSource(const Arguments& args, Ledger& ledger) {
   if (member->role != Role::kNone) co_return {};  // another command was first
   CO_TRY(co_await store(ledger, Membership{Role::kSource, randomId(ledger.site)}));
   std::cout << "the mirror is set up; start it with: cairn mirror run " << quotedName(args.dir)
-            << "\n";
+            << " " << quotedName(Settings{args.host, args.path}.target()) << "\n";
   co_return {};
 }
 

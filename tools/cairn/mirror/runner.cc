@@ -16,7 +16,7 @@ namespace {
 // Runs the rounds of one mirror, while it holds kRunnerLock.
 class Runner {
  public:
-  Runner(UringReactor& reactor, bool once) : reactor_(reactor), once_(once) {}
+  Runner(UringReactor& reactor, const Arguments& args) : reactor_(reactor), args_(args) {}
 
   Task<Result<void>> run(Site& site, Directory dir) {
     auto ledger = co_await openMirror(site, dir);
@@ -27,7 +27,7 @@ class Runner {
     do {  // a lost session takes the lock with it
       site.expired = false;
       done = co_await lockAndRun(*ledger);
-    } while (site.expired && !once_ && !stop_.isSet());
+    } while (site.expired && !args_.once && !stop_.isSet());
     reactor_.closeSignals();
     co_await signals.join();
     co_return done;
@@ -50,7 +50,7 @@ class Runner {
     CO_TRY(file);
     auto done = co_await fs.lock(file->handle, kRunnerLock, nullptr);
     if (done)
-      done = co_await (once_ ? round(ledger) : repeat(ledger));
+      done = co_await (args_.once ? round(ledger) : repeat(ledger));
     else if (failedWith(done, Errc::kWouldBlock))
       done =
           fail(Errc::kBusy, quotedName(ledger.dir.path) +
@@ -76,12 +76,13 @@ class Runner {
         used.reset();
       } else if (reactor_.now() >= due || used != *settings) {
         used = *settings;
-        due = reactor_.now() + settings->every;
+        const Duration every = settings->inRange() ? settings->every : Settings().every;
+        due = reactor_.now() + every;
         if (auto done = co_await round(ledger)) {
           retry = kFirstRetry;
         } else {
           printError(done.error());
-          retry = std::min(retry, settings->every);
+          retry = std::min(retry, every);
           due = reactor_.now() + std::exchange(retry, 2 * retry);
         }
       }
@@ -107,6 +108,19 @@ class Runner {
                                        "other side, or see: cairn mirror promote");
   }
 
+  // A client of the source must not be able to aim the runner's logins and keys at another place.
+  [[nodiscard]] Result<void> checkSettings(const Settings& stored) const {
+    if (stored.host != args_.host || stored.path != args_.path)
+      return fail(Errc::kAccess,
+                  "the mirror's target is " + quotedName(stored.target()) +
+                      ", but this runner was started for " +
+                      quotedName(Settings{args_.host, args_.path}.target()) +
+                      "; give the right one to both `cairn mirror set` and `cairn mirror run`");
+    if (stored.inRange()) return {};
+    return fail(Errc::kInvalid,
+                "a stored setting is out of range; give all of them again with: cairn mirror set");
+  }
+
   Task<Result<void>> connectAndSend(Ledger& ledger) {
     auto member = co_await checkSource(ledger);  // only the lock keeps the role from changing
     CO_TRY(member);
@@ -116,8 +130,9 @@ class Runner {
       co_return fail(Errc::kInvalid,
                      quotedName(ledger.dir.path) +
                          " has no target; name one with: cairn mirror set DIR TARGET");
+    CO_TRY(checkSettings(*settings));
     if (stop_.isSet()) co_return fail(stopped());
-    auto remote = Remote::start(*settings);
+    auto remote = Remote::start(args_, settings->timeout);
     CO_TRY(remote);
     link_.emplace(reactor_, remote->in, remote->out, settings->timeout);
     auto sent = co_await sendRound(ledger, *link_, member->id, *settings);
@@ -139,14 +154,15 @@ class Runner {
       std::cerr << "cairn: the target was rolled back; its snapshot " << quotedName(kept_)
                 << " keeps the earlier state\n";
     if (!sent.empty())
-      std::cout << "sent " << sent << " (" << formatBytes(progress->bytes) << ")" << std::endl;
-    else if (once_)
-      std::cout << "no changes since " << progress->snapshot << std::endl;
+      std::cout << "sent " << printable(sent) << " (" << formatBytes(progress->bytes) << ")"
+                << std::endl;
+    else if (args_.once)
+      std::cout << "no changes since " << printable(progress->snapshot) << std::endl;
     co_return {};
   }
 
   UringReactor& reactor_;
-  const bool once_;
+  const Arguments& args_;
   Event stop_{reactor_};
   std::optional<Link> link_;  // during a round
   std::string kept_;          // the last Progress::kept that was announced
@@ -155,7 +171,7 @@ class Runner {
 }  // namespace
 
 Task<Result<void>> runMirror(Env& env, UringReactor& reactor, const Arguments& args) {
-  Runner runner(reactor, args.once);
+  Runner runner(reactor, args);
   co_return co_await withDirectory(env, args.dir, std::bind_front(&Runner::run, &runner));
 }
 
