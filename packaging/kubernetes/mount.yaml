@@ -35,7 +35,7 @@ spec:
           env:
             - name: SERVERS
               valueFrom:
-                secretKeyRef: {name: cairn, key: servers}
+                secretKeyRef: {name: cairn-mount, key: servers}
           securityContext: {privileged: true}
           resources:
             requests: {cpu: 100m, memory: 512Mi}
@@ -46,4 +46,4 @@ spec:
         - name: cairn
           hostPath: {path: /mnt/cairn-csi, type: DirectoryOrCreate}
         - name: key
-          secret: {secretName: cairn, defaultMode: 0400}
+          secret: {secretName: cairn-mount, defaultMode: 0400}

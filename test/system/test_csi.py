@@ -114,7 +114,8 @@ def deletion_stays_in_the_volume() -> None:
     os.makedirs(top + "/d" * 40)
     write(os.fsencode(top) + b"/\xff\n", b"")
     for directory in (top + "/d/d", top):
-        os.mkdir(directory + "/.snap/own")
+        for name in ("own", "--help", "\udcff", "[a,b]"):
+            os.mkdir(f"{directory}/.snap/{name}")
     c.cairn("view", "create", "kv", top + "/keys")
     write(top + "/keys/k", b"v")
     d.snapshot(volume, "s")

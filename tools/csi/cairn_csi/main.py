@@ -35,7 +35,7 @@ def _arguments() -> argparse.Namespace:
     add("--directory", metavar="NAME", type=_name, default="kubernetes",
         help="directory for volumes, in the root of the filesystem (default: %(default)s)")
     add("--name", metavar="NAME", type=_name, default="csi.cairn", help="name of the driver (default: %(default)s)")
-    add("--key", metavar="FILE", help="the cluster's key (default: the file that its servers name)")
+    add("--key", metavar="FILE", help="a key with the role admin (default: the file that the servers name)")
     add("--cairn", metavar="PROGRAM", default="cairn", help="the command cairn (default: from PATH)")
     arguments = parser.parse_args()
     if not arguments.controller and not arguments.node:

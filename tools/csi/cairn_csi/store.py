@@ -3,6 +3,7 @@
 Invariant: a record is written before its directory or snapshot is made, and removed after it. It is ready only while
 that is whole. So the repetition of an interrupted call finds a record that is not ready, and removes what it names.
 """
+import base64
 import contextlib
 import errno
 import fcntl
@@ -13,12 +14,12 @@ import os
 import struct
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from .errors import Code, Failure
 from .mounts import closing, open_below, open_filesystem
 from .records import Record, Records
-from .removal import remove_snapshots, remove_tree
+from .removal import empty_tree
 from .site import Site
 
 _FOR_CLONE = "for_clone."  # begins the name of a temporary snapshot, and no id
@@ -91,9 +92,8 @@ class Store:
             except FileNotFoundError:
                 pass
             else:
-                remove_snapshots(tree, _FOR_CLONE)
-                for name in os.listdir(tree):
-                    remove_tree(tree, name)
+                self._remove_snapshots(volume.id, lambda name: name.startswith(_FOR_CLONE))
+                empty_tree(tree, lambda name: self._remove_snapshots(f"{volume.id}/{name}", lambda _: True))
         self._remove_if_unused(volume.id)
         self.volumes.remove(volume)
 
@@ -139,8 +139,26 @@ class Store:
 
     def _drop_snapshot(self, tree: str, name: str) -> None:
         with contextlib.suppress(FileNotFoundError):
-            os.rmdir(f"{tree}/.snap/{name}", dir_fd=self._trees)
+            self._remove_snapshots(tree, lambda each: each == name)
         self._remove_if_unused(tree)
+
+    def _remove_snapshots(self, directory: str, wanted: Callable[[str], bool]) -> None:
+        """Falls back on the driver's key, because the mount's key may lack the right."""
+        refused = False
+        with open_below(self._trees, directory + "/.snap") as snapshots:
+            for name in filter(wanted, os.listdir(snapshots)):
+                try:
+                    os.rmdir(name, dir_fd=snapshots)
+                except (FileNotFoundError, PermissionError):
+                    refused = True
+        if not refused:
+            return
+        path = f"{self._path}/{directory}"
+        # Unlike .snap, this list lacks the snapshots of the directories above.
+        names = {os.fsdecode(base64.b64decode(each.get("name_base64", "")) or each["name"].encode())
+                 for each in json.loads(self._cairn("snapshot", "ls", path, "--json"))}
+        for name in filter(wanted, names):
+            self._cairn("snapshot", "rm", path, operand=name)
 
     def _remove_if_unused(self, tree: str) -> None:
         """Needs no lock: the MDS refuses while the tree has data or snapshots."""
@@ -153,10 +171,12 @@ class Store:
     def _set_lock(self, kind: int, start: int, length: int) -> None:
         fcntl.fcntl(self._locks, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", kind, os.SEEK_SET, start, length, 0))
 
-    def _cairn(self, *words: str) -> str:
+    def _cairn(self, *words: str, operand: str = "") -> str:
+        """`operand` may look like an option."""
         key = ["--key", self._site.key] if self._site.key else []
+        command = [self._site.program, *words, *key, *(["--", operand] if operand else [])]
         # The command inherits the locks. If it outlives a killed driver, the next driver does not work beside it.
-        done = subprocess.run([self._site.program, *words, *key], pass_fds=[self._locks], stdin=subprocess.DEVNULL,
+        done = subprocess.run(command, pass_fds=[self._locks], stdin=subprocess.DEVNULL,
                               capture_output=True, encoding="utf-8", errors="replace", check=False)
         remarks = done.stderr.strip()
         if done.returncode != 0:
