@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
 #include <string_view>
 
@@ -11,6 +12,32 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/mirror.h"
 #include "tools/cairn/tier.h"
+
+namespace {
+
+void removeEndMarks(CLI::App& command) {
+  for (CLI::Option* option : command.get_options())
+    option->transform([](std::string value) {
+      if (value.ends_with('\0')) value.pop_back();
+      return value;
+    });
+  for (CLI::App* sub : command.get_subcommands({})) removeEndMarks(*sub);
+}
+
+// Where a command takes several names, CLI11 reads "[a,b]" as the two names a and b. A NUL after
+// the bracket prevents that, and cannot occur in a real argument.
+void parseArguments(CLI::App& app, int argc, char** argv) {
+  std::vector<std::string> words(argv + std::min(argc, 1), argv + argc);
+  if (!words.empty() && (words[0] == "snapshot" || words[0] == "trash" || words[0] == "sync")) {
+    for (std::string& word : words)
+      if (word.starts_with('[') && word.ends_with(']')) word.push_back('\0');
+    removeEndMarks(*app.get_subcommand(words[0]));
+  }
+  std::ranges::reverse(words);  // as CLI11 expects them
+  app.parse(std::move(words));
+}
+
+}  // namespace
 
 int main(int argc, char** argv) {
   using namespace cairn::tools;
@@ -52,7 +79,7 @@ int main(int argc, char** argv) {
   // A closed pipe or terminal is no failure: its reader wants no more output.
   const bool printsToFile = ::lseek(STDOUT_FILENO, 0, SEEK_CUR) >= 0;
   try {
-    app.parse(argc, argv);
+    parseArguments(app, argc, argv);
   } catch (const CLI::ParseError& e) {
     if (e.get_exit_code() == 0) return app.exit(e);
     app.exit(CLI::ParseError(cairn::printable(e.what()), e.get_exit_code()));
