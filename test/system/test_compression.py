@@ -12,7 +12,7 @@ from harness import CAIRN, Cluster, check, eventually, say, write
 MIB = 1 << 20
 ZSTD_MAGIC = bytes.fromhex("28b52ffd")
 TEXT = "".join(f"{n} GET /items/{n * n % 997} 200 'a browser with a long name'\n" for n in range(200_000)).encode()[:8 * MIB]
-COPIES = {"default": 2, "striped": 1}  # parity may not compress
+COPIES = {"default": 2, "striped": 1.5}
 
 
 def compressed(cluster: Cluster, pool: str) -> tuple[int, int]:
@@ -63,8 +63,13 @@ with Cluster("compression", osds=3, replicas=2, osd_size="512MiB") as c:
         top = f"{c.mount}/{name}"
         os.mkdir(top)
         c.cairn("layout", "set", top, "--pool", name)
+        with open(f"{top}/reserved", "wb", buffering=0) as reserved:
+            os.posix_fallocate(reserved.fileno(), 0, MIB)
+            for _ in range(2):
+                os.pwrite(reserved.fileno(), TEXT[:MIB], 0)
+                os.fsync(reserved.fileno())
         write(f"{top}/log", TEXT)
-        eventually(lambda n=name: compressed(c, n)[0] >= COPIES[n] * len(TEXT), "the whole file is compressed")
+        eventually(lambda n=name: compressed(c, n)[0] == COPIES[n] * len(TEXT), "only the log is compressed, and all of it")
         original, stored = compressed(c, name)
         check(stored < original * 0.6, f"{original} bytes take {stored}")
         c.cairn("snapshot", "create", top, "before")

@@ -60,6 +60,20 @@ Result<bool> grows(Store& store, const Mutation& slot) {
   return taken > *freed;
 }
 
+// The store compresses no block that has a place of its own. It cannot know that the slot's rows
+// will replace other blocks, so the same rule is applied to those here.
+Result<Packing> packingOf(Store& store, const Mutation& slot, Compression method) {
+  if (method == Compression::kNone) return Packing{};
+  const ChunkId chunk = unstaged(slot.chunk);
+  auto op = decodeStaged(slot.data.bytes(), onWire(chunk),
+                         static_cast<uint32_t>(slot.offset / kBlockSize));
+  if (!op) return Packing{};
+  auto own = placesFreed(store, chunk, op->rows);
+  TRY(own);
+  // The head stays out of the compressed rows, because they outlive it.
+  return *own == 0 ? Packing{.method = method, .skippedBlocks = 1} : Packing{};
+}
+
 }  // namespace
 
 void encodeStaged(const StagedOp& op, ChunkId chunk, MutBytes block) {
@@ -99,16 +113,17 @@ bool isZeroBlock(const uint8_t* block) {
 // Both charges write in one step. Otherwise, after a crash, old rows could pass for part of the new
 // slot.
 Task<Result<void>> writeSlot(Store& store, Mutation slot, Stamp stamp, Compression method) {
-  // The head stays out of the compressed rows, because they outlive it.
-  const Packing packing{.method = method, .skippedBlocks = 1};
+  const auto packing = packingOf(store, slot, method);
+  CO_TRY(packing);
   auto done = co_await store.write(slot.chunk, slot.offset, slot.data, slot.crcs, stamp,
-                                   Store::Charge::kGrowth, packing);
+                                   Store::Charge::kGrowth, *packing);
   if (done || done.error().code != Errc::kNoSpace) co_return done;
   auto growing = grows(store, slot);
   CO_TRY(growing);
   if (*growing) co_return done;
   co_return co_await store.write(slot.chunk, slot.offset, std::move(slot.data),
-                                 std::move(slot.crcs), stamp, Store::Charge::kReplacement, packing);
+                                 std::move(slot.crcs), stamp, Store::Charge::kReplacement,
+                                 *packing);
 }
 
 Task<Result<std::vector<StagedOp>>> stagedIn(Store& store, GroupId group, uint8_t shard,
