@@ -45,7 +45,7 @@ std::vector<Segment> packImage(Compression method, Bytes data, const std::vector
   return segments;
 }
 
-// Takes the places for the segments, and appends them to `taken`. Returns the pieces for the chunk's
+// Takes the places for the segments, and appends them to `taken`. Returns the pieces for the
 // map, from block `first` on. If the free space is too fragmented, takes nothing and returns no
 // pieces.
 std::vector<Piece> placeSegments(Allocator& allocator, const std::vector<Segment>& segments,

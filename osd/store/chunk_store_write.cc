@@ -517,7 +517,7 @@ Task<Result<void>> ChunkStore::commit(Record record, Buffer data) {
   co_return {};
 }
 
-// Updates the reference counts after a record was applied, and frees the places that have none left.
+// Updates the reference counts after a record was applied, and frees the places without any.
 void ChunkStore::countReferences(const Record& record, const ChunkMaps::Renamed& renamed) {
   const PoolId pool = record.stamp.group.pool;
   for (const Piece& piece : record.pieces)
