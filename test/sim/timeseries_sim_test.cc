@@ -353,6 +353,11 @@ Samples longNames(SeriesView& view, size_t count) {
   return junk;
 }
 
+// fillPool() needs files that take exactly their size.
+ClusterOptions poolToFill() {
+  return {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB, .compresses = false};
+}
+
 // Leaves about 256 KiB free. makeRoom() frees 4 MiB more.
 void fillPool(SeriesView& view) {
   auto& files = view.database(0).store().files;
@@ -375,8 +380,7 @@ void makeRoom(SeriesView& view) {
 }
 
 TEST_CASE("time series: an index merge that has filled the pool is put off") {
-  SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},
-                  {.logs = {.logBytes = 4 * kMiB}});
+  SeriesView view(1, poolToFill(), {.logs = {.logBytes = 4 * kMiB}});
   Database& database = view.database(0);
   timeseries::Store& store = database.store();
   view.must(0, database.append(SeriesView::batchOf(longNames(view, 560))));
@@ -398,8 +402,7 @@ TEST_CASE("time series: an index merge that has filled the pool is put off") {
 }
 
 TEST_CASE("time series: a merge or a roll-up that has filled the pool is put off") {
-  SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},
-                  {.logs = {.logBytes = 4 * kMiB}});
+  SeriesView view(1, poolToFill(), {.logs = {.logBytes = 4 * kMiB}});
   Database& database = view.database(0);
   timeseries::Store& store = database.store();
   const auto addRun = [&](int64_t fromMs, int64_t stepMs, int64_t steps) {
@@ -437,8 +440,7 @@ TEST_CASE("time series: a merge or a roll-up that has filled the pool is put off
 }
 
 TEST_CASE("time series: an index rewrite that has filled the pool is put off") {
-  SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},
-                  {.logs = {.logBytes = kMiB}});
+  SeriesView view(1, poolToFill(), {.logs = {.logBytes = kMiB}});
   Database& database = view.database(0);
   timeseries::Store& store = database.store();
   Samples model = longNames(view, 599);
