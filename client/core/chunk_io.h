@@ -66,6 +66,7 @@ class ChunkIo {
   // Sets the session in which requests are sent.
   void sessionOpened(SessionId session);
   void sessionLost() { session_.reset(); }
+  [[nodiscard]] MapEpoch barrier() const { return barrier_; }
   // Records MdsReply.barrier. Returns true if the barrier has risen.
   bool raiseBarrier(MapEpoch barrier) {
     if (barrier <= barrier_) return false;
@@ -118,6 +119,8 @@ class ChunkIo {
 
   // Returns `length` zero bytes, at most kPieceSize. The memory is shared and must not be changed.
   [[nodiscard]] Buffer zeros(size_t length) const { return zeros_.slice(0, length); }
+  // True if `data` comes from zeros(). read() returns such a buffer for a hole.
+  [[nodiscard]] bool isHole(const Buffer& data) const { return data.data() == zeros_.data(); }
 
  private:
   // `until` is scarceUntil_ or noneUntil_.

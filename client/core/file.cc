@@ -60,6 +60,7 @@ void File::learn(const ServerAttr& a) {
   } else {
     learnedUnder_ = since;
     learnedAt_ = 0;
+    dataFence_ = a.dataFence.value_or(core_.io.barrier());
     if (state_.takeOver(a))
       foreignChange();
     else

@@ -49,10 +49,13 @@
 #include "client/core/kernel_state.h"
 #include "client/core/lease_table.h"
 #include "client/core/read_pattern.h"
+#include "client/disk_cache/summary.h"
 #include "common/base/interval_set.h"
+#include "common/base/uuid.h"
 
 namespace cairn::client {
 
+class DiskCache;
 class File;
 
 // A chunk counts as lost when an OSD has reported it as missing this many times in a row, although
@@ -68,6 +71,7 @@ struct Core {
   LeaseTable& leases;
   ChunkIo& io;
   BlockCache& cache;
+  DiskCache& diskCache;
   DirtyBudget& budget;
   TaskScope& scope;
   KernelFiles& kernel;                           // only the hooks are used
@@ -79,6 +83,7 @@ struct Core {
   // request. If the counter has grown since a file's attributes were requested, those attributes
   // may be stale.
   uint64_t nameChanges = 0;
+  Uuid cluster = {};  // set when a session is opened
 };
 
 class Handle {
@@ -319,6 +324,12 @@ class File : public std::enable_shared_from_this<File> {
   static Task<Result<Buffer>> readPiece(std::shared_ptr<File> self, uint64_t from, uint64_t to,
                                         SessionId session, bool keep, bool fresh);
 
+  // file_disk_cache.cc
+  // Returns nullopt if this file must bypass the disk cache at the moment.
+  [[nodiscard]] std::optional<disk_cache::Key> diskKey(uint64_t piece) const;
+  // Like readStored(), but tries the disk cache first, and adds whole pieces to that cache.
+  Task<Result<Buffer>> readCached(uint64_t offset, uint64_t length, SessionId session);
+
   // file_own.cc: returns a writable chunk for `index`, allocated if missing.
   Task<Result<ChunkAddr>> ownChunk(uint32_t index, SessionId session);
   Task<Result<void>> copyChunk(ChunkAddr from, ChunkAddr& to, SessionId session);
@@ -376,6 +387,7 @@ class File : public std::enable_shared_from_this<File> {
   size_t flushesInFlight_ = 0;
   uint64_t flushBytesInFlight_ = 0;
   TimePoint pendingSince_{}, writtenAt_{};
+  MapEpoch dataFence_;           // ServerAttr::dataFence when the lease began
   uint64_t learnedUnder_ = 0;    // LeaseTable::since() when the state was learned
   uint64_t learnedAt_ = 0;       // Core::nameChanges when the state was requested
   uint64_t incapableUnder_ = 0;  // LeaseTable::since() when security.capability was absent

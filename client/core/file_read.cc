@@ -120,7 +120,8 @@ Task<Result<Buffer>> File::readPiece(std::shared_ptr<File> self, uint64_t from, 
     }
   }
   const uint64_t a = roundDown(from, kBlockSize), b = roundUp(to, kBlockSize);
-  auto blocks = co_await self->readStored(a, b - a, session);
+  auto blocks =
+      co_await (fresh ? self->readStored(a, b - a, session) : self->readCached(a, b - a, session));
   CO_TRY(blocks);
   co_return blocks->slice(from - a, to - from);
 }
@@ -150,7 +151,7 @@ std::shared_ptr<BlockCache::Fill> File::startFill(uint64_t index, uint64_t need,
 
 Task<void> File::fillPiece(std::shared_ptr<File> self, std::shared_ptr<BlockCache::Fill> fill,
                            uint64_t length, SessionId session) {
-  auto result = co_await self->readStored(fill->index * kPieceSize, length, session);
+  auto result = co_await self->readCached(fill->index * kPieceSize, length, session);
   self->core_.cache.finish(fill, std::move(result));
 }
 

@@ -99,6 +99,7 @@ class Handle;
 // The file's attributes as this client last knew them. They may be stale: no server is asked.
 Attr lastKnownAttr(const Handle& handle);
 
+struct DiskCacheStats;
 class KernelCache;
 struct QuotaUsage;
 class Trash;
@@ -174,6 +175,8 @@ struct Options {
     uint32_t pid = 0;
   };
   Predecessor replaces{};
+  std::string diskCache = {};  // the directory of the disk cache; empty if there is none
+  uint64_t diskCacheBytes = 0;
 };
 
 // How bytes are read.
@@ -254,6 +257,7 @@ class Filesystem {
   virtual Task<Result<Capacity>> statfs(InodeId ino) = 0;
   // Fills in `usage` for usage.owner. Errors: kNotFound if no user or group has a quota.
   virtual Task<Result<void>> ownerUsage(QuotaUsage& usage) = 0;
+  [[nodiscard]] virtual const DiskCacheStats& diskCacheStats() const = 0;
   // The removed names that can be restored (trash.h).
   virtual Trash& trash() = 0;
   // Fails if there is no session, or the MDS has not answered for a lease period. Sends no request.

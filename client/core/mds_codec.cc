@@ -63,6 +63,7 @@ ServerAttr readAttr(schema::Attr::Reader a) {
   out.ownerQuotas = a.getOwnerQuotas();
   out.sparse = a.getSparse();
   if (a.getBlocks() != 0) out.blocks = a.getBlocks() - 1;
+  if (a.getDataFence() != 0) out.dataFence = MapEpoch{a.getDataFence() - 1};
   out.blocks512 = blocksOf(out);
   return out;
 }

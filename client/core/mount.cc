@@ -44,6 +44,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
               .onOpened =
                   [this](SessionId id) {
                     links_.identify(session_.cluster(), id.value);
+                    core_.cluster = session_.cluster();
                     io_.sessionOpened(id);
                     // If this machine was suspended, its estimate of the MDS's time is behind.
                     if (maps_.mdsTimeNs() != 0) maps_.poke();
@@ -90,6 +91,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
             .leases = leases_,
             .io = io_,
             .cache = cache_,
+            .diskCache = diskCache_,
             .budget = budget_,
             .scope = scope_,
             .kernel = kernel_.files(),
@@ -137,6 +139,17 @@ WallNs Mount::mdsTimeNs() const {
 }
 
 Task<Result<void>> Mount::start() {
+  if (!options_.diskCache.empty()) {
+    const auto cache = co_await diskCache_.open(options_.diskCache, options_.diskCacheBytes);
+    if (!cache) {
+      co_await abandon();
+      const Error& e = cache.error();
+      co_return fail(
+          e.code,
+          "disk cache: " + e.message +
+              (e.code == Errc::kBusy ? ", or give this mount a disk_cache of its own" : ""));
+    }
+  }
   auto opened = co_await session_.open(options_.connectTimeout);
   if (opened) opened = co_await maps_.refresh();
   // Operations and keepalives open a session when there is none, and a keepalive brings the map.
@@ -271,6 +284,7 @@ Task<void> Mount::shutDown() {
   co_await links_.close();
   co_await gate_.drained();
   co_await scope_.join();
+  co_await diskCache_.close();
   files_.abandon();
   ended_.set();
 }

@@ -10,6 +10,7 @@
 #include "client/core/op_gate.h"
 #include "client/core/trash.h"
 #include "client/core/walk_pattern.h"
+#include "client/disk_cache/disk_cache.h"
 
 namespace cairn::client {
 
@@ -53,6 +54,7 @@ class Mount final : public Filesystem {
   Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) override;
   Task<Result<Capacity>> statfs(InodeId ino) override;
   Task<Result<void>> ownerUsage(QuotaUsage& usage) override;
+  [[nodiscard]] const DiskCacheStats& diskCacheStats() const override { return diskCache_.stats(); }
   Trash& trash() override { return trash_; }
   Task<Result<void>> sync() override;
   Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) override;
@@ -131,6 +133,7 @@ class Mount final : public Filesystem {
   MdsOps mds_;
   ChunkIo io_;
   BlockCache cache_;
+  DiskCache diskCache_{env_};
   DirtyBudget budget_;
   MountKernel kernel_;
   Core core_;

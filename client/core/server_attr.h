@@ -23,6 +23,8 @@ struct ServerAttr : Attr {
   // For a sparse file, the number of stored 4 KiB blocks. Empty if the blocks have not been counted
   // since the file's last change.
   std::optional<uint64_t> blocks;
+  // Rises when a client expires that may have written the file. Empty if the MDS does not send it.
+  std::optional<MapEpoch> dataFence;
 };
 
 }  // namespace cairn::client

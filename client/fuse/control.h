@@ -5,6 +5,7 @@
 
 #include "client/core/quota_usage.h"
 #include "client/core/trash.h"
+#include "client/disk_cache/stats.h"
 
 namespace cairn::client {
 
@@ -18,6 +19,9 @@ constexpr unsigned kListTrash = _IOWR(0xCA, 2, TrashPage);
 // An ioctl(2) on any file or directory: Filesystem::ownerUsage(). Errors: EPERM unless the caller
 // is that user, a member of that group, or root; ENOTTY as above.
 constexpr unsigned kOwnerUsage = _IOWR(0xCA, 3, QuotaUsage);
+
+// An ioctl(2) on any file or directory: Filesystem::diskCacheStats(). Errors: ENOTTY as above.
+constexpr unsigned kDiskCacheStats = _IOR(0xCA, 4, DiskCacheStats);
 
 // Names for setxattr(2) on a directory: Trash::restore() and Trash::purge(). The value is the
 // request, and no attribute is stored. These commands are not ioctls, because a read-only bind

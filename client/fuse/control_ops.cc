@@ -70,7 +70,10 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
     return e.run(r, "trash_list", listTrash(r, InodeId(ino), argumentOf<TrashPage>(bytes)));
   if (command == kOwnerUsage)
     return e.run(r, "quota", tellOwnerUsage(r, argumentOf<QuotaUsage>(bytes)));
-  fuse_reply_err(r, ENOTTY);
+  if (command == kDiskCacheStats)
+    fuse_reply_ioctl(r, 0, &e.fs.diskCacheStats(), sizeof(DiskCacheStats));
+  else
+    fuse_reply_err(r, ENOTTY);
 }
 
 }  // namespace

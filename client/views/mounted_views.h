@@ -47,6 +47,9 @@ class MountedViews final : public Filesystem, private KernelCache {
     const auto place = places_.find(ino);
     return below_->statfs(place != places_.end() ? place->second.view->directory : ino);
   }
+  [[nodiscard]] const DiskCacheStats& diskCacheStats() const override {
+    return below_->diskCacheStats();
+  }
   Task<Result<void>> ownerUsage(QuotaUsage& usage) override { return below_->ownerUsage(usage); }
   Trash& trash() override { return below_->trash(); }
   [[nodiscard]] Result<void> health() const override { return below_->health(); }

@@ -223,6 +223,13 @@ constexpr Setting kOsd[] = {
 constexpr Setting kClient[] = {
     {"client.cache_bytes", "Memory for file data that was read or written.", Unit::kBytes, "256MiB",
      16 * kMi, 1 * kTi},
+    {"client.disk_cache",
+     "Directory on a local disk in which a mount keeps file data that it has read; see "
+     "cairn-cache(7). Each mount needs its own. Unset: no disk cache.",
+     Unit::kPath, ""},
+    {"client.disk_cache_bytes",
+     "Size of the disk cache. The space is reserved at once. A new size empties the cache.",
+     Unit::kBytes, "10GiB", 64 * kMi, 8 * kTi},
     {"client.write_buffer_bytes",
      "Unflushed data a mount may hold. Writers wait once it is reached.", Unit::kBytes, "128MiB",
      4 * kMi, 64 * kGi},

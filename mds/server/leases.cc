@@ -236,6 +236,7 @@ void Leases::Grants::attr(const Inode& inode, schema::Attr::Builder attr, LeaseM
                           const Claim* claim) {
   if (!inode.isRegular()) wanted = std::min(wanted, LeaseMode::kRead);
   inode.write(attr);
+  attr.setDataFence(leases_.dataFences_.of(inode.ino).value + 1);
   attr.setWatched(leases_.watched && leases_.watched(inode));
   if (leases_.addQuotas) leases_.addQuotas(inode, attr);
   if (!leases_.sessions_.takesLeases(session_)) return;
@@ -291,6 +292,12 @@ std::vector<Recall> Leases::reclaimed(SessionId session, uint64_t serial) {
   wake(table_.dropOlder(session, serial));
   for (Claim* claim : unsettled_) claim->wait_.wake();
   return table_.owedBy(session);
+}
+
+void Leases::fenced(SessionId session, MapEpoch fence) {
+  if (sessions_.isUnreclaimed(session)) return fencedUnknown(fence);
+  for (InodeId ino : table_.written())
+    if (table_.held(session, ino) == LeaseMode::kWrite) dataFences_.raise(ino, fence);
 }
 
 void Leases::drop(SessionId session) {

@@ -30,6 +30,7 @@
 #include "common/schema/mds.capnp.h"
 #include "mds/server/caller.h"
 #include "mds/server/claims.h"
+#include "mds/server/data_fences.h"
 #include "mds/server/lease_table.h"
 #include "mds/server/sessions.h"
 #include "mds/state/state_machine.h"
@@ -228,6 +229,11 @@ class Leases {
   // Completes a reclaim and drops the leases that the session did not list. Returns the session's
   // unanswered recalls, to be resent after the reply.
   std::vector<Recall> reclaimed(SessionId session, uint64_t serial);
+  // Call when the session has expired, before Sessions::remove() and drop(). `fence` is the map
+  // epoch that fences the session.
+  void fenced(SessionId session, MapEpoch fence);
+  // Call if it is unknown which files the sessions that were fenced up to `fence` have written.
+  void fencedUnknown(MapEpoch fence) { dataFences_.raiseAll(fence); }
   // The session was ended.
   void drop(SessionId session);
   // The inode is gone.
@@ -275,6 +281,7 @@ class Leases {
   const Sessions& sessions_;
   const Push push_;
   LeaseTable table_;
+  DataFences dataFences_;
   Claims claims_;
   // Claims that wait for other sessions to reclaim, or for the end of a freeze.
   std::list<Claim*> unsettled_;

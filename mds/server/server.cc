@@ -116,6 +116,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   // A run grants less than one lease per nanosecond, so serials based on the clock grow from run to
   // run. If the clock was set back, reclaims report the serials that sessions have seen.
   leases_.start(now, static_cast<uint64_t>(std::max<WallNs>(env_.reactor.wallNow(), 1)));
+  leases_.fencedUnknown(state_.fenceEpoch());
   locks_.start(now);
   osds_.start();
   serving_ = true;
@@ -281,6 +282,7 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
       }
       break;
     case Kind::MAP_FOUND:
+      leases_.fencedUnknown(state_.fenceEpoch());
       osds_.start();
       before_ = MapEpoch(UINT64_MAX);  // OSDs that appear later start no new search
       break;
@@ -296,6 +298,7 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
       break;
     case Kind::SESSION_END: {
       const SessionId session{mutation.getSessionEnd().getSession()};
+      if (mutation.getSessionEnd().getExpired()) leases_.fenced(session, state_.fenceEpoch());
       sessions_.remove(session);
       keyOf_.erase(session);
       unreached_.forget(session);

@@ -14,3 +14,6 @@ executable('s3_fuzz', 's3_fuzz.cc', include_directories: root_inc, dependencies:
 executable('stream_fuzz', 'stream_fuzz.cc', meson.project_source_root() / 'tools/cairn/transfer/stream.cc',
   include_directories: root_inc, dependencies: [dep_common, dep_xxhash],
   cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)
+executable('disk_cache_fuzz', 'disk_cache_fuzz.cc', meson.project_source_root() / 'client/disk_cache/summary.cc',
+  include_directories: root_inc, dependencies: [dep_common, dep_xxhash],
+  cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)

@@ -345,6 +345,10 @@ void SimCluster::mount(size_t i) {
   o.requestTimeout = options_.requestTimeout;
   o.closeWaits = i % 2 != 0;
   o.readaheadBytes = kMiB;
+  if ((world.seed() + i) % 3 != 0) {
+    o.diskCache = "/cache";
+    o.diskCacheBytes = 16 * kMiB;
+  }
   auto mounted = world.await(
       *m.node, client::Filesystem::mount(*m.env, std::move(o), {"/mnt", clientHost(i), 1}));
   REQUIRE_MESSAGE(mounted.has_value(), "mount hangs");

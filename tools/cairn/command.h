@@ -104,6 +104,7 @@ Result<MountedPath> mountedPath(const std::string& path);
 void addUpCommand(CLI::App& app, int& exitCode);
 void addDownCommand(CLI::App& app, int& exitCode);
 void addMountCommand(CLI::App& app, int& exitCode);
+void addCacheCommand(CLI::App& app, int& exitCode);
 void addSyncCommand(CLI::App& app, int& exitCode);
 void addStatusCommand(CLI::App& app, int& exitCode);
 void addTopCommand(CLI::App& app, int& exitCode);

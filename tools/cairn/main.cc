@@ -55,6 +55,7 @@ int main(int argc, char** argv) {
   addDownCommand(app, exitCode);
   addMountCommand(app, exitCode);
   addSyncCommand(app, exitCode);
+  addCacheCommand(app, exitCode);
   addStatusCommand(app, exitCode);
   addTopCommand(app, exitCode);
   addWebCommand(app, exitCode);

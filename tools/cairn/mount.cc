@@ -211,6 +211,8 @@ Result<Serving> applyConfig(const MountArguments& a, client::MountOptions& o) {
   auto config = Config::load(clientSettings(), file, overrides);
   TRY(config);
   o.filesystem.cacheBytes = config->bytes("client.cache_bytes");
+  o.filesystem.diskCache = config->text("client.disk_cache");
+  o.filesystem.diskCacheBytes = config->bytes("client.disk_cache_bytes");
   o.filesystem.writeBufferBytes = config->bytes("client.write_buffer_bytes");
   o.filesystem.flushAge = config->duration("client.flush_age");
   o.filesystem.readaheadBytes = config->bytes("client.readahead_bytes");

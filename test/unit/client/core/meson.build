@@ -8,6 +8,7 @@ client_tests += files(
   'fake_cluster.cc',
   'fake_mds.cc',
   'fake_osd.cc',
+  'file_disk_cache_test.cc',
   'file_locks_test.cc',
   'flush_test.cc',
   'inode_state_test.cc',

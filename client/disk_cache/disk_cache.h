@@ -1,0 +1,79 @@
+// Keeps pieces of files on a local disk, also from one mount to the next (README.md).
+//
+// A key must always stand for the same bytes, so the cache needs no invalidation. The cache may
+// lose any piece at any time. Every read is verified, and a disk error counts as a miss.
+// One reactor thread.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <set>
+#include <unordered_map>
+
+#include "client/disk_cache/stats.h"
+#include "client/disk_cache/summary.h"
+#include "common/base/env.h"
+#include "common/disk/disk.h"
+#include "common/reactor/sync.h"
+
+namespace cairn::client {
+
+class DiskCache {
+ public:
+  using Key = disk_cache::Key;
+
+  explicit DiskCache(Env& env);
+  DiskCache(const DiskCache&) = delete;
+  DiskCache& operator=(const DiskCache&) = delete;
+
+  // Opens or creates the cache file in `directory`. A cache file of another size is replaced.
+  // Requires: `sizeBytes` is at least one segment. Errors: those of Disk::open().
+  Task<Result<void>> open(std::string directory, uint64_t sizeBytes);
+  // Finishes all writes and closes the file. Requires: no read() is in progress.
+  Task<void> close();
+  [[nodiscard]] bool isOpen() const { return file_ != nullptr; }
+
+  // Returns bytes [offset, offset + length) of the piece, or nullopt on a miss.
+  Task<std::optional<Buffer>> read(Key key, uint64_t offset, uint64_t length);
+  // Starts to store the piece, unless the disk is busy.
+  // Requires: `piece` consists of whole, aligned blocks, and has at most kPieceSize bytes.
+  void add(Key key, Buffer piece);
+
+  [[nodiscard]] const DiskCacheStats& stats() const { return stats_; }
+
+ private:
+  struct Segment {
+    std::vector<Key> keys;                     // of the entries in index_ that point here
+    uint32_t end = disk_cache::kSummaryBytes;  // the offset for the next piece
+    uint32_t writes = 0;                       // pieces that are being written
+    uint64_t evictions = 0;
+    TimePoint used{};  // the time of the last read or write
+  };
+  struct KeyHash {
+    size_t operator()(const Key& key) const { return key.low; }
+  };
+
+  Task<Result<void>> openFile(uint64_t sizeBytes);
+  Task<void> loadSummaries(uint32_t first, uint32_t step);
+  Task<void> saveSummaries();
+  Task<void> store(Key key, disk_cache::Entry entry, Buffer piece);
+  // Returns a segment that has room for `bytes`, and evicts a segment if necessary.
+  std::optional<uint32_t> segmentFor(uint64_t bytes);
+  void insert(Key key, disk_cache::Entry entry);
+  void erase(Key key);
+  void noteError(const Error& error);
+
+  Env& env_;
+  std::string path_;
+  std::unique_ptr<cairn::File> file_;
+  std::unordered_map<Key, disk_cache::Entry, KeyHash> index_;
+  std::vector<Segment> segments_;
+  std::vector<uint32_t> unfilled_;  // segments that may have room; new pieces go to the last
+  std::set<uint32_t> unsaved_;      // segments whose summary on disk is out of date
+  uint64_t writingBytes_ = 0;
+  DiskCacheStats stats_;
+  Event closing_;
+  TaskScope writers_, saver_;
+};
+
+}  // namespace cairn::client

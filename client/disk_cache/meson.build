@@ -1,0 +1,1 @@
+client_sources += files('disk_cache.cc', 'summary.cc')

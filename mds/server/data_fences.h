@@ -1,0 +1,35 @@
+// Tracks which files an expired client may have changed without a commit (Attr.dataFence in
+// common/schema/LEASES.md). The table is in memory only. One reactor thread.
+#pragma once
+
+#include <unordered_map>
+
+#include "common/base/ids.h"
+#include "common/base/snapshot_inodes.h"
+
+namespace cairn::mds {
+
+class DataFences {
+ public:
+  // No session that was fenced after the returned epoch held the file's write lease at its end.
+  [[nodiscard]] MapEpoch of(InodeId ino) const {
+    const auto it = files_.find(liveOf(ino));
+    return it == files_.end() ? others_ : it->second;
+  }
+  // In both calls, `fence` is the epoch of the newest fence.
+  void raise(InodeId ino, MapEpoch fence) {
+    files_[ino] = fence;
+    if (files_.size() > kMaxFiles) raiseAll(fence);
+  }
+  void raiseAll(MapEpoch fence) {
+    files_.clear();
+    others_ = fence;
+  }
+
+ private:
+  static constexpr size_t kMaxFiles = 1'000'000;
+  std::unordered_map<InodeId, MapEpoch> files_;
+  MapEpoch others_;
+};
+
+}  // namespace cairn::mds

@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""The disk cache of a mount: it outlasts the mount, and never serves old or damaged bytes."""
+import contextlib
+import json
+import mmap
+import os
+import random
+import signal
+import subprocess
+from collections.abc import Iterator
+
+from harness import CAIRN, Cluster, check, say, write
+from view_tools import read
+
+MIB = 1 << 20
+BLOCK = 4096
+DICE = random.Random(1)
+SIZES = {"small": 10, "medium": 300_001, "large": 9 * MIB + 5}
+
+
+def mount_command(cluster: Cluster, name: str, options: str) -> list[str]:
+    os.makedirs(f"{cluster.root}/{name}", exist_ok=True)
+    return [CAIRN, "mount", "-f", "--ready-fd", "1", "-o", options + ",log_level=warning",
+            cluster.status()["mds"][0]["addr"], f"{cluster.root}/{name}"]
+
+
+@contextlib.contextmanager
+def mounted(cluster: Cluster, name: str, options: str) -> Iterator[tuple[str, subprocess.Popen[bytes]]]:
+    command = mount_command(cluster, name, options)
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
+        try:
+            check(process.stdout and process.stdout.readline() == b"ready\n", f"{name} is mounted")
+            yield command[-1], process
+        finally:
+            subprocess.run(["umount", "-l", command[-1]], capture_output=True, check=False)
+
+
+def cache_options(cluster: Cluster) -> str:
+    return f"disk_cache={cluster.root}/cache,disk_cache_bytes=128MiB"
+
+
+def read_all(cluster: Cluster, files: dict[str, bytes]) -> dict[str, int]:
+    """Verifies the files through a new mount, and returns the counters of its cache."""
+    with mounted(cluster, "reader", cache_options(cluster)) as (top, _):
+        for name, data in files.items():
+            check(read(f"{top}/{name}") == data, f"{name} has its current bytes")
+        return json.loads(cluster.cairn("cache", top, "--json"))
+
+
+def write_and_die(cluster: Cluster, files: dict[str, bytes], name: str) -> None:
+    """Changes a file at the OSDs, but not at the MDS. A handle's first write is committed for the audit trail."""
+    with mounted(cluster, "writer", "flush_age=10m") as (top, process), mmap.mmap(-1, BLOCK) as block:
+        fd = os.open(f"{top}/{name}", os.O_WRONLY | os.O_DIRECT)
+        block[:] = files[name][:BLOCK]
+        os.pwrite(fd, block, 0)
+        read_all(cluster, files)
+        block[:] = DICE.randbytes(BLOCK)
+        os.pwrite(fd, block, 0)
+        files[name] = block[:] + files[name][BLOCK:]
+        process.kill()
+        process.wait()
+        with contextlib.suppress(OSError):
+            os.close(fd)
+
+
+def refused(command: list[str], words: str) -> None:
+    told = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    check(told.returncode == 1 and words in told.stderr, f"{command} is refused with '{words}': {told.stderr}")
+
+
+with Cluster("disk_cache", osds=1, replicas=1, osd_size="256MiB") as c:
+    expected = {name: DICE.randbytes(size) for name, size in SIZES.items()}
+    for file, content in expected.items():
+        write(f"{c.mount}/{file}", content)
+    check(read_all(c, expected)["miss_bytes"] >= sum(SIZES.values()), "the first mount reads from the OSD")
+
+    say("the next mount needs no OSD")
+    c.kill(c.osd_names()[0], signal.SIGSTOP)
+    check(read_all(c, expected)["miss_bytes"] == 0, "all reads are hits")
+    c.kill(c.osd_names()[0], signal.SIGCONT)
+
+    say("a change is noticed, even with the same size and mtime")
+    before = os.stat(f"{c.mount}/small")
+    expected["small"] = DICE.randbytes(SIZES["small"])
+    write(f"{c.mount}/small", expected["small"])
+    os.utime(f"{c.mount}/small", ns=(before.st_atime_ns, before.st_mtime_ns))
+    check(read_all(c, expected)["miss_bytes"] == BLOCK, "only the changed file is read again")
+
+    say("a writer dies before its commit")
+    write_and_die(c, expected, "medium")
+    check(0 < read_all(c, expected)["miss_bytes"] < MIB, "only the writer's file is read again")
+
+    say("so does the MDS, and forgets the writer's lease")
+    write_and_die(c, expected, "large")
+    for _ in range(2):
+        c.kill("mds")
+        c.up()
+        read_all(c, expected)
+
+    say("damage is read from the OSD, and replaced")
+    with open(f"{c.root}/cache/cairn-disk-cache", "r+b") as f, mmap.mmap(f.fileno(), 0) as stored:
+        while (at := stored.find(expected["large"][5 * MIB:5 * MIB + 32], 0)) >= 0:
+            stored[at] ^= 1
+        stored.flush()
+    check(read_all(c, expected)["errors"] == 1, "the damage is counted")
+    check(read_all(c, expected)["miss_bytes"] == 0, "the cache is whole again")
+
+    say("bad settings")
+    refused([CAIRN, "cache", c.mount], "-o disk_cache=DIR")
+    refused(mount_command(c, "other", "disk_cache=/dev/null"), "not a directory")
+    with mounted(c, "reader", cache_options(c)):
+        refused(mount_command(c, "other", cache_options(c)), "a disk_cache of its own")
