@@ -110,11 +110,13 @@ Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, st
   auto own = co_await snapshotsOf(ledger);
   CO_TRY(own);
   // Without the base in the list, this process was stalled, and later rounds have run meanwhile.
-  if (std::ranges::count(*own, base, &Snapshot::name) == 0) co_return {};
+  const auto found = std::ranges::find(*own, base, &Snapshot::name);
+  if (found == own->end()) co_return {};
+  const uint64_t baseNumber = found->number;
   std::erase_if(*own, [&](const Snapshot& s) { return !isOwnSnapshot(mirrorId, s.name); });
   own->resize(own->size() - std::min<uint64_t>(keep, own->size()));
   for (const Snapshot& old : *own) {
-    if (old.name == base) break;
+    if (old.number >= baseNumber) break;
     CO_TRY(co_await transfer::dropSnapshot(ledger.site, ledger.dir.ino, old.name));
   }
   co_return {};
