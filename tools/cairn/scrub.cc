@@ -41,6 +41,7 @@ Task<Result<void>> startScrub(Env& env, std::vector<Endpoint> servers, bool deep
   std::string missing;
   for (const auto& [id, osd] : view.map.osds) {
     auto done = osd.up ? co_await askOsd(env, osd, deep) : fail(Errc::kUnavailable, "it is down");
+    if (!done && done.error().code == Errc::kPermission) co_return done;
     if (done)
       ++asked;
     else
