@@ -177,6 +177,7 @@ struct Options {
   Predecessor replaces{};
   std::string diskCache = {};  // the directory of the disk cache; empty if there is none
   uint64_t diskCacheBytes = 0;
+  bool makesSnapshots = true;  // if false, mkdir() in `.snap` fails with kPermission
 };
 
 // How bytes are read.

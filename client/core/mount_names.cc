@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "client/core/mount.h"
+#include "common/base/snapshot_inodes.h"
 
 namespace cairn::client {
 
@@ -137,6 +138,8 @@ Task<Result<std::string>> Mount::readlink(InodeId ino) {
 Task<Result<Attr>> Mount::make(MakeRequest what) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  if (viewOf(what.parent) == kListView && !options_.makesSnapshots)
+    co_return fail(Errc::kPermission, "this mount has the option nomksnap");
   Changing changing(leases_, what.parent);
   auto entry = co_await mds_.make(std::move(what));
   CO_TRY(entry);

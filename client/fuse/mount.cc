@@ -188,6 +188,7 @@ Options filesystemOptions(const MountOptions& options) {
   o.access = accessPolicyOf(given.flags);
   if ((given.flags & MS_RDONLY) != 0) o.access.when = AccessPolicy::When::kNever;
   o.closeWaits = given.syncClose || (given.flags & MS_SYNCHRONOUS) != 0;
+  o.makesSnapshots = given.makesSnapshots;
   o.connectsLater = given.background;
   if (given.retry) o.connectTimeout = std::max(*given.retry, kFirstTry);
   if (given.background) o.connectTimeout = kFirstTry;

@@ -86,6 +86,9 @@ Result<void> applyOption(const MountOption& row, const std::string& word, GivenO
     case kSyncClose:
       given.syncClose = true;
       break;
+    case kNoMkSnap:
+      given.makesSnapshots = false;
+      break;
     case kNoViews:
       given.views = false;
       break;

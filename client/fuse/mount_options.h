@@ -16,7 +16,7 @@ struct GivenOptions {
   std::vector<std::string> settings;  // client.KEY=VALUE
   std::string configFile;
   std::optional<Duration> retry;
-  bool background = false, syncClose = false, views = true;
+  bool background = false, syncClose = false, views = true, makesSnapshots = true;
 };
 
 // Each string in `lists` has the form "a,b,..."; a comma inside double quotes does not end an

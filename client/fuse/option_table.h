@@ -24,6 +24,7 @@ struct MountOption {
     kRetry,
     kSyncClose,
     kNoViews,
+    kNoMkSnap,
   };
   // The option's names, separated by blanks. A name that ends with "=" or "-" may be followed by
   // any text.
@@ -54,6 +55,10 @@ inline constexpr MountOption kRows[] = {
      "close(2) always waits until the data is durable, and so do chmod(2), chown(2) and "
      "utimensat(2). See cairn-posix(7)."},
     {"noviews", kNoViews, 0, 0, "Show the data of views as it is stored, for backup and rescue."},
+    {"nomksnap", kNoMkSnap, 0, 0,
+     "Refuse mkdir(2) in .snap, even for root. Snapshots do not count for quotas, so use this "
+     "option for users that you do not trust. The commands of cairn(1) go to the servers, so they "
+     "can still make snapshots."},
     {"ro", kFlags, MS_RDONLY},
     {"rw", kFlags, 0, MS_RDONLY,
      "With ro, programs cannot change files. A view that is read still does its upkeep, such as "

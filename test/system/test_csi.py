@@ -9,6 +9,7 @@ from pathlib import Path
 
 from csi_tools import MIB, SOURCE, WRITE, Driver, act_as_node, fails, m, outcome
 from harness import CAIRN, Cluster, check, eventually, fingerprint, same, say, sh, write
+from view_tools import another_mount
 
 
 def data(volume: str) -> str:
@@ -105,6 +106,15 @@ def static_volumes_are_only_mounted() -> None:
         fails("INVALID_ARGUMENT", lambda: publish(path, "pod"))
     os.symlink("kubernetes", c.mount + "/link")
     fails("NOT_FOUND", lambda: publish("/link/trees", "pod"))
+
+
+def nomksnap_leaves_snapshots_to_the_driver() -> None:
+    with another_mount(c, "node", "-o", "nomksnap") as top:
+        volume = d.create("a")
+        inside = data(volume).replace(c.mount, top, 1)
+        fails("Operation not permitted", lambda: os.mkdir(inside + "/.snap/own"))
+        c.cairn("snapshot", "create", inside, "by-command")
+        check(os.listdir(inside + "/.snap") == ["by-command"], "the command makes no snapshot")
 
 
 def deletion_stays_in_the_volume() -> None:
@@ -208,6 +218,7 @@ with c:
     d = Driver(c.mount)
     for case in (volumes_are_limited_and_grow, bad_requests_change_nothing, snapshots_outlive_their_volume,
                  static_volumes_are_only_mounted, deletion_stays_in_the_volume, interrupted_calls_can_be_repeated,
+                 nomksnap_leaves_snapshots_to_the_driver,
                  pods_survive_the_driver, a_lost_mount_is_reported, options_are_documented):
         say(case.__name__.replace("_", " "))
         case()
