@@ -14,7 +14,7 @@ namespace cairn {
 
 struct Activity {
   std::string version;   // empty: not reported
-  std::string diskKey;   // the id of its current disk key; empty: none
+  std::string diskKey;   // the id of the sender's current disk key; empty: none
   uint64_t clockMs = 0;  // the sender's monotonic clock
   uint64_t ops = 0, opsUs = 0;
   uint64_t readBytes = 0, writtenBytes = 0;

@@ -44,7 +44,7 @@ class BlockCipher {
   BlockCipher(const Secret& secret, std::string_view name);
   // Both take whole blocks. `block` is the number of the first one in the file.
   void encrypt(uint64_t block, Bytes in, uint8_t* out);
-  // A block of zeros was never written, and stays zeros.
+  // A block of zeros counts as never written, and is left unchanged.
   void decrypt(uint64_t block, MutBytes bytes);
 
  private:

@@ -1,8 +1,9 @@
 // A LevelDB environment that encrypts the files that it writes (common/crypto/FORMAT.md). Sizes and
 // offsets are those of the plain contents. Thread-safe.
 //
-// A file without an intact key header is read as it is stored. So files from before the encryption
-// are readable, and the reader's own checksums report a damaged header.
+// A file without an intact key header is read as it is stored. So files that were written before
+// encryption was turned on stay readable. If a key header is damaged, the caller gets encrypted
+// bytes, which fail the caller's own checksums.
 #pragma once
 
 #include <optional>

@@ -103,8 +103,9 @@ class KvFactory {
   virtual leveldb::Env& secretFiles() = 0;
 };
 
-// `env` is not owned. nullptr selects the host's file system. With `keys`, which must outlive the
-// factory, databases are encrypted. Opening one for writing brings it under the current key.
+// `env` is not owned. nullptr selects the host's file system. If `keys` is set, databases are
+// encrypted, and `keys` must outlive the factory. A database that is opened for writing is first
+// converted to the current disk key (rekey.h).
 std::unique_ptr<KvFactory> makeLevelKvFactory(leveldb::Env* env = nullptr,
                                               const DiskKeys* keys = nullptr);
 

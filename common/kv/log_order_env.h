@@ -53,7 +53,7 @@ class LogSink {
 };
 
 // Each open database needs its own LogOrderEnv. `base` is not owned. If `base` is null, the host's
-// file system is used. `encrypted` is optional, and must lie directly above `base`.
+// file system is used. `encrypted` is optional, and must wrap `base` directly.
 class LogOrderEnv final : public leveldb::EnvWrapper {
  public:
   explicit LogOrderEnv(leveldb::Env* base, EncryptedEnv* encrypted = nullptr);

@@ -32,7 +32,8 @@ std::optional<LogPart> nextLogPart(std::string_view log, size_t pos);
 // the first bad record ends before the zeros begin. The zeros cannot explain such a record, so it
 // is real damage, which LevelDB must report.
 std::optional<size_t> tornLogTail(std::string_view log);
-// The same for a decrypted log, whose last `zeros` bytes were stored as zeros.
+// The same for a decrypted log. `zeros` is the number of zero bytes at the log's end before
+// decryption.
 std::optional<size_t> tornLogTail(std::string_view log, size_t zeros);
 size_t trailingZeros(std::string_view bytes);
 

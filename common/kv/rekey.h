@@ -1,4 +1,5 @@
-// Brings existing files under the current disk key. The calls block.
+// *Rekeys* existing files: rewrites them so that they are encrypted with the current disk key. The
+// calls block.
 #pragma once
 
 #include <string>
@@ -11,8 +12,8 @@ namespace cairn {
 
 class Log;
 
-// Fails if the file is encrypted with a key that `keys` lacks. `keys` may be null. An unreadable
-// file passes, because its reader reports that better.
+// Fails if the file is encrypted with a key that `keys` lacks. `keys` may be null. Succeeds if the
+// file is unreadable, because the code that later reads the file reports a better error.
 Result<void> checkFileKey(leveldb::Env& stored, const std::string& path, const DiskKeys* keys);
 
 // Lists the paths in `directory`, after removing the copies that interrupted rewrites left there.

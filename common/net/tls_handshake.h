@@ -18,8 +18,9 @@ struct TlsSecret {
   std::array<uint8_t, 32> key{};
 };
 
-// Gives a server the secret for a name that is not in its list. If it returns a secret, it is not
-// called again, and the handshake can succeed only with that secret.
+// A server calls this function if the client names a secret that is not in the server's list. Once
+// the function has returned a secret, the handshake does not call it again, and can succeed only
+// with that secret.
 using TlsSecretFinder = std::function<std::optional<TlsSecret>(const TlsSecret::Name&)>;
 
 enum class TlsRole : uint8_t { kClient, kServer };

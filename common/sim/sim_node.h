@@ -46,7 +46,8 @@ struct NodeOptions {
   // The maximum delay of LevelDB's background work. If zero, that work runs at once.
   Duration kvBackgroundDelay = 5ms;
   LogLevel logLevel = LogLevel::kInfo;
-  // Each character stands for one disk key, the current one first: "ba" follows a rotation of "a".
+  // Each character stands for one disk key, the current one first. For example, "ba" means that the
+  // new key "b" replaces the old key "a".
   std::string diskKeys = {};
 };
 

@@ -8,8 +8,8 @@
 // So an old and a new key can both be valid while the key is replaced, machine by machine. The file
 // is read again when it has changed.
 //
-// The file of a *client key* (cairn-keys(7)) has lines "cairnclient1:ROLE:ID:" and 64 digits
-// instead: one for each line of the cluster's file that it was derived from.
+// In the file of a *client key* (cairn-keys(7)), each line is "cairnclient1:ROLE:ID:" followed by
+// 64 digits. One such line is derived from each key in the cluster's key file.
 #pragma once
 
 #include <functional>
@@ -71,7 +71,8 @@ class ClusterKeys {
   // Why the latest refresh() kept the old keys; empty if the keys are those of the file.
   [[nodiscard]] const std::string& whyOutdated() const { return whyOutdated_; }
 
-  // The key of this process. It never changes once a file was read, because sessions belong to it.
+  // The id and role of this process's key. They never change once a key file was read, because each
+  // session belongs to the key that opened it.
   [[nodiscard]] const Credential& own() const { return own_; }
   [[nodiscard]] bool known() const { return !keys_.empty(); }
   // True if this process refuses peers that do not prove they have the key.

@@ -17,8 +17,9 @@ namespace cairn {
 using KeyId = Id<struct KeyIdTag, uint64_t>;
 using KeyRole = schema::KeyRole;
 
-// The secret of a client key is derived from both fields, so a proof of the key proves both. The
-// default value stands for the cluster's key, and for a peer of a server that requires no key.
+// The secret of a client key is derived from `id` and `role`. So a peer that has the secret cannot
+// claim another id or role. The default value stands for the cluster's key, and for a peer of a
+// server that requires no key.
 struct Credential {
   KeyId id = {};
   KeyRole role = KeyRole::CLUSTER;
@@ -26,7 +27,8 @@ struct Credential {
 
   // True if both fields are possible for a client key.
   [[nodiscard]] bool isOfClient() const;
-  // Errors: kReadOnly if a read-only key lacks the role `mount`; otherwise kPermission.
+  // Fails if `role` is weaker than `needed`. The error is kReadOnly if `needed` is KeyRole::MOUNT,
+  // and kPermission otherwise.
   [[nodiscard]] Result<void> checkRole(KeyRole needed) const;
 };
 
