@@ -18,8 +18,8 @@ Task<Result<void>> enroll(Env& env, const MemberOptions& options, Arbiter& arbit
                           DataDirectory& directory, Event& stop);
 
 // Contacts each member that is listed in the directory's copy of the record, or in the arbiter's.
-// Fails with kBusy if one of them answers. `arbiter` may be null. Returns false if it is null and
-// the directory has no readable MemberFile.
+// Fails with kBusy if one of them answers. `arbiter` may be null. Returns false if `arbiter` is
+// null and the directory has no readable MemberFile.
 Task<Result<bool>> checkGroupStopped(Env& env, std::string directory, Arbiter* arbiter);
 
 // Dumps the metadata of a stopped member, with all commands in its log. Returns the dump's path.

@@ -14,7 +14,8 @@ struct MemberOptions {
   // of the database.
   uint64_t catchUpBytes = 32 * kMiB;
 
-  // With less free space, a leader hands over before it would have to refuse changes.
+  // A leader with less free space than this tries to hand over to a follower. The limit is above
+  // the reserve, so that the handover comes before the leader must refuse changes.
   [[nodiscard]] uint64_t lowSpaceBytes() const { return 2 * mds.server.reserve; }
   [[nodiscard]] GroupTiming timing() const {
     // The record has whole milliseconds.

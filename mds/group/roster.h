@@ -27,8 +27,9 @@ class Roster {
   // True if `test` holds for each follower that commits wait for.
   [[nodiscard]] bool allNeeded(const std::function<bool(const FollowerLink&)>& test) const;
   [[nodiscard]] const std::list<FollowerLink>& links() const { return links_; }
-  // The in-sync follower that should take over: if possible one without a problem, and of those the
-  // one with the most free space. Null if no follower could take over.
+  // The in-sync follower that should take over. Followers that report no problem are preferred.
+  // Among equal candidates, the follower with the most free space wins. Null if no follower could
+  // take over.
   [[nodiscard]] FollowerLink* successor();
   [[nodiscard]] GroupStatus status() const;
 

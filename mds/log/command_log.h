@@ -75,7 +75,7 @@ class CommandLog : public LogSpace {
   // completes.
   // Errors: kIo if a file cannot be copied; kUnavailable if this member has lost the lead.
   virtual Task<Result<void>> shareFiles(FileArea /*area*/) { co_return Result<void>{}; }
-  // For how long this leader was not allowed to answer since the previous call.
+  // The total time in which this leader was not allowed to answer. Each call resets the total.
   virtual Duration takeMutedTime() { return {}; }
   [[nodiscard]] virtual GroupStatus group() const { return {}; }
   // Waits for pending appends; later appends fail.

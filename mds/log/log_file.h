@@ -13,7 +13,8 @@ namespace cairn::mds {
 // The new file reads as `bytes` zeros. Durable when it completes. Errors: as Disk::open.
 Task<Result<std::unique_ptr<File>>> createLogFile(Env& env, std::string path, uint64_t bytes);
 
-// Brings the key headers under the current key. A plain log stays plain.
+// Rewrites each key header that is damaged or uses an older disk key. An unencrypted log stays
+// unencrypted.
 Task<Result<std::unique_ptr<File>>> openLogFile(Env& env, std::string path);
 
 // Atomically replaces a plain log by an encrypted copy. For an encrypted log, only checks that its

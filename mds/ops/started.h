@@ -1,6 +1,6 @@
-// If the database is an old copy, a newer one was lost. These functions skip the chunk ids and
-// session ids that the lost database may have allocated. Ids are derived from the clock, in seconds
-// since 2020 (see started.cc).
+// The MDS may start from an old copy of its database, after the newer database was lost. These
+// functions skip the chunk ids and session ids that the lost database may have allocated. Ids are
+// derived from the clock, in seconds since 2020 (see started.cc).
 #pragma once
 
 #include "mds/ops/context.h"
@@ -9,7 +9,8 @@ namespace cairn::mds::ops {
 
 // Raises the next chunk id to at least `to`, and records the skipped ids (State::foreignChunks).
 Result<void> skipChunks(OpContext& ctx, uint64_t to);
-// For an old copy of the metadata. Skips ids if its counters are ahead of the clock.
+// Call if the database is an old copy. If the id counters are already ahead of the clock, advances
+// them further, because skipping to the clock's time would skip no ids.
 Result<void> skipIdsAheadOfClock(OpContext& ctx);
 // `found` is a cluster map from the lost database. Skips the ids that the lost database may have
 // allocated, unless this server already skipped them when it started.

@@ -1,5 +1,5 @@
-// The rules for counting and limiting that the quotas of directories, users and groups share
-// (README.md). Pure.
+// The rules for counting usage and enforcing limits. They are the same for the quotas of
+// directories, users and groups (README.md). Pure.
 #pragma once
 
 #include <cstdint>

@@ -14,7 +14,8 @@ class OpContext;
 
 // The amount that an inode adds to the usage of its owners.
 struct OwnerCharge {
-  // An inode that has no name and is no orphan lies in the trash, and adds nothing.
+  // An inode that only the trash keeps adds nothing. Such an inode has no name, but is not an
+  // orphan.
   OwnerCharge(const InodeOwners& to, const Charge& charge, bool orphan)
       : owners(to), amount(charge.inodes != 0 || orphan ? charge : Charge()) {}
 
@@ -23,7 +24,7 @@ struct OwnerCharge {
   bool operator==(const OwnerCharge&) const = default;
 };
 
-// True if the change names a new owner or group, and must fit their limits.
+// True if `change` is a chown for which the quotas of the new user and group are enforced.
 bool isLimitedChown(schema::Setattr::Reader change, schema::Caller::Reader caller);
 
 class OwnerLedger {
@@ -36,10 +37,12 @@ class OwnerLedger {
   // ---- for operations ----
   // Makes the command fail if it pushes a user or a group over a limit.
   void enforce() { enforced_ = true; }
-  // Gives the owner its own limits. Returns the accounts whose limits the caller must set: for a
-  // default, these include all that follow it. The first quota starts the count.
+  // Marks `owner` as having its own limits. Returns the accounts whose limits the caller must set.
+  // If `owner` is the default user or group, the result includes all accounts that use this
+  // default. Setting the first quota starts counting the usage of all owners.
   Result<std::vector<QuotaAccount*>> ensure(QuotaOwner owner);
-  // The default applies again. Removing the last quota ends all counting. Errors: kNotFound.
+  // Removes the limits of `owner`, so that the default limits apply again. Removing the last quota
+  // ends all counting. Errors: kNotFound.
   Result<void> remove(QuotaOwner owner);
   // Counts up to kInodesAtOnce of the uncounted inodes.
   Result<void> countMore();

@@ -26,7 +26,8 @@ inline InodeOwners ownersOf(const Inode& inode) {
   return {QuotaOwner::user(inode.uid), QuotaOwner::group(inode.gid)};
 }
 
-// The inode numbers [from, to) that the first count has not reached yet.
+// When the first quota of a user or group is set, the MDS counts the existing inodes in steps. The
+// inodes with numbers in [from, to) are not counted yet.
 struct UncountedInodes {
   uint64_t from = 0, to = 0;
 

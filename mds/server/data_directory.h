@@ -72,7 +72,8 @@ class DataDirectory {
   // Durably makes isMember() true. Requires: the file `member` is durable, and so are the effects
   // of all commands in `log`.
   Result<void> commitMember();
-  // Makes older releases refuse the directory. A fresh() one gets the mark when it is committed.
+  // Raises the format to kEncryptedFormat, so that older releases refuse the directory. If the
+  // directory is fresh(), commit() writes that format later.
   Result<void> markEncrypted();
   // Undoes prepare() and clears the directory.
   void discard();

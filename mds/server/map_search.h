@@ -58,7 +58,7 @@ class MapSearch {
   std::set<OsdId> heard_, told_;
   std::set<OsdId> asked_;  // OSDs that have answered a map request since they last registered
   std::optional<ClusterMap> newest_;
-  ClientKeys keys_;  // of all maps: an OSD of an older release stores its map without them
+  ClientKeys keys_;  // merged from all maps, because OSDs of an older release store no keys
   bool finishing_ = false;
 };
 

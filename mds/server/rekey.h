@@ -12,9 +12,9 @@ namespace cairn::mds {
 // Fails if the database or the audit trail needs a key that Env::diskKeys lacks. Blocks.
 Result<void> checkDirectoryKeys(Env& env, const std::string& directory);
 
-// Checks the keys, and then brings the command log, the audit trail and the dumps under the current
-// key. The database follows when it is opened. Logs a warning for each dump or file of the trail
-// that stays as it is. Blocks.
+// Checks the keys. Then converts the command log, the audit trail and the dumps to the current disk
+// key. The database is converted later, when it is opened. Logs a warning for each dump or audit
+// file that cannot be converted. The call blocks.
 Task<Result<void>> rekeyDirectory(Env& env, DataDirectory& directory, std::string dumps);
 
 }  // namespace cairn::mds

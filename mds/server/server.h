@@ -64,7 +64,7 @@ struct ServerOptions {
   std::string advertise;          // HOST:PORT, for status
   std::string host;               // this machine's name
   uint32_t pid = 0;
-  WallNs lastCommandNs = 0;  // of the previous leader, whose clock may be ahead
+  WallNs lastCommandNs = 0;  // the previous leader's last command time; its clock may be ahead
   AuditOptions audit;
   // Called once when the log or the database has failed: the daemon must exit.
   std::function<void(const Error&)> onFatal;
@@ -103,9 +103,11 @@ class Server final : public RpcHandler {
   void onClosing(RpcPeer& peer) override;
   void onDisconnected(RpcPeer& peer) override;
 
-  // Checks that a client key is valid, and that `session`, unless it is 0, is not another key's.
-  // Errors: kAccess, or kSessionExpired with a session; kPermission; kUnavailable during a map
-  // search.
+  // Checks that a client key is valid, and may use `session` (0: no session). Errors:
+  //   - kAccess: the key is revoked or unknown, and `session` is 0.
+  //   - kSessionExpired: the key is revoked or unknown, and `session` is not 0.
+  //   - kPermission: `session` was opened with another key.
+  //   - kUnavailable: the MDS is searching for the newest cluster map (map_search.h).
   [[nodiscard]] Result<void> checkKey(KeyId key, SessionId session) const;
 
   [[nodiscard]] const Sessions& sessions() const { return sessions_; }

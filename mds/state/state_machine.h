@@ -46,9 +46,10 @@ namespace cairn::mds {
 
 class AuditTrail;
 
-// The version of the set of commands. Members of a group that differ in it refuse each other.
-// Increase it with each new kind or field of a command. An existing command must keep its result,
-// because a member that catches up applies commands that others applied under an older release.
+// The version of the set of commands. Members of an MDS group refuse each other if their versions
+// differ. Increase the version with each new kind or field of a command. A new release must not
+// change the result of an existing command. The reason is that a member that catches up may apply
+// commands which the other members applied under an older release.
 inline constexpr uint32_t kCommandRules = 3;
 
 struct Dentry {
@@ -227,8 +228,10 @@ class StateMachine {
   // empty page does not mean the end. (The cursor is the log index of a command that saved old
   // records for the snapshot.)
   virtual Result<std::vector<Chunk>> onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) = 0;
-  // `before` is an inode in a snapshot. `after` is an inode in another snapshot, or a live inode.
-  // Reads about `limit` versions. Errors: kStale if one of the snapshots was removed.
+  // Returns one page of the directories that may differ between two states of a tree. `before` is
+  // an inode in a snapshot. `after` is an inode in another snapshot, or a live inode. Each call
+  // reads about `limit` old versions of records. Errors: kStale if one of the snapshots was
+  // removed.
   virtual Result<ChangedDirectories> changedDirectories(InodeId before, InodeId after,
                                                         ChangedDirectories::Cursor from,
                                                         size_t limit) = 0;
