@@ -141,7 +141,7 @@ struct PlacedRun {
   uint32_t first = 0, count = 0;
   uint64_t place = 0;   // the physical block that holds block `first`
   bool shared = false;  // true if other blocks reference the same physical blocks
-  // If true, `place` is not a physical block. It still identifies the stored data.
+  // If true, `place` is a blob address (osd/store/blob.h) instead of a physical block.
   bool compressed = false;
 };
 
@@ -184,8 +184,9 @@ class Store {
 
   // Says which space a write may use, and so whether it may use the reserve
   // (StoreOptions::reserveBytes).
-  //  - kByBlock: holes need space outside the reserve. Written blocks may use the reserve. Without
-  //    free space they are overwritten in place, in steps of 512 KiB that a crash can separate.
+  //  - kByBlock: holes need space outside the reserve. Written blocks may use the reserve. If no
+  //    space is free, written blocks are overwritten in place, in steps of 512 KiB. A crash can
+  //    occur between two steps.
   //  - kGrowth: the whole range needs space outside the reserve, even if it holds data.
   //  - kReplacement: the whole range may use the reserve. Requires: the caller soon frees as much
   //    space as the write takes.

@@ -5,8 +5,9 @@
 // A source's block may be stale. But a store keeps the checksum of a damaged block. So the primary
 // accepts only contents that have this checksum. In an erasure-coded pool, the primary also decodes
 // the damaged block with the help of the sources' shards, and checks the result in the same way.
-// This is as strong as CRC32C: it cannot tell apart versions of a block that end in their own
-// CRC32C (see Limits in ARCHITECTURE.md).
+// The check is only as strong as CRC32C. If an application ends each block with the CRC32C of the
+// preceding bytes, all versions of the block have the same checksum (see Limits in
+// ARCHITECTURE.md).
 //
 // The cluster map does not list former members. So they *offer* their data to the primary, again
 // and again, and delete it only after the primary has declined.

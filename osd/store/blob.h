@@ -17,8 +17,12 @@ constexpr bool inBlob(PhysBlock phys) {
   return (phys & kBlobAddressBit) != 0;
 }
 
-// The bits of an address: index (0-4), blocks - 1 (5-8), places (9-12), start (13-60). The index
-// has a spare bit, so the addresses of two blobs are never consecutive.
+// The bits of a blob address:
+//   - 0-4: the block's index in the blob. The index needs only four bits. The unused fifth bit
+//     ensures that the addresses of two blobs are never consecutive.
+//   - 5-8: `blocks` - 1.
+//   - 9-12: `places`.
+//   - 13-60: `start`.
 struct Blob {
   PhysBlock start = 0;
   uint32_t places = 0;  // its size on disk
@@ -44,7 +48,7 @@ constexpr PhysRun onDisk(PhysRun run) {
   return {blob.start, blob.places};
 }
 
-// Checks a run that was read from the disk. The store has `dataBlocks` places.
+// Validates a run from stored metadata. True if it can exist in a store with `dataBlocks` places.
 constexpr bool isPossible(PhysRun run, uint64_t dataBlocks) {
   if (!inBlob(run.start)) return run.start < dataBlocks && run.count <= dataBlocks - run.start;
   const Blob blob = Blob::of(run.start);

@@ -177,11 +177,13 @@ class ChunkStore final : public Store {
     std::vector<Piece> pieces = {};
     std::vector<PhysRun> places = {};
   };
-  // One flag for each block of the range. Empty if the write is not worth compressing.
+  // For each block of the range, true if the block should be compressed. Empty if the write is not
+  // worth compressing.
   [[nodiscard]] std::vector<bool> blocksToCompress(const ChunkMap& chunk, uint32_t first,
                                                    uint32_t count, Packing packing) const;
-  // Compresses a write and allocates its places. Up to `growth` places must come from outside the
-  // reserve. Returns nullopt if the caller must store the data uncompressed.
+  // Compresses a write and allocates its places. The first `growth` places count as new data, so
+  // they may not use the reserve (StoreOptions::reserveBytes). Returns nullopt if the caller must
+  // store the data uncompressed.
   Task<std::optional<PackedWrite>> pack(const ChunkMap& chunk, uint32_t first, Buffer data,
                                         Packing packing, uint64_t growth, Charge charge);
   Task<bool> allowBlobs();
