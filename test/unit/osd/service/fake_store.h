@@ -39,7 +39,7 @@ struct FakeDisk {
   uint64_t reserveBlocks = 0;  // beyond capacityBlocks, for Charge::kReplacement
   bool nearlyFull = false;
   uint64_t otherBytes = 0;                       // counted as used, of 1 GiB
-  std::map<std::string, std::string> keptNotes;  // the notes that a crash would leave at least
+  std::map<std::string, std::string> keptNotes;  // the notes that are sure to survive a crash
   // Faults
   std::optional<Error> failMutations;  // mutations return this error and change nothing
   std::optional<Error> failReads, failExtents;

@@ -44,7 +44,7 @@ inline std::vector<uint32_t> crcsOf(const Buffer& data) {
   return crcs;
 }
 
-// With this bit in its tag, four fifths of a block are zeros.
+// If a block's tag has this bit, fillBlock() makes four fifths of the block zeros.
 inline constexpr uint64_t kCompressible = uint64_t{1} << 60;
 
 // Fills a block with a pattern derived from `tag`. Tag 0 gives zeros.
