@@ -10,7 +10,7 @@
 
 namespace cairn::tools::quota {
 
-// `text` is a number or a name. Requires: `kind` is no default.
+// `text` is a number or a name. Requires: `kind` is kUser or kGroup.
 Result<QuotaOwner> parseOwner(QuotaOwner::Kind kind, const std::string& text);
 std::optional<std::string> ownerName(QuotaOwner owner);
 

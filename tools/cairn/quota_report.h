@@ -13,7 +13,7 @@ struct Line {
   std::string dir = {};  // empty for a user or a group
 };
 
-// Requires: the lines are all of directories, or all of users and groups.
+// Requires: `lines` does not mix quotas of directories with quotas of users or groups.
 void printReport(std::vector<Line> lines, bool json);
 
 }  // namespace cairn::tools::quota

@@ -1,5 +1,5 @@
 // Carries messages between the two sides of a mirror, over a pair of pipes (FORMAT.md). Both sides
-// send heartbeats. So a side that works for long is not mistaken for a link that hangs.
+// send heartbeats. So a side that is busy for a long time does not cause a timeout.
 #pragma once
 
 #include "common/reactor/uring_reactor.h"

@@ -12,16 +12,17 @@ enum class Role : uint8_t {
   kNone,
   kSource,
   kTarget,
-  kDemoted,  // a target that has not yet agreed on a base with a source
+  kDemoted,  // made a target by `cairn mirror demote`; has not yet accepted a round (round.h)
 };
 
 struct Membership {
   static constexpr const char* kNote = "mirror";
   Role role = Role::kNone;
-  std::string id = {};  // the same on both sides; empty until a seeded target meets its source
+  std::string id = {};  // the same on both sides; empty in a hand-made copy until its first round
 };
 
-// Every client of the cluster can change these. So they must never choose what a runner executes.
+// Every client of the cluster can change these settings. So the *runner* (`cairn mirror run`) must
+// never build a command from them.
 struct Settings {
   static constexpr const char* kNote = "mirror.settings";
   std::string host;  // empty if the target is mounted on this machine
@@ -48,7 +49,7 @@ struct Progress {
   Duration every = 0s;
   std::string error;  // of the last round
   WallNs errorNs = 0;
-  std::string kept;  // the newest snapshot that a rollback has left on the target
+  std::string kept;  // the snapshot in which the latest rollback saved the target's changes
 };
 
 // The source's first message.
@@ -59,7 +60,7 @@ struct Offer {
   std::vector<std::string> snapshotIds = {};
 };
 
-// The target's answer to an Offer.
+// The target's answer to an Offer. `base` names the newest snapshot that both sides have.
 struct Agreement {
   std::string base;       // empty: the target needs a full stream
   bool current = false;   // `base` is the newest of the mirror's snapshots on the target

@@ -11,10 +11,11 @@ namespace cairn::tools::mirror {
 
 class Remote {
  public:
-  // All text in the command comes from the runner's own command line, never from the cluster.
+  // Builds the command only from this process's command line, never from text stored in the
+  // cluster.
   static Result<Remote> start(const Arguments& args, Duration timeout);
-  // Waits for the process to end, and kills it after `patience`. Returns the end of its standard
-  // error. Call this once, after `in` and `out` are closed.
+  // Waits for the process to end, and kills it after `patience`. Returns the last 1 KiB that the
+  // process wrote to standard error. Call this once, after `in` and `out` are closed.
   Task<std::string> finish(Reactor& reactor, Duration patience);
 
   int in = -1, out = -1;  // the pipes from and to the process; the caller closes them

@@ -1,4 +1,4 @@
-// The source's part of one round (README.md).
+// The source's part of a *round*: one update of a mirror's target from its source (README.md).
 #pragma once
 
 #include "tools/cairn/mirror/link.h"
@@ -6,8 +6,9 @@
 
 namespace cairn::tools::mirror {
 
-// Brings the target up to date. Returns the name of the snapshot that it sent, or "" if nothing had
-// changed. That snapshot is durable on the target. Requires: the caller holds the ledger's lock.
+// Brings the target up to date. Returns the name of the snapshot that was sent, or "" if nothing
+// had changed. That snapshot is durable on the target. Requires: the caller holds the ledger's
+// lock.
 Task<Result<std::string>> sendRound(Ledger& ledger, Link& link, std::string mirrorId,
                                     Settings settings);
 

@@ -18,7 +18,8 @@ inline constexpr const char* kFenceNote = "mirror.fence";
 inline constexpr const char* kResyncNote = "mirror.resync";
 inline constexpr const char* kSendingNote = "mirror.sending";
 
-// The runner holds this lock on the ledger's file. It does not conflict with Ledger::hold().
+// `cairn mirror run` holds this lock on the ledger's file. It does not conflict with
+// Ledger::hold().
 inline constexpr client::LockRequest kRunnerLock{LockSpace::kFlock, 2, {.type = LockType::kWrite}};
 
 using DirectoryWork = std::function<Task<Result<void>>(Site&, Directory)>;

@@ -56,7 +56,8 @@ Task<Result<std::string>> readBytes(Site& site, OpenFile file, uint64_t offset, 
 Task<Result<void>> writeBytes(Site& site, OpenFile file, uint64_t offset, std::string_view bytes);
 // Removes a file or an empty directory.
 Task<Result<void>> removeEntry(Site& site, InodeId dir, std::string name);
-// The root of the filesystem has one extended attribute for each view. Returns its name.
+// The root of the filesystem has one extended attribute for each view. Returns the name of the
+// attribute for `view`.
 std::string viewRecord(InodeId view);
 
 // Puts `path` before the message of `error`. For some errors, it also appends advice.

@@ -6,7 +6,8 @@
 namespace cairn::tools::transfer {
 
 // Produces the steps that turn `before` into `after`. If `before` is unset, the steps start from an
-// empty directory. Errors of the source: kStale if one of the snapshots is removed meanwhile.
+// empty directory. The returned StepSource fails with kStale if one of the snapshots is removed
+// meanwhile.
 StepSource treeChanges(Site& site, InodeId before, InodeId after, Reach reach);
 
 Stat statOf(const DiffEntry& entry);

@@ -54,7 +54,8 @@ class Monitor {
   std::string answerTime_;  // empty before the first answer
   AllLooks looks_;
   std::deque<Sample> history_;
-  // The largest backlogs since they were last empty. Progress is relative to them.
+  // The peak sizes of the recovery backlog and the scrub backlog, since each was last empty.
+  // Progress is shown relative to these peaks.
   uint64_t mostChunks_ = 0, mostScrubGroups_ = 0;
   Event warm_, closed_;
   TaskScope tasks_;

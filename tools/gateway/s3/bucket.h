@@ -16,8 +16,9 @@ namespace cairn::s3 {
 // The conditions of a change.
 struct Conditions {
   std::string ifMatch = {}, ifNoneMatch = {};  // the headers; an empty text is no condition
-  // If true, Bucket replaces or removes a file only while versioning is off. Else it fails with
-  // kVersioningBegan, and the caller must go through History.
+  // If true, Bucket replaces or removes a file only while versioning is off. If versioning has been
+  // turned on, the change fails with kVersioningBegan. The caller must then use History
+  // (history.h).
   bool unversioned = false;
   std::function<bool(const Object&)> only = {};  // if set, an existing object must pass this test
 
@@ -42,7 +43,8 @@ class Bucket {
 
   [[nodiscard]] const Attr& attr() const { return attr_; }
   [[nodiscard]] Store& store() const { return store_; }
-  // Reads the setting. That takes no request to the MDS if the directory has no extended attribute.
+  // Reads the bucket's versioning settings. Needs no request to the MDS if the bucket's directory
+  // has no extended attributes.
   Task<Outcome<Versioning>> versioning();
   // The directory that holds the keys which begin with `path` and have no further '/'.
   Task<Outcome<std::optional<Attr>>> directoryOf(std::string path);
@@ -66,7 +68,8 @@ class Bucket {
 
   // Waits until no other request completes or aborts this upload. The result holds the lock.
   Task<Outcome<File>> lockUpload(std::string id);
-  // Takes all name locks. The result holds them.
+  // Takes all *name locks* of the bucket. A request needs such a lock to replace or remove a name.
+  // The locks last until the returned file is closed.
   Task<Outcome<File>> lockAllNames();
   // Opens the lock file, and makes it if necessary.
   Task<Outcome<File>> openLocks();
@@ -77,7 +80,7 @@ class Bucket {
   Task<Outcome<void>> clear();
 
  private:
-  friend class History;  // makes the changes of a versioned key from the same steps
+  friend class History;  // uses the private functions below to change versioned keys
 
   // The directories on the way to a key, as far as they exist.
   struct Trail {

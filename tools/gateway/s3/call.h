@@ -28,7 +28,7 @@ struct Call {
   Task<Outcome<void>> replyXml(std::string document);
   // Runs `work`, and replies with the XML document that it returns. If the work takes long, the
   // reply begins early with status 200. The gateway then keeps sending whitespace, so that the
-  // client does not time out. An early reply has the `xmlFields` of that moment.
+  // client does not time out. An early reply does not include later changes of `xmlFields`.
   Task<Outcome<void>> replyWhenDone(Task<Outcome<std::string>> work);
 
   [[nodiscard]] Conditions conditions() const;
@@ -43,9 +43,11 @@ struct Call {
   Task<Outcome<void>> checkProtectable();
   // The protection that the headers ask for. Errors: those of checkProtectable().
   Task<Outcome<Protection>> protection();
-  // Chooses the id of the coming version, and puts it into `record` and `xmlFields`.
+  // Chooses the version id before the object is stored, so that an early reply can carry the id
+  // (replyWhenDone()). Puts the id into `record` and `xmlFields`.
   Task<Outcome<void>> announceVersion(Record& record);
-  // Calls storeObject() for the request's key, and corrects `xmlFields`.
+  // Calls storeObject() for the request's key. Then replaces the announced version id in
+  // `xmlFields` with the id that the object really got.
   Task<Outcome<void>> storeAnnounced(File draft, Record record, Protection protection);
   // Writes the payload to `draft`. Returns `record` with the payload's MD5 and checksum.
   Task<Outcome<Record>> receive(File draft, Record record);

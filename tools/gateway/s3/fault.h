@@ -59,7 +59,7 @@ inline constexpr Code kUnavailable{"ServiceUnavailable", 503};  // clients repea
 inline constexpr Code kNoSpace{"InsufficientStorage", 507};
 inline constexpr Code kPathConflict{"PathConflict", 409};
 inline constexpr Code kQuotaExceeded{"QuotaExceeded", 403};
-// Stays inside the gateway; see Conditions::unversioned.
+// Never sent to a client; see Conditions::unversioned.
 inline constexpr Code kVersioningBegan{"VersioningBegan", 503};
 
 struct Fault {

@@ -1,11 +1,12 @@
-// All versions of one key, under the key's lock. The lock lasts as long as the object.
+// Reads and changes the versions of one key; version.h defines the terms. A History holds the key's
+// lock until the History is destroyed.
 //
 // Invariants (README.md lists the steps of each change):
 //   - A version has a name at every moment: the key's path, an entry of the history, or both.
 //   - Each link, rename and unlink fails if the lock has been lost.
 //
-// A change is durable when it completes. After a failed change, drop the object. One reactor
-// thread. The bucket must outlive the object.
+// A change is durable when it completes. After a failed change, destroy the History. One reactor
+// thread. The bucket must outlive the History.
 #pragma once
 
 #include <string>
@@ -19,19 +20,21 @@ namespace cairn::s3 {
 class History {
  public:
   // Waits for the lock, and reads the versions. Changes nothing. If versioning is off, or the key
-  // ends in '/', the lock excludes only changes of tags: uploads and deletions do not take it.
+  // ends in '/', uploads and deletions do not take this lock. The lock then blocks only changes of
+  // tags.
   static Task<Outcome<History>> lock(Bucket& bucket, std::string key);
 
   [[nodiscard]] const Versioning& versioning() const { return versioning_; }
-  // These three describe the key before any change. The versions are newest first; the first one
-  // is the current file or a marker.
+  // versions(), find() and object() are valid only until the first change through this History. The
+  // versions are newest first; the first one is the current file or a marker.
   [[nodiscard]] const std::vector<Version>& versions() const { return versions_; }
   [[nodiscard]] std::optional<Version> find(std::string_view id) const;
   // An empty `id` means the latest version. Errors: kNoSuchKey, kNoSuchVersion; kMethodNotAllowed
   // if `id` names a marker.
   Task<Outcome<Object>> object(std::string id, bool open);
 
-  // The three changes require: versioning is not off, and the key does not end in '/'.
+  // push(), pushMarker() and remove() require: versioning is not off, and the key does not end in
+  // '/'.
 
   // Makes a sealed draft the current version. Errors: those of Bucket::publish().
   Task<Outcome<void>> push(File draft, Conditions conditions);

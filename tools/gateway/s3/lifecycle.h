@@ -11,7 +11,7 @@
 
 namespace cairn::s3 {
 
-// On the bucket's directory. The value is Lifecycle::document().
+// An extended attribute of the bucket's directory. The value is Lifecycle::document().
 inline constexpr const char* kLifecycleXattr = "trusted.cairn.s3.lifecycle";
 
 struct LifecycleRule {
@@ -49,7 +49,7 @@ struct Lifecycle {
   static Outcome<Lifecycle> parse(std::string_view body);
   [[nodiscard]] std::string document() const;
 
-  // Only keys with one of these prefixes can expire. No key has two of them.
+  // Only keys with one of these prefixes can expire. The prefixes do not overlap.
   [[nodiscard]] std::vector<std::string> prefixes() const;
   // `versions` are those of `key`, newest first. Returns the indexes of the expired ones, oldest
   // first. A marker at index 0 expires only if it is the key's only version.

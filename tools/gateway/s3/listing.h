@@ -19,7 +19,8 @@ class Listing {
     InodeId bucket;
     std::string prefix, delimiter;
     std::string after;  // the listing returns only keys above this one
-    // If true, the listing includes the keys that have only a history, and describes no files.
+    // If true, the listing includes keys that have only old versions or delete markers.
+    // Item::object is then set only for keys that end in '/'.
     bool histories = false;
     bool operator==(const Query&) const = default;
   };

@@ -1,6 +1,6 @@
-// Reads, stores and deletes objects as the bucket's versioning asks. A bucket without versioning
-// takes the short way through Bucket; any other goes through History. One reactor thread. The
-// bucket must outlive each call.
+// Reads, stores and deletes objects, with or without versioning. If a bucket's versioning is off,
+// these functions use Bucket directly. Otherwise they use History. One reactor thread. The bucket
+// must outlive each call.
 #pragma once
 
 #include <string>
@@ -25,8 +25,9 @@ Task<Outcome<std::vector<Version>>> versionsOf(Bucket& bucket, Versioning versio
 Task<Outcome<std::string>> storeObject(Bucket& bucket, std::string key, File draft, Record record,
                                        Protection protection, Conditions conditions);
 
-// Removes the version `id`. If `id` is empty, deletes the key. Succeeds if neither exists. Returns
-// the version that was removed, or the marker that was added; otherwise its id is just `id`.
+// Removes the version `id`. If `id` is empty, deletes the key. Succeeds even if the version or the
+// key does not exist. Returns the version that was removed, or the delete marker that was added. In
+// all other cases, such as without versioning, the result contains only `id`.
 Task<Outcome<Version>> removeObject(Bucket& bucket, std::string key, std::string id,
                                     Conditions conditions, bool bypassGovernance);
 

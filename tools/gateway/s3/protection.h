@@ -36,7 +36,7 @@ struct Protection {
   // From and to the headers x-amz-object-lock-*.
   static Outcome<Protection> ofRequest(const Request& request, int64_t nowMs);
   void addTo(HttpFields& headers) const;
-  // Adds the bucket's default retention, unless there is a retention.
+  // Returns a copy. If this Protection has no retention, the copy gets the bucket's default.
   [[nodiscard]] Protection withDefault(const Versioning& bucket, int64_t nowMs) const;
   // Errors: kAccessDenied.
   [[nodiscard]] Outcome<void> allowsRemoval(int64_t nowMs, bool bypass) const;

@@ -23,7 +23,7 @@ struct Record {
   Tags tags = {};
 
   [[nodiscard]] std::string encode() const;
-  // Fails if `text` is not a record of this version.
+  // Fails if `text` is not a record in the current format.
   static std::optional<Record> decode(std::string_view text);
   // Returns a record with the request's tags, and those headers that are stored with an object.
   static Outcome<Record> ofRequest(const Request& request);

@@ -71,7 +71,8 @@ class Store {
   // An extended attribute. An empty value stands for an absent attribute.
   Task<Outcome<std::string>> attribute(InodeId ino, std::string name);
   Task<Outcome<void>> setAttribute(InodeId ino, std::string name, std::string value);
-  // Stores the record of an existing object. It is valid only for the contents that were found.
+  // Stores the record of an existing object. The record gets the stamp of `object.attr` (record.h).
+  // So the record is invalid if the file has changed since `object` was read.
   Task<Outcome<void>> rewriteRecord(Object object);
 
   // A new inode gets the owner and the group of its directory.

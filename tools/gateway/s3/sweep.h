@@ -1,5 +1,6 @@
-// A *sweep* applies the lifecycle rules of all buckets once. It keeps no state, and decides each
-// removal again under the key's lock. So it may be killed, and several gateways may sweep at once.
+// A *sweep* applies the lifecycle rules of all buckets once. It keeps no state. Before each
+// removal, it locks the key and checks the rules again. So a gateway may be killed during a sweep,
+// and several gateways may sweep at once.
 // One reactor thread.
 #pragma once
 

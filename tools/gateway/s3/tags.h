@@ -19,7 +19,8 @@ inline constexpr size_t kMostObjectTags = 10, kMostBucketTags = 50;
 
 // "KEY=VALUE&KEY=VALUE", percent-encoded: the stored form, and that of the header x-amz-tagging.
 std::string encodeTags(const Tags& tags);
-// These three fail with kInvalidTag for more than `most` tags, a repeated key, or a long text.
+// These three fail with kInvalidTag for more than `most` tags, a repeated key, or a key or value
+// that is too long.
 Outcome<Tags> decodeTags(std::string_view text, size_t most);
 Outcome<Tags> parseTagging(std::string_view body, size_t most);
 Outcome<Tags> tagsIn(const pugi::xml_node& parent, size_t most);

@@ -1,5 +1,12 @@
 // One version of a key, and the places where a bucket stores the versions that are not current.
 // README.md has the layout. One reactor thread.
+//
+//   - The *current file* is the file at the key's path.
+//   - The key's *history* is a directory with one *entry* for each other version or delete marker.
+//   - The *version tree* holds the histories. Its directories are *mirrors*: each stands for the
+//     bucket's directory with the same path.
+//   - If a key has no current file, and its newest entry is not a delete marker, a marker is
+//     *implied*: clients see the marker, although it is not stored.
 #pragma once
 
 #include <string>
@@ -10,7 +17,7 @@
 
 namespace cairn::s3 {
 
-// The root of the *version tree*, in the bucket's kWorkDirectory.
+// The root of the version tree, in the bucket's kWorkDirectory.
 inline constexpr const char* kVersionTree = "versions";
 
 struct Version {
@@ -37,7 +44,8 @@ struct Arranged {
   std::vector<Version> versions;       // newest first; the ids differ
   std::vector<std::string> leftovers;  // entries that are only second names of the current file
 };
-// Interprets the entries of a history. Every state that a crash or a mount can leave is valid.
+// Interprets the entries of a history. Accepts every state that can result from a crash, or from
+// changes through a mount.
 Arranged arrange(std::optional<Version> current, const std::vector<Store::Entry>& entries);
 
 // The names that lead from the bucket to the history of `key`.
@@ -47,7 +55,8 @@ std::vector<std::string> historyPath(std::string_view key);
 Task<Outcome<InodeId>> findMirror(Store& store, InodeId bucket, std::string path);
 // The history of `key`. Returns no inode if the key has none.
 Task<Outcome<InodeId>> findHistory(Store& store, InodeId bucket, std::string key);
-// Lists a mirror like a directory: a key with a history is DT_REG, a further mirror is DT_DIR.
+// Lists a mirror as if it were a directory of the bucket. A key that has a history appears as
+// DT_REG. The mirror of a subdirectory appears as DT_DIR.
 Task<Outcome<std::vector<Store::Entry>>> mirrorEntries(Store& store, InodeId mirror,
                                                        std::string prefix);
 

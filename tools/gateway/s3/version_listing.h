@@ -14,7 +14,7 @@ struct VersionPage {
     std::string key;
     std::optional<Version> version = {};  // empty if `key` is a common prefix
     bool latest = false;
-    // Empty for a marker, and for a version that was removed during the listing.
+    // Empty for a delete marker, and for a version that was removed during the listing.
     std::optional<Object> object = {};
   };
   std::vector<Row> rows;
@@ -22,11 +22,13 @@ struct VersionPage {
   std::string nextMarker;
 };
 
-// Lists at most `most` rows. With a `marker`, the page begins inside the key `query.after`.
+// Lists at most `most` rows. If `marker` is set, the page begins with the remaining versions of the
+// key `query.after`.
 // The bucket must outlive the call.
 //
-// A marker is a version id, or "LAST.NEXT": the id of the last listed version, and that of the
-// key's following one, if any. So a client may delete the versions of a page before it continues.
+// `marker` is S3's version-id-marker, not a delete marker. It is a version id, or "LAST.NEXT". LAST
+// is the id of the last listed version. NEXT is the id of the same key's next version, or is empty.
+// NEXT lets the listing continue even if the client has deleted the versions of the previous page.
 Task<Outcome<VersionPage>> listVersions(Bucket& bucket, Versioning versioning, Listing::Query query,
                                         std::string marker, size_t most);
 

@@ -25,8 +25,8 @@ struct Versioning {
   // kLocked is kEnabled with object lock. A bucket never returns to kOff, and never leaves kLocked.
   enum State : uint8_t { kOff, kSuspended, kEnabled, kLocked };
   State state = kOff;
-  // The default retention of new versions. Without one, `mode` is empty. With one, either `days` or
-  // `years` is 0.
+  // The default retention of new versions. `mode` is empty if there is no default. Otherwise the
+  // period is given in either `days` or `years`, and the other field is 0.
   std::string mode = {};
   uint64_t days = 0, years = 0;
 

@@ -17,8 +17,9 @@ Outcome<pugi::xml_node> rootElement(pugi::xml_document& document, std::string_vi
 // times if its name ends in '*'. An element without an entry holds only text.
 using XmlGrammar = std::map<std::string_view, std::vector<std::string_view>>;
 
-// Also refuses all that `grammar` does not allow. Settings need that: if a misspelled filter were
-// ignored, its lifecycle rule would delete every object.
+// Like the function above, but also refuses anything that `grammar` does not allow. Use it for
+// settings. For example, if a lifecycle rule's misspelled filter were ignored, the rule would
+// delete every object.
 Outcome<pugi::xml_node> rootElement(pugi::xml_document& document, std::string_view body,
                                     const XmlGrammar& grammar);
 
