@@ -107,8 +107,9 @@ class MountedViews final : public Filesystem, private KernelCache {
     const std::string kind;
     std::unique_ptr<Engine> engine;      // null if the kind or version is unknown to this program
     std::unordered_set<InodeId> cached;  // derived directories whose attributes the kernel may keep
-    // The directory's access ACL (acl.h), valid while `aclStamp` is. The kernel asks for the ACL of
-    // a derived file at each check of rights.
+    // A cached copy of the directory's access ACL (acl.h), valid as long as `aclStamp` is valid.
+    // The ACLs of derived files are computed from it; the kernel asks for such an ACL at each
+    // permission check.
     std::string acl;
     Stamp aclStamp;
     // release() holds this mutex while it commits a *draft*, that is, an open file's unsaved writes
@@ -226,7 +227,7 @@ class MountedViews final : public Filesystem, private KernelCache {
   struct MetadataChange {
     std::function<Task<Result<void>>(InodeId)> apply;
     std::function<Task<Result<void>>(OpenItem&)> announce;
-    bool inherited = true;  // the next version of a stored file must keep the change
+    bool inherited = true;  // true if the next version of a stored file must keep the change
     // True if the right to make the change depends on the owner, not on the mode, group or ACL.
     bool ownerOnly = true;
   };

@@ -57,7 +57,8 @@ class OpenItem {
   [[nodiscard]] virtual std::optional<Item> saved() const { return std::nullopt; }
   // Called when the mode, owner or times of the stored file have changed.
   virtual Task<Result<void>> attributesChanged(AttrChange change) { co_return {}; }
-  // Called when an extended attribute of the stored file has changed. A null `value`: a removal.
+  // Called when an extended attribute of the stored file has changed. `value` is null if the
+  // attribute was removed.
   virtual Task<Result<void>> xattrChanged(std::string name, std::optional<std::string> value,
                                           Caller caller) {
     co_return {};

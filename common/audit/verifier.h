@@ -34,8 +34,9 @@ class Verifier {
   // first addFile(). `timeUs` is Seal::timeUs, if it is known.
   void expect(const std::string& holder, uint64_t number, const std::string& name,
               int64_t timeUs = INT64_MAX);
-  // Declares that the administrator restored the metadata at `timeUs`. If record `from` is a
-  // restore, the trail may lack the seals that are older than both that record and `timeUs`.
+  // Declares that the administrator restored the metadata at `timeUs`. If the record with the
+  // number `from` (see the constructor) reports a restore, the trail is allowed to lack the seals
+  // that are older than both that record and `timeUs`.
   // Without this call, those seals are reported as missing, because an intruder on the MDS could
   // forge the restore record.
   void acceptRestore(int64_t timeUs) { acceptedUs_ = timeUs; }

@@ -27,7 +27,8 @@ struct Env {
   // If null, authentication is off: this process does not prove that it has the cluster key, and
   // does not ask its peers for such a proof.
   ClusterKeys* keys = nullptr;
-  // If null, this process stores its data without encryption. `kv` has the same keys.
+  // If null, this process stores its data without encryption. `kv` must have been created with the
+  // same disk keys.
   const DiskKeys* diskKeys = nullptr;
 };
 

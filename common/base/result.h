@@ -69,7 +69,8 @@ struct Error {
   std::string message;
 
   Error() = default;
-  // Not inline: each TRY would get a copy of these functions, on a path that rarely runs.
+  // If these functions were inline, each TRY (below) would get a copy of them, on a path that
+  // rarely runs.
   explicit Error(Errc c, std::string m = {});
   Error(const Error&);
   Error(Error&&) noexcept;

@@ -20,7 +20,7 @@ struct Activity {
   uint64_t readBytes = 0, writtenBytes = 0;
   CompressedSizes compressed;  // of an OSD's whole store
 
-  // This program's version, disk key and clock, with all counters zero.
+  // This program's version, disk key id and clock, with all counters zero.
   static Activity mine(const Env& env);
   static Activity read(schema::Activity::Reader r);
   void write(schema::Activity::Builder b) const;

@@ -1,5 +1,6 @@
 // The list of client keys in the cluster map (cairn-keys(7)). It contains no secret. A revoked key
-// stays in the list, so that a merge with an older list cannot make it valid again. A plain value.
+// stays in the list, so that a merge with an older list cannot make the key valid again. A plain
+// value.
 #pragma once
 
 #include <map>

@@ -1,8 +1,8 @@
 // The connection of a mount, an OSD or a tool to the metadata server that leads.
 //
 // Calls go to one address. After a failure, they go to the next address. If a server is a member of
-// a group (mds/group/README.md), this object *watches* the group: it keeps a request open at each
-// member. A member answers when its role changes, and lists all members in its answer. So one
+// an MDS group (mds/group/README.md), this object *watches* the group: it keeps a request open at
+// each member. A member answers when its role changes, and lists all members in its answer. So one
 // address is enough to find the others. Calls switch to a new leader at once, even if the
 // connection to the old leader hangs.
 //
@@ -29,10 +29,10 @@ class MdsClients {
   // builds the request of each attempt. If the connection ends after a mutation may have reached a
   // group's leader, the mutation is not sent again. The call then fails with kIo.
   Task<Result<InMessage>> callAny(std::function<OutMessage()> make, Duration timeout);
-  // The client of the call that completed last.
+  // The RpcClient that carried the most recently completed call.
   [[nodiscard]] const RpcClient& asked() const { return servers_[asked_].calls; }
 
-  // Counts the connections that were made for calls.
+  // The number of connections made so far for calls. Connections for watching do not count.
   [[nodiscard]] uint64_t connections() const { return connections_; }
 
   void setIdentity(Identity self);  // for the next connection
@@ -45,7 +45,8 @@ class MdsClients {
     RpcClient calls, watch;
     uint64_t leadsIn = 0;  // the epoch in which the server claims to lead; 0 if it does not
     bool watched = false;
-    // True if the address was not configured, and its server has left the group.
+    // True if the server has left the group. Set only for an address that was learned from a
+    // member, never for one that was given to the constructor.
     bool retired = false;
   };
   void add(const Endpoint& address);

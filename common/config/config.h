@@ -46,9 +46,9 @@ struct Setting {
 class Config {
  public:
   // Reads `file` (if given), and then applies `overrides`, which maps "section.key" to a value. An
-  // empty number, size, duration, flag or choice has its default. Any other key with an empty value
-  // becomes unset, even if it has a default. Several programs may share one file, so keys that
-  // belong to another program are validated and then ignored.
+  // empty value resets a kCount, kBytes, kDuration, kBool or kChoice key to its default. Any other
+  // key with an empty value becomes unset, even if it has a default. Several programs may share one
+  // file, so keys that belong to another program are validated and then ignored.
   // Errors: kInvalid for an unknown key, a bad unit, a value out of bounds or a TOML error. The
   // message gives the file, line, key, reason and allowed values.
   static Result<Config> load(std::span<const Setting> table, std::optional<std::string> file,

@@ -40,9 +40,10 @@ using CipherContext = std::unique_ptr<evp_cipher_ctx_st, void (*)(evp_cipher_ctx
 // AES-256-XTS, for a file whose blocks of 4 KiB are overwritten. One thread.
 class BlockCipher {
  public:
-  // Files that share a secret need different names.
+  // If several files share a secret, pass a different `name` for each file.
   BlockCipher(const Secret& secret, std::string_view name);
-  // Both take whole blocks. `block` is the number of the first one in the file.
+  // encrypt() and decrypt() take whole blocks. `block` is the position of the data in the file,
+  // counted in blocks.
   void encrypt(uint64_t block, Bytes in, uint8_t* out);
   // A block of zeros counts as never written, and is left unchanged.
   void decrypt(uint64_t block, MutBytes bytes);

@@ -19,7 +19,7 @@ struct KeyHeader {
   static constexpr size_t kBytes = 80;
 
   DiskKeyId keyId{};    // the disk key that wraps the secret
-  uint64_t writer = 0;  // a random number of the process that made the header
+  uint64_t writer = 0;  // a random id of the process that made the header
   WrappedSecret secret{};
 
   [[nodiscard]] std::string encode() const;
@@ -29,20 +29,22 @@ struct KeyHeader {
   bool operator==(const KeyHeader&) const = default;
 };
 
-// The keys of one key file. The first is the *current* key. Thread-safe if `random` is.
+// The keys of one key file. The first is the *current* key. Thread-safe if the function `random`
+// that was given to parse() is thread-safe.
 class DiskKeys {
  public:
-  // `source` names the origin of `text` in messages. `random` must be unpredictable.
+  // `source` says where `text` came from, for error messages. `random` must be unpredictable.
   static Result<DiskKeys> parse(std::string_view text, std::string source,
                                 std::function<uint64_t()> random);
   static Result<DiskKeys> read(const std::string& path);
-  // The line of a key file that holds `key`.
+  // Formats `key` as a line of a key file.
   static std::string lineOf(const Secret& key);
 
   [[nodiscard]] Secret newSecret() const;
   // Uses the current key.
   [[nodiscard]] KeyHeader wrap(const Secret& secret) const;
-  // `keys` may be null. Errors: kInvalid if the header's key is missing; the message names `path`.
+  // `keys` may be null. Errors: kInvalid if `keys` is null or lacks the disk key `header.keyId`.
+  // `path` is used only in error messages.
   static Result<Secret> unwrap(const DiskKeys* keys, const KeyHeader& header,
                                const std::string& path);
 

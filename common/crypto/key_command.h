@@ -9,7 +9,7 @@
 namespace cairn {
 
 // Runs `command` with /bin/sh, and returns its standard output. Blocks for at most `limit`.
-// Errors: kUnavailable if the command fails or takes longer; kInvalid if it prints too much.
+// Errors: kUnavailable if the command fails or exceeds `limit`; kInvalid if it prints too much.
 Result<std::string> runKeyCommand(const std::string& command, Duration limit);
 
 }  // namespace cairn

@@ -1,4 +1,4 @@
-// Text files that hold secret keys: the cluster's key, and disk keys. The calls block.
+// Text files that hold secret keys: the cluster's key, and disk keys. The file I/O is blocking.
 #pragma once
 
 #include <sys/stat.h>
@@ -20,7 +20,7 @@ struct KeyFile {
   std::string text;
   struct stat status{};
 };
-// Errors: kPermission if all users can read the file, or if its group can write it.
+// Errors: kPermission if the file's mode gives write access to the group, or any access to others.
 Result<KeyFile> readKeyFile(const std::string& path);
 // Durable when it returns. Errors: kExists.
 Result<void> createKeyFile(const std::string& path, std::string_view text);

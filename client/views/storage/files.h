@@ -1,4 +1,5 @@
-// The files of one directory, as the storage engine of a view uses them. Callers share open files.
+// The files of one directory, as the storage engine of a view uses them. An open file can be shared
+// by several callers.
 // A file that has not been used for one to two seconds is closed. So an idle mount holds no write
 // leases, and does not keep the space of removed files in use.
 //

@@ -81,7 +81,7 @@ class SharedLog {
   // The position at which the next follow() continues. All logs before `position().log` are sealed
   // and can be compacted.
   [[nodiscard]] LogPosition position() const { return position_; }
-  // When the log at position() was created. Requires: `position().offset` > 0.
+  // The creation time of the log at position(). Requires: `position().offset` > 0.
   [[nodiscard]] WallNs createdAt() const { return createdAt_; }
   [[nodiscard]] const LogLimits& limits() const { return limits_; }
 

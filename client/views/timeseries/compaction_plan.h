@@ -44,11 +44,13 @@ struct Circumstances {
   // The days before `firstUnsettledDay` get no more samples: writers refuse samples for those days,
   // and no uncompacted log holds such samples.
   Day firstUnsettledDay = 0;
-  // Runs that must be rewritten, however few of their series are deleted. See runsWithDeletions().
+  // Runs that must be rewritten even if only a few of their series are deleted. Each run is
+  // identified by its first table, as in runsWithDeletions().
   std::set<TableId> runsToPurge = {};
   bool indexMayShrink = false;  // true if the index may hold names of retired series
-  // If true, Job::kMergeIndex and Job::kShrinkIndex are put off. So are the jobs that would drop
-  // data for the size limit, if they must wait for kShrinkIndex.
+  // If true, Job::kMergeIndex and Job::kShrinkIndex are put off. If kShrinkIndex alone might bring
+  // the view within its size limit (Settings::maxBytes), dropping data to meet that limit is put
+  // off too.
   bool noRoomForIndex = false;
   // If true, Job::kMergeWindow and Job::kRollUp are put off, unless retention or the size limit
   // needs them to free space.
@@ -66,9 +68,9 @@ std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstance
 std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now);
 // Returns the first table of each run that still holds deleted series.
 std::set<TableId> runsWithDeletions(const Catalog& catalog);
-// Returns a retention job or a job that rewrites one of `now.runsToPurge`. While other runs hold
-// deleted series, returns no job for the size limit. Otherwise continual deletions could keep the
-// required jobs from ever ending.
+// Returns a *required* job: a retention job, or a job that rewrites one of `now.runsToPurge`. While
+// runs outside that set hold deleted series, the function returns no job for the size limit.
+// Without this exception, continual deletions could produce required jobs without end.
 std::optional<Job> nextRequiredJob(const Catalog& catalog, const Circumstances& now);
 // Returns a required job if there is one; otherwise any other job that is due.
 std::optional<Job> nextJob(const Catalog& catalog, const Circumstances& now);

@@ -27,8 +27,8 @@ class Database {
   // Makes this process take part in compaction and retention, even if it has written no samples.
   Task<Result<void>> startMaintenance();
 
-  // The series that have samples in the range. Errors: kTooBig if the call needs more than
-  // `mostBytes` of memory.
+  // Returns the series that match `selector` and have samples in `range`. Errors: kTooBig if the
+  // call needs more than `mostBytes` of memory.
   Task<Result<std::vector<Selected>>> select(Selector selector, TimeRange range, size_t mostBytes);
   // Runs a query and returns the result as text. `name` is the text of the query, in the form of a
   // file name: a mount shows the same result in the view's file `.query/NAME`.

@@ -22,8 +22,9 @@ class Maintenance {
   Task<Result<uint64_t>> openLog();
   // Compacts everything that was written before the call, as far as possible. If writers fill a
   // log meanwhile, the call still applies retention and erases the samples that were deleted before
-  // the call, but leaves other merges to the background task. It also leaves the size limit to that
-  // task if later deletions must be erased first.
+  // the call, but leaves other merges to the background task. If samples that were deleted during
+  // the call must be erased before the size limit can be enforced, the call leaves that limit to
+  // the background task too.
   Task<Result<void>> compact();
   // Requires: `Store::closing` is set.
   Task<void> stop();
@@ -35,7 +36,8 @@ class Maintenance {
   Task<Result<void>> workUnder(std::shared_ptr<Handle> lock, bool thorough);
   Task<Result<void>> flushLog(std::shared_ptr<Handle> lock);
   Task<Result<void>> shrinkIndex(std::shared_ptr<Handle> lock);
-  // If a job has found no room, puts off the next rewrite of the index or of blocks.
+  // If `job` ran out of space while it rewrote the index, puts off the next rewrite of the index.
+  // Does the same for rewrites of blocks (catalog.h).
   void noteOutcome(Job::Kind job, const Result<void>& outcome);
   Task<Result<void>> runJobs(std::shared_ptr<Handle> lock, Circumstances now);
   [[nodiscard]] Circumstances circumstances(bool thorough) const;
@@ -48,14 +50,15 @@ class Maintenance {
   TaskScope task_;
   Event woken_;
   AsyncMutex working_;
-  size_t waitingPasses_ = 0;  // the passes that wait for `working_`
+  size_t waitingPasses_ = 0;  // the number of pass() calls that wait for `working_`
   bool scheduled_ = false;
   std::set<Day> damagedDays_;
   Day firstUnsettledDay_ = 0;  // see Circumstances
   // The value of Catalog::retirements when retired series were last dropped from the index.
   uint64_t shrunkRetirements_ = 0;
-  // The earliest retries after a rewrite found no room. There are two times, so that an index that
-  // never fits does not stop the merges of blocks. compact() resets both.
+  // The earliest times at which a rewrite that ran out of space may be retried. The index and the
+  // blocks have separate times, so that blocks are still merged if a new index never fits.
+  // compact() resets both.
   TimePoint noIndexRewriteBefore_ = {}, noBlockRewriteBefore_ = {};
   uint64_t failures_ = 0;  // the number of background passes that have failed
   Error lastFailure_;
