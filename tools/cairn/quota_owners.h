@@ -14,8 +14,8 @@ namespace cairn::tools::quota {
 Result<QuotaOwner> parseOwner(QuotaOwner::Kind kind, const std::string& text);
 std::optional<std::string> ownerName(QuotaOwner owner);
 
-// The usage of this process's user and groups; empty if no user or group has a quota. Asks the
-// mount of `path`, so it needs no key.
+// The usage of this process's user and groups; empty if no user or group has a quota. This call
+// asks the mount that contains `path`, and so needs no cluster key.
 Result<std::vector<Line>> ownUsage(const std::string& path);
 
 }  // namespace cairn::tools::quota

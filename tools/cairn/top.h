@@ -11,10 +11,11 @@
 
 namespace cairn::tools {
 
-// By kind and id.
+// The latest samples of each daemon and mount. The key is its kind ('m': MDS, 'o': OSD, 'c': mount)
+// and its id.
 using AllLooks = std::map<std::pair<char, uint64_t>, Looks>;
 
-// `waited`: the time since the previous call.
+// Records the samples of `v` in `looks`. `waited` is the time since the previous call.
 void noteAll(const ClusterView& v, Duration waited, AllLooks& looks);
 // The output of `cairn top --json`. Requires: noteAll() was called with `v`.
 nlohmann::json topJson(const ClusterView& v, const AllLooks& looks);

@@ -16,9 +16,9 @@ struct Entry {
   uint32_t mode = 0, owner = 0, remover = 0;
   int64_t timeNs = 0;
   std::pair<uint64_t, uint32_t> process = {};  // the session and pid that removed the name
-  // Directories: the names that were removed from it, the oldest first.
+  // For a directory: the names that were removed from it, oldest first.
   std::vector<Entry> inside = {};
-  uint64_t hidden = 0;  // the number of further names, which belong to other users
+  uint64_t hidden = 0;  // how many names `inside` omits because they belong to other users
 
   [[nodiscard]] bool isDirectory() const;
 };
@@ -35,8 +35,9 @@ class Directory {
   }
   ~Directory();
 
-  // `parent` is a removed directory below this one. A default Entry stands for this directory.
-  // Sets `parent.inside`, to all entries or to those with the name `only`.
+  // In list() and purge(), `parent` is a removed directory below this one. To act on this directory
+  // itself, pass a default Entry. list() adds the names that were removed from `parent` to
+  // `parent.inside`. If `only` is not empty, list() adds only the entries with that name.
   Result<void> list(Entry& parent, const std::string& only = {}) const;
   Result<void> purge(const Entry& parent, const std::vector<uint64_t>& ids) const;
   Result<void> restore(uint64_t id, const std::string& name) const;
@@ -48,18 +49,18 @@ class Directory {
 
 // A removed file or tree, and its place.
 struct Removed {
-  std::string directory;       // the nearest directory above it that exists
+  std::string directory;       // the nearest existing directory above `top`
   std::vector<Entry> parents;  // the removed directories in between, without their contents
   Entry top;
 
   [[nodiscard]] std::string path() const;
 };
 
-// These two return the oldest first.
+// The next two functions return the oldest removal first.
 // All removed versions of `path`. None if `path` ends in "." or "..".
 Result<std::vector<Removed>> removedAt(const std::string& path);
 // Everything that was removed from the directory `path`, or from the existing directories below it.
-// None if `path` is no directory.
+// None if `path` is not a directory.
 Result<std::vector<Removed>> removedBelow(const std::string& path);
 
 }  // namespace cairn::tools::trash

@@ -1,6 +1,6 @@
-// Compares two states of a directory tree by asking the MDS. It reads no file data, and lists only
-// the directories that lead to a change. Inode numbers are never reused, so they identify a file
-// across renames.
+// Compares two states of a directory tree by asking the MDS. The comparison reads no file data, and
+// lists only the directories on the path to a change. Inode numbers are never reused, so they
+// identify a file across renames.
 #pragma once
 
 #include "tools/cairn/command.h"
@@ -25,7 +25,7 @@ Task<Result<std::vector<TreeChange>>> compareTrees(MdsConnection& mds, InodeId b
 
 // One name of an inode, in one of the two states.
 struct DiffEntry {
-  using Place = std::pair<InodeId, std::string>;  // the directory's live number, and the name
+  using Place = std::pair<InodeId, std::string>;  // the parent's inode in the live tree; the name
 
   DiffEntry(Place at, std::string shown, schema::Attr::Reader attr);
 
@@ -52,9 +52,10 @@ struct EntryPair {
   }
 };
 
-// Like compareTrees(), but for copying: views count as the files that store them, and an unset
-// `before` is an empty state. The result has each touched name, the directories above it, and the
-// other names of each added file. It may have further names, and is not sorted.
+// Like compareTrees(), but for copying: it compares the files in which a view is stored, and treats
+// an unset `before` as an empty tree. The result has each name for which touched() is true, the
+// directories above that name, and the other names of each added file. The result may have further
+// names, and is not sorted.
 Task<Result<std::vector<EntryPair>>> pairEntries(MdsConnection& mds, InodeId before, InodeId after);
 
 }  // namespace cairn::tools

@@ -42,7 +42,7 @@ class HttpConnection final : Timer {
   // Sends a whole reply. A reply to HEAD gets the length of `body`, but not `body` itself.
   Task<void> reply(int status, HttpFields fields, std::string body = {});
   // Starts a reply, whose body follows in calls of send(). The first send() also sends the status
-  // line and headers, so call it even for an empty body. If `length` is not given, end the body
+  // line and headers, so call send() even for an empty body. If `length` is not given, end the body
   // with endReply().
   void beginReply(int status, HttpFields fields, std::optional<uint64_t> length);
   Task<Result<void>> send(std::vector<iovec> parts);

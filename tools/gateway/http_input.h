@@ -1,4 +1,5 @@
-// The syntax of HTTP/1.1 requests (RFC 9112): heads, lines and the chunked coding.
+// The syntax of HTTP/1.1 requests (RFC 9112): heads, lines and the chunked coding. A *head* is the
+// request line and the headers.
 #pragma once
 
 #include <functional>
@@ -53,7 +54,8 @@ class HttpInput {
   using Source = std::function<Task<Result<size_t>>(MutBytes)>;
   explicit HttpInput(Source source) : source_(std::move(source)) {}
 
-  // Returns the next line without its line ending. Errors: kTooBig beyond kMaxHeadBytes.
+  // Returns the next line without its line ending. Errors: kTooBig if the line is longer than
+  // kMaxHeadBytes.
   Task<Result<std::string>> line();
   // Reads at least one byte. Requires: `into` is not empty.
   Task<Result<size_t>> some(MutBytes into);

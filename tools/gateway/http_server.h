@@ -24,8 +24,8 @@ class HttpServer {
  public:
   // Replies to the connection's current request.
   using Handler = std::function<Task<void>(HttpConnection&)>;
-  // If `https` is given, all connections use TLS. It must outlive the server, and so must the
-  // objects that `env` refers to.
+  // If `https` is given, all connections use TLS. `https` and the objects that `env` refers to must
+  // outlive the server.
   HttpServer(const Env& env, Endpoint at, Handler handler, const Https* https = nullptr);
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;

@@ -7,8 +7,8 @@
 
 namespace cairn::gateway {
 
-// Creates the file with `content`, unless it exists. `setting` is the configuration key for `path`.
-// Error messages suggest changing it.
+// Creates the file with `content`, unless the file exists. `setting` is the name of the option that
+// gave `path`, for error messages.
 Result<void> ensureSecretFile(const std::string& path, std::string_view setting,
                               const std::string& content);
 // Errors: kAccess if other users can read the file; kInvalid if it has more than 1 MiB.

@@ -42,7 +42,8 @@ class Volume {
   // Opens the file and locks it. Errors:
   //   - kBusy: the volume is attached elsewhere; the message names the owner.
   //   - kStale: another machine was the last to attach the volume for writing, and `takeOver` is
-  //     not set. Also if the file has another inode number than `before`, or an older data version.
+  //     not set. Or, compared with `options.before`, the file has a different inode number or an
+  //     older data version.
   static Task<Result<std::unique_ptr<Volume>>> attach(Env& env, VolumeOptions options);
   ~Volume();  // requires: detach() was called
   Volume(const Volume&) = delete;

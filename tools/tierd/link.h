@@ -54,8 +54,8 @@ class Link {
   [[nodiscard]] WallNs now() const { return clockNs_ + (env_.reactor.now() - heard_).count(); }
   // Fetches the cluster's state and map. Does nothing if the last map is younger than `fresh`.
   Task<Result<void>> refresh(Duration fresh = 500ms);
-  // Always fetches the cluster's state. The map is included only if `fill` asks for it. `fill` can
-  // also add a tiering report to the request.
+  // Always fetches the cluster's state. The reply includes the cluster map only if `fill` asks for
+  // it. `fill` can also add a tiering report to the request.
   Task<Result<InMessage>> state(std::function<void(schema::TierRequest::State::Builder)> fill);
 
   Task<Result<InMessage>> askMds(std::function<void(schema::MdsRequest::Builder)> fill);

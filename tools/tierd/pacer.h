@@ -1,9 +1,9 @@
 // Slows down the moves of files between pools, so that they do not disturb clients. If the cluster
 // is idle, moves run at full speed. While clients are active, two limits apply:
 //   - Moves run only for a share of the time.
-//   - Each cairn-tierd daemon moves few files at once: the number of OSD hosts divided by the
-//     number of daemons, but at least 1 and at most kMaxFiles. For example, with 6 hosts and 2
-//     daemons, each daemon moves 3 files at once.
+//   - Each cairn-tierd daemon limits how many files it moves at once. The limit is the number of
+//     OSD hosts divided by the number of daemons, but at least 1 and at most kMaxFiles. For
+//     example, with 6 hosts and 2 daemons, each daemon moves 3 files at once.
 // An *urgent* move (Move::urgent) frees space in a pool that is too full. It may start whenever
 // fewer than kMaxFiles files are moving.
 #pragma once

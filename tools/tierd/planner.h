@@ -25,7 +25,7 @@ struct Plan {
   std::map<PoolId, Amount> due;  // files due to move, by target pool; includes those that must wait
   uint64_t files = 0;            // files examined; a file counts once for each name
   uint64_t linkedFiles = 0;      // files that stay because the rules for their hard links disagree
-  uint64_t waiting = 0;      // files that are due and cannot move now
+  uint64_t waiting = 0;          // files that are due and cannot move now
   std::set<std::string> problems;
 };
 

@@ -1,5 +1,5 @@
-// The process that serves the target for one round: `cairn mirror serve`, or a remote shell that
-// runs this command on another machine.
+// The process that serves a mirror's target for one round (round.h): `cairn mirror serve`, or a
+// remote shell that runs this command on another machine.
 #pragma once
 
 #include <sys/types.h>

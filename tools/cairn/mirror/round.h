@@ -1,4 +1,5 @@
-// The source's part of a *round*: one update of a mirror's target from its source (README.md).
+// A *round* is one update of a mirror's target from its source (README.md). This file implements
+// the source's part.
 #pragma once
 
 #include "tools/cairn/mirror/link.h"
@@ -7,8 +8,8 @@
 namespace cairn::tools::mirror {
 
 // Brings the target up to date. Returns the name of the snapshot that was sent, or "" if nothing
-// had changed. That snapshot is durable on the target. Requires: the caller holds the ledger's
-// lock.
+// had changed. When the call returns, the sent snapshot is durable on the target. Requires: the
+// caller holds the ledger's lock.
 Task<Result<std::string>> sendRound(Ledger& ledger, Link& link, std::string mirrorId,
                                     Settings settings);
 

@@ -1,4 +1,5 @@
-// One side of a mirror: its directory, its notes in the directory's ledger, and its snapshots.
+// A *side* of a mirror is its source or its target. A side consists of a directory, the notes in
+// the directory's ledger (transfer/ledger.h), and the directory's snapshots.
 // The rules for threads and references in transfer/site.h apply to this folder too.
 #pragma once
 
@@ -18,7 +19,7 @@ inline constexpr const char* kFenceNote = "mirror.fence";
 inline constexpr const char* kResyncNote = "mirror.resync";
 inline constexpr const char* kSendingNote = "mirror.sending";
 
-// `cairn mirror run` holds this lock on the ledger's file. It does not conflict with
+// `cairn mirror run` holds this lock on the ledger's file. The lock does not conflict with
 // Ledger::hold().
 inline constexpr client::LockRequest kRunnerLock{LockSpace::kFlock, 2, {.type = LockType::kWrite}};
 
@@ -41,7 +42,7 @@ Task<Result<void>> store(Ledger& ledger, const Record& record) {
   return ledger.set(Record::kNote, encode(record));
 }
 
-// The role is kNone if `dir` belongs to no mirror.
+// Membership::role is kNone if `dir` belongs to no mirror.
 Task<Result<Membership>> membershipOf(Site& site, Directory dir);
 // Opens the ledger without locking it. Errors: kNotFound if `dir` belongs to no mirror.
 Task<Result<Ledger>> openMirror(Site& site, Directory dir);
@@ -53,9 +54,11 @@ std::string newSnapshotName(Site& site, const std::string& mirrorId);
 // True if newSnapshotName() has made `name` for this mirror.
 bool isOwnSnapshot(const std::string& mirrorId, const std::string& name);
 
-// Lists the snapshots of the directory itself, oldest first.
+// Lists the snapshots of `ledger.dir`, oldest first. Omits snapshots of single files, and of the
+// directories above.
 Task<Result<std::vector<Snapshot>>> snapshotsOf(Ledger& ledger);
-// Removes the mirror's own snapshots that are older than `base`, except the newest `keep`.
+// Removes the mirror's own snapshots that are older than the snapshot `base`. The mirror's `keep`
+// newest snapshots always stay.
 Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, std::string base);
 
 }  // namespace cairn::tools::mirror

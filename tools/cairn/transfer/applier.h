@@ -13,7 +13,7 @@ namespace cairn::tools::transfer {
 struct Applied {
   bool began = false;  // if false, the tree is unchanged
   // The attributes that kFinish has given to each inode. If an earlier rollback has restored
-  // inodes, the caller enters their attributes before it calls applySteps().
+  // inodes, the caller adds their attributes to this map before it calls applySteps().
   std::map<InodeId, Stat> finished;
   // The ctime of each finished inode after its last step. Not filled for a new tree.
   std::map<InodeId, int64_t> ctimesNs;

@@ -10,7 +10,7 @@ namespace cairn::tools::transfer {
 struct Request {
   Directory dir;                     // send, clone, rollback: the directory that has the snapshot
   std::string name;                  // send, clone, rollback: the name of the snapshot
-  std::optional<std::string> since;  // send: the name of the base
+  std::optional<std::string> since;  // send: only the changes since this snapshot are sent
   Destination to;                    // receive, clone: the place of the copy
 };
 
@@ -21,7 +21,8 @@ Task<Result<void>> rollBackToSnapshot(Site& site, const Request& request);
 
 // Like sendSnapshot(), but writes the stream to `sink`.
 Task<Result<void>> writeStream(Site& site, const Request& request, ByteSink sink);
-// Applies a full stream to the empty directory `tree`, and takes the stream's snapshot.
+// Applies a full (not incremental) stream to the empty directory `tree`. Then takes a snapshot of
+// `tree`, with the name and id that the stream gives.
 // Requires: input.start() was called.
 Task<Result<void>> fillFromStream(Site& site, StreamInput& input, Directory tree);
 

@@ -1,5 +1,5 @@
-// Finds the blocks that differ between two states of a file. If a chunk has the same id in both
-// states, it is not read.
+// Finds the blocks that differ between two states of a file. A chunk that has the same id in both
+// states is not read.
 #pragma once
 
 #include "tools/cairn/transfer/site.h"
@@ -11,7 +11,8 @@ namespace cairn::tools::transfer {
 // instead of carrying their data.
 enum class Reach { kAnyCluster, kSameCluster };
 
-// Passes the differences to `sink`, as kPunch, kWrite and kShare steps for `node`.
+// Passes the differences to `sink`, as kPunch, kWrite and kShare steps. `node` is the number by
+// which the steps refer to the file.
 // Requires: both states of `file` are in snapshots.
 Task<Result<void>> emitFileChanges(Site& site, const EntryPair& file, uint64_t node, Reach reach,
                                    const StepSink& sink);

@@ -26,7 +26,8 @@ class Ledger {
   // An empty `value` removes the note. The change is durable when the call returns.
   Task<Result<void>> set(std::string note, std::string value);
 
-  // Takes a snapshot of the directory. Its name and id come from `sent`, a kSnapshot step.
+  // Takes a snapshot of the directory. The snapshot's name and id come from `sent`, a kSnapshot
+  // step.
   Task<Result<Snapshot>> takeReceived(Step sent);
 
   // The file that stores the notes. hold() locks it in LockSpace::kRange.

@@ -1,6 +1,6 @@
 // Makes a directory tree that appears whole or not at all. The tree is built in a private directory
 // beside the destination, and then renamed. If the command is killed, the private directory stays.
-// The next command with the same destination removes it.
+// The next command with the same destination removes the private directory.
 #pragma once
 
 #include "tools/cairn/transfer/site.h"

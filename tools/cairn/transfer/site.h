@@ -12,9 +12,9 @@ namespace cairn::tools::transfer {
 
 struct Site {
   Env& env;
-  client::Filesystem& fs;  // shows a view as the files that store it
+  client::Filesystem& fs;  // shows the files in which a view is stored, not the view itself
   MdsConnection& mds;
-  bool expired = false;  // `fs` has lost its session and its file locks
+  bool expired = false;  // true if `fs` has lost its session and its file locks
 };
 
 // Opens a session, runs `work`, and ends the session. `cairn status` shows the session as `title`.

@@ -52,7 +52,7 @@ struct Step {
 std::string encodeStep(const Step& step);
 // Errors: kBadMessage.
 Result<Step> decodeStep(std::string_view body);
-// The error for a stream that has correct checksums, but breaks a rule.
+// The error for a stream that has correct checksums, but breaks a rule of FORMAT.md.
 std::unexpected<Error> illFormed(const std::string& reason);
 
 class StreamEncoder {

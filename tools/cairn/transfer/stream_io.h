@@ -41,7 +41,7 @@ class StreamInput {
   Task<Result<uint64_t>> save(OpenFile file);
 
   Step snapshot;
-  std::optional<Step> base;  // unset in a full stream
+  std::optional<Step> base;  // the snapshot that the changes start from; unset in a full stream
 
  private:
   Task<Result<void>> advance();

@@ -7,18 +7,19 @@
 
 namespace cairn::tools::transfer {
 
-// A rollback saves the present state as a snapshot. The name of that snapshot starts with this.
+// A rollback saves the present state as a snapshot. The name of that snapshot starts with this
+// prefix.
 inline constexpr const char* kKeptPrefix = "before-rollback-";
 
 // Returns the path of one entry that has changed since `snapshot`, or "" if none has.
 Task<Result<std::string>> findChange(Ledger& ledger, Snapshot snapshot);
 
-// If a receive that started from `base` was interrupted, rolls the directory back to `base`.
+// Rolls the directory back to `base` if a stream based on that snapshot was only partly received.
 // Errors: kBusy if the directory differs from `base` for another reason.
 Task<Result<void>> undoUnfinished(Ledger& ledger, Snapshot base);
 
-// Makes the directory equal to `snapshot`. First saves the present state as a new snapshot, and
-// prints the new snapshot's name.
+// Makes the directory equal to `snapshot`. If the two differ, first saves the present state as a
+// new snapshot, and prints the new snapshot's name.
 Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot);
 
 // Applies a stream to the directory, and takes the snapshot that the stream names.

@@ -31,8 +31,9 @@ class Monitor {
 
   // Waits briefly if the first request to the MDS is still running.
   Task<void> warmUp();
-  // Sends no request. If the last request failed, or the last answer is older than 5 s, the report
-  // has only the reason. The reference is valid until the caller suspends.
+  // Returns the stored report without asking the MDS. If the last request failed, or the last
+  // answer is older than 5 s, the report has an error message instead of the cluster's status. The
+  // reference is valid until the caller suspends.
   const Report& report();
 
  private:
@@ -47,7 +48,7 @@ class Monitor {
   [[nodiscard]] nlohmann::json historyJson() const;
 
   Env& env_;
-  const std::string silence_;  // the reason to report while a request hangs
+  const std::string silence_;  // the error message while a request hangs
   MdsConnection mds_;
   Report report_;
   TimePoint answeredAt_;

@@ -1,5 +1,6 @@
-// A directory as a bucket: the key "a/b/c" is the file a/b/c below it. Each change of a key is
-// atomic, and durable when it completes, also with several gateways. README.md says how.
+// Presents a directory as a bucket: the key "a/b/c" is the file a/b/c below the directory. Each
+// change of a key is atomic, and durable when it completes, even if several gateways serve the
+// bucket. README.md says how.
 //
 // One reactor thread. The store must outlive the bucket.
 #pragma once
@@ -15,20 +16,21 @@ namespace cairn::s3 {
 
 // The conditions of a change.
 struct Conditions {
-  std::string ifMatch = {}, ifNoneMatch = {};  // the headers; an empty text is no condition
+  std::string ifMatch = {}, ifNoneMatch = {};  // header values; empty means no condition
   // If true, Bucket replaces or removes a file only while versioning is off. If versioning has been
   // turned on, the change fails with kVersioningBegan. The caller must then use History
   // (history.h).
   bool unversioned = false;
   std::function<bool(const Object&)> only = {};  // if set, an existing object must pass this test
 
-  // Errors: kPreconditionFailed; kNoSuchKey if `ifMatch` finds no object.
+  // Errors: kPreconditionFailed; kNoSuchKey if `ifMatch` is set and there is no object.
   [[nodiscard]] Outcome<void> test(const std::optional<Object>& old) const;
 };
 
 // Fails with the reason if no object can be stored under `key`.
 Outcome<void> checkKey(std::string_view key);
-// Like checkKey(), but for a key of any length: a mount can make longer paths.
+// Like checkKey(), but without the limit of 1024 bytes. A file that was made through a mount can
+// have a longer path.
 Outcome<void> checkPath(std::string_view key);
 
 std::unexpected<Fault> noSuchKey();
@@ -55,7 +57,8 @@ class Bucket {
   // the default ACL that apply at the path `key`. Errors: those of checkKey(); kPathConflict.
   Task<Outcome<File>> draft(std::string key);
   // Gives a sealed draft (Store::seal) the name `key`, and makes the missing directories. Errors:
-  // kPathConflict, kPreconditionFailed; kNoSuchKey if `conditions.ifMatch` finds no object.
+  // kPathConflict, kPreconditionFailed; kNoSuchKey if `conditions.ifMatch` is set and there is no
+  // object.
   Task<Outcome<void>> publish(File draft, std::string key, Conditions conditions);
   // Like publish(), for a name in an existing directory. Returns false, and leaves the draft as it
   // was, if the directory no longer exists.
@@ -63,10 +66,11 @@ class Bucket {
                                 Conditions conditions);
   // Stores the empty object for a key that ends in '/': a directory with a Record (record.h).
   Task<Outcome<void>> markDirectory(std::string key, Record record, Conditions conditions);
-  // Succeeds if there is no such object. Errors: kPreconditionFailed.
+  // Succeeds even if there is no such object. Errors: kPreconditionFailed.
   Task<Outcome<void>> remove(std::string key, Conditions conditions);
 
-  // Waits until no other request completes or aborts this upload. The result holds the lock.
+  // Locks the multipart upload `id`. Waits while another request is completing or aborting the
+  // upload. The returned file holds the lock.
   Task<Outcome<File>> lockUpload(std::string id);
   // Takes all *name locks* of the bucket. A request needs such a lock to replace or remove a name.
   // The locks last until the returned file is closed.
@@ -76,7 +80,8 @@ class Bucket {
   // Returns the bucket's kWorkDirectory, and makes it if necessary.
   Task<Outcome<Attr>> workDirectory();
   // Removes everything below the bucket's directory. Fails with kBucketNotEmpty, before any change,
-  // if the bucket has a snapshot, a version, or any other entry that is not a plain directory.
+  // if the bucket has a snapshot, an object, a version, or an entry that is not a plain directory,
+  // such as a view.
   Task<Outcome<void>> clear();
 
  private:

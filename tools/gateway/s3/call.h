@@ -37,9 +37,10 @@ struct Call {
   }
   // True if the request asks to bypass a governance retention, and its access key may do so.
   [[nodiscard]] bool bypassesGovernance() const;
-  // The version that the request names. It is not opened.
+  // Finds the object version that the request names, without opening its file.
   Task<Outcome<Object>> object();
-  // Fails with kInvalidRequest if the request's key cannot have a retention or a legal hold.
+  // Fails with kInvalidRequest if the object that the request names cannot have a retention or a
+  // legal hold.
   Task<Outcome<void>> checkProtectable();
   // The protection that the headers ask for. Errors: those of checkProtectable().
   Task<Outcome<Protection>> protection();

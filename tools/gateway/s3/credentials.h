@@ -1,5 +1,5 @@
-// The access keys of S3 clients and their rights. Their local file has the form of
-// ~/.aws/credentials, so a client can read its key from the same file. One reactor thread.
+// The access keys of S3 clients and their rights. The keys are stored in a local file in the format
+// of ~/.aws/credentials, so a client can read its key from the same file. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -14,7 +14,7 @@
 namespace cairn::s3 {
 
 struct Account {
-  std::string name;  // of its section in the file
+  std::string name;  // the name of the account's section in the file
   std::string secret;
   std::vector<std::string> buckets;  // empty: all
   bool readOnly = false;
@@ -32,7 +32,7 @@ class Credentials {
   // result. Errors: kAccess if other users can read the file; kInvalid.
   static Result<Credentials> load(Env& env, std::string path);
 
-  // Reads the file again if the last reading is older than a second. If the file has become
+  // Reads the file again if it was last read more than a second ago. If the file has become
   // invalid, the previous accounts stay in use and health() fails.
   const Accounts& accounts();
   Result<void> health();

@@ -70,7 +70,7 @@ struct Fault {
   std::string message;
   // For kInvalidRange. Some clients use this field to recognise an empty object.
   std::optional<uint64_t> objectSize;
-  std::string marker;  // the id of the delete marker that the request has met
+  std::string marker;  // if the request found a delete marker: the marker's version id
 };
 
 inline bool noRoom(const Fault& fault) {

@@ -40,8 +40,9 @@ class History {
   Task<Outcome<void>> push(File draft, Conditions conditions);
   // Hides the key behind a new marker, and returns the marker's id.
   Task<Outcome<std::string>> pushMarker(Conditions conditions);
-  // Removes a version for good. If it was the latest, the next one takes its place. Errors:
-  // kNoSuchVersion; kAccessDenied if it is protected; kPathConflict if the key's path is taken.
+  // Removes a version for good. If it was the latest, the next older version takes its place.
+  // Errors: kNoSuchVersion; kAccessDenied if the version is protected; kPathConflict if another
+  // entry, such as a directory, keeps the older version from returning to the key's path.
   Task<Outcome<void>> remove(std::string id, bool bypassGovernance);
 
  private:
@@ -72,8 +73,8 @@ class History {
   Versioning versioning_;
 
   bool stale_ = false;  // if true, a change has outdated the fields below
-  InodeId directory_;   // of the history, if it exists
-  InodeId parent_;      // of the current file, if it exists
+  InodeId directory_;   // the key's history directory, if there is one
+  InodeId parent_;      // the directory of the current file, if that file exists
   std::optional<Object> current_;
   std::vector<Version> versions_;
   std::vector<std::string> leftovers_;

@@ -37,7 +37,7 @@ struct LifecycleRule {
 struct VersionFacts {
   bool marker = false;
   int64_t createdMs = 0;
-  int64_t noncurrentMs = 0;  // the time at which it ceased to be the latest version
+  int64_t noncurrentMs = 0;  // the time at which this version ceased to be the latest
   uint64_t size = 0;
   Tags tags = {};
 };
@@ -45,7 +45,8 @@ struct VersionFacts {
 struct Lifecycle {
   std::vector<LifecycleRule> rules;
 
-  // Errors: kMalformedXml, kInvalidArgument, kInvalidTag; kNotImplemented for a transition.
+  // Errors: kMalformedXml, kInvalidArgument, kInvalidTag; kNotImplemented if a rule asks for a
+  // transition to another storage class.
   static Outcome<Lifecycle> parse(std::string_view body);
   [[nodiscard]] std::string document() const;
 

@@ -18,7 +18,7 @@ class Listing {
   struct Query {
     InodeId bucket;
     std::string prefix, delimiter;
-    std::string after;  // the listing returns only keys above this one
+    std::string after;  // the listing returns only keys that sort after this one
     // If true, the listing includes keys that have only old versions or delete markers.
     // Item::object is then set only for keys that end in '/'.
     bool histories = false;
@@ -41,16 +41,16 @@ class Listing {
 
  private:
   struct Level {
-    InodeId directory;  // none if only the version tree has this path
+    InodeId directory;  // unset if the path exists only in the version tree (version.h)
     std::string path;   // ends in '/', or is empty for the bucket itself
     // The entries that are not listed yet, in reverse order. A directory's name ends in '/'.
     std::vector<std::string> names;
   };
-  // A directory entry that may give an item.
+  // A directory entry that may become an Item.
   struct Candidate {
     InodeId directory;
     // `name` is empty for a common prefix that may stand for several entries. Such a prefix is
-    // listed without a test that its entry still exists.
+    // listed without checking that any of these entries still exists.
     std::string name, key;
     bool commonPrefix = false;
   };

@@ -21,7 +21,8 @@ Task<Outcome<std::vector<Version>>> versionsOf(Bucket& bucket, Versioning versio
                                                std::string key);
 
 // Seals the draft, and makes it the current version. Returns the version id; it is empty unless
-// versioning is enabled. `record.version` may propose the id. Errors: those of Bucket::publish().
+// versioning is enabled. The caller may propose an id in `record.version`. Errors: those of
+// Bucket::publish().
 Task<Outcome<std::string>> storeObject(Bucket& bucket, std::string key, File draft, Record record,
                                        Protection protection, Conditions conditions);
 

@@ -21,7 +21,7 @@ struct Retention {
   // Parses the body of PutObjectRetention.
   static Outcome<Retention> parse(std::string_view body, int64_t nowMs);
   // Fails with kAccessDenied if this retention is in force, and `next` is shorter or has another
-  // mode. `bypass` lifts a retention of the mode kGovernance.
+  // mode. If `bypass` is true, a retention of the mode kGovernance allows any `next`.
   [[nodiscard]] Outcome<void> allows(const Retention& next, int64_t nowMs, bool bypass) const;
 };
 
@@ -33,7 +33,7 @@ struct Protection {
   bool legalHold = false;
   bool operator==(const Protection&) const = default;
 
-  // From and to the headers x-amz-object-lock-*.
+  // These two read and write the headers x-amz-object-lock-*.
   static Outcome<Protection> ofRequest(const Request& request, int64_t nowMs);
   void addTo(HttpFields& headers) const;
   // Returns a copy. If this Protection has no retention, the copy gets the bucket's default.

@@ -14,7 +14,7 @@ namespace cairn::s3 {
 inline constexpr const char* kRecordXattr = "trusted.cairn.s3";
 
 struct Record {
-  std::string stamp = {};    // stampOf() the file when the record was written
+  std::string stamp = {};    // the file's stamp (see stampOf()) when the record was written
   std::string etag = {};     // without quotes
   std::string upload = {};   // the id of the multipart upload that made the object
   std::string key = {};      // only for an upload in progress: the key of its object

@@ -28,7 +28,8 @@ struct Request : Target {
   [[nodiscard]] std::string_view header(std::string_view name) const;
   [[nodiscard]] std::string_view parameter(std::string_view name) const;
   [[nodiscard]] bool has(std::string_view parameter) const;
-  // The value of a parameter such as max-keys. Returns `most` if it is absent or larger.
+  // The value of a parameter such as max-keys. Returns `most` if the parameter is absent, or larger
+  // than `most`.
   [[nodiscard]] Outcome<uint64_t> limit(std::string_view parameter, uint64_t most) const;
 };
 
@@ -36,7 +37,7 @@ struct ByteRange {
   uint64_t offset = 0, length = 0;
 };
 // Applies a Range header to an object of `size` bytes. Returns no range if the header is not a
-// single range of bytes; HTTP then asks for the whole object. Errors: kInvalidRange.
+// single range of bytes; the caller must then send the whole object. Errors: kInvalidRange.
 Outcome<std::optional<ByteRange>> parseRange(std::string_view header, uint64_t size);
 
 // True if `header`, the value of If-Match or If-None-Match, is "*" or lists `etag`.

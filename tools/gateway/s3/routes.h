@@ -17,7 +17,8 @@ struct Route {
 };
 
 // Errors: kNotImplemented if the request has a parameter or a header that asks for an unsupported
-// feature. Ignoring those would be unsafe: "PUT /bucket/key?acl" would overwrite the object.
+// feature. Ignoring the parameter or header would be unsafe: "PUT /bucket/key?acl" would overwrite
+// the object.
 Outcome<const Route*> routeOf(const Request& request);
 
 }  // namespace cairn::s3

@@ -16,7 +16,8 @@ class Service {
 
   // Looks the directory up, so that a wrong path is reported at startup.
   Task<Result<void>> open();
-  // Applies the lifecycle rules now, and again `pause` after each sweep, until stop().
+  // Applies the lifecycle rules in repeated sweeps (sweep.h), until stop() is called. The first
+  // sweep starts now. `pause` is the time from the end of one sweep to the start of the next.
   void startSweeps(Duration pause) { sweeper_.spawn(keepSweeping(pause)); }
   // Replies to the connection's current request.
   Task<void> serve(gateway::HttpConnection& http);

@@ -15,7 +15,8 @@ namespace cairn::s3 {
 
 using client::Attr;
 
-// Each bucket may have a directory of this name for the gateway's own files. It is not a key.
+// Each bucket may have a directory of this name for the gateway's own files. S3 clients cannot use
+// that directory in a key.
 inline constexpr const char* kWorkDirectory = ".cairn-s3";
 
 // An open file. It is closed in the background when the last copy of the pointer is destroyed.
@@ -35,7 +36,8 @@ inline bool plainDirectory(const Attr& attr) {
   return S_ISDIR(attr.mode) && !attr.view;
 }
 
-// An operation starts again if another client changes its path meanwhile. This limits the attempts.
+// An operation starts again if another client changes the path on which the operation works. This
+// constant limits the attempts.
 inline constexpr int kMostAttempts = 32;
 std::unexpected<Fault> keepsChanging();
 
@@ -68,7 +70,7 @@ class Store {
   };
   Task<Outcome<std::vector<Entry>>> entries(InodeId directory, std::string prefix = "");
 
-  // An extended attribute. An empty value stands for an absent attribute.
+  // These two get and set an extended attribute. An empty value stands for an absent attribute.
   Task<Outcome<std::string>> attribute(InodeId ino, std::string name);
   Task<Outcome<void>> setAttribute(InodeId ino, std::string name, std::string value);
   // Stores the record of an existing object. The record gets the stamp of `object.attr` (record.h).
@@ -83,8 +85,8 @@ class Store {
   // Makes the draft durable, and stores `record` with it. If `record` has no ETag, the object gets
   // one from etagWithoutMd5().
   Task<Outcome<Object>> seal(File draft, Record record);
-  // Reads the next piece of the range, at most 1 MiB, and removes it from `range`. The last piece
-  // fails with kUnavailable if the file has changed since it was opened.
+  // Reads the next piece of the range, at most 1 MiB, and removes it from `range`. Reading the last
+  // piece fails with kUnavailable if the file has changed since it was opened.
   Task<Outcome<std::vector<Buffer>>> read(const Object& object, ByteRange& range);
   // Fails with kUnavailable if the file has changed since it was opened.
   Task<Outcome<void>> checkUnchanged(const Object& object);
@@ -92,7 +94,7 @@ class Store {
   // Waits for a write lock on `count` bytes. The lock lasts until the file is closed.
   Task<Outcome<void>> lock(File file, uint64_t byte, uint64_t count = 1);
 
-  // By the clock of the MDS, so that all gateways agree.
+  // The current time by the clock of the MDS, so that all gateways agree.
   [[nodiscard]] int64_t nowMs() const { return fs.mdsTimeNs() / kMillisecondNs; }
   [[nodiscard]] bool stopping() const { return pending_.stopping; }
 

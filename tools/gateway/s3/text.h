@@ -28,8 +28,8 @@ std::string xmlDate(WallNs time);   // 2006-01-02T15:04:05.000Z
 // These two return seconds since 1970.
 std::optional<int64_t> parseHttpDate(std::string_view text);
 std::optional<int64_t> parseSigningDate(std::string_view text);  // 20060102T150405Z
-// These two use milliseconds since 1970, because WallNs ends in 2262. The parser also takes
-// a zone such as +01:00, and any number of decimals.
+// These two use milliseconds since 1970, because WallNs overflows in the year 2262. The parser also
+// takes a zone such as +01:00, and any number of decimals.
 std::string isoDate(int64_t timeMs);  // 2006-01-02T15:04:05.123Z
 std::optional<int64_t> parseIsoDate(std::string_view text);
 

@@ -3,8 +3,8 @@
 //
 //   - The *current file* is the file at the key's path.
 //   - The key's *history* is a directory with one *entry* for each other version or delete marker.
-//   - The *version tree* holds the histories. Its directories are *mirrors*: each stands for the
-//     bucket's directory with the same path.
+//   - The *version tree* holds the histories. Its directories are *mirrors* (unrelated to
+//     `cairn mirror`): each stands for the bucket's directory with the same path.
 //   - If a key has no current file, and its newest entry is not a delete marker, a marker is
 //     *implied*: clients see the marker, although it is not stored.
 #pragma once
@@ -41,8 +41,8 @@ struct Version {
 std::string versionIdOf(const Object& current, const Versioning& bucket);
 
 struct Arranged {
-  std::vector<Version> versions;       // newest first; the ids differ
-  std::vector<std::string> leftovers;  // entries that are only second names of the current file
+  std::vector<Version> versions;       // newest first; no two have the same id
+  std::vector<std::string> leftovers;  // entries that are only hard links to the current file
 };
 // Interprets the entries of a history. Accepts every state that can result from a crash, or from
 // changes through a mount.
@@ -50,10 +50,10 @@ Arranged arrange(std::optional<Version> current, const std::vector<Store::Entry>
 
 // The names that lead from the bucket to the history of `key`.
 std::vector<std::string> historyPath(std::string_view key);
-// The directory of the version tree that mirrors `path`, which is empty or ends in '/'. Returns no
-// inode if there is no such directory.
+// Finds the mirror of the bucket's directory `path`. Returns an unset id if there is no such
+// mirror. Requires: `path` is empty or ends in '/'.
 Task<Outcome<InodeId>> findMirror(Store& store, InodeId bucket, std::string path);
-// The history of `key`. Returns no inode if the key has none.
+// The history of `key`. Returns an unset id if the key has no history.
 Task<Outcome<InodeId>> findHistory(Store& store, InodeId bucket, std::string key);
 // Lists a mirror as if it were a directory of the bucket. A key that has a history appears as
 // DT_REG. The mirror of a subdirectory appears as DT_DIR.

@@ -14,7 +14,7 @@ namespace cairn::s3 {
 Outcome<pugi::xml_node> rootElement(pugi::xml_document& document, std::string_view body);
 
 // The children that each element may have; "" stands for the root. A child may occur once, or many
-// times if its name ends in '*'. An element without an entry holds only text.
+// times if its name ends in '*'. An element that is not a key of this map may hold only text.
 using XmlGrammar = std::map<std::string_view, std::vector<std::string_view>>;
 
 // Like the function above, but also refuses anything that `grammar` does not allow. Use it for
