@@ -1,5 +1,5 @@
-// A File that encrypts each block on its way to another File. A block keeps its offset, so
-// durability and torn writes are those of the file below.
+// A File that encrypts each block on its way to another File. A block keeps its offset, so this
+// File has the same durability as the underlying file, and its writes tear in the same way.
 #pragma once
 
 #include <memory>
@@ -11,7 +11,7 @@ namespace cairn {
 
 class EncryptedFile final : public File {
  public:
-  // The parts of the file below that hold key headers.
+  // The underlying file holds its key headers (common/crypto/FORMAT.md) in these margins.
   struct Margins {
     uint64_t plainHeadBytes = 0;   // read and written without encryption
     uint64_t hiddenTailBytes = 0;  // not accessible, and not counted by size()

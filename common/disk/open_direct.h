@@ -1,5 +1,5 @@
-// Opens and creates files for direct I/O. The calls block, so UringDisk runs them outside the
-// reactor's thread.
+// Opens and creates files for direct I/O. The functions are blocking, so UringDisk runs them
+// outside the reactor's thread.
 #pragma once
 
 #include <cstdint>

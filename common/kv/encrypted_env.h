@@ -1,9 +1,10 @@
 // A LevelDB environment that encrypts the files that it writes (common/crypto/FORMAT.md). Sizes and
-// offsets are those of the plain contents. Thread-safe.
+// offsets refer to the unencrypted contents. Thread-safe.
 //
-// A file without an intact key header is read as it is stored. So files that were written before
-// encryption was turned on stay readable. If a key header is damaged, the caller gets encrypted
-// bytes, which fail the caller's own checksums.
+// Each file is encrypted with its own *secret*. A *key header* at the file's start holds that
+// secret, protected by the disk key. A file without an intact key header is read without
+// decryption. So files that were written before encryption was turned on stay readable. If a key
+// header is damaged, the caller gets encrypted bytes, which fail the caller's own checksums.
 #pragma once
 
 #include <optional>
@@ -15,10 +16,11 @@
 
 namespace cairn {
 
-// Turns the appends to one file into the bytes to store.
+// Encrypts the data that is appended to one file.
 class AppendEncrypter {
  public:
-  // For an empty file. The key header goes with the first data, so an empty file stays empty.
+  // For an empty file. encrypt() puts the key header in front of the first data, so an empty file
+  // stays empty.
   explicit AppendEncrypter(const DiskKeys& keys) : AppendEncrypter(keys, keys.newSecret()) {}
   // For a file that has a key header and `size` plain bytes.
   AppendEncrypter(const StreamCipher& cipher, uint64_t size) : cipher_(cipher), size_(size) {}
@@ -38,7 +40,7 @@ class EncryptedEnv final : public leveldb::EnvWrapper {
  public:
   static constexpr std::string_view kUnfinished = ".rekey";  // suffix of the copy in rewrite()
 
-  // Both must outlive this object. If `base` is null, the host's file system is used.
+  // `base` and `keys` must outlive this object. If `base` is null, the host's file system is used.
   EncryptedEnv(leveldb::Env* base, const DiskKeys& keys);
 
   [[nodiscard]] const DiskKeys& keys() const { return keys_; }
@@ -51,7 +53,7 @@ class EncryptedEnv final : public leveldb::EnvWrapper {
   leveldb::Status NewRandomAccessFile(const std::string& name,
                                       leveldb::RandomAccessFile** file) override;
   leveldb::Status NewWritableFile(const std::string& name, leveldb::WritableFile** file) override;
-  // If another process wrote the file, the first append rewrites it.
+  // If another process wrote the file, the first append calls rewrite() on the file.
   leveldb::Status NewAppendableFile(const std::string& name, leveldb::WritableFile** file) override;
   leveldb::Status GetFileSize(const std::string& name, uint64_t* size) override;
 
@@ -64,7 +66,8 @@ class EncryptedEnv final : public leveldb::EnvWrapper {
   const DiskKeys& keys_;
 };
 
-// Reads the bytes that would be the file's key header. A short file gives fewer.
+// Reads the start of the file into `head`: as many bytes as a key header has, or the whole file if
+// it is shorter.
 leveldb::Status readFileHead(leveldb::Env& stored, const std::string& name, std::string& head);
 
 }  // namespace cairn

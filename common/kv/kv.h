@@ -98,8 +98,8 @@ class KvFactory {
   // The file system that holds the databases. Use it for other files that are stored next to the
   // databases (record_file.h).
   virtual leveldb::Env& files() = 0;
-  // The same file system, for files that reveal names or contents. It encrypts them if the factory
-  // has disk keys.
+  // The same file system, for files that reveal users' file names or data. These files are
+  // encrypted if the factory has disk keys.
   virtual leveldb::Env& secretFiles() = 0;
 };
 

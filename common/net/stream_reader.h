@@ -22,8 +22,8 @@ class StreamReader {
   Task<Result<uint8_t>> peek();
   // Bytes received but not consumed yet.
   [[nodiscard]] Bytes staged() const { return {staging_.data() + from_, to_ - from_}; }
-  // Calls `report` about every 250 ms while a fill() takes that long and bytes keep arriving.
-  // `clock` must outlive the reader.
+  // During a slow fill(), the reader calls `report` about every 250 ms, as long as bytes keep
+  // arriving. `clock` must outlive the reader.
   void onSlowProgress(const Clock& clock, std::function<void()> report) {
     clock_ = &clock;
     report_ = std::move(report);

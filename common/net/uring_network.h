@@ -3,8 +3,9 @@
 // UringNetwork.
 //
 // connect() tries the addresses of a name in the resolver's order until one address answers.
-// Each attempt but the last gets half of what is left of `timeout`, so a silent address does not
-// hide the others. The name look-up runs on the reactor's thread pool, and has no time limit.
+// Each attempt except the last gets half of the remaining `timeout`, so a silent address leaves
+// time to try the others. The name look-up runs on the reactor's thread pool, and has no time
+// limit.
 //
 // Streams use TCP_NODELAY: callers write each message whole, so waiting for more bytes gains
 // nothing. Streams also use keepalive, which detects within a minute that the peer's machine has

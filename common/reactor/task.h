@@ -15,7 +15,7 @@
 //     coroutine. A capturing lambda must not be a coroutine: the captures live in the lambda
 //     object, not in the coroutine's frame, so they may be destroyed while the coroutine runs.
 //
-// Some functions are `noinline`: a copy of them at each co_await and co_return slows the build.
+// Some functions are `noinline`: inlining them at each co_await and co_return would slow the build.
 #pragma once
 
 #include <concepts>

@@ -1,4 +1,5 @@
-// Names the quota of a user or a group (cairn-quota(7)), and converts that name for messages.
+// Identifies the user or group that a quota belongs to (cairn-quota(7)). Converts this owner to
+// text, and to and from its Cap'n Proto form.
 #pragma once
 
 #include <compare>
@@ -34,7 +35,7 @@ struct QuotaOwner {
   }
   auto operator<=>(const QuotaOwner&) const = default;
 
-  // The result is not known() if a newer program has added a kind.
+  // If `in` has a kind that a newer program has added, the result's known() returns false.
   static QuotaOwner read(schema::QuotaOwner::Reader in) {
     if (in.isUser()) return user(in.getUser());
     if (in.isGroup()) return group(in.getGroup());

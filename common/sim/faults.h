@@ -47,8 +47,8 @@ struct DiskFaults {
   double lostWrite = 0;    // a write reports success, but stores nothing
   double misdirected = 0;  // a write is stored at a random block of the same file
   double unreadable = 0;   // after a write, one of its blocks gives kIo until it is rewritten
-  // If `file` is not empty, the faults above hit only the file with that path. They then spare the
-  // reads and writes that start before byte offset `from`.
+  // If `file` is not empty, the faults above hit only the file with that path. In that file, reads
+  // and writes that start before byte offset `from` are not affected.
   std::string file = {};
   uint64_t from = 0;
   // The probability that a power loss leaves an unsynced block with a mix of old and new 512-byte

@@ -1,4 +1,5 @@
-// Says which key a peer has, and so what it may ask for (cairn-keys(7)). Plain values; any thread.
+// Says which key a peer has, and thus which requests the peer may make (cairn-keys(7)). Plain
+// values; any thread.
 #pragma once
 
 #include <optional>
@@ -18,14 +19,14 @@ using KeyId = Id<struct KeyIdTag, uint64_t>;
 using KeyRole = schema::KeyRole;
 
 // The secret of a client key is derived from `id` and `role`. So a peer that has the secret cannot
-// claim another id or role. The default value stands for the cluster's key, and for a peer of a
-// server that requires no key.
+// claim another id or role. A default-constructed Credential stands for the cluster's key. A server
+// that requires no key also gives this default to its peers.
 struct Credential {
   KeyId id = {};
   KeyRole role = KeyRole::CLUSTER;
   bool operator==(const Credential&) const = default;
 
-  // True if both fields are possible for a client key.
+  // True if `id` is set, and `role` is a role that a client key can have.
   [[nodiscard]] bool isOfClient() const;
   // Fails if `role` is weaker than `needed`. The error is kReadOnly if `needed` is KeyRole::MOUNT,
   // and kPermission otherwise.
@@ -33,7 +34,7 @@ struct Credential {
 };
 
 std::string roleName(KeyRole role);
-// "admin", "mount" or "read-only".
+// Parses "admin", "mount" or "read-only".
 std::optional<KeyRole> clientRoleNamed(std::string_view name);
 
 }  // namespace cairn

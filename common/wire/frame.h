@@ -14,7 +14,8 @@
 namespace cairn {
 
 inline constexpr size_t kPreambleBytes = 16;
-// A response with this id says that a frame is still arriving. No request has this id.
+// The server sends a response with this id to say that it is still receiving a frame from the
+// client. No request has this id.
 inline constexpr uint64_t kProgressId = 0;
 
 struct FrameLimits {

@@ -29,7 +29,7 @@ struct Identity {
   Uuid cluster;       // zero: not known yet
   uint64_t peer = 0;  // session id or daemon id
   // The key that the peer has proved; the RPC layer sets it. The RpcHandler must check that a
-  // client key is still valid, and that its role allows each request.
+  // client key is still valid, and that the key's role allows each request.
   Credential key = {};
   bool operator==(const Identity&) const = default;
 };
@@ -60,8 +60,8 @@ class RpcClient {
     // considered dead. The connection is then closed, and the waiting calls fail.
     Duration silenceTimeout = 5s;
     // If true, a call's timeout starts again whenever a frame makes progress on a slow link, in
-    // either direction. The timeout stops restarting once the peer has answered a call that was
-    // sent many calls later.
+    // either direction. Exception: if the peer has already answered a much later call, the waiting
+    // call is stuck at the peer, and its timeout does not start again.
     bool waitsForSlowLink = false;
     RpcLimits limits;
     std::function<void(const InMessage&)> onPush;  // may be empty
@@ -166,8 +166,8 @@ class RpcHandler {
   // `request` and `peer` live until the task ends. The returned message or Error is sent as the
   // reply.
   virtual Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) = 0;
-  // Called just before replies and pushes are written to a connected peer. If it returns false,
-  // they wait, in their order, until RpcServer::resume().
+  // Called just before replies and pushes are written to a connected peer. If maySend() returns
+  // false, these messages stay queued, in order, until RpcServer::resume().
   virtual bool maySend(const RpcPeer& /*peer*/) { return true; }
   virtual void onConnected(RpcPeer& peer) { (void)peer; }
   // Called when the connection is gone. Some of its requests may still be running, and their
@@ -188,7 +188,8 @@ class RpcServer {
   [[nodiscard]] uint16_t port() const;
   // Call when RpcHandler::maySend() may have become true.
   void resume();
-  // Closes the connections of the matching peers that have completed their handshake.
+  // Disconnects each peer for which `matches` returns true. Skips peers that are still in their
+  // handshake.
   void disconnectIf(const std::function<bool(const Identity&)>& matches);
   // Stops accepting, closes every connection, and waits until the running handlers have ended.
   Task<void> close();

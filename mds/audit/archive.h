@@ -65,9 +65,9 @@ class AuditArchive {
   Result<Listing> list();
   // Finds the files that have expired. Returns the number of the first record to keep, or 0 if no
   // file has expired. Files expire oldest first, until the remaining files total at most `bytes`. A
-  // file also expires if its newest record is older than the time `oldestUs`. A file with a future
-  // date (after `nowUs`) expires if it is followed by files that are older than `oldestUs` and
-  // together span at least a day. The newest file never expires.
+  // file also expires if its newest record is older than the time `oldestUs`. A wrong clock can
+  // give a file a future date (after `nowUs`). Such a file expires if it is followed by files that
+  // are dated before `oldestUs` and together span at least a day. The newest file never expires.
   uint64_t firstToKeep(uint64_t bytes, int64_t oldestUs, int64_t nowUs);
   // Normally returns `nowUs`. If the times in the files show that the clock jumped ahead within the
   // last day, returns a time from before the jump. A long period without records also counts as a

@@ -65,7 +65,7 @@ class Auditor {
   Task<Result<void>> tend(bool sealing);
   // True if the wall clock has not jumped for AuditOptions::clockTrustedAfter. Call regularly.
   bool clockIsSteady();
-  // Like AuditArchive::firstToKeep(), for the limits of space and age.
+  // Calls AuditArchive::firstToKeep() with the trail's limits of space and age.
   Task<uint64_t> firstToKeep();
   Task<Result<void>> archive(bool all);
   // Drops the records up to `appended_` from the database.

@@ -1,5 +1,5 @@
 // Where a request comes from: the calling process, and the peer's address and key. For
-// the audit trail, write() copies them into the command that the MDS logs for the request.
+// the audit trail, write() copies these values into the command that the MDS logs for the request.
 #pragma once
 
 #include <string>

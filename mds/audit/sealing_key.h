@@ -13,7 +13,7 @@ namespace cairn::mds {
 // next seal (Seal::nextKey). The result depends on the key that was in the file:
 //   - If the file's key matches `previous->nextKey`, the result is the file's key.
 //   - If the file's key signed `previous`, the result is a key derived from the file's key.
-//   - Otherwise the result is `fresh`, also if the file is missing or there is no previous seal.
+//   - Otherwise the result is `fresh`. This case includes a missing file and an empty `previous`.
 // Fails if the file exists but cannot be read.
 Result<audit::Digest> advanceSealingKey(leveldb::Env& files, const std::string& path,
                                         const std::optional<audit::Seal>& previous,

@@ -21,8 +21,9 @@ class AuditTrail {
  public:
   explicit AuditTrail(State& state) : state_(state), names_(state), snapshotPaths_(state, names_) {}
   Result<void> load();
-  // For a restore from a dump. `value` is the trail's header as stored in the database. Returns the
-  // header with a flag set that makes the next start add an audit record about the restore.
+  // For a restore from a dump. `value` is the trail's header as stored in the database. Sets a flag
+  // in the header, and returns the new header. Because of this flag, the MDS adds an audit record
+  // about the restore when it next starts.
   static std::string restoredHeader(std::string_view value);
 
   // ---- inside apply() ----

@@ -1,6 +1,6 @@
-// The *arbiter* stores one value, the group's record (record.h), and changes it by
-// compare-and-swap. The empty string stands for "no record". Both operations are linearizable. One
-// reactor thread.
+// The *arbiter* stores one value, the record of a group of metadata servers (record.h). The value
+// changes only by compare-and-swap. The empty string stands for "no record". read() and swap() are
+// linearizable. One reactor thread.
 #pragma once
 
 #include <memory>

@@ -11,19 +11,22 @@ namespace cairn::mds {
 
 // Prepares `directory` for Member::start(). Durable when it completes.
 //   - The directory of a member is only checked.
-//   - An empty directory joins the group. If there is no record, it founds a new cluster.
-//   - The directory of a single MDS founds a group. There must be no record.
-// The last two cases wait for the arbiter. Errors: kCanceled if `stop` is set meanwhile.
+//   - With an empty directory, the server joins the group. If there is no record, the server founds
+//     a new cluster.
+//   - With the directory of a single MDS, the server founds a group. There must be no record.
+// In the last two cases, the call waits for the arbiter. Errors: kCanceled if `stop` is set
+// meanwhile.
 Task<Result<void>> enroll(Env& env, const MemberOptions& options, Arbiter& arbiter,
                           DataDirectory& directory, Event& stop);
 
-// Contacts each member that is listed in the directory's copy of the record, or in the arbiter's.
-// Fails with kBusy if one of them answers. `arbiter` may be null. Returns false if `arbiter` is
-// null and the directory has no readable MemberFile.
+// Reads the record from both the directory and the arbiter, and contacts each member that either
+// copy lists. Fails with kBusy if a member answers. `arbiter` may be null. Returns false if
+// `arbiter` is null and the directory has no readable MemberFile.
 Task<Result<bool>> checkGroupStopped(Env& env, std::string directory, Arbiter* arbiter);
 
-// Dumps the metadata of a stopped member, with all commands in its log. Returns the dump's path.
-// Without `loseData`, fails unless the arbiter lists the member as in sync. `arbiter` may be null.
+// Dumps the metadata of a stopped member, including the effects of all commands in its log. Returns
+// the dump's path. Without `loseData`, fails unless the arbiter lists the member as in sync.
+// `arbiter` may be null.
 Task<Result<std::string>> dumpMember(Env& env, const MemberOptions& options, Arbiter* arbiter,
                                      bool loseData);
 

@@ -3,8 +3,9 @@
 // over. One reactor thread.
 //
 // Invariants
-//   - The *promise*: after the member starts or confirms an order, it does not try to lead for
-//     GroupTiming::promise(). Only the leader's handOver order ends the promise early.
+//   - The *promise*: after the member has started, and after each order that it confirms, it waits
+//     for GroupTiming::promise() before it tries to lead. Only the leader's handOver order ends the
+//     promise early.
 //   - The member confirms no order whose epoch is older than the member's stored epoch.
 //   - The member leads only after the arbiter has acknowledged the swap that makes it the leader.
 //     The member confirms no order during that swap.
@@ -24,8 +25,8 @@ class Follower {
   // The references must outlive this object.
   Follower(Env& env, const MemberOptions& options, Replica& replica, Arbiter& arbiter);
 
-  // Follows until this member has taken over. Orders are then refused until the next call. Returns
-  // false after stop(), or if the replica has failed.
+  // Follows until this member has taken over. Orders are then refused until follow() is called
+  // again. Returns false after stop(), or if the replica has failed.
   Task<bool> follow();
   void stop();
 
@@ -34,13 +35,15 @@ class Follower {
 
   // True if this member's promise has ended, and no order has renewed it.
   [[nodiscard]] bool leaderIsSilent() const { return env_.reactor.now() >= promiseEnd(); }
-  // Why this member could not take over or join, or a problem with its dumps. May be empty.
+  // Explains why this member could not take over or join, or describes a problem with its dumps.
+  // May be empty.
   [[nodiscard]] std::string problem() const;
 
  private:
   [[nodiscard]] TimePoint promiseEnd() const;
   void renewPromise();
-  // Reads the record, and acts on it. Returns true after a takeover.
+  // Reads the group's record from the arbiter, and acts on the record. Returns true after a
+  // takeover.
   Task<Result<bool>> consult();
   Task<Result<bool>> takeOver(std::string stored, GroupRecord record);
   Task<Result<void>> askToJoin();

@@ -12,9 +12,9 @@ namespace cairn::mds {
 class FollowerLink {
  public:
   enum class Standing : uint8_t {
-    kOut,      // commits do not wait for the follower
-    kJoining,  // commits wait for it, unless it fails
-    kInSync,   // the arbiter may list it as in sync, so commits and answers wait for it
+    kOut,      // the leader commits without waiting for the follower
+    kJoining,  // each commit waits for the follower, unless the follower fails
+    kInSync,   // the arbiter may list the follower as in sync; each commit and answer waits for it
   };
 
   // Starts sending. `term` must outlive this object.
@@ -41,7 +41,8 @@ class FollowerLink {
   [[nodiscard]] bool down() const { return down_; }
   // Why the follower cannot be in sync; empty if it can.
   [[nodiscard]] std::string failure() const;
-  // The oldest entry that the follower needs; UINT64_MAX if it has been silent for a minute.
+  // The oldest entry that the follower needs; UINT64_MAX if the follower has been silent for a
+  // minute.
   [[nodiscard]] uint64_t needsFrom() const;
 
   [[nodiscard]] const MemberStatus& reported() const { return reported_; }
@@ -59,14 +60,14 @@ class FollowerLink {
   Result<void> checkHistory(LogPosition applied);
   Task<Result<void>> sendDatabase();
   Task<void> sendFiles(uint8_t area);
-  // Returns true if the follower's files were equal to ours already.
+  // Returns true if the follower's files already equaled the leader's.
   Task<Result<bool>> sendDifference(uint8_t area);
 
   Term& term_;
   RpcClient client_;
   uint64_t sent_;  // the next batch follows this entry
   bool matched_ = false, caughtUp_ = false, down_ = false;
-  bool diverged_ = false;    // the follower has applied commands that this log never had
+  bool diverged_ = false;    // the follower has applied commands that the leader's log never had
   uint64_t toldSerial_ = 0;  // GroupRecord::serial of the follower's copy of the record
   TimePoint confirmedAt_ = TimePoint::min();
   FileVersions files_{};

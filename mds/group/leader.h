@@ -3,7 +3,7 @@
 // Invariants
 //   - A command is applied only when it is durable on this member and on all members in sync.
 //   - A batch is written only when all earlier entries are committed. So the uncommitted end of any
-//     member's log is short, and cannot fill its ring.
+//     member's log is short, and cannot fill that member's RingLog.
 #pragma once
 
 #include "mds/group/roster.h"
@@ -12,14 +12,14 @@ namespace cairn::mds {
 
 class Leader final : public CommandLog {
  public:
-  // Requires: the replica's record makes this member the leader. `onConfirmed` is called when
+  // Requires: `replica.record()` names this member as the leader. `onConfirmed` is called when
   // Roster::mayAnswer() may have become true. The references must outlive this object.
   Leader(Env& env, const MemberOptions& options, Replica& replica, Arbiter& arbiter,
          std::function<void()> onConfirmed);
 
   // Commits and applies the log entries of earlier leaders. If those leaders granted longer leases
-  // than this one does, first waits for the extra time. The Server waits for the normal lease time
-  // itself. Returns false if the term ends first.
+  // than this leader does, inherit() first waits out the difference. Waiting for the normal lease
+  // time is left to the Server. Returns false if the term ends first.
   Task<bool> inherit();
   // Call after inherit() and before append().
   void attach(OnCommitted onCommitted) { onCommitted_ = std::move(onCommitted); }
@@ -52,8 +52,8 @@ class Leader final : public CommandLog {
   std::deque<Event*> waiting_;   // one for each append that is not applied yet
   std::optional<TimePoint> writingSince_;
   Duration muted_{};
-  // From this time on, the leader is *muted*: it may not answer. `muted_` does not include this
-  // period yet.
+  // From this time on, the leader is *muted*: it must not answer. The time since `mutedFrom_` is
+  // not yet added to `muted_`.
   TimePoint mutedFrom_ = TimePoint::max();
   TaskScope scope_;
 };

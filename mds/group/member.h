@@ -1,6 +1,6 @@
-// A metadata server in a group; the counterpart of Mds (mds/server/mds.h). It follows and leads in
-// turn, and runs a new Server for each *term* (period as the leader). README.md has the rules. One
-// reactor thread.
+// A metadata server in a group; the counterpart of Mds (mds/server/mds.h). A member alternates
+// between following and leading, and runs a new Server for each *term* (period as the leader).
+// README.md has the rules. One reactor thread.
 //
 // Connections whose Hello has the role `mds` (common/schema/group.capnp) are served whether this
 // member leads or follows. All other connections belong to the Server, and close when its term
@@ -23,7 +23,8 @@ class Member final : private RpcHandler {
   // other members. A failure leaves nothing running. The references must outlive the member.
   static Task<Result<std::unique_ptr<Member>>> start(Env& env, MemberOptions options,
                                                      Arbiter& arbiter);
-  // A leader hands over to a follower. Call once, before the member is destroyed.
+  // Stops the member. If the member leads, it hands over to a follower. Call once, before the
+  // member is destroyed.
   Task<void> stop();
 
   // Set when this member cannot go on. failure() gives the reason.

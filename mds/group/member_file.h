@@ -10,8 +10,9 @@ namespace cairn::mds {
 
 struct MemberFile {
   uint64_t token = 0;
-  GroupRecord record;  // the newest that this member has seen
-  // Counts the databases that this member has had. 0: it waits for its first copy.
+  GroupRecord record;  // the newest record that this member has seen
+  // Counts the databases that this member has had. 0: the member is waiting for its first copy of
+  // the leader's database.
   uint64_t generation = 0;
   // Set while the log of a new database has yet to be created. The value is the position of the
   // last command that this database has applied.

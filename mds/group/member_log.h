@@ -41,7 +41,8 @@ class MemberLog final : public LogSpace {
   // Errors: kCorrupt, also if the log lacks the entry `applied`.
   static Task<Result<std::unique_ptr<MemberLog>>> open(Env& env, std::string path, Uuid identity,
                                                        LogIndex applied);
-  // Fails a write that waits for room. Call when the database cannot take checkpoints any more.
+  // If a write() is waiting for room, makes that write() fail. Call when the database cannot take
+  // checkpoints any more.
   void cancel() { ring_->cancel(); }
   Task<void> close() { return ring_->close(); }
 
@@ -59,17 +60,18 @@ class MemberLog final : public LogSpace {
   // Encodes one batch of the entries after `index`, and advances `index` to the last of them.
   [[nodiscard]] std::string encodeAfter(uint64_t& index) const;
 
-  // A batch ends with the command that brings it to this size.
+  // The size at which a batch is full. The batch's last command may take the batch above this size.
   [[nodiscard]] uint64_t batchBytes() const;
   [[nodiscard]] uint64_t maxCommandBytes() const;
-  // Replaces the entries from index `first` on with one batch. The entries are in memory at once,
-  // and durable when the call completes. Requires: no other write runs. Any error is permanent.
+  // Writes `entries` as one batch. They replace all old entries at index `first` and above. The new
+  // entries are in memory at once, and durable when the call completes. Requires: no other write
+  // runs. Any error is permanent.
   Task<Result<void>> write(uint64_t first, std::vector<LogEntry> entries, uint64_t committed);
 
   // Frees the memory of the oldest entries below `index`, until at most `keptBytes` are in use.
   void forget(uint64_t index, uint64_t keptBytes);
-  // Keeps the newest entries, an eighth of the ring's capacity, regardless of `upTo`. So even after
-  // a restart, this log has the entries with which an absent member can catch up.
+  // Regardless of `upTo`, keeps enough of the newest entries to fill an eighth of the ring. So even
+  // after a restart, this log has the entries with which an absent member can catch up.
   void trim(LogIndex upTo) override;
   [[nodiscard]] double fullness() const override;
 

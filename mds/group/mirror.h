@@ -5,8 +5,9 @@
 // The follower reports the size of each file, and a checksum of its last bytes. That tells the
 // leader which bytes to send, because each file is either small or only appended to.
 //
-// If the copies differ, the leader's copy may be the damaged or missing one. So when a follower
-// replaces or removes a file of audit or journal records, it keeps the old file as NAME.replaced.
+// If the two members' files differ, the cause may be that the leader's file is damaged or missing.
+// So when a follower replaces or removes a file of audit or journal records, it keeps the old file
+// as NAME.replaced.
 #pragma once
 
 #include "mds/group/options.h"

@@ -10,15 +10,15 @@ struct MemberOptions {
   MdsOptions mds;       // `cluster`, `create`, `addr` and `onMade` are not used
   std::string address;  // HOST:PORT at which the other members and all clients reach this member
   Duration timeout = 500ms;
-  // The newest commands stay in memory up to this size. A member that has missed more gets a copy
-  // of the database.
+  // Up to this many bytes of the newest commands stay in memory. If a member has missed older
+  // commands too, it gets a copy of the database.
   uint64_t catchUpBytes = 32 * kMiB;
 
   // A leader with less free space than this tries to hand over to a follower. The limit is above
-  // the reserve, so that the handover comes before the leader must refuse changes.
+  // the setting mds.reserve, so that the handover comes before the leader must refuse changes.
   [[nodiscard]] uint64_t lowSpaceBytes() const { return 2 * mds.server.reserve; }
   [[nodiscard]] GroupTiming timing() const {
-    // The record has whole milliseconds.
+    // GroupRecord stores these times in whole milliseconds.
     const auto whole = [](Duration d) { return std::chrono::ceil<std::chrono::milliseconds>(d); };
     return {whole(timeout), whole(mds.server.osdLease), whole(mds.server.clientLease)};
   }

@@ -1,5 +1,6 @@
 // The group's *record*: the leader, the members, and which of them are in sync. The arbiter holds
-// the valid record; each member stores the newest that it has seen. FORMAT.md has the format.
+// the authoritative record; each member stores the newest version that it has seen. FORMAT.md has
+// the format.
 #pragma once
 
 #include <string>
@@ -17,15 +18,15 @@ struct GroupTiming {
   Duration osdLease{}, clientLease{};
 
   [[nodiscard]] Duration heartbeat() const { return timeout / 5; }
-  // A follower does not try to lead for this long after it has confirmed an order (follower.h). The
-  // leader relies on a confirmation only for `timeout`. The difference allows for clocks of
-  // different speeds.
+  // After a follower has confirmed an order (follower.h), it must wait this long before trying to
+  // lead. The leader relies on a confirmation only for `timeout`. The difference allows for clocks
+  // of different speeds.
   [[nodiscard]] Duration promise() const { return timeout * 7 / 5; }
   bool operator==(const GroupTiming&) const = default;
 };
 
 struct GroupMember {
-  uint32_t id = 0;     // for people; never reused
+  uint32_t id = 0;     // the number shown to users; never reused
   uint64_t token = 0;  // random; identifies the member's data directory
   std::string addr;
   bool inSync = false;
@@ -50,8 +51,8 @@ struct GroupRecord {
   [[nodiscard]] const GroupMember* withId(uint32_t id) const;
   [[nodiscard]] bool isInSync(uint64_t token) const;
   [[nodiscard]] size_t inSyncCount() const;
-  // Marks the member as not in sync, unless too few would be left. A group of three or more keeps
-  // two members in sync, and a smaller group keeps one.
+  // Marks the member as not in sync, unless it is the leader or too few members would stay in sync.
+  // A group of three or more keeps two members in sync, and a smaller group keeps one.
   void takeOut(uint32_t id);
 
   [[nodiscard]] std::string encode() const;

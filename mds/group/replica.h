@@ -1,7 +1,8 @@
 // The data of one member, leader or follower: its database, its log and the newest GroupRecord that
 // it has seen. Takes checkpoints in the background. One reactor thread.
 //
-// Invariant: the database has applied only commands that are committed, and durable in this log.
+// Invariant: the database has applied only commands that are both committed and durable in this
+// member's log.
 //
 // A failure of the log or the database is permanent, and sets failed().
 #pragma once
@@ -17,7 +18,7 @@ class Replica {
   Replica(Env& env, const MemberOptions& options);
   // Reads the data directory, and applies the commands that are known to be committed.
   Task<Result<void>> open();
-  Task<void> close();  // also after a failed open()
+  Task<void> close();  // call it even after a failed open()
 
   [[nodiscard]] uint64_t token() const { return file_.token; }
   [[nodiscard]] const GroupRecord& record() const { return file_.record; }
@@ -40,8 +41,8 @@ class Replica {
   Result<void> apply(uint64_t index, const CommandLog::OnCommitted& through = {});
 
   // Stores one part of a copy of the leader's database. `of` is the position of the last command
-  // that the copy includes. Part 0 begins a copy. The last part replaces the database and the log,
-  // atomically and durably.
+  // that the copy includes. Part 0 begins a new copy. With the last part, the call replaces this
+  // member's database and log, atomically and durably.
   Task<Result<void>> receive(LogPosition of, uint64_t part, bool last, Buffer records);
 
   // Turns periodic dumps on or off. A follower writes dumps just as the leader's Server does, and
@@ -81,7 +82,8 @@ class Replica {
   TaskScope checkpointing_, dumping_, measuring_;
 };
 
-// For CommandLog::OnCommitted where no request waits for the results.
+// Applies `commands` to `state`. Use it for CommandLog::OnCommitted if no request waits for the
+// results.
 Result<void> applyCommands(Env& env, StateMachine& state, LogIndex first,
                            std::span<const Bytes> commands);
 

@@ -1,9 +1,9 @@
 // The leader's list of followers. Decides which of them are in sync, and keeps the arbiter's record
 // up to date. One reactor thread.
 //
-// Invariant: a link has Standing::kInSync whenever the arbiter might list its follower as in sync.
-// So a link gets kInSync before the leader sends the swap that lists the follower. The link loses
-// kInSync only after the arbiter has acknowledged the swap that takes the follower out.
+// Invariant: a FollowerLink has Standing::kInSync whenever the arbiter might list its follower as
+// in sync. So a link gets kInSync before the leader sends the swap that lists the follower. The
+// link loses kInSync only after the arbiter has acknowledged the swap that takes the follower out.
 #pragma once
 
 #include <list>
@@ -22,9 +22,9 @@ class Roster {
 
   // True if no other member can be the leader at this moment.
   [[nodiscard]] bool mayAnswer() const;
-  // When mayAnswer() becomes false, unless followers confirm more orders.
+  // The time at which mayAnswer() will become false, unless followers confirm more orders.
   [[nodiscard]] TimePoint permittedUntil() const;
-  // True if `test` holds for each follower that commits wait for.
+  // True if `test` holds for each follower that a commit must wait for (kJoining or kInSync).
   [[nodiscard]] bool allNeeded(const std::function<bool(const FollowerLink&)>& test) const;
   [[nodiscard]] const std::list<FollowerLink>& links() const { return links_; }
   // The in-sync follower that should take over. Followers that report no problem are preferred.

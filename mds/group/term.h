@@ -1,5 +1,5 @@
-// A *term* is one member's leadership, for one epoch. This is the state that the Leader shares with
-// its FollowerLinks. One reactor thread.
+// A *term* is one member's leadership, for one epoch. The struct Term holds the state that the
+// Leader shares with its FollowerLinks. One reactor thread.
 #pragma once
 
 #include <array>
@@ -16,13 +16,14 @@ struct Term {
   Env& env;
   const MemberOptions& options;
   Replica& replica;
-  GroupRecord record = replica.record();  // the newest that the arbiter has confirmed
+  GroupRecord record = replica.record();  // the newest version that the arbiter has confirmed
   FileVersions filesWanted = {1, 1};
   TimePoint silentUntil = {};              // no orders are sent until then
   std::function<void()> onConfirmed = {};  // called for each reply of a follower
 
   Pulse newEntries{env.reactor}, newFiles{env.reactor};  // wake the links
-  // Fires when a follower has stored something, or commits stop waiting for a follower.
+  // Fires when a follower has stored something, or when a follower is no longer needed for a
+  // commit.
   Pulse progress{env.reactor};
   Pulse review{env.reactor};  // the record may need a change
   Event ended{env.reactor};

@@ -1,6 +1,6 @@
 // The interface of the command log, which holds the commands that the MDS's state machine applies
 // to its database. A single MDS stores the log as a ring in one file (mds/log/FORMAT.md). The
-// leader of a group replicates it (mds/group/leader.h). One reactor thread.
+// leader of a group replicates the log (mds/group/leader.h). One reactor thread.
 #pragma once
 
 #include <functional>
@@ -17,7 +17,7 @@
 
 namespace cairn::mds {
 
-// Where a single member's log is stored, and which cluster and database the log must match.
+// Where a single MDS's log is stored, and which cluster and database the log must match.
 struct SingleLogOptions {
   std::string path;     // one file
   uint64_t bytes = 0;   // size at creation; a multiple of kBlockSize, at least 1 MiB
@@ -84,8 +84,8 @@ class CommandLog : public LogSpace {
   // Creates an empty log for an existing database; ignores `applied` and `create`. Durable when it
   // completes. Errors: kExists.
   static Task<Result<void>> makeSingle(Env& env, SingleLogOptions options);
-  // Opens a single member's log file. Before it completes, it replays each command whose index is
-  // above `applied` through `onCommitted`. Errors:
+  // Opens a single MDS's log file. Before the call completes, it passes to `onCommitted` each
+  // command whose index is above `applied`. Errors:
   //   - kBusy: another process has the file open.
   //   - kWrongCluster: the log belongs to another cluster.
   //   - kNotFound: the file is missing, although commands have been applied to the database.

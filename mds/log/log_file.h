@@ -10,15 +10,17 @@
 
 namespace cairn::mds {
 
-// The new file reads as `bytes` zeros. Durable when it completes. Errors: as Disk::open.
+// Creates a file of size `bytes` that reads as all zeros. Durable when it completes. Errors: as
+// Disk::open.
 Task<Result<std::unique_ptr<File>>> createLogFile(Env& env, std::string path, uint64_t bytes);
 
-// Rewrites each key header that is damaged or uses an older disk key. An unencrypted log stays
-// unencrypted.
+// Opens the file, and rewrites each key header that is damaged or uses an older disk key. An
+// unencrypted log stays unencrypted.
 Task<Result<std::unique_ptr<File>>> openLogFile(Env& env, std::string path);
 
-// Atomically replaces a plain log by an encrypted copy. For an encrypted log, only checks that its
-// key is present. A missing or damaged file is left for openLogFile() to report.
+// If Env::diskKeys is set, atomically replaces an unencrypted log by an encrypted copy. If the log
+// is already encrypted, only checks that Env::diskKeys has the log's disk key. A missing or damaged
+// file is left for openLogFile() to report.
 Task<Result<void>> encryptLogFile(Env& env, std::string path);
 
 }  // namespace cairn::mds

@@ -80,9 +80,10 @@ class OpContext {
   bool isFrozen(const Inode& file, ChunkId chunk) {
     return chunk.value < state_.snapshots.bound(snapshotOf(file.ino));
   }
-  // Keeps old versions of records for snapshots. Call it before changing or deleting a directory
-  // entry or an xattr that a snapshot contains. Example: a record was written after snapshot 3, so
-  // its `since` is 3. If snapshotOf(ino) is 4 or more, save the record here.
+  // Returns the object that keeps old versions of records for snapshots. If a snapshot contains a
+  // directory entry or an xattr, save that record there before you change or delete it. Example: a
+  // record was written after snapshot 3, so its `since` is 3. If snapshotOf(ino) is 4 or more, the
+  // record must be saved.
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
   void setParentsFilled() { parentsFilled_ = true; }
@@ -133,7 +134,7 @@ class OpContext {
   void replyEntry(const Inode& inode, const std::vector<Chunk>& chunks = {});
   void replyChunks(const std::vector<Chunk>& chunks);
 
-  // Counts the changed inodes for their quotas. Call after the operation. Errors: kQuota.
+  // Updates the quotas' usage for the changed inodes. Call after the operation. Errors: kQuota.
   Result<void> chargeQuotas();
   // For each changed inode, saves the previous record if a snapshot sees it. Call before finish().
   Result<void> preserveInodes();

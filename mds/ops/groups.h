@@ -29,7 +29,7 @@
 // An OSD enters `osds` in one of three ways:
 //   - The group gets its first member list.
 //   - The primary reports that the OSD is in sync (group_report.cc).
-//   - The OSD returns from `complete`.
+//   - The OSD returns from the list `complete` (see below).
 // In each case the OSD lacks nothing. So every OSD in `osds` holds every acknowledged write, or its
 // shard of that write. (osd_register.cc handles an OSD whose store was replaced by an older copy.)
 //
